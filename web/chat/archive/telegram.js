@@ -18,7 +18,16 @@ import { locationText, parseCoordinates, phoneContactOf, phoneContactText } from
  */
 
 /** Content that the import cannot show. */
-const UNSUPPORTED = ["game_title", "giveaway_information", "inline_bot_buttons", "invoice_information", "todo_list"];
+const UNSUPPORTED = [
+  "game_title",
+  "giveaway_information",
+  "giveaway_results",
+  "inline_bot_buttons",
+  "invoice_information",
+  "paid_stars_amount",
+  "rich_message",
+  "todo_list",
+];
 
 /**
  * Reads an export. Returns `undefined` for other files.
@@ -29,9 +38,8 @@ const UNSUPPORTED = ["game_title", "giveaway_information", "inline_bot_buttons",
  */
 export function readTelegram(json, { files = new Map(), chat = 0 } = {}) {
   const root = Object(json);
-  const chats = [root, ...list(root.chats?.list), ...list(root.left_chats?.list)].filter(({ messages }) =>
-    list(messages).some((entry) => entry.type === "message" && timeOf(entry) && hasContent(entry)),
-  );
+  const all = [root, ...list(root.chats?.list), ...list(root.left_chats?.list)];
+  const chats = all.filter(isReadable);
   if (!chats[chat]) return undefined;
   const { id, name, messages } = chats[chat];
   const title = text(name);
@@ -40,13 +48,17 @@ export function readTelegram(json, { files = new Map(), chat = 0 } = {}) {
   const context = { tally, files, title, ids: new Map(), authors: new Set(written.map(personOf)) };
   let last = written.map(timeOf).find(Boolean) ?? 0;
   for (const entry of messages) {
-    if (entry?.type === "service") tally.notes++;
+    if (isNote(entry)) tally.notes++;
     else if (entry?.type === "message" && hasContent(entry)) {
       const at = timeOf(entry);
       if (at) last = at;
       else tally.warn("undated", JSON.stringify(entry));
       addMessage(entry, last, context);
-    } else tally.warn("unread", JSON.stringify(entry));
+    } else tally.warn("unread", exampleOf(entry));
+  }
+  for (const skipped of all.filter((each) => !isReadable(each))) {
+    for (const entry of list(skipped.messages).filter((each) => !isNote(each)))
+      tally.warn("unread", `${text(skipped.name) || t("Unnamed chat")}: ${exampleOf(entry)}`);
   }
   return tally.archive({
     source: "Telegram",
@@ -56,6 +68,23 @@ export function readTelegram(json, { files = new Map(), chat = 0 } = {}) {
   });
 }
 
+/** @param {{ messages?: unknown }} chat */
+const isReadable = ({ messages }) =>
+  list(messages).some((entry) => entry.type === "message" && timeOf(entry) && hasContent(entry));
+
+/** @param {Entry | null} entry */
+const isNote = (entry) => entry?.type === "service" && !personalTextOf(entry);
+
+/** @param {Entry | null} entry */
+const exampleOf = (entry) => (entry && personalTextOf(entry)) || JSON.stringify(entry);
+
+/** Text that a person has written in any entry, such as the greeting of a gift or new tasks. @param {Entry} entry */
+const personalTextOf = (entry) =>
+  [entry.text, entry.gift_text, entry.comment, ...list(entry.items).map((item) => item.text)]
+    .map(plainText)
+    .filter(Boolean)
+    .join("\n");
+
 /** @param {Entry} entry @param {number} at @param {Context} context */
 function addMessage(entry, at, { tally, files, title, ids, authors }) {
   const path = pathOf(entry);
@@ -64,7 +93,8 @@ function addMessage(entry, at, { tally, files, title, ids, authors }) {
   const source = files.get(path) ?? files.get(fileName);
   // A reason in brackets stands for a file that was not exported.
   const name = text(entry.file_name) || (path.startsWith("(") ? "File" : fileName);
-  const lines = [textOf(entry)];
+  const writer = text(entry.forwarded_from) || text(entry.author);
+  const lines = [textOf(entry), writer && writer !== entry.from ? `— ${writer}` : ""];
   if (path && !source) {
     tally.missing++;
     lines.unshift(text(entry.sticker_emoji) || `${name} (not in the export)`);

@@ -1,14 +1,18 @@
 // Authors in a WhatsApp export. A colon ends the name, but names, texts and notes can contain colons, too.
 
+import { DAY } from "./calendars.js";
 import { MARKS } from "./whatsapp-lines.js";
-import { MEMBER_VERB, NOTE_PHRASE } from "./whatsapp-phrases.js";
+import { MEMBER_VERB, NOTE_PHRASE, PERSONAL } from "./whatsapp-phrases.js";
 
-/** @typedef {{ from: string, body: string, isUncertain?: boolean }} Authored */
+/** @import { Entry } from "./whatsapp-lines.js" */
+/** @typedef {{ from: string, body: string, isUncertain?: boolean, mayBeDividedNote?: boolean }} Authored */
 
 const AUTHOR = /^(.{1,200}?):(?: |(?=\s|$|\u200e))/;
 const AUTHOR_WITH_WIDE_COLON = /^(.{1,100}?)： ?/;
 /** Rest of a name behind its colon. Labels of attachments, polls and places do not fit. */
 const SECOND_PART = /^([^\u200e<:\n]{1,40}): (?!https:\/\/maps)/;
+/** End of `Work: Bob left`: the rest of a name, a verb, and further names. */
+const NAME_AND_VERB = /^(?:\p{Lu}\S+ )+\p{Ll}+(?: \p{Lu}\S+)*$/u;
 const QUOTES = /["“”„«»「」]/;
 
 /**
@@ -28,14 +32,40 @@ export function withAuthors(texts, title) {
   }
   /** @type {Set<string>} */
   const longNames = new Set();
-  for (const entries of byName.values()) {
+  for (const [name, entries] of byName) {
     const written = entries.filter((entry) => !mayBeNote(entry));
     if (written.length) completeNames(written, title);
+    else
+      for (const entry of entries)
+        entry.mayBeDividedNote ||= NAME_AND_VERB.test(entry.body) && !PERSONAL.test(entry.body);
+    if (name.includes("：") && byName.has(name.split("：")[0])) for (const entry of entries) entry.isUncertain = true;
     for (const { from } of written) if (from.includes(": ")) longNames.add(from);
   }
   const isNote = (/** @type {Authored} */ entry) =>
     mayBeNote(entry) && [...longNames].some((name) => isDividedAt(entry, name));
   return longNames.size ? all.map((entry) => (entry && isNote(entry) ? undefined : entry)) : all;
+}
+
+/**
+ * Indexes of entries that may be lines of the message before them. They break the order of time, or their author never
+ * has the usual form of date.
+ *
+ * @param {readonly Entry[]} entries
+ * @param {readonly (Authored | undefined)[]} all Author and body of each entry.
+ * @param {readonly number[]} times
+ */
+export function pastedEntries(entries, all, times) {
+  // The first notes of a group can be out of order.
+  const written = [...all.keys()].filter((index) => all[index] && !all[index].body.startsWith("\u200e"));
+  const usual = new Set(written.filter((index) => !entries[index].isUnusual).map((index) => all[index]?.from));
+  const pasted = new Set(written.filter((index) => !usual.has(all[index]?.from)));
+  for (const [place, index] of written.entries()) {
+    const previous = written[place - 1];
+    if (!place || times[index] >= times[previous] - DAY) continue;
+    const isPreviousAhead = times[index] >= times[written[place - 2]];
+    pasted.add(isPreviousAhead ? previous : index);
+  }
+  return pasted;
 }
 
 /** Whether an entry reads like `Ann added Work: Bob`. @param {Authored} entry */
@@ -57,8 +87,10 @@ function divide(text) {
   const parts = name.split(QUOTES);
   const isQuoted = parts.length % 2 === 0 && body.split(QUOTES).length % 2 === 0;
   if (isQuoted && (NOTE_PHRASE.test(name) || parts[0].trim().split(" ").length > 2)) return undefined;
+  const hasPhraseInName = (NOTE_PHRASE.exec(text.slice(0, 300))?.index ?? Infinity) < name.length;
+  const mayBeDividedNote = isQuoted || hasPhraseInName || MEMBER_VERB.test(name);
   // People who are not in the address book have a `~` before the name that they chose.
-  return { from: name.replace(/^~\s*/, "") || name || "?", body };
+  return { from: name.replace(/^~\s*/, "") || name || "?", body, mayBeDividedNote };
 }
 
 /**

@@ -12,6 +12,7 @@ import { stampOf, withAsciiDigits } from "./time-stamp.js";
  * @property {string} head Time stamp with its brackets or dash. Part of the message's id, so its form must not change.
  * @property {Stamp} stamp
  * @property {string} text Author and text, with all lines.
+ * @property {boolean} [isUnusual] Whether the stamp has another shape than most.
  */
 
 /** Invisible marks for the direction of a text. */
@@ -51,10 +52,10 @@ export function entriesOf(text, tally) {
     const line = full.trimEnd();
     const entry = entryOf(line, form.frame);
     const last = entries.at(-1);
-    if (entry && isLike(entry, form.usual)) entries.push(entry);
+    if (entry && isLike(entry, form.usual)) entries.push({ ...entry, isUnusual: isUnusual(entry.stamp, form.usual) });
     else if (last) {
       last.text += `\n${line}`;
-      if (LIKE_A_MESSAGE.test(line)) tally.warn("joined", line);
+      if (resemblesMessage(line)) tally.warn("joined", line);
     } else if (line) tally.warn("unread", line);
   }
   return { entries, isAndroid: form.frame === ANDROID };
@@ -78,6 +79,19 @@ function formOf(lines) {
 
 /** @param {Entry} entry */
 const hasAuthor = ({ text }) => /:(?:\s|$|\u200e)|：/.test(text);
+
+/** Whether a line has a time stamp of any form, and then an author. @param {string} line */
+function resemblesMessage(line) {
+  if (LIKE_A_MESSAGE.test(line)) return true;
+  return FRAMES.some((frame) => {
+    const entry = entryOf(line, frame);
+    // Many sentences with a number and a time fit the bare frame.
+    return entry && hasAuthor(entry) && (frame !== BARE || entry.stamp.date.length > 1);
+  });
+}
+
+/** Only dates of numbers count: names of months differ in punctuation. @param {Stamp} stamp @param {Stamp} usual */
+const isUnusual = ({ date, shape }, usual) => date.length === 3 && shape !== usual.shape;
 
 /** Tells entries from dates that people have typed into a text. @param {Entry} entry @param {Stamp} usual */
 function isLike(entry, usual) {

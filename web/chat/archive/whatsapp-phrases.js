@@ -58,3 +58,21 @@ export const MEMBER_VERB = anyOf([
   "añadió a|eliminó a|salió del grupo|se unió|a ajouté|a retiré|est parti|adicionou|removeu| saiu$",
   "ha aggiunto|ha rimosso|ha abbandonato|toegevoegd|groep verlaten|добавил|покинул|menambahkan| keluar$",
 ]);
+
+/** Fixed parts of notes whose further wording differs between releases of WhatsApp. */
+export const LONG_NOTE = anyOf([
+  "^(\\S+ ){0,3}(messag[ei]s?|mensajes|mensagens|nachrichten|berichten|pesan|mesajlar|сообщения),? .{30}",
+  "^(your security code|deine sicherheitsnummer|(cambió )?tu código de seguridad|votre code de sécurité)",
+  "changed this group.s settings|turned on disappearing messages[.] |se unió .*enlace",
+]);
+
+/** Hint or length of a call at the end of a note. */
+export const NOTE_ENDING = /[.,]\s(?:\u200e.*|(?:Tap|Click) to .*|Tippe.*|Zum .*|No answer|\d+\s(?:se[ck]|min|hr).*)$/;
+
+/** Words that notes have besides their phrase. */
+export const NOTE_WORDS = new Set(
+  `a and from icon invite link new number this to un was were you
+  dich die der du hast hat ist bist mit dem dieser und von wurde zu über den
+  al de del e el este te y avez en et vous o você ha hai il gruppo grupo ti
+  hebt heeft je u а и вас группу dan ini`.split(/\s+/),
+);

@@ -3,12 +3,13 @@
 import { datesOf } from "./chat-dates.js";
 import { Tally } from "./tally.js";
 import { nameFor } from "./text-file.js";
-import { withAuthors } from "./whatsapp-authors.js";
+import { wordsOf } from "./time-stamp.js";
+import { pastedEntries, withAuthors } from "./whatsapp-authors.js";
 import { entriesOf, MARKS } from "./whatsapp-lines.js";
-import { DELETED, EDITED, FILE_LABEL, MEMBER_VERB, NOTE_PHRASE, OMITTED, PERSONAL } from "./whatsapp-phrases.js";
+import { hasNotePhrase, isNote, isWholeNote } from "./whatsapp-notes.js";
+import { DELETED, EDITED, FILE_LABEL, OMITTED } from "./whatsapp-phrases.js";
 
 /** @import { Answers, Archive, ArchivedMessage, Source } from "./archive.js" */
-/** @import { Authored } from "./whatsapp-authors.js" */
 
 /**
  * @typedef {object} Content
@@ -16,6 +17,7 @@ import { DELETED, EDITED, FILE_LABEL, MEMBER_VERB, NOTE_PHRASE, OMITTED, PERSONA
  * @property {string} key Part of the message's id. Another key would double the message in a chat that is imported again.
  * @property {boolean} isMissing Whether its file is not in the export.
  * @property {boolean} [isMarked] Whether the text begins like the notes of an iPhone.
+ * @property {boolean} [mayBePlaceholder] Whether the text may stand for a file, in an unknown language.
  */
 
 /** `<attached: photo.jpg>` of an iPhone, in any language. */
@@ -28,6 +30,8 @@ const FILE_FIRST = /^([^<>/\\\n]{1,255}\.\w{1,8})\s?[(（<]([^()\n]{2,60})[)）>
 const BARE_NAMES = [/<[^<>:：\n]{1,40}[:：]\s?([^<>\n]{1,255}?)\s?>/, /^(.{1,255}) \(([^()\n]{2,60})\)(?:\n|$)/];
 /** Text in place of a file, which can have a caption: the first line on Android, the marked end on iPhones. */
 const PLACEHOLDER = /^<[^<>\n]+>(?=\n|$)|\u200e[^\u200e\n]{1,40}$/;
+/** The same in any language: only words, and no tag such as `<b>`. */
+const LIKE_A_PLACEHOLDER = /^<(?!\w+>)[\p{L}\p{M} '’-]{2,60}>(?=\n|$)| \u200e[\p{L}\p{M} '’-]{2,40}$/u;
 /** Names that WhatsApp gives to photos, videos, voice messages and stickers. */
 const OWN_NAME = /^(?:(?:IMG|VID|AUD|PTT|STK|DOC)-\d{8}-WA\d+|\d{8}-[A-Z]+-\d{4}-)/;
 /** Invisible mark before a text that WhatsApp itself has written, on iPhones. Keyboards and pasted texts have it, too. */
@@ -56,26 +60,35 @@ export function readWhatsApp(text, { name = "", files = new Map(), now = Date.no
   const seen = new Map();
   /** Ids of the first messages that cannot be notes. They name the chat. @type {string[]} */
   const firstIds = [];
+  /** Id of the first message without the phrase of a note. It names a chat that has only marked texts. */
+  let fallbackId = "";
   const all = withAuthors(texts, title);
+  const nameWords = new Set(
+    [...new Set(all.map((each) => each?.from ?? ""))].flatMap((from) => wordsOf(from).split(" ")),
+  );
+  const pasted = pastedEntries(entries, all, times);
   const isLabelKnown = files.size > 0 && all.some((each) => each && hasKnownLabel(each.body, files));
   for (const [index, authored] of all.entries()) {
     const { head } = entries[index];
     const line = head + texts[index];
     const content = authored && (attachmentOf(authored.body, files, isLabelKnown) ?? textOf(authored.body));
     const mayBeNote = !isAndroid && content?.isMarked;
-    if (!authored || !content?.key || DELETED.test(content.key) || (mayBeNote && isMarkedNote(authored))) {
+    const hasPhrase = authored && mayBeNote && hasNotePhrase(authored);
+    if (!authored || !content?.key || DELETED.test(content.key) || (hasPhrase && isWholeNote(authored, nameWords))) {
       countLeftOut(line, authored ? Boolean(content?.key) : isNote(texts[index]), tally);
       continue;
     }
     const { from } = authored;
-    const id = idOf(head, from, content.key, seen);
+    // A possible note keeps its mark in the key, so that it never takes the id of an equal text.
+    const id = idOf(head, from, hasPhrase ? `\u200e${content.key}` : content.key, seen);
     const source = files.get(content.fields.file ?? "");
     tally.add({ id, from, at: times[index], ...content.fields }, from, source);
     if (source) unused.delete(source);
     if (firstIds.length < 3 && !content.isMarked) firstIds.push(id);
+    if (!hasPhrase) fallbackId ||= id;
     if (content.isMissing) tally.missing++;
-    if (mayBeNote) tally.warn("marked", line);
-    if (authored.isUncertain) tally.warn("author", line);
+    if (mayBeNote || content.mayBePlaceholder || authored.mayBeDividedNote) tally.warn("marked", line);
+    if (authored.isUncertain || pasted.has(index)) tally.warn("author", line);
     if (unread.has(index)) tally.warn("undated", line);
     if (texts[index].includes("\ufffd")) tally.warn("partial", line);
   }
@@ -83,7 +96,7 @@ export function readWhatsApp(text, { name = "", files = new Map(), now = Date.no
   const written = entries[question?.index ?? 0].head.replace(/^\[|[\]\s:;–—-]+$/g, "");
   return tally.archive({
     source: "WhatsApp",
-    id: nameFor(`WhatsApp\n${firstIds.join("\n") || tally.messages[0]?.id}`),
+    id: nameFor(`WhatsApp\n${firstIds.join("\n") || fallbackId || tally.messages[0]?.id}`),
     title,
     ...(question && { dates: { written, options: question.options, chosen: question.chosen } }),
   });
@@ -103,20 +116,6 @@ function idOf(head, from, key, seen) {
 function countLeftOut(entry, isKnown, tally) {
   if (isKnown) tally.notes++;
   for (const line of entry.split("\n").slice(isKnown ? 1 : 0)) if (line) tally.warn("unread", line);
-}
-
-/** @param {string} text Entry without an author. */
-function isNote(text) {
-  const [line] = text.slice(0, 500).replace(MARKS, "").split("\n");
-  return NOTE_PHRASE.test(line) || MEMBER_VERB.test(line);
-}
-
-/** An iPhone writes a note about a member as a message of this member. @param {Authored} authored */
-function isMarkedNote({ from, body }) {
-  if (body.length > 500 || body.includes("\n")) return false;
-  const line = body.replace(MARKS, "");
-  if (PERSONAL.test(line)) return false;
-  return NOTE_PHRASE.test(line) || (line.includes(from) && MEMBER_VERB.test(line));
 }
 
 /** @param {string} body @param {ReadonlyMap<string, Source>} files */
@@ -165,7 +164,8 @@ function textOf(body) {
   const isMissing = OMITTED.test(BY_PROGRAM.test(body) ? plain : (PLACEHOLDER.exec(fields.text)?.[0] ?? ""));
   const text = fields.text.replace(/(^|\n)\u200e+/g, "$1");
   const isMarked = BY_PROGRAM.test(body) && !isMissing && !WITH_LABEL.test(body);
-  return { fields: { ...fields, text }, key: text, isMissing, isMarked };
+  const mayBePlaceholder = !isMissing && !WITH_LABEL.test(body) && LIKE_A_PLACEHOLDER.test(fields.text);
+  return { fields: { ...fields, text }, key: text, isMissing, isMarked, mayBePlaceholder };
 }
 
 /** @param {string} text @returns {Content["fields"]} */

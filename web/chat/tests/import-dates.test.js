@@ -179,3 +179,9 @@ test("the parts of the day of Chinese phones are read", () => {
   const archive = read(["半夜12:05", "清晨5:05", "傍晚6:05", "晚上9:05"].map((time) => `2024/3/28 ${time}`));
   assert.deepEqual(timesOf(archive), local(...["00", "05", "18", "21"].map((hour) => `2024-03-28T${hour}:05`)));
 });
+
+test("names of months with different punctuation give no warning", () => {
+  const format = new Intl.DateTimeFormat("ca", { dateStyle: "medium", timeStyle: "short" });
+  const lines = [1, 2, 3].map((month) => `${format.format(new Date(2024, month, 20))} - Person ${month}: x`);
+  assert.deepEqual(readWhatsApp(lines.join("\n"), { now }).warnings, {});
+});

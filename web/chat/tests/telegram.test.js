@@ -112,3 +112,45 @@ test("letters of a file that is no Unicode get a warning", async () => {
   const { warnings } = await openArchive([new File([bytes], "result.json")]);
   assert.deepEqual(warnings, { encoding: { count: 1, examples: ["Ïðèâåò"] } });
 });
+
+test("a note with the text of a person gives a warning that shows the text", async () => {
+  const fields = [{ text: "a" }, { gift_text: ["b"] }, { comment: "c" }, { items: [{ text: "d" }] }, { title: "Lake" }];
+  const entries = fields.map((each) => ({ type: "service", ...each }));
+  const { notes, warnings } = await open(chatOf({ text: "hi" }, ...entries));
+  assert.deepEqual([notes, warnings.unread?.examples], [1, ["a", "b", "c", "d"]]);
+});
+
+test("signed and forwarded messages keep the name of their writer", async () => {
+  const { messages } = await open(
+    chatOf({ text: "a", author: "Kim" }, { text: "b", forwarded_from: "Lee" }, { text: "c", forwarded_from: "Ann" }),
+  );
+  assert.deepEqual(
+    messages.map(({ text }) => text),
+    ["a\n— Kim", "b\n— Lee", "c"],
+  );
+});
+
+test("paid media, results of giveaways and articles make a message incomplete", async () => {
+  const { warnings } = await open(
+    chatOf(
+      { text: "a", paid_stars_amount: 5 },
+      { text: "b", giveaway_results: {} },
+      { photo: "a.jpg", rich_message: {} },
+    ),
+  );
+  assert.equal(warnings.partial?.count, 3);
+});
+
+test("a chat that cannot be offered gives a warning, unless it has only notes", async () => {
+  const list = [
+    chatOf({ text: "a" }),
+    chatOf({ type: "service" }),
+    { ...chatOf({ text: "b", date: "15.03.2024", date_unixtime: undefined }), name: "Old" },
+    { ...chatOf({ todo_list: { title: "Shop" } }), name: "Tasks" },
+  ];
+  const { warnings } = await open({ chats: { list } });
+  assert.deepEqual(
+    warnings.unread?.examples.map((line) => line.split(":")[0]),
+    ["Old", "Tasks"],
+  );
+});

@@ -273,3 +273,112 @@ test("a note about a name with a colon adds no person", () => {
   const archive = read(android("Ann added Work: Bob", "Work: Bob: a", "Work: Bob: b", "Work: Bob left"));
   assert.deepEqual([said(archive), archive.notes], [["Work: Bob|a", "Work: Bob|b"], 2]);
 });
+
+test("a marked text that only contains the phrase of a note is imported with a warning", () => {
+  const texts = [
+    "Signal is end-to-end encrypted too",
+    "Bob created this group for the trip",
+    "Video call, tomorrow at five",
+    "Voice call. Bring your notes",
+    "Ann added too much salt",
+    "Anna left",
+    "The door's security code changed to 1234",
+    "Tom hat die Gruppe erstellt, frag ihn",
+    "Bob created this group. Ask him",
+  ];
+  const archive = read(iphone("Bob: hi", ...texts.map((text) => `Ann: \u200e${text}`)));
+  assert.deepEqual(said(archive), ["Bob|hi", ...texts.map((text) => `Ann|${text}`)]);
+  assert.equal(archive.warnings.marked?.count, texts.length);
+});
+
+test("a text with the phrase of a note does not change the id of its chat", () => {
+  const first = "Ann: \u200eBob created this group for the trip";
+  for (const line of ["Bob: hi", "Bob: \u200ehi", first.replace("\u200e", "")])
+    assert.equal(read(iphone(first, line)).id, read(iphone(line)).id);
+});
+
+test("the usual notes of an iPhone give no warning", () => {
+  const notes = [
+    "Messages to this group are now secured with end-to-end encryption.",
+    "Los mensajes y las llamadas están cifrados de extremo a extremo. Nadie fuera de este chat puede leerlos.",
+    "Your security code with Ann changed.",
+    "Deine Sicherheitsnummer für Ann hat sich geändert.",
+    "Missed voice call, \u200eTap to call back",
+    "Video call. \u200e3 min • \u200e2 joined",
+    "Voice call, 12 sec",
+    "Video call, No answer",
+    "You created group “at the lake”",
+    "my mum added Ann, Kim and \u202a+49 170 1\u202c",
+    "Ann changed the group name to “at the lake”",
+    "Ann changed this group's icon",
+    "Ann changed this group's settings to allow only admins to send messages to this group",
+    "Ann joined using this group's invite link",
+    "Ann changed their phone number to a new number. \u200eTap to message or add the new number.",
+    "Ann turned on disappearing messages. New messages will disappear from this chat 7 days after they're sent.",
+    "You blocked this contact. Tap to unblock.",
+    "Ann was added",
+    "~\u202fAnn left",
+    "Du hast die Gruppe „am See“ erstellt.",
+    "Ann hat die Gruppe verlassen.",
+    "Ann se unió usando el enlace de invitación de este grupo",
+    "Vous avez créé le groupe « au lac »",
+    "Ann heeft de groep verlaten",
+    "Ann покинул(-а) группу",
+  ];
+  const archive = read(iphone("my mum: hi", ...notes.map((note) => `Ann: \u200e${note}`)));
+  assert.deepEqual([said(archive), archive.warnings], [["my mum|hi"], {}]);
+});
+
+test("a placeholder in an unknown language gives a warning", () => {
+  for (const line of [
+    android("Ann: <Hiányzó média>"),
+    android("Ann: <ไม่มีสื่อ>\nLook"),
+    iphone("Ann: Look \u200ekép kihagyva"),
+  ])
+    assert.equal(read(line).warnings.marked?.count, 1, line);
+  assert.deepEqual(read(android("Ann: <b>", "Ann: <3 you >", "Ann: <Media omitted>")).warnings, {});
+});
+
+test("a line with another form of date gives a warning, also with a wide colon or without a year", () => {
+  const warningsFor = (line) => read(android("Ann: a", `Ann: see\n${line}`)).warnings;
+  for (const line of [
+    "[2020/12/27 10:00] 李：你好",
+    "Dec 27, 9:07 PM - Bob: old",
+    "[27 Dec, 10:00] Bob: old",
+    "[27/12/2020, 10:00] Bob:",
+    "[Wednesday, December 23, 2020 10:00] Bob: old",
+  ])
+    assert.deepEqual(warningsFor(line), { joined: { count: 1, examples: [line] } });
+  for (const line of ["10:00 - Ann: talk", "27 Dec, 10:00 - lunch", "2 rooms at 10:30 for: us"])
+    assert.deepEqual(warningsFor(line), {});
+});
+
+test("a note that a colon divides gives a warning", () => {
+  for (const note of [
+    "Ann added Work: Bob",
+    "Work: Bob left",
+    "Your security code with Work: Bob changed. Tap to learn more.",
+    "Ann changed the subject to Lake: Sunday",
+    "李将群组名称更改为“湖：周日”",
+  ])
+    assert.deepEqual(read(android("Ann: hi", note)).warnings.marked?.examples, [android(note)]);
+  assert.deepEqual(read(android("Ann: hi", "Ann: Bob left", "Kim: I left", "Lee: just added salt")).warnings, {});
+});
+
+test("a line that may be pasted gives a warning about its author", () => {
+  for (const line of [
+    "20/11/2020, 10:00 - Bob: old",
+    "31/12/2020, 20:00 - Party: at the lake",
+    "28.12.2020 20:00 - Party: at the lake",
+  ]) {
+    const { warnings } = read(android("Bob: a", `Ann: see\n${line}`, "Bob: b", "Ann: c"));
+    assert.deepEqual(warnings, { author: { count: 1, examples: [line] } });
+  }
+  const late = android("Ann: a\n20/11/2019, 10:00 - Ann added Bob\n28/12/2020, 09:00 - Bob: late", "Ann: b");
+  assert.deepEqual(read(late).warnings, {});
+});
+
+test("a name that reaches beyond a wide colon gives a warning", () => {
+  const { warnings } = read(android("李：你好", "李：PS: hi", "公司：王: hi"));
+  assert.deepEqual(warnings.author?.examples, [android("李：PS: hi")]);
+});
