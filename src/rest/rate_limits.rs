@@ -318,10 +318,8 @@ impl RateLimits {
 
     /// Counts a request of a user.
     pub(super) fn request(&self, user: &UserId) -> Result<(), Problem> {
-        let slowed = |wait| {
-            limited("too many requests of this user; try again later", wait).limit("request_rate")
-        };
-        self.requests.take(user, clock::wall()).map_err(slowed)
+        let detail = "too many requests of this user; try again later";
+        take_of_user(&self.requests, user, "request_rate", detail)
     }
 
     /// Counts a group that a user creates.
@@ -344,54 +342,50 @@ impl RateLimits {
 
     /// Counts a request for key packages. Each uses up packages of another user.
     pub(super) fn keys(&self, user: &UserId) -> Result<(), Problem> {
-        let slowed = |wait| limited("too many requests for keys; try again later", wait);
-        self.keys.take(user, clock::wall()).map_err(|wait| slowed(wait).limit("key_requests"))
+        let detail = "too many requests for keys; try again later";
+        take_of_user(&self.keys, user, "key_requests", detail)
     }
 
     /// Counts an upload of key packages.
     pub(super) fn key_upload(&self, user: &UserId) -> Result<(), Problem> {
-        let slowed = |wait| limited("too many uploads of keys; try again later", wait);
-        self.key_uploads.take(user, clock::wall()).map_err(|wait| slowed(wait).limit("key_uploads"))
+        let detail = "too many uploads of keys; try again later";
+        take_of_user(&self.key_uploads, user, "key_uploads", detail)
     }
 
     /// Counts an entry for the device chain.
     pub(super) fn chain_entry(&self, user: &UserId) -> Result<(), Problem> {
-        let slowed = |wait| limited("too many changes of devices; try again later", wait);
-        self.chain_entries
-            .take(user, clock::wall())
-            .map_err(|wait| slowed(wait).limit("chain_entries"))
+        let detail = "too many changes of devices; try again later";
+        take_of_user(&self.chain_entries, user, "chain_entries", detail)
     }
 
     /// Counts a write of a backup, or a read of its replaced heads.
     pub(super) fn backup(&self, user: &UserId) -> Result<(), Problem> {
-        let slowed = |wait| limited("too many requests about the backup; try again later", wait);
-        self.backups.take(user, clock::wall()).map_err(|wait| slowed(wait).limit("backup_rate"))
+        let detail = "too many requests about the backup; try again later";
+        take_of_user(&self.backups, user, "backup_rate", detail)
     }
 
     /// Counts a link preview.
     pub(super) fn preview(&self, user: &UserId) -> Result<(), Problem> {
-        let slowed = |wait| limited("too many link previews; try again later", wait);
-        self.previews.take(user, clock::wall()).map_err(|wait| slowed(wait).limit("previews"))
+        let detail = "too many link previews; try again later";
+        take_of_user(&self.previews, user, "previews", detail)
     }
 
     /// Counts a test notification.
     pub(super) fn push_test(&self, user: &UserId) -> Result<(), Problem> {
-        let slowed = |wait| limited("too many test notifications; try again later", wait);
-        self.push_tests.take(user, clock::wall()).map_err(|wait| slowed(wait).limit("push_tests"))
+        let detail = "too many test notifications; try again later";
+        take_of_user(&self.push_tests, user, "push_tests", detail)
     }
 
     /// Counts a request with mutes.
     pub(super) fn mute(&self, user: &UserId) -> Result<(), Problem> {
-        let slowed =
-            |wait| limited("too many changes of muted conversations; try again later", wait);
-        self.mutes.take(user, clock::wall()).map_err(|wait| slowed(wait).limit("mute_rate"))
+        let detail = "too many changes of muted conversations; try again later";
+        take_of_user(&self.mutes, user, "mute_rate", detail)
     }
 
     /// Counts a message that a user sends.
     pub(super) fn message(&self, user: &UserId) -> Result<(), Problem> {
-        let slowed =
-            |wait| limited("too many messages; try again later", wait).limit("message_rate");
-        self.messages.take(user, clock::wall()).map_err(slowed)
+        let detail = "too many messages; try again later";
+        take_of_user(&self.messages, user, "message_rate", detail)
     }
 
     /// Counts the size of such a message.
@@ -401,6 +395,16 @@ impl RateLimits {
         let kib = u32::try_from(bytes >> 10).unwrap_or(u32::MAX);
         self.message_kib.take_many(user, kib, clock::wall()).map_err(slowed)
     }
+}
+
+/// Counts one use. A refusal has `limit` as the name of the limit.
+fn take_of_user(
+    rate_limiter: &RateLimiter,
+    user: &UserId,
+    limit: &'static str,
+    detail: &'static str,
+) -> Result<(), Problem> {
+    rate_limiter.take(user, clock::wall()).map_err(|wait| limited(detail, wait).limit(limit))
 }
 
 fn take_of_address(
