@@ -13,6 +13,7 @@ import { MessageRow } from "../messages/message-row.js";
 import { isUnreadable } from "../messages/message-text.js";
 import { indexOf, RowWindow } from "./row-window.js";
 import { ScrollPlace } from "./scroll-place.js";
+import { skeleton } from "../ui/placeholders.js";
 import { toast } from "../ui/toast.js";
 import { FloatingDay, keepAvatarInView } from "./scroll-marks.js";
 
@@ -39,6 +40,8 @@ export class MessageList extends LiveElement {
   #list = el("div", { role: "list", class: "rows" });
   #head = el("div", { class: "beginning", hidden: true });
   #scroll = el("div", { class: "scroll", tabIndex: 0 });
+  /** Visible while the list has neither rows nor its beginning. */
+  #placeholder = el("div", { class: "list-placeholder" }, skeleton("bubbles", 9));
   #floatingDay = new FloatingDay();
   #count = el("span", { class: "badge" });
   #down = el("button", { type: "button", class: "jump-down", hidden: true }, icon("down"), this.#count);
@@ -81,7 +84,7 @@ export class MessageList extends LiveElement {
     const { talk } = this.#context;
     this.#log.append(this.#list);
     this.#scroll.append(this.#head, this.#log);
-    this.replaceChildren(this.#scroll, this.#floatingDay.element, this.#down);
+    this.replaceChildren(this.#scroll, this.#floatingDay.element, this.#down, this.#placeholder);
     this.#down.addEventListener("click", () => this.#goDown());
     this.#scroll.addEventListener("scroll", () => this.#scrolled(), { passive: true });
     for (const event of ["wheel", "touchstart", "keydown"]) {
@@ -382,7 +385,9 @@ export class MessageList extends LiveElement {
         } else if (this.isConnected) this.#scrolled();
       },
       () => {
-        // Without a connection there are no older messages. The next scrolling tries again, or an empty list itself.
+        const text = t("Without a connection, only messages on this device are shown.");
+        this.#placeholder.replaceChildren(el("div", { class: "change-line" }, el("span", { text })));
+        // The next scrolling tries again, or an empty list itself.
         setTimeout(() => {
           this.#loading = false;
           if (this.isConnected && !this.#rows.size) this.#more("up");

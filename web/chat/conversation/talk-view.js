@@ -20,7 +20,6 @@ import { MessageList } from "./message-list.js";
 import { PinBar } from "./pin-bar.js";
 import { TimerButton } from "./timer-button.js";
 import { LinkState } from "../list/connection-state.js";
-import { skeleton } from "../ui/placeholders.js";
 import "../payments/card.js";
 import "../stories/quote.js";
 
@@ -116,7 +115,6 @@ export class TalkView extends LiveElement {
       Object.assign(new KeyNotice(), { chat, conv }),
       this.#compose,
     );
-    this.#list.append(skeleton("bubbles", 9));
 
     if (group) {
       this.#compose.before(Object.assign(new LeftOutNotice(), { chat, conv }));

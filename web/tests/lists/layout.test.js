@@ -146,3 +146,24 @@ browserTest(
   },
   { allowed: UNREACHABLE },
 );
+
+browserTest(
+  "a chat whose messages cannot be loaded says so, and loads them when it can",
+  async (visit) => {
+    const ann = await visit.plainClient("Ann");
+    const page = await openPage(visit);
+    await page.route("**/messages?*", (route) => route.abort("internetdisconnected"));
+    await enterPassword(page, ann.user);
+    await ready(page);
+    await page.goto(`${visit.url}/chat/#u:${ann.user}`);
+    const notice = page.getByText("Without a connection, only messages on this device are shown.");
+    await notice.waitFor();
+    assert.equal(await page.locator("message-list .skeleton").count(), 0);
+    await checkAccessibility(page, "chat without a connection");
+
+    await page.unrouteAll();
+    await page.locator(".beginning").waitFor();
+    assert.equal(await notice.isVisible(), false);
+  },
+  { allowed: UNREACHABLE },
+);
