@@ -1,7 +1,11 @@
 // Licences: the notices of the libraries in a bundle. Each copy of a library must come with its notice.
 
 import { readdir, readFile } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
+
+/** A package can keep the notices of the libraries inside it in a subfolder. @param {string} path */
+const isNotice = (path) =>
+  /^(licen[cs]e|copying|notice)($|[._-])/i.test(basename(path)) && !path.includes("node_modules");
 
 /**
  * Returns name, version and licence text of each package that has one of these files. Fails if a package has no such text.
@@ -18,7 +22,7 @@ export async function licencesOf(web, inputs) {
     [...new Set(packages)].sort().map(async (path) => {
       const folder = join(web, path);
       const { name, version } = JSON.parse(await readFile(join(folder, "package.json"), "utf8"));
-      const files = (await readdir(folder)).filter((file) => /^(licen[cs]e|copying|notice)/i.test(file)).sort();
+      const files = (await readdir(folder, { recursive: true })).filter(isNotice).sort();
       if (!files.length) throw new Error(`the package ${name} has no licence file`);
       const texts = await Promise.all(files.map(async (file) => (await readFile(join(folder, file), "utf8")).trim()));
       return `${name} ${version}\n\n${texts.join("\n\n")}\n`;

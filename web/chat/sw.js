@@ -10,10 +10,10 @@ const { FILES } = /** @type {{ FILES: Record<string, string> }} */ (/** @type {u
 const PAGE = "/chat/";
 FILES[PAGE] = FILES["/chat/index.html"] ?? "";
 delete FILES["/chat/index.html"];
-// A user needs the emoji in one language, which the browser caches with its first use. English is the fallback.
-for (const path of Object.keys(FILES)) if (/\/emoji-(?!en-).*\.json$/.test(path)) delete FILES[path];
-// Only senders of videos need this large library.
-for (const path of Object.keys(FILES)) if (path.includes("/video-compression-")) delete FILES[path];
+
+/** Large files that few users need. The browser caches them with their first use. English emoji are the fallback. */
+const ON_DEMAND = /\/(emoji-(?!en-).*\.json$|video-compression-|pdf-worker-)/;
+for (const path of Object.keys(FILES)) if (ON_DEMAND.test(path)) delete FILES[path];
 
 /** Folder of the bundled files. */
 const ASSETS = "/chat/assets/";

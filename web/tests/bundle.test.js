@@ -80,6 +80,7 @@ test("each library has its licence in the bundle", async () => {
     Object.keys(dependencies).filter((name) => !listed.includes(name)),
     ["esbuild"],
   );
+  assert.match(await read("chat/licences.txt"), /Brotli Authors/, "a library inside unpdf");
 });
 
 test("rare screens and their libraries load with their first use", async () => {

@@ -2,7 +2,7 @@
 
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { extensionOf } from "./media-files.js";
+import { extensionOf, thumbAddress } from "./media-files.js";
 
 const TINTS = [
   { tint: 0, extensions: /^PDF$/ },
@@ -21,4 +21,9 @@ export function fileTile(file) {
   const tint = TINTS.find(({ extensions }) => extensions.test(extension))?.tint ?? OTHER_TINT;
   const attributes = { class: `file-tile tint-${tint}`, "aria-hidden": "true", "data-type": extension };
   return el("span", attributes, !extension && icon("file"));
+}
+
+/** Returns the picture of a document's first page, if the file has one. @param {{ thumb?: string }} file */
+export function filePage(file) {
+  return file.thumb ? el("img", { class: "file-page", alt: "", src: thumbAddress(file) }) : undefined;
 }

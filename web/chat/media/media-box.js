@@ -1,7 +1,7 @@
 // Files of a message: an album of pictures, a recording, or a file with its name.
 
 import { el } from "../ui/element.js";
-import { fileTile } from "./file-tile.js";
+import { filePage, fileTile } from "./file-tile.js";
 import { factsOf, saveFile } from "./media-files.js";
 import { MediaPicture } from "./media-picture.js";
 import { inOrder, linesOf } from "../messages/message-blocks.js";
@@ -108,6 +108,7 @@ export class MediaBox extends HTMLElement {
     if (isSending) setPart(mark, message.progress);
     const name = file.name ?? t("File");
     this.replaceChildren(
+      filePage(file) ?? "",
       el(
         "div",
         { class: "file" },

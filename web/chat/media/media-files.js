@@ -56,7 +56,7 @@ export async function loadAddress(chat, message, options) {
 /**
  * Address of the small picture that is a part of the message.
  *
- * @param {MediaFile} file
+ * @param {Pick<MediaFile, "thumb">} file
  */
 export function thumbAddress({ thumb }) {
   if (!thumb) return undefined;

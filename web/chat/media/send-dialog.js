@@ -3,13 +3,14 @@
 import { visualTypeOf } from "../../client/media/visual-type.js";
 import { allowsLocation } from "./location-question.js";
 import { filesOf, chooseFiles } from "./file-input.js";
-import { fileTile } from "./file-tile.js";
+import { filePage, fileTile } from "./file-tile.js";
 import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
 import { disappearing } from "../messages/disappearing.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { extensionOf, onUnplayable, sizeOf } from "./media-files.js";
 import { mentionsIn } from "../messages/mention-list.js";
+import { pdfThumbOf } from "./pdf-thumb.js";
 import { toast } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 
@@ -35,6 +36,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
   let chosen;
   let best = false;
   let isSubmitted = false;
+  const closed = new AbortController();
 
   const title = el("h2");
   const stage = el("div", { class: "send-stage" });
@@ -128,6 +130,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
     add([...(event.dataTransfer?.files ?? [])]);
   });
   dialog.addEventListener("close", () => {
+    closed.abort();
     for (const { address } of items) URL.revokeObjectURL(address);
     dialog.remove();
   });
@@ -141,6 +144,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
       if (!items.length) item.caption = text;
       items.push(item);
       prepare(item);
+      if (extensionOf(file) === "PDF") void addPage(item);
       chosen ??= item;
     }
     show();
@@ -149,7 +153,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
   /** Makes a picture ready while the user writes the caption. @param {Item} item */
   function prepare(item) {
     const { file } = item;
-    item.ready = visualTypeOf(file) ? undefined : { file };
+    item.ready = visualTypeOf(file) ? undefined : (item.ready ?? { file });
     if (item.ready) return;
     const wanted = best;
     item.prepared = import("../../client/rookery.js")
@@ -162,6 +166,14 @@ export function openSendFiles(from, { context, files, original = false, text = "
         if (wanted === best) item.ready = ready;
         showNote();
       });
+  }
+
+  /** Adds the first page of a PDF file as its thumbnail. Sending does not wait for it. @param {Item} item */
+  async function addPage(item) {
+    const thumb = await pdfThumbOf(item.file, closed.signal);
+    if (!thumb) return;
+    item.ready = { file: item.file, thumb };
+    if (item === chosen) stage.replaceChildren(largePreview(item));
   }
 
   function showNote() {
@@ -280,12 +292,12 @@ export function openSendFiles(from, { context, files, original = false, text = "
 }
 
 /** @param {Item} item */
-function largePreview({ file, address }) {
+function largePreview({ file, address, ready }) {
   const card = () =>
     el(
       "div",
       { class: "file-card" },
-      fileTile(file),
+      (ready && filePage(ready)) ?? fileTile(file),
       el("b", { text: file.name || t("File"), dir: "auto" }),
       el("small", { text: [sizeOf(file.size), extensionOf(file)].filter(Boolean).join(" · ") }),
     );

@@ -120,13 +120,14 @@ test("the page and its files come from the cache, and calls of the API do not", 
   for (const path of ["/v1/profile", "/chat/demo.json"]) assert.equal(await tell("fetch", get(path)), undefined, path);
 });
 
-test("emoji in other languages and the video library are not stored in advance", async () => {
+test("emoji in other languages and the libraries for videos and PDF files are not stored in advance", async () => {
   const { served, fetched, start } = browser();
   Object.assign(served, {
     "/chat/index.html": "a",
     "/chat/assets/emoji-en-A.json": "b",
     "/chat/assets/emoji-es-A.json": "c",
     "/chat/assets/video-compression-A.js": "d",
+    "/chat/assets/pdf-worker-A.js": "e",
   });
   await start(served)("install");
   assert.deepEqual(fetched.sort(), ["/chat/", "/chat/assets/emoji-en-A.json"]);

@@ -107,9 +107,9 @@ async function encode(source, side, quality) {
   return canvas.convertToBlob({ type: "image/jpeg", quality });
 }
 
-/** @param {Source} source */
-async function thumbOf(source) {
-  for (let side = THUMB_SIDE, quality = 0.6; side >= 16; side = Math.floor(side / 1.4), quality = 0.4) {
+/** @param {Source} source @param {number} [sideMax] */
+export async function thumbOf(source, sideMax = THUMB_SIDE) {
+  for (let side = sideMax, quality = 0.6; side >= 16; side = Math.floor(side / 1.4), quality = 0.4) {
     const thumb = await encode(source, side, quality);
     if (thumb.size <= THUMB_MAX) return toBase64url(new Uint8Array(await thumb.arrayBuffer()));
   }

@@ -1,0 +1,54 @@
+// Browser test of the picture that shows the first page of a PDF file.
+
+import assert from "node:assert/strict";
+import { buffer as readAll } from "node:stream/consumers";
+import { attach } from "../support/attachments.js";
+import { AXE, checkAccessibility } from "../support/axe.js";
+import { browserTest, makeContacts, messages, talkTo } from "../support/browser.js";
+
+const pdf = (name, buffer) => ({ name, mimeType: "application/pdf", buffer });
+
+async function print(visit, html) {
+  const page = await (await visit.profile()).newPage();
+  await page.setContent(html);
+  return page.pdf().finally(() => page.close());
+}
+
+async function countRedPixels(image) {
+  await image.decode();
+  const context = new OffscreenCanvas(200, 100).getContext("2d");
+  context.drawImage(image, 0, 0, 200, 100);
+  const { data } = context.getImageData(0, 0, 200, 100);
+  return data.filter((red, at) => at % 4 === 0 && red > 200 && data[at + 1] < 80).length;
+}
+
+browserTest("a PDF file arrives unchanged, with its first page if the sender can draw one", async (visit) => {
+  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+  await makeContacts(ann, bob);
+  await bob.addInitScript({ path: AXE });
+  await bob.reload();
+  await Promise.all([talkTo(ann, visit.user("bob")), talkTo(bob, visit.user("ann"))]);
+  const workersOfBob = [];
+  bob.on("worker", (worker) => workersOfBob.push(worker.url()));
+  const files = [
+    pdf("damaged.pdf", Buffer.from("%PDF-1.7 and no more")),
+    pdf("blank.pdf", await print(visit, "")),
+    pdf("Menu.PDF", await print(visit, '<b style="font-size: 200px; color: red">MENU</b>')),
+  ];
+
+  const dialog = await attach(ann, "File", files);
+  await dialog.getByRole("button", { name: "Menu.PDF", exact: true }).click();
+  await dialog.locator(".file-page").waitFor();
+  await dialog.getByRole("button", { name: "Send", exact: true }).click();
+
+  const rowOf = (name) => messages(bob).filter({ hasText: name });
+  for (const { name, buffer } of files) {
+    const download = bob.waitForEvent("download");
+    await rowOf(name).getByRole("button", { name: "Save", exact: true }).click();
+    assert.deepEqual(await readAll(await (await download).createReadStream()), buffer, name);
+  }
+  assert.ok((await rowOf("Menu.PDF").locator(".file-page").evaluate(countRedPixels)) > 1_000);
+  assert.equal(await bob.locator(".file-page").count(), 1);
+  assert.doesNotMatch(workersOfBob.join(), /pdf/);
+  await checkAccessibility(bob, "first page of a PDF file");
+});
