@@ -2,7 +2,7 @@
 
 import { readInWorker } from "./worker/request.js";
 import { ArchiveError, listZip, unzip } from "./zip-reader.js";
-import { MARKS } from "./whatsapp-lines.js";
+import { MARKS } from "./whatsapp/lines.js";
 import { t } from "../i18n/translation.js";
 
 /** @import { Answers, Archive, Source } from "./archive.js" */

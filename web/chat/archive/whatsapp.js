@@ -4,10 +4,10 @@ import { datesOf } from "./chat-dates.js";
 import { Tally } from "./tally.js";
 import { nameFor } from "./text-file.js";
 import { wordsOf } from "./time-stamp.js";
-import { pastedEntries, withAuthors } from "./whatsapp-authors.js";
-import { entriesOf, MARKS } from "./whatsapp-lines.js";
-import { hasNotePhrase, isNote, isWholeNote } from "./whatsapp-notes.js";
-import { DELETED, EDITED, FILE_LABEL, OMITTED } from "./whatsapp-phrases.js";
+import { pastedEntries, withAuthors } from "./whatsapp/authors.js";
+import { entriesOf, MARKS } from "./whatsapp/lines.js";
+import { hasNotePhrase, isNote, isWholeNote } from "./whatsapp/notes.js";
+import { DELETED, EDITED, FILE_LABEL, OMITTED } from "./whatsapp/phrases.js";
 
 /** @import { Answers, Archive, ArchivedMessage, Source } from "./archive.js" */
 

@@ -1,9 +1,9 @@
 // Lines of a WhatsApp export: finds the time stamps that begin its entries.
 
-import { stampOf, withAsciiDigits } from "./time-stamp.js";
+import { stampOf, withAsciiDigits } from "../time-stamp.js";
 
-/** @import { Tally } from "./tally.js" */
-/** @import { Stamp } from "./time-stamp.js" */
+/** @import { Tally } from "../tally.js" */
+/** @import { Stamp } from "../time-stamp.js" */
 
 /**
  * Message or note.

@@ -1,10 +1,10 @@
 // Authors in a WhatsApp export. A colon ends the name, but names, texts and notes can contain colons, too.
 
-import { DAY } from "./calendars.js";
-import { MARKS } from "./whatsapp-lines.js";
-import { MEMBER_VERB, NOTE_PHRASE, PERSONAL } from "./whatsapp-phrases.js";
+import { DAY } from "../calendars.js";
+import { MARKS } from "./lines.js";
+import { MEMBER_VERB, NOTE_PHRASE, PERSONAL } from "./phrases.js";
 
-/** @import { Entry } from "./whatsapp-lines.js" */
+/** @import { Entry } from "./lines.js" */
 /** @typedef {{ from: string, body: string, isUncertain?: boolean, mayBeDividedNote?: boolean }} Authored */
 
 const AUTHOR = /^(.{1,200}?):(?: |(?=\s|$|\u200e))/;

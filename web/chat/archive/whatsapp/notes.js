@@ -1,10 +1,10 @@
 // Notes in a WhatsApp export: tells the texts of WhatsApp from texts of people that have the same phrases.
 
-import { wordsOf } from "./time-stamp.js";
-import { MARKS } from "./whatsapp-lines.js";
-import { LONG_NOTE, MEMBER_VERB, NOTE_ENDING, NOTE_PHRASE, NOTE_WORDS, PERSONAL } from "./whatsapp-phrases.js";
+import { wordsOf } from "../time-stamp.js";
+import { MARKS } from "./lines.js";
+import { LONG_NOTE, MEMBER_VERB, NOTE_ENDING, NOTE_PHRASE, NOTE_WORDS, PERSONAL } from "./phrases.js";
 
-/** @import { Authored } from "./whatsapp-authors.js" */
+/** @import { Authored } from "./authors.js" */
 
 const QUOTATION = /["“„«「].*["“”»」]/;
 const LOWERCASE_WORD = /(?<![\p{L}\p{M}'’-])\p{Ll}[\p{L}\p{M}]*/gu;
