@@ -54,7 +54,8 @@ export interface Archive {
 }
 
 /** `import-warnings.js` explains each kind. */
-export type WarningKind = "unread" | "joined" | "undated" | "marked" | "author" | "partial" | "encoding" | "unused";
+export type WarningKind =
+  "unread" | "joined" | "pasted" | "undated" | "marked" | "author" | "partial" | "encoding" | "unused";
 
 export interface DateQuestion {
   /** Time stamp of the export. */

@@ -16,6 +16,12 @@ const TEXTS = {
     t("{count, plural, one {# line with another form of date} other {# lines with another form of date}}", { count }),
     t("Such lines stay part of the message before them."),
   ],
+  pasted: (count) => [
+    t("{count, plural, one {# line may be part of another message} other {# lines may be part of other messages}}", {
+      count,
+    }),
+    t("Such texts are imported as messages."),
+  ],
   undated: (count) => [
     t("{count, plural, one {# unreadable date} other {# unreadable dates}}", { count }),
     t("Such messages get the time of a message beside them, or the day that you enter."),

@@ -88,7 +88,8 @@ export function readWhatsApp(text, { name = "", files = new Map(), now = Date.no
     if (!hasPhrase) fallbackId ||= id;
     if (content.isMissing) tally.missing++;
     if (mayBeNote || content.mayBePlaceholder || authored.mayBeDividedNote) tally.warn("marked", line);
-    if (authored.isUncertain || pasted.has(index)) tally.warn("author", line);
+    if (authored.isUncertain) tally.warn("author", line);
+    if (pasted.has(index)) tally.warn("pasted", line);
     if (unread.has(index)) tally.warn("undated", line);
     if (texts[index].includes("\ufffd")) tally.warn("partial", line);
   }

@@ -365,14 +365,14 @@ test("a note that a colon divides gives a warning", () => {
   assert.deepEqual(read(android("Ann: hi", "Ann: Bob left", "Kim: I left", "Lee: just added salt")).warnings, {});
 });
 
-test("a line that may be pasted gives a warning about its author", () => {
+test("a line that may be pasted gives a warning", () => {
   for (const line of [
     "20/11/2020, 10:00 - Bob: old",
     "31/12/2020, 20:00 - Party: at the lake",
     "28.12.2020 20:00 - Party: at the lake",
   ]) {
     const { warnings } = read(android("Bob: a", `Ann: see\n${line}`, "Bob: b", "Ann: c"));
-    assert.deepEqual(warnings, { author: { count: 1, examples: [line] } });
+    assert.deepEqual(warnings, { pasted: { count: 1, examples: [line] } });
   }
   const late = android("Ann: a\n20/11/2019, 10:00 - Ann added Bob\n28/12/2020, 09:00 - Bob: late", "Ann: b");
   assert.deepEqual(read(late).warnings, {});
