@@ -14,7 +14,7 @@ import { isUnreadable } from "../messages/message-text.js";
 import { indexOf, RowWindow } from "./row-window.js";
 import { ScrollPlace } from "./scroll-place.js";
 import { skeleton } from "../ui/placeholders.js";
-import { toast } from "../ui/toast.js";
+import { reasonOf, toast } from "../ui/toast.js";
 import { FloatingDay, keepAvatarInView } from "./scroll-marks.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -384,9 +384,8 @@ export class MessageList extends LiveElement {
           this.#place.keep(() => this.#render());
         } else if (this.isConnected) this.#scrolled();
       },
-      () => {
-        const text = t("Without a connection, only messages on this device are shown.");
-        this.#placeholder.replaceChildren(el("div", { class: "change-line" }, el("span", { text })));
+      (error) => {
+        this.#placeholder.replaceChildren(el("div", { class: "change-line" }, el("span", { text: reasonOf(error) })));
         // The next scrolling tries again, or an empty list itself.
         setTimeout(() => {
           this.#loading = false;

@@ -156,7 +156,7 @@ browserTest(
     await enterPassword(page, ann.user);
     await ready(page);
     await page.goto(`${visit.url}/chat/#u:${ann.user}`);
-    const notice = page.getByText("Without a connection, only messages on this device are shown.");
+    const notice = page.getByText("This needs a connection. Try again later.");
     await notice.waitFor();
     assert.equal(await page.locator("message-list .skeleton").count(), 0);
     await checkAccessibility(page, "chat without a connection");
