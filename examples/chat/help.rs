@@ -25,7 +25,7 @@ pub(super) const HELP: &[&str] = &[
     "/recover CODE                      approve this device and open your backup with a code",
     "/history                           show earlier messages from your backup; again for more",
     "/backup · /backup replace          save now and show the size, or give up an unreadable backup",
-    "/anew                              begin anew if all your devices and codes are lost",
+    "/anew                              start over if all your devices and codes are lost",
     "/name TEXT                         set the name that other users see",
     "/delete                            delete your newest message for everyone",
     "/vanish SECONDS TEXT               send a message that disappears after this time",
