@@ -9,7 +9,7 @@ export function startWorker({ href }) {
     policy ??= /** @type {any} */ (globalThis).trustedTypes?.createPolicy("rookery", { createScriptURL: String });
     return new Worker(policy?.createScriptURL(href) ?? href, { type: "module" });
   } catch {
-    // The caller then does the work in its own thread.
+    // Each caller has a way to go on without the worker.
     return undefined;
   }
 }
