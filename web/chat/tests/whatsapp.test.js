@@ -382,3 +382,21 @@ test("a name that reaches beyond a wide colon gives a warning", () => {
   const { warnings } = read(android("李：你好", "李：PS: hi", "公司：王: hi"));
   assert.deepEqual(warnings.author?.examples, [android("李：PS: hi")]);
 });
+
+test("a sentence that goes on after the phrase of a note is kept, in all scripts", () => {
+  const texts = [
+    "我觉得端到端加密很重要，明天再聊",
+    "これはエンドツーエンドですね",
+    "Our messages on Signal are end-to-end encrypted so move there",
+    "Video call, 5 minutes from now, bring the contract",
+  ];
+  const notes = ["消息和通话都进行端到端加密。", "Video call, 1 hr 5 min"];
+  const archive = read(iphone(...[...notes, ...texts].map((text) => `Ann: \u200e${text}`)));
+  assert.deepEqual([said(archive), archive.notes], [texts.map((text) => `Ann|${text}`), notes.length]);
+});
+
+test("the warning names the pasted line, also after a long pause", () => {
+  const line = "20/11/2020, 10:00 - Bob: old";
+  const { warnings } = read(`13/10/2020, 10:00 - Bob: a\n${android(`Ann: see\n${line}`, "Bob: b")}`);
+  assert.deepEqual(warnings.pasted?.examples, [line]);
+});

@@ -62,7 +62,7 @@ export function pastedEntries(entries, all, times) {
   for (const [place, index] of written.entries()) {
     const previous = written[place - 1];
     if (!place || times[index] >= times[previous] - DAY) continue;
-    const isPreviousAhead = times[index] >= times[written[place - 2]];
+    const isPreviousAhead = times[index] >= times[written[place - 2]] && times[written[place + 1]] < times[previous];
     pasted.add(isPreviousAhead ? previous : index);
   }
   return pasted;

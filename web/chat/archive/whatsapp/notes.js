@@ -32,6 +32,8 @@ export function hasNotePhrase({ from, body }) {
 export function isWholeNote({ from, body }, nameWords) {
   const line = body.replace(NOTE_ENDING, "").replace(MARKS, "");
   if (LONG_NOTE.test(line)) return true;
+  // A script without capital letters does not tell names from other words.
+  if (/\p{Lo}/u.test(NOTE_PHRASE.exec(line)?.[0] ?? "")) return false;
   const namesAuthor = !wordsOf(from) || ` ${wordsOf(line)} `.includes(` ${wordsOf(from)} `);
   if (!namesAuthor && !NOTE_PHRASE.test(line)) return false;
   const words = line.replace(QUOTATION, "").replace(NOTE_PHRASE, " ").replace(MEMBER_VERB, " ").match(LOWERCASE_WORD);

@@ -61,13 +61,15 @@ export const MEMBER_VERB = anyOf([
 
 /** Fixed parts of notes whose further wording differs between releases of WhatsApp. */
 export const LONG_NOTE = anyOf([
-  "^(\\S+ ){0,3}(messag[ei]s?|mensajes|mensagens|nachrichten|berichten|pesan|mesajlar|сообщения),? .{30}",
+  "^(\\S+ ){0,3}(messag[ei]s?|mensajes|mensagens|nachrichten|berichten|pesan|mesajlar|сообщения) (and|to this|you send|y|e|et|und|en|dan|ve|и) .{25}",
+  "^([消信訊]息[和与與及]通[话話]|メッセージと通話|메시지와 통화|मैसेज और कॉल|الرسائل والمكالمات)",
   "^(your security code|deine sicherheitsnummer|(cambió )?tu código de seguridad|votre code de sécurité)",
   "changed this group.s settings|turned on disappearing messages[.] |se unió .*enlace",
 ]);
 
 /** Hint or length of a call at the end of a note. */
-export const NOTE_ENDING = /[.,]\s(?:\u200e.*|(?:Tap|Click) to .*|Tippe.*|Zum .*|No answer|\d+\s(?:se[ck]|min|hr).*)$/;
+export const NOTE_ENDING =
+  /[.,]\s(?:\u200e.*|(?:Tap|Click) to .*|Tippe.*|Zum .*|No answer|(?:\d+\s(?:se[ck]|min|hr)\w*\.?\s?)+(?:•.*)?)$/;
 
 /** Words that notes have besides their phrase. */
 export const NOTE_WORDS = new Set(
