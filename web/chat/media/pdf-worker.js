@@ -15,11 +15,21 @@ const ownerDocument = /** @type {any} */ ({
   createElement: () => new OffscreenCanvas(1, 1),
 });
 
+/** SVG filters need a document. Without them, PDF.js computes shadows and other soft masks from the pixels. */
+class NoFilters {
+  addFilter = () => "none";
+  addAlphaFilter = () => "none";
+  addLuminosityFilter = () => "none";
+  addKnockoutFilter = () => "none";
+  destroy() {}
+}
+
 /** @param {Blob} file */
 async function drawThumb(file) {
   const pdf = await getDocument({
     data: await file.arrayBuffer(),
     ownerDocument,
+    FilterFactory: NoFilters,
     maxImageSize: IMAGE_PIXELS_MAX,
     useWasm: false,
     verbosity: VerbosityLevel.ERRORS,

@@ -6,12 +6,15 @@ import { attach } from "../support/attachments.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
 import { browserTest, makeContacts, messages, talkTo } from "../support/browser.js";
 
+/** The shadow becomes a soft mask in the PDF file. */
+const MENU = '<b style="font-size: 200px; color: red; box-shadow: 0 8px 30px navy">MENU</b>';
+
 const pdf = (name, buffer) => ({ name, mimeType: "application/pdf", buffer });
 
 async function print(visit, html) {
   const page = await (await visit.profile()).newPage();
   await page.setContent(html);
-  return page.pdf().finally(() => page.close());
+  return page.pdf({ printBackground: true }).finally(() => page.close());
 }
 
 async function countRedPixels(image) {
@@ -33,7 +36,7 @@ browserTest("a PDF file arrives unchanged, with its first page if the sender can
   const files = [
     pdf("damaged.pdf", Buffer.from("%PDF-1.7 and no more")),
     pdf("blank.pdf", await print(visit, "")),
-    pdf("Menu.PDF", await print(visit, '<b style="font-size: 200px; color: red">MENU</b>')),
+    pdf("Menu.PDF", await print(visit, MENU)),
   ];
 
   const dialog = await attach(ann, "File", files);
