@@ -25,5 +25,5 @@ export function fileTile(file) {
 
 /** Returns the picture of a document's first page, if the file has one. @param {{ thumb?: string }} file */
 export function filePage(file) {
-  return file.thumb ? el("img", { class: "file-page", alt: "", src: thumbAddress(file) }) : undefined;
+  return file.thumb ? el("img", { class: "file-page", alt: "", src: thumbAddress(file), draggable: false }) : undefined;
 }
