@@ -106,9 +106,10 @@ export class MediaBox extends HTMLElement {
       else void this.#save(chat, message, mark);
     });
     if (isSending) setPart(mark, message.progress);
+    const isPhoto = file.type.startsWith("image/");
     const name = file.name ?? t("File");
     this.replaceChildren(
-      filePage(file) ?? "",
+      (!isPhoto && filePage(file)) || "",
       el(
         "div",
         { class: "file" },
@@ -118,7 +119,7 @@ export class MediaBox extends HTMLElement {
           { class: "file-text" },
           el("b", { dir: "auto", title: name, text: name }),
           el("small", { text: factsOf(file) }),
-          file.type.startsWith("image/") ? el("small", { text: t("This photo cannot be shown here.") }) : null,
+          isPhoto ? el("small", { text: t("This photo cannot be shown here.") }) : null,
         ),
         mark,
       ),
