@@ -92,3 +92,16 @@ browserTest("only its own QR code approves a device, and the digits replace a mi
   await ann.keyboard.type(`${tablet.digits}\n`);
   await approval(tablet.page).waitFor({ state: "detached" });
 });
+
+browserTest("typed digits stay while the list of waiting devices changes", async (visit) => {
+  const ann = await visit.register(await openPage(visit), "Ann");
+  const laptop = await newDevice(visit);
+  await press(ann, "Approve it");
+  const fields = ann.getByRole("textbox", { name: /^Digits of/ });
+  await fields.pressSequentially(laptop.digits.slice(0, 4));
+  await newDevice(visit);
+  await fields.nth(1).waitFor();
+  assert.equal(await ann.locator("input:focus").inputValue(), laptop.digits.slice(0, 4));
+  await ann.keyboard.type(`${laptop.digits.slice(4)}\n`);
+  await approval(laptop.page).waitFor({ state: "detached" });
+});

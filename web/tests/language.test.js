@@ -258,7 +258,7 @@ async function visitApproval(ann, laptop, visit) {
   await ann.waitForFunction(() => document.querySelector("qr-scanner video")?.videoWidth);
   await see(ann, "Devices");
   await click(ann, "Stop scanning");
-  await field(ann, "Digits of .*").fill("1".repeat(24));
+  await field(ann, "Digits of .*").pressSequentially("1".repeat(24));
   await click(ann, "Approve");
   await ann.getByText(/not the digits/).waitFor();
 }

@@ -78,6 +78,12 @@ export class ApprovalForm {
     );
   }
 
+  /** Takes over the digits of the form that this one replaces. @param {ApprovalForm} earlier */
+  copyDigits(earlier) {
+    this.#input.value = earlier.#input.value;
+    this.#formatDigits();
+  }
+
   async #toggleScanner() {
     this.#showError("");
     if (this.#viewfinder.firstChild) return this.#showScanner(undefined);

@@ -16,6 +16,8 @@ export class DeviceApproval extends LiveElement {
   /** Set before the element is connected. @type {import("../../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
   #shown = "";
+  /** Latest form of each device. @type {Map<string, ApprovalForm>} */
+  #forms = new Map();
 
   connectedCallback() {
     this.watch(encryption, (running) => {
@@ -30,7 +32,7 @@ export class DeviceApproval extends LiveElement {
   #show(running) {
     const { state, digits = "", reason = "" } = running.device.value;
     const asking = state === "active" ? requests.value : [];
-    // Entered digits stay while other values change.
+    // A running scanner stays while other values change.
     const shown = JSON.stringify([state, digits, reason, asking, state === "waiting" && running.spares.value.list]);
     if (shown === this.#shown) return;
     this.#shown = shown;
@@ -126,7 +128,11 @@ export class DeviceApproval extends LiveElement {
   /** @param {Encryption} running @param {import("./device-code.js").Request} request */
   #requestForm(running, request) {
     const refuse = () => void this.#refuse(request.device, request.name);
-    return new ApprovalForm(running, this.chat.me.value?.user ?? "", request, refuse).element;
+    const form = new ApprovalForm(running, this.chat.me.value?.user ?? "", request, refuse);
+    const earlier = this.#forms.get(request.device);
+    if (earlier) form.copyDigits(earlier);
+    this.#forms.set(request.device, form);
+    return form.element;
   }
 
   /** @param {string} device @param {string} name */
