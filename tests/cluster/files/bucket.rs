@@ -13,7 +13,9 @@ use testkit::cluster::Cluster;
 use testkit::cluster::ports::Block;
 use testkit::deadline::eventually;
 
-use crate::files::transfers::{File, MIB, ask, copies, create, offset, patch, upload};
+use crate::files::transfers::{
+    File, MIB, ask, copies, create, offset, patch, resume, stored_offset, upload,
+};
 use crate::operations::backup::{done, serves_files, uploads};
 use crate::program_under_test::ROOKERY;
 
@@ -88,11 +90,8 @@ async fn files_are_in_the_bucket_and_uploads_continue_through_another_node() {
     let first = patch(&format!("{a}{path}"), &ann, 0, large.bytes.slice(..10 * MIB)).await;
     assert_eq!((first.status, offset(&first)), (204, 10 * MIB), "{first:?}");
     cluster.kill9("a");
-    let head = ask(Method::HEAD, &format!("{b}{path}"), &ann, &[], Bytes::new()).await;
-    assert_eq!((head.status, offset(&head)), (200, 10 * MIB));
-    let last = patch(&format!("{b}{path}"), &ann, 10 * MIB, large.bytes.slice(10 * MIB..)).await;
-    assert_eq!(last.status, 204, "{last:?}");
-    let id = last.headers["media-id"].to_str().unwrap();
+    assert_eq!(stored_offset(&format!("{b}{path}"), &ann).await, 10 * MIB);
+    let id: &str = &resume(&format!("{b}{path}"), &ann, &large, 10 * MIB).await;
     let url = format!("{c}/v1/media/{id}?redirect=false");
     let through_node = ask(Method::GET, &url, &eve, &[], Bytes::new()).await;
     assert!(through_node.status == 200 && through_node.bytes == large.bytes);

@@ -66,12 +66,22 @@ pub(crate) async fn ask(
     headers: &[(&str, &str)],
     body: Bytes,
 ) -> Answer {
+    web::send(request(method, url, user, headers, body)).await.unwrap()
+}
+
+fn request(
+    method: Method,
+    url: &str,
+    user: &User,
+    headers: &[(&str, &str)],
+    body: Bytes,
+) -> Request<Full<Bytes>> {
     let mut request = Request::builder().method(method).uri(url);
     request = request.header("authorization", format!("Bearer {}", user.token));
     for (name, value) in headers {
         request = request.header(*name, *value);
     }
-    web::send(request.body(Full::new(body)).unwrap()).await.unwrap()
+    request.body(Full::new(body)).unwrap()
 }
 
 /// Starts the upload of an encrypted file. Returns its path and the offset.
@@ -90,9 +100,45 @@ pub(crate) fn offset(answer: &Answer) -> usize {
 
 /// Sends bytes of an upload.
 pub(crate) async fn patch(url: &str, user: &User, offset: usize, bytes: Bytes) -> Answer {
+    web::send(patch_request(url, user, offset, bytes)).await.unwrap()
+}
+
+fn patch_request(url: &str, user: &User, offset: usize, bytes: Bytes) -> Request<Full<Bytes>> {
     let offset = offset.to_string();
     let kind = ("content-type", "application/offset+octet-stream");
-    ask(Method::PATCH, url, user, &[kind, ("upload-offset", &offset)], bytes).await
+    request(Method::PATCH, url, user, &[kind, ("upload-offset", &offset)], bytes)
+}
+
+/// Waits until a node names the offset of an upload.
+pub(crate) async fn stored_offset(url: &str, user: &User) -> usize {
+    let stored = eventually("the node should find the upload", || async {
+        let answer = ask(Method::HEAD, url, user, &[], Bytes::new()).await;
+        (answer.status == 200).then(|| offset(&answer))
+    });
+    stored.await
+}
+
+/// Completes an upload after the death of a node, and returns its id. The first `stored` bytes are
+/// never sent again.
+///
+/// Bytes of the dead node can still arrive and move the offset (409), and its shards can still lack
+/// a leader (503).
+pub(crate) async fn resume(url: &str, user: &User, file: &File, stored: usize) -> String {
+    let id = eventually("the upload should end through another node", || async {
+        let mut answer = ask(Method::HEAD, url, user, &[], Bytes::new()).await;
+        if answer.status == 200 && !answer.headers.contains_key("media-id") {
+            let from = offset(&answer);
+            assert!(from >= stored, "the offset fell from {stored} to {from}");
+            // A node closes the connection after it has refused a large body.
+            let rest = patch_request(url, user, from, file.bytes.slice(from..));
+            answer = web::send(rest).await.ok()?;
+            assert!(matches!(answer.status, 204 | 409 | 503), "{answer:?}");
+        }
+        let id = answer.headers.get("media-id");
+        assert!(id.is_some() || matches!(answer.status, 409 | 503), "{answer:?}");
+        Some(id?.to_str().unwrap().to_owned())
+    });
+    id.await
 }
 
 /// Uploads an encrypted file in one piece and returns its id.
@@ -163,16 +209,10 @@ async fn an_upload_continues_through_another_node() {
     socket.write_all(head.as_bytes()).await.unwrap();
     socket.write_all(&file.bytes[10 * MIB..15 * MIB]).await.unwrap();
     cluster.kill9("a");
-    let at = eventually("another node should continue the upload", || async {
-        let answer = ask(Method::HEAD, &format!("{b}{path}"), &user, &[], Bytes::new()).await;
-        (answer.status == 200).then(|| offset(&answer))
-    });
-    let at = at.await;
+    let at = stored_offset(&format!("{b}{path}"), &user).await;
     assert!((10 * MIB..=15 * MIB).contains(&at), "{at}");
-    let last = patch(&format!("{b}{path}"), &user, at, file.bytes.slice(at..)).await;
-    assert_eq!(last.status, 204, "{last:?}");
-    let id = last.headers["media-id"].to_str().unwrap();
-    assert_eq!(download(&c, &user, id).await.bytes, file.bytes);
+    let id = resume(&format!("{b}{path}"), &user, &file, at).await;
+    assert_eq!(download(&c, &user, &id).await.bytes, file.bytes);
 }
 
 #[tokio::test]
