@@ -93,15 +93,22 @@ browserTest("only its own QR code approves a device, and the digits replace a mi
   await approval(tablet.page).waitFor({ state: "detached" });
 });
 
-browserTest("typed digits stay while the list of waiting devices changes", async (visit) => {
+browserTest("typed digits stay while the list of waiting devices fails to load or changes", async (visit) => {
   const ann = await visit.register(await openPage(visit), "Ann");
   const laptop = await newDevice(visit);
   await press(ann, "Approve it");
   const fields = ann.getByRole("textbox", { name: /^Digits of/ });
+  await ann.getByText("You can use up to 8 devices.").waitFor();
   await fields.pressSequentially(laptop.digits.slice(0, 4));
+  await ann.locator("talk-list").evaluate(({ chat }) => {
+    chat.devices = async () => {
+      delete chat.devices;
+      throw new Error("no answer");
+    };
+  });
   await newDevice(visit);
   await fields.nth(1).waitFor();
-  assert.equal(await ann.locator("input:focus").inputValue(), laptop.digits.slice(0, 4));
+  assert.equal(await ann.evaluate(() => document.activeElement.value), laptop.digits.slice(0, 4));
   await ann.keyboard.type(`${laptop.digits.slice(4)}\n`);
   await approval(laptop.page).waitFor({ state: "detached" });
 });

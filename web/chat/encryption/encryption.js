@@ -127,13 +127,12 @@ async function open(starting, message) {
 export async function checkRequests(chat) {
   for (const ms of PAUSES_MS) {
     const asking = encryption.value?.requests.value ?? [];
-    // A failure counts as an empty list, which leads to another attempt.
-    const devices = asking.length ? await chat.devices().catch(() => []) : [];
-    const present = asking
-      .flatMap(({ device }) => devices.filter((each) => each.device === device))
-      .map(({ device, label }) => ({ device, name: label || device }));
+    // After a failure, the known devices stay: the user may be approving one of them.
+    const devices = asking.length ? await chat.devices().catch(() => undefined) : [];
+    const signedIn = devices?.map(({ device, label }) => ({ device, name: label || device })) ?? requests.value;
+    const present = asking.flatMap(({ device }) => signedIn.filter((each) => each.device === device));
     if (JSON.stringify(present) !== JSON.stringify(requests.value)) requests.set(present);
-    if (present.length === asking.length) return;
+    if (devices && present.length === asking.length) return;
     // A new device is in the list once it has connected.
     await pause(ms);
   }
