@@ -18,6 +18,8 @@ import { fullName } from "../ui/names.js";
 
 /** Ended calls whose late signals must not ring again. */
 const ENDED_MAX = 50;
+/** Key of their ids in the storage of the tab. A group goes on ringing after one member has declined or left. */
+const ENDED_KEY = "ended-calls";
 
 export class CallControl {
   #chat;
@@ -26,7 +28,7 @@ export class CallControl {
   /** @type {CallView | undefined} */
   #view;
   /** @type {Set<string>} */
-  #ended = new Set();
+  #ended = new Set(JSON.parse(sessionStorage.getItem(ENDED_KEY) ?? "[]"));
 
   /** @param {Chat} chat */
   constructor(chat) {
@@ -104,6 +106,7 @@ export class CallControl {
     this.#ended.add(id);
     const [oldest] = this.#ended;
     if (oldest && this.#ended.size > ENDED_MAX) this.#ended.delete(oldest);
+    sessionStorage.setItem(ENDED_KEY, JSON.stringify([...this.#ended]));
   }
 
   /** @param {Conv} conv @param {string} from @param {CallSignal} signal */

@@ -1,11 +1,26 @@
 // Browser tests of calls in groups, with the microphones and cameras that Chromium simulates.
 
+import assert from "node:assert/strict";
 import { open as openChat } from "../../client/tests/cluster.js";
-import { browserTest, messages } from "../support/browser.js";
+import { browserTest, messages, ready } from "../support/browser.js";
 import { call, flows, group, press, tile } from "./call-pages.js";
 import { eventually } from "../support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
+
+/** Rings until a page shows a call. Callers repeat their rings, because only connected pages get them. */
+function ring(caller, conv, page, ...calls) {
+  let n = 0;
+  return eventually(async () => {
+    for (const each of calls) await caller.signal(conv, JSON.stringify({ ...each, leg: "a", n: ++n, type: "ring" }));
+    return call(page)
+      .waitFor({ timeout: 3_000 })
+      .then(
+        () => true,
+        () => false,
+      );
+  });
+}
 
 browserTest("three people talk in a group, one leaves, and another one joins", async (visit) => {
   const [ann, bob, cem, dora] = /** @type {[Page, Page, Page, Page]} */ (
@@ -57,17 +72,7 @@ browserTest("the seventh person cannot join", async (visit) => {
     await bob.getByRole("link", { name: "Lake" }).waitFor();
     // A call with six people, as one of their devices announces it.
     const people = Object.fromEntries(["a", "b", "c", "d", "e", "f"].map((leg) => [leg, visit.user("ann")]));
-    // Callers repeat the ring, because only connected pages get it.
-    let n = 0;
-    await eventually(async () => {
-      await ann.signal(conv, JSON.stringify({ call: "1", leg: "a", n: ++n, type: "ring", video: false, people }));
-      return call(bob)
-        .waitFor({ timeout: 3_000 })
-        .then(
-          () => true,
-          () => false,
-        );
-    });
+    await ring(ann, conv, bob, { call: "1", video: false, people });
     // Bob's page has not needed the caller's profile before.
     await bob.getByText("Incoming voice call from Ann Lind").waitFor();
     await press(bob, "Accept");
@@ -76,4 +81,18 @@ browserTest("the seventh person cannot join", async (visit) => {
   } finally {
     await ann.close();
   }
+});
+
+browserTest("a declined call does not ring again after a reload", async (visit) => {
+  const [bob, ann] = [await visit.join("Bob"), await visit.plainClient("Ann")];
+  const { conv } = await ann.createGroup("Lake", [visit.user("bob")]);
+  await bob.getByRole("link", { name: "Lake" }).waitFor();
+  const declined = { call: "1", video: false, people: { a: visit.user("ann") } };
+  await ring(ann, conv, bob, declined);
+  await press(bob, "Decline");
+  await bob.reload();
+  await ready(bob);
+  // A page rings for one call at a time, so the second call is a marker.
+  await ring(ann, conv, bob, declined, { ...declined, call: "2", video: true });
+  assert.match(await call(bob).textContent(), /Incoming video call/);
 });
