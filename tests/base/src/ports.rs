@@ -10,9 +10,10 @@ use rand::Rng;
 /// Maximum number of nodes per block.
 pub const NODES_MAX: u16 = 5;
 
-/// Blocks lie below the port range that the kernel uses for outgoing connections. The ports of a
-/// block are in four rows, 100 apart, as in `rookery dev`. The fifth row has the lock.
-const FIRST: u16 = 10_000;
+/// Blocks lie above 10080, the highest port that browsers refuse, and below the range that the
+/// kernel uses for outgoing connections. The ports of a block are in four rows, 100 apart, as in
+/// `rookery dev`. The fifth row has the lock.
+const FIRST: u16 = 11_000;
 const ROWS_APART: u16 = 100;
 const LOCK_ROW: u16 = 4;
 const BLOCKS_IN_ROW: u16 = ROWS_APART / NODES_MAX;
@@ -54,7 +55,7 @@ impl Block {
             .chain(0..start)
             .filter(|first| first % BLOCKS_IN_ROW + count <= BLOCKS_IN_ROW)
             .find_map(|first| (first..first + count).map(Self::try_reserve).collect());
-        found.expect("no free ports between 10000 and 31000")
+        found.expect("no free ports between 11000 and 32000")
     }
 
     fn try_reserve(number: u16) -> Option<Self> {

@@ -8,6 +8,8 @@ import { createServer } from "node:net";
 
 /** @import { Server } from "node:net" */
 
+/** First port of the first block. Browsers and `fetch` refuse some lower ports, of which 10080 is the highest. */
+const FIRST = 11_000;
 /** Number of blocks. The last one ends below the ports that the system gives to clients. */
 const BLOCKS = 840;
 /** Distances of the ports of a block from its first one. */
@@ -15,7 +17,7 @@ const OFFSETS = [0, 100, 200, 300].flatMap((offset) => [0, 1, 2, 3, 4].map((node
 const LOCK_OFFSET = 400;
 
 /** Returns the first port of a block. @param {number} block */
-export const firstPortOf = (block) => 10_000 + Math.floor(block / 20) * 500 + (block % 20) * 5;
+export const firstPortOf = (block) => FIRST + Math.floor(block / 20) * 500 + (block % 20) * 5;
 
 /**
  * Reserves a block until `release` is called or the process ends.

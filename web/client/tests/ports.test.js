@@ -7,7 +7,13 @@ import { test } from "node:test";
 import { firstPortOf, reservePorts } from "./ports.js";
 
 test("the blocks are those of the Rust tests", () => {
-  assert.deepEqual([0, 1, 19, 20, 839].map(firstPortOf), [10_000, 10_005, 10_095, 10_500, 30_595]);
+  assert.deepEqual([0, 1, 19, 20, 839].map(firstPortOf), [11_000, 11_005, 11_095, 11_500, 31_595]);
+});
+
+test("the blocks lie between the ports that browsers refuse and those that Linux gives to clients", () => {
+  const [lastRefused, firstOfClients] = [10_080, 32_768];
+  assert.ok(firstPortOf(0) > lastRefused);
+  assert.ok(firstPortOf(839) + 400 < firstOfClients);
 });
 
 test("a block that is reserved, or has a port in use, is not given out", async () => {
