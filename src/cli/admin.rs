@@ -99,7 +99,7 @@ impl AdminClient {
                  {TOKEN}"
             )));
         };
-        let pool = http::pool().map_err(|why| Failure::new(why.to_string()))?;
+        let pool = http::Pool::new();
         // A node that starts, drains or waits to be added is the second choice.
         for url in &access.urls {
             let is_ready = |(status, _): (StatusCode, _)| status.is_success();

@@ -1,5 +1,7 @@
 //! HTTP client: requests of the commands to nodes.
 
+use std::io;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -7,13 +9,33 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
 use hyper::{Method, Request, Response, StatusCode, Uri};
-use rookery::http::client::{self, HttpsClient, KeepAlive};
+use hyper_util::client::legacy::ResponseFuture;
+use rookery::http::client::{self, HttpsClient, KeepAlive, PlainClient};
 
 /// Maximum size of a response body, in bytes.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// Client with its open connections.
-pub(crate) type Pool = HttpsClient<Full<Bytes>>;
+#[derive(Clone)]
+pub(crate) struct Pool {
+    plain: PlainClient<Full<Bytes>>,
+    /// Created by the first request for `https://`, because it needs CA certificates.
+    secure: Arc<OnceLock<HttpsClient<Full<Bytes>>>>,
+}
+
+impl Pool {
+    pub(crate) fn new() -> Self {
+        Self { plain: client::plain(KeepAlive::Default), secure: Arc::default() }
+    }
+
+    fn request(&self, request: Request<Full<Bytes>>) -> io::Result<ResponseFuture> {
+        if request.uri().scheme_str() == Some("http") {
+            return Ok(self.plain.request(request));
+        }
+        let new = client::https(KeepAlive::Default)?;
+        Ok(self.secure.get_or_init(|| new).request(request))
+    }
+}
 
 /// Reason why a request got no response.
 #[derive(Debug, thiserror::Error)]
@@ -57,12 +79,7 @@ pub(crate) async fn send(
     call: Call<'_>,
     within: Duration,
 ) -> Result<(StatusCode, Bytes), RequestError> {
-    send_by(&pool()?, base, call, within).await
-}
-
-/// Returns a client that keeps its connections open.
-pub(crate) fn pool() -> Result<Pool, RequestError> {
-    client::https(KeepAlive::Default).map_err(|error| unreachable(&error))
+    send_by(&Pool::new(), base, call, within).await
 }
 
 /// Sends a request and returns status and body. Adds `http://` if `base` has no scheme.
@@ -101,7 +118,8 @@ pub(crate) async fn open(
     }
     let body = call.body.map(|body| Bytes::from(body.to_string())).unwrap_or_default();
     let request = request.body(Full::new(body)).map_err(|_| RequestError::BadToken)?;
-    client.request(request).await.map_err(|error| unreachable(&error))
+    let response = client.request(request).map_err(|error| unreachable(&error))?;
+    response.await.map_err(|error| unreachable(&error))
 }
 
 /// Reads a whole body.

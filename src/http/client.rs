@@ -4,17 +4,20 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use hyper::body::Body;
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_rustls::{ConfigBuilderExt, HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::{Builder, Client};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
-use rustls::{ClientConfig, RootCertStore};
+use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
+
+const NO_CERTIFICATES: &str = "https needs CA certificates, and this machine has none: install the \
+    package ca-certificates, or name a file in SSL_CERT_FILE";
 
 /// Client for `https://` and `http://`, with request bodies of type `B`.
 pub type HttpsClient<B> = Client<HttpsConnector<HttpConnector>, B>;
@@ -34,13 +37,22 @@ pub enum KeepAlive {
     Default,
 }
 
-/// Returns a client that checks servers with the CA certificates of this machine.
+/// Returns a client that checks servers with the CA certificates of this machine. A process reads
+/// them once.
 ///
 /// # Errors
 /// This machine has no CA certificates.
 pub fn https<B: Body<Data: Send> + Send>(keep_alive: KeepAlive) -> io::Result<HttpsClient<B>> {
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let connector = HttpsConnectorBuilder::new().with_provider_and_native_roots(provider)?;
+    static MACHINE: OnceLock<ClientConfig> = OnceLock::new();
+    let settings = match MACHINE.get() {
+        Some(settings) => settings,
+        None => {
+            let loaded =
+                tls()?.with_native_roots().map_err(|_| io::Error::other(NO_CERTIFICATES))?;
+            MACHINE.get_or_init(|| loaded.with_no_client_auth())
+        }
+    };
+    let connector = HttpsConnectorBuilder::new().with_tls_config(settings.clone());
     Ok(builder(keep_alive).build(connector.https_or_http().enable_http1().build()))
 }
 
@@ -56,18 +68,14 @@ pub(crate) fn https_trusting<B: Body<Data: Send> + Send>(
     if roots.is_empty() {
         return Err(failed("no certificate in PEM format".to_owned()));
     }
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let settings = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(io::Error::other)?
-        .with_root_certificates(roots)
-        .with_no_client_auth();
+    let settings = tls()?.with_root_certificates(roots).with_no_client_auth();
     let connector = HttpsConnectorBuilder::new().with_tls_config(settings);
     Ok(builder(keep_alive).build(connector.https_only().enable_http1().build()))
 }
 
 /// Returns a client without encryption.
-pub(crate) fn plain<B: Body<Data: Send> + Send>(keep_alive: KeepAlive) -> PlainClient<B> {
+#[must_use]
+pub fn plain<B: Body<Data: Send> + Send>(keep_alive: KeepAlive) -> PlainClient<B> {
     builder(keep_alive).build_http()
 }
 
@@ -88,6 +96,12 @@ pub(crate) fn for_files<B: Body<Data: Send> + Send>(
     connector.set_connect_timeout(Some(connect_within));
     connector.set_nodelay(true);
     builder(keep_alive).http1_max_buf_size(buffer_max).build(connector)
+}
+
+fn tls() -> io::Result<ConfigBuilder<ClientConfig, WantsVerifier>> {
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let builder = ClientConfig::builder_with_provider(provider);
+    builder.with_safe_default_protocol_versions().map_err(io::Error::other)
 }
 
 fn builder(keep_alive: KeepAlive) -> Builder {

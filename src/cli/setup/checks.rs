@@ -6,13 +6,16 @@ use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
 use actors::clock;
+use bytes::Bytes;
+use http_body_util::Empty;
 use hyper::header::DATE;
 use rookery::config::{Config, Node};
+use rookery::http::client::{self, KeepAlive};
 use rookery::{pages, relay};
 use rustix::fs::Access;
 
 use super::{Configuration, Options};
-use crate::cli::{Failure, Outcome, http};
+use crate::cli::{Failure, Outcome};
 
 /// Maximum error of the clock, in seconds.
 const CLOCK_ERROR_MAX_S: u64 = 300;
@@ -130,7 +133,8 @@ fn port_failure(address: SocketAddr, error: &io::Error, option: &str) -> String 
 /// Returns the time of the certificate authority, in seconds since the Unix epoch. The node reports
 /// an authority that does not answer.
 async fn authority_time(config: &Config) -> Option<u64> {
-    let request = http::pool().ok()?.get(config.acme.as_ref()?.directory.parse().ok()?);
+    let client = client::https::<Empty<Bytes>>(KeepAlive::Off).ok()?;
+    let request = client.get(config.acme.as_ref()?.directory.parse().ok()?);
     let response = tokio::time::timeout(ANSWER_WITHIN, request).await.ok()?.ok()?;
     let time = httpdate::parse_http_date(response.headers().get(DATE)?.to_str().ok()?).ok()?;
     Some(time.duration_since(UNIX_EPOCH).ok()?.as_secs())
