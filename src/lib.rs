@@ -75,3 +75,6 @@ mod traffic_metrics;
 
 pub use protocol::codes;
 pub use rookery_client as client;
+
+/// Whether this program was built without `--release`. It is then several times slower.
+pub const IS_UNOPTIMISED: bool = cfg!(debug_assertions);

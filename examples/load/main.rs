@@ -186,11 +186,11 @@ fn run(arguments: Arguments) -> anyhow::Result<bool> {
     history_readers::check(&arguments)?;
     raise_file_limit();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(reach(&arguments.urls))?;
+    let unoptimised = runtime.block_on(reach(&arguments.urls))?;
     let clients = Rc::new(Clients::new(arguments)?);
     let local = LocalSet::new();
     local.block_on(&runtime, measure(Rc::clone(&clients)))?;
-    let good = clients.report()?;
+    let good = clients.report(&unoptimised)?;
     // The process ends without closing thousands of sockets one by one.
     std::process::exit(i32::from(!good));
 }
@@ -202,14 +202,18 @@ fn check(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Fails if no node answers. Prints a note for each other node without an answer, because its users
-/// connect to the next one.
-async fn reach(urls: &[String]) -> anyhow::Result<()> {
-    let asked = urls.iter().map(|url| async move {
-        let answer = http::call::<serde_json::Value>(url, Method::GET, "/healthz", None, None);
-        answer.await.err().map(|why| why.to_string())
-    });
-    let failed: Vec<String> = join_all(asked).await.into_iter().flatten().collect();
+/// Returns the unoptimised nodes. Fails if no node answers. Prints a note for each other node without
+/// an answer, because its users connect to the next one.
+async fn reach(urls: &[String]) -> anyhow::Result<Vec<String>> {
+    let ask = |url| http::call::<serde_json::Value>(url, Method::GET, "/healthz", None, None);
+    let (mut unoptimised, mut failed) = (Vec::new(), Vec::new());
+    for (url, health) in urls.iter().zip(join_all(urls.iter().map(String::as_str).map(ask)).await) {
+        match health {
+            Ok(health) if health["unoptimised"] == true => unoptimised.push(url.clone()),
+            Ok(_) => {}
+            Err(why) => failed.push(why.to_string()),
+        }
+    }
     anyhow::ensure!(
         failed.len() < urls.len(),
         "{}; start a cluster with `cargo run --release -- dev`, or name its nodes with --urls",
@@ -218,7 +222,7 @@ async fn reach(urls: &[String]) -> anyhow::Result<()> {
     for why in failed {
         eprintln!("note: {why}; its users connect to the next node");
     }
-    Ok(())
+    Ok(unoptimised)
 }
 
 async fn measure(clients: Rc<Clients>) -> anyhow::Result<()> {

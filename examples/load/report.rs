@@ -10,8 +10,8 @@ use crate::shared_state::{Clients, Counts};
 
 impl Clients {
     /// Prints the results. Returns `false` if a message was lost, duplicated, out of order or
-    /// unanswered.
-    pub(crate) fn report(&self) -> anyhow::Result<bool> {
+    /// unanswered. `unoptimised` has the addresses of the nodes that were built without `--release`.
+    pub(crate) fn report(&self, unoptimised: &[String]) -> anyhow::Result<bool> {
         let counts = self.counts.borrow();
         let lost = self.missing();
         let seconds = self.arguments.seconds;
@@ -42,6 +42,7 @@ impl Clients {
                 "disconnects": counts.reconnects, "errors": counts.errors,
                 "longest_stall_ms": counts.longest_stall.as_millis() as u64, "ok": good,
                 "put_off": counts.put_off, "longest_gap_ms": Percentiles::of(&counts.gaps),
+                "unoptimised_nodes": unoptimised,
             });
             self.report_comings(&mut report)?;
             self.report_group(&mut report, rate(counts.accepted), rate(counts.delivered));
@@ -74,6 +75,7 @@ impl Clients {
                 table(&mut text, latencies)?;
             }
             write_errors(&mut text, &counts, lost)?;
+            write_warning(&mut text, unoptimised)?;
         }
         std::io::stdout().write_all(text.as_bytes())?;
         Ok(good)
@@ -107,6 +109,17 @@ fn write_errors(text: &mut String, counts: &Counts, lost: usize) -> std::fmt::Re
     writeln!(text, "errors       {:?}", counts.errors)?;
     write!(text, "lost {lost}  duplicated {duplicated}  misordered {misordered}")?;
     writeln!(text, "  unanswered {unanswered}  repeated entries {repeated_entries}")
+}
+
+fn write_warning(text: &mut String, unoptimised: &[String]) -> std::fmt::Result {
+    if unoptimised.is_empty() {
+        return Ok(());
+    }
+    let nodes = unoptimised.join(", ");
+    writeln!(
+        text,
+        "warning: unoptimised nodes ({nodes}); for true figures, start them with --release"
+    )
 }
 
 /// Writes a table with one line for each latency.

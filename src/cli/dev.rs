@@ -126,6 +126,11 @@ impl<'a> DevCluster<'a> {
     }
 
     fn announce(&self) {
+        if rookery::IS_UNOPTIMISED {
+            eprintln!(
+                "this build is unoptimised; for full speed, use `cargo run --release -- dev`"
+            );
+        }
         if let Some(warning) = rookery::pages::warning(self.config.http.chat_files.as_deref()) {
             eprintln!("warning: {warning}");
         }

@@ -76,6 +76,12 @@ impl Options {
 
 /// Checks the machine, and carries out the missing steps.
 pub(crate) async fn run(options: Options) -> Outcome {
+    if rookery::IS_UNOPTIMISED {
+        eprintln!(
+            "warning: this build is unoptimised and several times slower; for a server, install a \
+             package or use `cargo build --release`"
+        );
+    }
     let layout = Layout::of(&options)?;
     let configuration = Configuration::prepare(&options, &layout)?;
     let was_running = first_start::is_running(&configuration).await;

@@ -32,6 +32,15 @@ pub type Ready = Arc<dyn Fn() -> Result<(), String> + Send + Sync>;
 struct HealthResponse {
     /// `ok` from `/healthz`, `ready` from `/readyz`.
     status: &'static str,
+    /// `true` if the node was built without `--release`, and so is several times slower. Otherwise missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unoptimised: Option<bool>,
+}
+
+impl HealthResponse {
+    fn new(status: &'static str) -> Json<Self> {
+        Json(Self { status, unoptimised: crate::IS_UNOPTIMISED.then_some(true) })
+    }
 }
 
 /// Routes `GET /healthz` and `GET /readyz`.
@@ -72,7 +81,7 @@ pub fn while_starting(started: watch::Receiver<Option<Router>>) -> Router {
     security(()),
 )]
 async fn healthz() -> Json<HealthResponse> {
-    Json(HealthResponse { status: "ok" })
+    HealthResponse::new("ok")
 }
 
 /// Readiness check: whether load balancers should send clients to this node.
@@ -91,7 +100,7 @@ async fn healthz() -> Json<HealthResponse> {
 )]
 async fn readyz(State(ready): State<Ready>) -> Result<Json<HealthResponse>, Problem> {
     match ready() {
-        Ok(()) => Ok(Json(HealthResponse { status: "ready" })),
+        Ok(()) => Ok(HealthResponse::new("ready")),
         Err(reason) => Err(Problem::new(Code::Unavailable, reason).after(Duration::from_secs(1))),
     }
 }

@@ -1069,6 +1069,8 @@ export type HttpGroupLinkResponse = {
 export type HealthResponse = {
   /** `ok` from `/healthz`, `ready` from `/readyz`. */
   status: string;
+  /** `true` if the node was built without `--release`, and so is several times slower. Otherwise missing. */
+  unoptimised?: boolean | null;
 };
 
 /** Address and limits of the media service. */

@@ -14,6 +14,15 @@ use crate::config::Config;
 use crate::http::{ConnectionLimit, ListenerStage, ServerSettings, TrustedProxies, bind, serve};
 use crate::rest::while_starting;
 
+/// Returns the answer of `/healthz` in this build.
+fn alive() -> serde_json::Value {
+    if cfg!(debug_assertions) {
+        json!({"status": "ok", "unoptimised": true})
+    } else {
+        json!({"status": "ok"})
+    }
+}
+
 #[tokio::test]
 async fn unknown_paths_and_methods_get_problem_documents() {
     let stage = stage();
@@ -27,7 +36,7 @@ async fn unknown_paths_and_methods_get_problem_documents() {
     let reply = stage.ask(Request::delete("/healthz").body(Body::empty()).unwrap()).await;
     reply.refuses(405, "bad_request", "method");
     let reply = stage.ask(Request::get("/healthz").body(Body::empty()).unwrap()).await;
-    assert_eq!((reply.status, reply.body), (200, json!({"status": "ok"})));
+    assert_eq!((reply.status, reply.body), (200, alive()));
     let reply = stage.ask(Request::get("/readyz").body(Body::empty()).unwrap()).await;
     assert_eq!(reply.status, 200);
 }
@@ -208,7 +217,7 @@ async fn a_starting_node_answers_health_checks_and_lets_other_requests_wait() {
     let starting = while_starting(routes);
     let get = |path: &str| Request::get(path).body(Body::empty()).unwrap();
     let health = stage.ask_of(starting.clone(), get("/healthz")).await;
-    assert_eq!((health.status, health.body), (200, json!({"status": "ok"})));
+    assert_eq!((health.status, health.body), (200, alive()));
     let ready = stage.ask_of(starting.clone(), get("/readyz")).await;
     ready.refuses(503, "unavailable", "the node is starting");
     let waiting = stage.ask_of(starting.clone(), get("/v1/openapi.json"));
