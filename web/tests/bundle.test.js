@@ -81,6 +81,7 @@ test("each library has its licence in the bundle", async () => {
     ["esbuild"],
   );
   assert.match(await read("chat/licences.txt"), /Brotli Authors/, "a library inside unpdf");
+  assert.match(await read("chat/licences.txt"), /^Source code: https:.*mediabunny/m, "its licence demands the address");
 });
 
 test("rare screens and their libraries load with their first use", async () => {
