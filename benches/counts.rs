@@ -1,7 +1,7 @@
 //! Instruction counts: measures each step of a message in instructions, independent of other load.
 //!
 //! ```text
-//! cargo bench -p rookery-benches --bench counts
+//! cargo bench -p rookery-microbenches --bench counts
 //! ```
 //!
 //! Callgrind counts this program twice for each step, with different numbers of repetitions. The

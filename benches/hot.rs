@@ -1,7 +1,7 @@
 //! Step times: measures the duration of each step of a message.
 //!
 //! ```text
-//! cargo bench -p rookery-benches --bench hot
+//! cargo bench -p rookery-microbenches --bench hot
 //! ```
 
 #![allow(missing_docs, clippy::expect_used, reason = "a benchmark")]

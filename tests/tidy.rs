@@ -466,30 +466,24 @@ fn tree(arguments: &str) -> BTreeSet<String> {
     tree.lines().map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
 }
 
+/// Cargo compiles a crate again if its features differ, and then all crates that depend on it.
 #[test]
-fn the_clients_among_the_examples_reuse_the_crates_of_the_nodes() {
-    /// Small crates with more features for the encryption.
-    const DIFFERENT: &[&str] = &[
-        "cipher",
-        "const-oid",
-        "crypto-common",
-        "curve25519-dalek",
-        "ed25519",
-        "ed25519-dalek",
-        "hybrid-array",
-        "p384",
-        "rand_chacha",
-        "rookery-client",
-    ];
-    let name = |line: &str| line.split(' ').next().unwrap_or_default().to_owned();
-    let clients = tree("--package rookery-example-chat --package rookery-example-load");
-    let clients: BTreeSet<String> = clients.iter().map(|line| name(line)).collect();
-    assert!(clients.contains("tokio") && !clients.contains("rookery"), "{clients:?}");
-    let (nodes, examples) = (tree("--edges normal,build"), tree("--edges normal,build,dev"));
-    let again = nodes.difference(&examples).filter(|line| clients.contains(&name(line)));
+fn tests_and_examples_reuse_the_crates_of_the_nodes() {
+    let mut again = Vec::new();
+    // Cargo keeps the features of build scripts and macros apart. The first pair leaves them out, so
+    // they cannot hide a difference in the same crate.
+    for edges in ["normal,no-proc-macro", "normal,build"] {
+        let nodes = tree(&format!("--edges {edges}"));
+        let tests = tree(&format!("--edges {edges},dev --workspace"));
+        assert!(nodes.len() > 100 && nodes.len() < tests.len(), "{nodes:?}");
+        again.extend(nodes.difference(&tests).cloned());
+    }
+    // Build scripts and tests use `regex` with equal features. `cargo tree` then shows it once, and
+    // hides the copy of this crate for build scripts, which lacks `dfa-build`.
+    again.retain(|line| !line.starts_with("regex-automata ") || line.contains("dfa-build"));
     check(
-        again.filter(|line| !DIFFERENT.contains(&name(line).as_str())).cloned().collect(),
-        "examples switch on more features in these crates: add them to Cargo.toml's [dependencies]",
+        again,
+        "tests switch on more features in these crates: add them to Cargo.toml's [dependencies]",
     );
 }
 
@@ -500,7 +494,7 @@ fn nodes_are_built_without_mls() {
     let found = tree.into_iter().filter(|line| line.contains("mls") || line.contains("e2ee"));
     check(
         found.collect(),
-        "keep end-to-end encryption out of the nodes, behind a feature that only clients enable",
+        "keep end-to-end encryption out of the nodes, in `rookery-client-encryption`",
     );
 }
 

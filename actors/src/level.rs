@@ -87,7 +87,7 @@
 //! - Enums grow at their end. A stored struct never changes: its successor is a new struct.
 //! - A changed rule or limit is a branch on `now.level`.
 //! - Record the samples of the level at its release. `actors/tests/levels` replays those of all
-//!   released levels, and `tests/cluster/operations/upgrade.rs` upgrades a running cluster.
+//!   released levels, and `tests/upgrades` upgrades a running cluster.
 //!
 //! # Format
 //!

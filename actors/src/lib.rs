@@ -87,8 +87,8 @@
 //!   seed.
 //! - Messages have no keys of their own on disk. A log is stored in runs of about 16 KiB.
 //! - Consensus comes from the `raft` crate.
-//! - Each node has one actor that other nodes can reach, the frame receiver. Mailbox and user
-//!   actors are local.
+//! - Other nodes call only the control actor. Nodes of releases without one reach the frame receiver
+//!   instead. Mailbox and user actors are local.
 
 pub mod archive;
 pub mod clock;

@@ -24,7 +24,7 @@
 //! | part | place |
 //! |---|---|
 //! | decisions and cryptography for Rust clients | this crate |
-//! | their requests, timers and order of sending | `client/src/encryption` |
+//! | their requests, timers and order of sending | `client/encryption/src` |
 //! | the same format for browsers, with `ts-mls` | `web/e2ee` |
 //! | its calls from the JavaScript library | `web/client/seal.js` |
 //! | approval, safety numbers and locks on the screen | `web/chat/encryption` |

@@ -5,10 +5,10 @@
 //! the same run also measures it.
 //!
 //! ```text
-//! cargo run --release --example bench -- --all
-//! cargo run --release --example bench -- --all --quick
-//! cargo run --release --example bench -- --only throughput,idle --runs 5
-//! cargo run --release --example bench -- --only accounts --accounts 10000,100000
+//! cargo run --release -p rookery-bench -- --all
+//! cargo run --release -p rookery-bench -- --all --quick
+//! cargo run --release -p rookery-bench -- --only throughput,idle --runs 5
+//! cargo run --release -p rookery-bench -- --only accounts --accounts 10000,100000
 //! ```
 
 #![allow(clippy::print_stdout, reason = "a program for the command line")]
@@ -28,14 +28,16 @@ mod report;
 mod usage;
 mod xmpp;
 
-use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::path::PathBuf;
+use std::process::ExitCode;
 
 use actors::clock;
 use anyhow::Context;
 use clap::Parser;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use testkit::build_directory::build;
 
+use self::nodes::Nodes;
 use self::parts::Part;
 use self::report::{Page, Section};
 
@@ -162,13 +164,14 @@ fn run(arguments: &Arguments) -> anyhow::Result<bool> {
         .with_context(|| format!("cannot create {}", arguments.out.display()))?;
     let stage = stage(arguments)?;
     let parts = if arguments.all { Part::ALL.to_vec() } else { arguments.only.clone() };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut page = Page {
         command: command(arguments),
+        warnings: runtime.block_on(warnings(&stage))?,
         runs: stage.runs,
         machine: machine::describe(),
         sections: Vec::new(),
     };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (mut whole, mut stopped) = (true, false);
     for (at, part) in parts.iter().enumerate() {
         eprintln!("[{}/{}] {}", at + 1, parts.len(), part.title());
@@ -189,6 +192,7 @@ fn run(arguments: &Arguments) -> anyhow::Result<bool> {
             Ok(found) => parts::tell(found),
             Err(why) => eprintln!("    failed: {why}"),
         }
+        page.warnings.iter().for_each(|warning| eprintln!("    warning: {warning}"));
         whole &= found.is_ok();
         page.sections.push(Section { title: part.title(), what: part.what(), found, seconds });
     }
@@ -198,15 +202,22 @@ fn run(arguments: &Arguments) -> anyhow::Result<bool> {
     Ok(whole)
 }
 
-fn stage(arguments: &Arguments) -> anyhow::Result<Stage> {
-    let (rookery, load) = match (&arguments.rookery, &arguments.load) {
-        (Some(rookery), Some(load)) => (rookery.clone(), load.clone()),
-        (rookery, load) => {
-            let built = build()?;
-            let or = |given: &Option<PathBuf>, built: PathBuf| given.clone().unwrap_or(built);
-            (or(rookery, built.0), or(load, built.1))
+/// Returns a warning for each measured program that is unoptimised.
+async fn warnings(stage: &Stage) -> anyhow::Result<Vec<String>> {
+    let mut warnings = Vec::new();
+    for rookery in [&stage.rookery].into_iter().chain(&stage.baseline) {
+        let node = Nodes::start(&Stage { rookery: rookery.clone(), ..stage.clone() }, 1).await?;
+        if node.is_unoptimised().await {
+            let program = rookery.display();
+            warnings.push(format!("{program} is unoptimised: for true figures, use --release"));
         }
-    };
+    }
+    Ok(warnings)
+}
+
+fn stage(arguments: &Arguments) -> anyhow::Result<Stage> {
+    let rookery = arguments.rookery.clone().map_or_else(|| build("--bin", "rookery"), Ok)?;
+    let load = arguments.load.clone().map_or_else(|| build("--example", "load"), Ok)?;
     for program in [&rookery, &load].into_iter().chain(&arguments.baseline) {
         anyhow::ensure!(program.is_file(), "{} is missing", program.display());
     }
@@ -232,7 +243,7 @@ fn stage(arguments: &Arguments) -> anyhow::Result<Stage> {
 
 /// Returns the command that repeats this run.
 fn command(arguments: &Arguments) -> String {
-    let mut command = "cargo run --release --example bench --".to_owned();
+    let mut command = "cargo run --release -p rookery-bench --".to_owned();
     if arguments.all {
         command += " --all";
     } else {
@@ -246,26 +257,6 @@ fn command(arguments: &Arguments) -> String {
         return command + " --quick";
     }
     command + &format!(" --runs {} --seconds {}", arguments.runs, arguments.seconds)
-}
-
-/// Builds `rookery` and the load example with cargo, and returns their paths. Without cargo, both
-/// must exist already.
-fn build() -> anyhow::Result<(PathBuf, PathBuf)> {
-    let here = std::env::current_exe()?;
-    let examples = here.parent().context("the program has no directory")?;
-    let target = examples.parent().context("the program is not in a target directory")?;
-    if let (Some(cargo), Some(project)) =
-        (std::env::var_os("CARGO"), std::env::var_os("CARGO_MANIFEST_DIR"))
-    {
-        let mut build = Command::new(cargo);
-        build.current_dir(Path::new(&project));
-        build.args(["build", "--locked", "--bin", "rookery", "--example", "load"]);
-        if !cfg!(debug_assertions) {
-            build.arg("--release");
-        }
-        anyhow::ensure!(build.status()?.success(), "cannot build rookery and the load example");
-    }
-    Ok((target.join("rookery"), examples.join("load")))
 }
 
 /// Raises the limit of open files, because each user needs one. Returns the new limit, which child

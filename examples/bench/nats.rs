@@ -21,10 +21,10 @@ use crate::Stage;
 /// First version with `sync_interval: always`.
 const OLDEST: [u32; 2] = [2, 10];
 
-/// Storage of the users' acknowledged positions. It decides the throughput.
+/// Copies of the users' acknowledged positions. Their number decides the throughput.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Positions {
-    /// Three flushed copies, as in rookery.
+    /// Three copies in memory: the quickest setting that survives the loss of a server.
     Replicated,
     /// One copy in memory.
     Volatile,

@@ -158,6 +158,13 @@ impl Nodes {
         }
     }
 
+    /// Returns whether the nodes were built without `--release`.
+    pub(crate) async fn is_unoptimised(&self) -> bool {
+        let health = get(self.nodes[0].addresses.client, "/healthz").await.unwrap_or_default();
+        serde_json::from_slice::<serde_json::Value>(&health)
+            .is_ok_and(|it| it["unoptimised"] == true)
+    }
+
     async fn serve(&self) -> bool {
         for node in &self.nodes {
             if get(node.addresses.client, "/readyz").await.is_none() {

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use crate::figures::{Chart, Scale, short};
-use testkit::chaos::svg_elements::{axes, sheet, text, tick_of_foot, tick_of_height};
+use testkit::svg_elements::{axes, sheet, text, tick_of_foot, tick_of_height};
 
 const WIDTH: f64 = 720.0;
 const HEIGHT: f64 = 400.0;

@@ -20,6 +20,8 @@ pub(crate) struct Section {
 /// Contents of the page.
 pub(crate) struct Page {
     pub(crate) command: String,
+    /// Reasons why all figures are too low.
+    pub(crate) warnings: Vec<String>,
     pub(crate) runs: usize,
     pub(crate) machine: Vec<(&'static str, String)>,
     pub(crate) sections: Vec<Section>,
@@ -49,6 +51,9 @@ impl Page {
         }
         let times = if self.runs == 1 { "one run".into() } else { format!("{} runs", self.runs) };
         writeln!(text, "\nEach figure is the median of {times}, with minimum and maximum.\n")?;
+        for warning in &self.warnings {
+            writeln!(text, "**Warning**: {warning}.\n")?;
+        }
         table(&mut text, &FIGURES, self.found().flat_map(|found| &found.figures).map(row))?;
         for section in &self.sections {
             writeln!(text, "\n## {}\n\n{}\n", section.title, section.what)?;
@@ -87,6 +92,7 @@ impl Page {
         });
         json!({
             "command": self.command, "runs": self.runs, "machine": machine,
+            "warnings": self.warnings,
             "figures": figures.collect::<Vec<_>>(), "parts": parts.collect::<Vec<_>>(),
         })
     }

@@ -1,9 +1,9 @@
 //! Chat commands: parses lines that begin with a slash, and executes them.
 
-use rookery_client::encryption::Encryption;
 use rookery_client::{
     Client, Device, Group, GroupRefused, Listed, Posters, Profile, Progress, Role, Update,
 };
+use rookery_client_encryption::Encryption;
 use tokio::sync::mpsc;
 
 use super::conversation::conversation_of;

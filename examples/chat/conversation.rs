@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rookery_client::encryption::Next;
 use rookery_client::said::conversation_id;
 use rookery_client::{Accepted, Change, Fault, Marks, News, Posters, Role};
+use rookery_client_encryption::Next;
 
 use super::deleted_messages::Place;
 use super::files::MessageFile;

@@ -5,9 +5,9 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use anyhow::Context;
-use rookery_client::encryption::{Approval, Encryption, Next, Notice, Protection, Readable};
 use rookery_client::media::{Attachment, KIND};
 use rookery_client::{Accepted, Client, Event, Fault, Letter, http};
+use rookery_client_encryption::{Approval, Encryption, Next, Notice, Protection, Readable};
 use tokio::sync::mpsc;
 
 use super::conversation::Item;

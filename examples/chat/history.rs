@@ -1,6 +1,6 @@
 //! History: shows earlier messages from the backup.
 
-use rookery_client::encryption::SavedMessage;
+use rookery_client_encryption::SavedMessage;
 use time::OffsetDateTime;
 
 use super::conversation::{Fate, Item};

@@ -4,8 +4,8 @@
 //! prints one line for each event. Lines that begin with a slash are commands; `/help` lists them.
 //!
 //! ```text
-//! cargo run --release --example chat -- --user alice --with bob
-//! cargo run --release --example chat -- --user bob --with alice --url http://127.0.0.1:8081
+//! cargo run --example chat -- --user alice --with bob
+//! cargo run --example chat -- --user bob --with alice --url http://127.0.0.1:8081
 //! ```
 
 mod arguments;
@@ -32,11 +32,11 @@ use std::time::Duration;
 
 use clap::Parser;
 use ratatui::crossterm::event::KeyEvent;
-use rookery_client::encryption::Encryption;
 use rookery_client::said::{Message, Sent};
 use rookery_client::{
     Accepted, Acks, Change, Client, Credential, Event, Fault, Letter, News, Options,
 };
+use rookery_client_encryption::Encryption;
 use time::{OffsetDateTime, UtcOffset};
 use tokio::sync::mpsc;
 

@@ -4,10 +4,10 @@ use std::io::{IsTerminal, stdin};
 use std::time::Duration;
 
 use anyhow::bail;
-use rookery_client::encryption::log_in_by_code;
-use rookery_client::encryption::{Approval, BackupStatus, Encryption, RecoveryCode, SpareChange};
 use rookery_client::http::Failed;
 use rookery_client::{Client, Credential, Fault};
+use rookery_client_encryption::log_in_by_code;
+use rookery_client_encryption::{Approval, BackupStatus, Encryption, RecoveryCode, SpareChange};
 use tokio::sync::mpsc;
 
 use super::commands::Outcome;

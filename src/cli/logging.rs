@@ -16,7 +16,7 @@ use tracing_subscriber::{Registry, fmt, reload};
 use super::Failure;
 
 /// Crates of this project. Their log lines contain names, but no contents.
-const OWN: [&str; 3] = ["rookery", "rookery_client", "actors"];
+const OWN: [&str; 4] = ["rookery", "rookery_client", "rookery_client_core", "actors"];
 
 /// Libraries that log each connection at the level `info`.
 const TALKATIVE: [&str; 2] = ["ractor", "ractor_cluster"];

@@ -8,15 +8,19 @@
     reason = "a failed test panics"
 )]
 
-mod offline_fixture;
-mod program_under_test;
-mod sweep_switch;
-
-mod acceptance;
 mod accounts;
 mod connections;
 mod faults;
 mod files;
 mod messages;
-mod operations;
-mod shares;
+mod stored_data;
+
+use testkit::cluster::{ClusterLease, SharedCluster};
+
+testkit::program_under_test!();
+
+/// Returns the cluster with the default settings that all tests without node failures share.
+async fn shared() -> ClusterLease {
+    static CLUSTER: SharedCluster = SharedCluster::new();
+    CLUSTER.get(ROOKERY, "").await
+}

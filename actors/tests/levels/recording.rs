@@ -20,7 +20,7 @@ use actors::packet::{Envelope, EnvelopeKind, Packet};
 use actors::shard::replica::members;
 use actors::shard::state::{Batch, Command, State};
 
-use crate::{DIGEST_EVERY, Log, SHARDS, new_state};
+use super::{DIGEST_EVERY, Log, SHARDS, new_state};
 
 const BEGIN: Timestamp = Timestamp(1_767_225_600_000);
 const DAY: Duration = Duration::from_secs(86_400);

@@ -71,7 +71,7 @@ impl Node {
             "{me};{boot};{cluster};{cookie};127.0.0.1:{listen};{peers};{suspect};{encrypts}"
         );
         let mut process = Command::new(std::env::current_exe().unwrap())
-            .args(["child", "--exact", "--nocapture", "--test-threads=1"])
+            .args(["links::child", "--exact", "--nocapture", "--test-threads=1"])
             .env(ROLE, role)
             .env("RUST_BACKTRACE", "0")
             .stdin(Stdio::piped())

@@ -90,11 +90,10 @@ impl User {
         peer: usize,
     ) -> anyhow::Result<Self> {
         let (server, name) = (servers[user % servers.len()], format!("u{user}"));
-        let is_volatile = positions == Positions::Volatile;
-        let replicas = if is_volatile { 1 } else { 3 };
+        let replicas = if positions == Positions::Volatile { 1 } else { 3 };
         let consumer = json!({"stream_name": "chat", "config": {
             "durable_name": name, "ack_policy": "all",
-            "mem_storage": is_volatile, "num_replicas": replicas,
+            "mem_storage": true, "num_replicas": replicas,
             "filter_subject": format!("mailbox.{name}"),
             "deliver_subject": format!("deliver.{name}"),
         }});

@@ -1,8 +1,10 @@
 //! Test base: the part of the test kit that needs no server, so that each package can use it.
 
 #![allow(clippy::expect_used, reason = "a failed test panics")]
+#![allow(missing_docs, reason = "no published API: comments add only what a name leaves open")]
 
 pub mod ports;
+pub mod rng;
 
 use std::io::Write;
 use std::time::Duration;

@@ -15,7 +15,7 @@ use testkit::client::web::{self, Answer};
 use testkit::cluster::{Cluster, SECRET, unique};
 use testkit::deadline::eventually;
 
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 const PASSWORD: &str = "correct horse battery";
 

@@ -9,7 +9,7 @@ use testkit::cluster::Cluster;
 use testkit::cluster::config_edit::edited;
 use testkit::deadline::eventually;
 
-use crate::program_under_test::ROOKERY;
+use crate::ROOKERY;
 
 /// HTTP client of a user.
 struct Person {

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use testkit::client::socket::Socket;
 
-use crate::program_under_test::shared;
+use crate::shared;
 
 #[tokio::test]
 async fn every_device_gets_every_message_at_its_own_pace() {

@@ -10,7 +10,7 @@ use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 use tokio::time::Instant;
 
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 /// Returns the presence of a user who has never connected or is hidden.
 fn unseen(user: &User) -> Value {

@@ -5,12 +5,12 @@
 use hyper::Method;
 use rookery::client::{Client, Credential, GroupAdd, Options, Privacy};
 use serde_json::{Value, json};
+use testkit::client::key_directory::call;
 use testkit::client::socket::Socket;
+use testkit::client::web::{ok, text};
 use testkit::cluster::{Cluster, User};
 
-use super::closed_server::{ok, text};
-use super::key_directory::call;
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 async fn connect(cluster: &Cluster, name: &str, node: &str) -> (User, Socket) {
     let user = cluster.user(name).await;

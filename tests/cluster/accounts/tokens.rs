@@ -12,7 +12,7 @@ use testkit::client::web::{self, Answer, PASSWORD};
 use testkit::cluster::{Cluster, unique};
 use tokio::time::{Instant, sleep_until};
 
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 /// Time after the answer of a revocation from which on the token is refused.
 const WITHIN: Duration = Duration::from_secs(1);

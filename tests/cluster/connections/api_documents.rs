@@ -12,7 +12,7 @@ use testkit::client::web::{self, Answer, call, call_with};
 use testkit::cluster::config_edit::edited;
 use testkit::cluster::{Cluster, User};
 
-use crate::program_under_test::ROOKERY;
+use crate::ROOKERY;
 
 /// Message id in the examples. The tests replace it by the id of a message that exists.
 const MID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";

@@ -9,7 +9,7 @@ use testkit::cluster::SECRET;
 use testkit::deadline::eventually;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::program_under_test::shared;
+use crate::shared;
 
 #[tokio::test]
 async fn hello_is_the_first_frame_and_contains_the_limits() {

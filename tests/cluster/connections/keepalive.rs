@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use testkit::client::socket::{Over, Socket};
 use testkit::cluster::{Cluster, SECRET, User};
 
-use crate::program_under_test::shared;
+use crate::shared;
 
 /// Time after which a client with the shortest heartbeat is closed if it is silent.
 const CLOSED_AFTER: Duration = Duration::from_secs(4);

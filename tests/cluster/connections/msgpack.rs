@@ -4,7 +4,7 @@ use serde_json::json;
 use testkit::client::socket::{MSGPACK, Socket};
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::program_under_test::shared;
+use crate::shared;
 
 #[tokio::test]
 async fn a_msgpack_client_and_a_json_client_chat() {

@@ -9,7 +9,7 @@ use testkit::client::socket::Socket;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::PATIENCE;
 
-use crate::program_under_test::ROOKERY;
+use crate::ROOKERY;
 
 /// Starts a cluster of one node with these settings and two users. The first user is connected,
 /// and a contact of the second.

@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use testkit::client::socket::Socket;
 use testkit::client::traffic::Traffic;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 
-use crate::program_under_test::ROOKERY;
+use crate::ROOKERY;
 
 /// Starts three nodes and creates two users. `leader` leads the shard of the recipient, and another
 /// node leads that of the sender.
@@ -29,7 +30,7 @@ async fn the_chat_survives_the_death_of_the_leader() {
     let (cluster, alice, bob) = scene("c").await;
     let traffic = Traffic::start(&alice, &via(&cluster, &["a"]), &bob, &via(&cluster, &["b"]));
     traffic.goes_on(100).await;
-    cluster.kill9("c");
+    traffic.kill9(&cluster, "c").await;
     traffic.goes_on(200).await;
     assert_ne!(cluster.leader_of(&bob.name, "a").await, "c");
     cluster.start_node("c");
@@ -50,7 +51,7 @@ async fn the_chat_survives_the_death_of_a_follower_and_of_the_gateways() {
     );
     traffic.goes_on(100).await;
     for victim in ["c", "b", "a"] {
-        cluster.kill9(victim);
+        traffic.kill9(&cluster, victim).await;
         traffic.goes_on(100).await;
         cluster.start_node(victim);
         cluster.node_ready(victim).await;
@@ -84,7 +85,12 @@ async fn clients_of_other_nodes_continue_when_a_node_dies() {
     for (_, traffic) in &pairs {
         traffic.goes_on(100).await;
     }
-    cluster.kill9("c");
+    // All pairs have messages in flight.
+    let mut kill: LocalBoxFuture<()> = Box::pin(async { cluster.kill9("c") });
+    for (_, traffic) in &pairs {
+        kill = Box::pin(traffic.amid(kill));
+    }
+    kill.await;
     for (_, traffic) in &pairs {
         traffic.goes_on(200).await;
     }
@@ -143,7 +149,7 @@ async fn the_whole_cluster_can_be_killed_and_started_again() {
     let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
     for _ in 0..2 {
         traffic.goes_on(100).await;
-        cluster.kill9_all();
+        traffic.kill9_all(&cluster).await;
         cluster.start_all();
         cluster.ready().await;
     }
@@ -158,7 +164,7 @@ async fn nodes_can_be_restarted_one_after_the_other() {
     let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
     for name in cluster.names() {
         traffic.goes_on(50).await;
-        let status = cluster.terminate(&name).await;
+        let status = traffic.amid(cluster.terminate(&name)).await;
         assert_eq!(status.code(), Some(0), "node {name} must stop without an error");
         cluster.start_node(&name);
         cluster.node_ready(&name).await;

@@ -1,13 +1,4 @@
-//! Faults: dead nodes, damaged disks and wrong settings lose no data.
+//! Faults: killed and frozen nodes lose no data.
 
-mod absence;
-mod cluster_sizes;
-mod damaged_data;
-mod edited_replicas;
-mod edited_settings;
 mod failover;
-mod lost_disk;
-mod mismatched_nodes;
 mod quorum;
-mod scarce_resources;
-mod zones;

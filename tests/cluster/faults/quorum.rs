@@ -6,7 +6,7 @@ use testkit::client::web;
 use testkit::cluster::Cluster;
 use testkit::deadline::eventually;
 
-use crate::program_under_test::ROOKERY;
+use crate::ROOKERY;
 
 #[tokio::test]
 async fn a_minority_accepts_no_messages_and_recovers_by_itself() {

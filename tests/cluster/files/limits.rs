@@ -4,12 +4,12 @@
 use bytes::Bytes;
 use hyper::Method;
 use serde_json::json;
+use testkit::client::files::{File, ask};
 use testkit::client::web;
 use testkit::cluster::Cluster;
 use testkit::cluster::config_edit::edited_copy;
 
-use crate::files::transfers::{File, ask};
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 const MIB: usize = 1 << 20;
 

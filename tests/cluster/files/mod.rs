@@ -1,8 +1,3 @@
-//! Files: uploads, downloads and their copies.
+//! Files: the limits of uploads and downloads.
 
-pub(crate) mod bucket;
-mod cache_and_scanner;
-pub(crate) mod copies;
 mod limits;
-mod plain_bucket;
-pub(crate) mod transfers;

@@ -6,7 +6,7 @@ use testkit::client::socket::Socket;
 use testkit::client::web::call;
 use testkit::cluster::{Cluster, User};
 
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 /// Creates two users who are connected to two different nodes.
 async fn pair(cluster: &Cluster) -> (User, Socket, User, Socket) {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use testkit::client::socket::{Over, Socket};
 use testkit::cluster::{Cluster, User};
 
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 /// Creates a user who sends the texts `1`, `2` … to `to`.
 async fn fill(cluster: &Cluster, to: &User, count: u64) -> User {

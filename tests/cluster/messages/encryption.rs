@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use hyper::Method;
-use rookery::client::encryption::{Approval, Encryption, Next, Notice, Protection};
 use rookery::client::{Acks, Client, Credential, Event, Options};
+use rookery_client_encryption::{Approval, Encryption, Next, Notice, Protection};
 use serde_json::json;
 use tempfile::TempDir;
 use testkit::client::socket::Socket;
@@ -15,7 +15,7 @@ use testkit::deadline::PATIENCE;
 use tokio::sync::mpsc::Receiver;
 use tokio::time::timeout;
 
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 /// Client that encrypts its messages.
 struct Device {

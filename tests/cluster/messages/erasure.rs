@@ -9,7 +9,7 @@ use testkit::client::web::{self, Answer};
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 /// Number of passive members. They make the group large.
 const PASSIVE: usize = 31;

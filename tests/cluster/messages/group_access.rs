@@ -7,7 +7,7 @@ use testkit::client::web;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 async fn login(cluster: &Cluster, node: &str, user: &User) -> Socket {
     Socket::login(&cluster.url(node), &user.token, "phone").await

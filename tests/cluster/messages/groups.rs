@@ -9,7 +9,7 @@ use testkit::client::socket::Socket;
 use testkit::client::web;
 use testkit::cluster::{Cluster, User};
 
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 /// Creates a group. Returns its conversation and its name.
 async fn create(socket: &mut Socket, title: &str, members: &[&User]) -> (String, String) {

@@ -7,7 +7,7 @@ use testkit::client::web::call;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 async fn get(url: &str, path: &str, user: &User) -> Value {
     let answer = call(Method::GET, &format!("{url}{path}"), Some(&user.token), None).await.unwrap();

@@ -7,7 +7,6 @@ mod erasure;
 mod group_access;
 mod groups;
 mod history;
-mod large_groups;
 mod presence;
 mod push;
 mod recovery;

@@ -10,7 +10,7 @@ use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
 use tokio::time::{Instant, sleep};
 
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 /// Time between two heartbeats, well below the limit of the node.
 const BEAT: Duration = Duration::from_secs(3);

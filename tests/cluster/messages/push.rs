@@ -18,7 +18,7 @@ use testkit::cluster::{Cluster, ClusterLease, SharedCluster, User};
 use testkit::deadline::eventually;
 use tokio::time::Instant;
 
-use crate::program_under_test::ROOKERY;
+use crate::ROOKERY;
 
 /// Delay before a notification. Long enough for an acknowledgement on a busy machine.
 const AFTER: Duration = Duration::from_secs(4);

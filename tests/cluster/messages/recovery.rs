@@ -1,8 +1,8 @@
 //! Promise: with a recovery code, the Rust client loses nothing together with its device.
 
-use rookery::client::encryption::{Approval, Encryption, Notice, RecoveryCode, log_in_by_code};
 use rookery::client::media::{Attachment, KIND};
 use rookery::client::{Acks, Client, Credential, Event, Letter, Options};
+use rookery_client_encryption::{Approval, Encryption, Notice, RecoveryCode, log_in_by_code};
 use tempfile::TempDir;
 use testkit::cluster::{Cluster, User, unique};
 use testkit::deadline::PATIENCE;
@@ -10,7 +10,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
 use super::encryption::contains;
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 /// Client that opens all its events in the background.
 struct Device {

@@ -9,7 +9,7 @@ use testkit::client::socket::{MSGPACK, Over, Socket};
 use testkit::client::web;
 use testkit::cluster::{Cluster, User};
 
-use crate::program_under_test::shared;
+use crate::shared;
 
 /// Time in which a wrong event would have arrived.
 const QUIET: Duration = Duration::from_millis(500);

@@ -7,7 +7,7 @@ use testkit::client::socket::Socket;
 use testkit::client::web;
 use testkit::cluster::{User, unique};
 
-use crate::program_under_test::shared;
+use crate::shared;
 
 /// Number of passive members. They make the group large.
 const PASSIVE: usize = 31;

@@ -17,9 +17,9 @@ use testkit::client::mock_server;
 use testkit::client::socket::Socket;
 use testkit::client::web;
 use testkit::cluster::{Cluster, User};
-use testkit::deadline::eventually;
+use testkit::deadline::{eventually, without_pause};
 
-use crate::program_under_test::ROOKERY;
+use crate::ROOKERY;
 
 /// Request that the push service has received.
 #[derive(Debug, Clone)]
@@ -254,5 +254,5 @@ async fn a_muted_conversation_causes_no_push_and_a_test_causes_one() {
     assert_eq!(test(subscription("/gone/bob")).await["result"], "ended");
     assert_eq!(test("{}".to_owned()).await["field"], "subscription");
     let limited = || async { (test(String::new()).await["limit"] == "push_tests").then_some(()) };
-    eventually("tests should reach their limit", limited).await;
+    without_pause("tests should reach their limit", limited).await;
 }

@@ -6,7 +6,8 @@
 use std::cell::RefCell;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 
-/// Permits of the whole machine. `RUST_TEST_THREADS` in `.cargo/config.toml` is not lower.
+/// Permits of the whole machine. `RUST_TEST_THREADS` in `.cargo/config.toml` is higher, so that
+/// tests which wait for a permit leave threads for the others.
 const PERMITS: usize = 6;
 
 /// Load that a test puts on the machine.
@@ -59,16 +60,6 @@ pub fn reserve(load: Load) -> Arc<Share> {
         *held = Arc::downgrade(&share);
         share
     })
-}
-
-/// Gives this thread, and the threads that it starts, the lowest priority. A computation then uses
-/// only the time in which the clusters of other tests wait.
-pub fn yield_to_clusters() {
-    // Only Linux has a priority for each thread. With a single test thread, all tests run on the main
-    // thread, and later clusters would inherit its priority.
-    if cfg!(target_os = "linux") && std::thread::current().name() != Some("main") {
-        rustix::process::setpriority_process(None, 19).expect("a lower priority needs no rights");
-    }
 }
 
 impl Load {

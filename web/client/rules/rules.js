@@ -28,7 +28,7 @@ const SILENT_HEARTBEATS = 2.5;
 const NO_PAUSE = new Pause(Infinity, Infinity, 0);
 
 /**
- * State machine of the client: the rules of the Rust client (`client/src/rules.rs`) in JavaScript. The scripts in
+ * State machine of the client: the rules of the Rust client (`client/core/src/rules.rs`) in JavaScript. The scripts in
  * `tests/client` keep both equal.
  *
  * Its inputs are method calls. Before each one, set `now` and `chance`. Its outputs are the effects that `effects.d.ts`

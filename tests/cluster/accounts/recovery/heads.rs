@@ -1,11 +1,11 @@
 //! Promise: each stored head of a backup is complete, and a thief cannot wipe the earlier ones.
 
 use serde_json::{Value, json};
+use testkit::client::backup_owner::{Owner, SPARE};
+use testkit::client::files::{File, upload};
+use testkit::client::web::{ok, refused};
 
-use super::owner::{Owner, SPARE};
-use crate::accounts::closed_server::{ok, refused};
-use crate::files::transfers::{File, upload};
-use crate::program_under_test::shared;
+use crate::shared;
 
 #[tokio::test]
 async fn a_head_needs_a_signature_its_files_and_room() {

@@ -1,6 +1,4 @@
 //! Recovery: spare keys and the backups of users, as far as the nodes handle them.
 
 mod heads;
-mod owner;
-mod retention;
 mod spare_keys;

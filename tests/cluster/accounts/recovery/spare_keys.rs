@@ -4,17 +4,17 @@ use std::fs;
 
 use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
+use testkit::client::backup_owner::{Owner, SPARE, proof, recover, signed};
+use testkit::client::key_directory::{add, publish};
 use testkit::client::signer::{Signer, jwks};
 use testkit::client::socket::Socket;
 use testkit::client::web::PASSWORD;
+use testkit::client::web::{ok, refused, text};
+use testkit::cluster::commands::done;
 use testkit::cluster::config_edit::edited;
 use testkit::cluster::{Cluster, User};
 
-use super::owner::{Owner, SPARE, proof, recover, signed};
-use crate::accounts::closed_server::{ok, refused, text};
-use crate::accounts::key_directory::{add, publish};
-use crate::operations::backup::done;
-use crate::program_under_test::{ROOKERY, shared};
+use crate::{ROOKERY, shared};
 
 #[tokio::test]
 async fn only_a_confirmed_entry_ends_a_spare_key() {

@@ -1,7 +1,12 @@
 //! Test clients: plain sockets and HTTP requests, independent of the project's client library, and
 //! mocks of the servers that a node calls.
 
+pub mod authenticator;
+pub mod backup_owner;
+pub mod files;
 pub mod greedy_account;
+pub mod issuer;
+pub mod key_directory;
 pub mod mock_server;
 pub mod schema_check;
 pub mod signer;

@@ -4,12 +4,16 @@
 //! repeats them on the next node, oldest first and with the same `cid`. The listener resumes after
 //! the last stored entry.
 //!
+//! The sender fills its window only while a test waits for messages or injects a fault, and for
+//! [`BUSY_AFTER`] after that. Otherwise it sends a message each [`PAUSE`], which leaves the processors
+//! to other tests.
+//!
 //! The check requires that each accepted message arrived once, in order, and with the sequence
 //! number of the `ok` reply.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -17,10 +21,16 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::socket::{Over, Socket};
-use crate::cluster::User;
+use crate::cluster::{Cluster, User};
 use crate::deadline::{PATIENCE, eventually};
 
 const WINDOW: usize = 8;
+/// Time between two messages of a quiet sender, and minimum wait after a refusal.
+const PAUSE: Duration = Duration::from_millis(50);
+/// Time for which the sender stays busy after a wait or a fault.
+const BUSY_AFTER: Duration = Duration::from_millis(200);
+/// Time without a frame after which the sender changes its node.
+const SILENCE_MAX: Duration = Duration::from_secs(8);
 
 /// Progress of both users.
 #[derive(Default)]
@@ -29,6 +39,20 @@ struct Progress {
     all_sent: AtomicBool,
     accepted: AtomicU64,
     heard: AtomicU64,
+    /// Requests on the sender's socket that have no reply yet.
+    in_flight: AtomicUsize,
+    /// Time until which the sender fills its window.
+    busy_until: Mutex<Option<Instant>>,
+}
+
+impl Progress {
+    fn keep_busy(&self, time: Duration) {
+        *self.busy_until.lock().unwrap() = Some(Instant::now() + time);
+    }
+
+    fn is_busy(&self) -> bool {
+        self.busy_until.lock().unwrap().is_some_and(|until| Instant::now() < until)
+    }
 }
 
 /// Results of the sender.
@@ -61,6 +85,7 @@ impl Traffic {
             progress: progress.clone(),
             unanswered: VecDeque::new(),
             next: 1,
+            next_due: Instant::now(),
             sent: Sent::default(),
         };
         let listener = Listener {
@@ -86,15 +111,39 @@ impl Traffic {
     /// Waits until `more` further messages have been accepted and received.
     pub async fn goes_on(&self, more: u64) {
         let goal = self.accepted() + more;
-        eventually(&format!("traffic should reach {goal} messages"), || async {
-            let received = self.progress.heard.load(Ordering::SeqCst);
-            assert!(
-                !self.sender.is_finished() && !self.listener.is_finished(),
-                "the sender or the listener has ended"
-            );
-            (self.accepted() >= goal && received >= goal).then_some(())
+        let is_reached = || self.accepted().min(self.progress.heard.load(Ordering::SeqCst)) >= goal;
+        self.busy_until(&format!("traffic should reach {goal} messages"), is_reached).await;
+    }
+
+    /// Injects a fault while messages are in flight. The sender is busy until the fault has ended.
+    pub async fn amid<T>(&self, fault: impl Future<Output = T>) -> T {
+        let is_in_flight = || self.progress.in_flight.load(Ordering::SeqCst) > 1;
+        self.busy_until("messages should be in flight at the fault", is_in_flight).await;
+        self.progress.keep_busy(PATIENCE);
+        let result = fault.await;
+        self.progress.keep_busy(BUSY_AFTER);
+        result
+    }
+
+    /// Kills a node while messages are in flight.
+    pub async fn kill9(&self, cluster: &Cluster, name: &str) {
+        self.amid(async { cluster.kill9(name) }).await;
+    }
+
+    /// Kills all nodes while messages are in flight.
+    pub async fn kill9_all(&self, cluster: &Cluster) {
+        self.amid(async { cluster.kill9_all() }).await;
+    }
+
+    async fn busy_until(&self, what: &str, condition: impl Fn() -> bool) {
+        self.progress.keep_busy(PATIENCE);
+        eventually(what, || async {
+            let has_ended = self.sender.is_finished() || self.listener.is_finished();
+            assert!(!has_ended, "the sender or the listener has ended");
+            condition().then_some(())
         })
         .await;
+        self.progress.keep_busy(BUSY_AFTER);
     }
 
     /// Stops sending, waits until all messages have arrived, and checks them. Returns the number of
@@ -194,6 +243,8 @@ struct OpenSend {
     /// Id of the request on the current socket.
     request: Option<String>,
     first_sent: Instant,
+    /// Earliest time of the next request.
+    due: Instant,
 }
 
 struct Sender {
@@ -204,6 +255,8 @@ struct Sender {
     /// Messages without a reply, oldest first.
     unanswered: VecDeque<OpenSend>,
     next: u64,
+    /// Time of the next message of a quiet sender.
+    next_due: Instant,
     sent: Sent,
 }
 
@@ -212,7 +265,9 @@ impl Sender {
         loop {
             let (mut socket, _) = self.roads.take(&self.user, None).await;
             self.unanswered.iter_mut().for_each(|message| message.request = None);
-            match self.talk(&mut socket).await {
+            let ended = self.talk(&mut socket).await;
+            self.progress.in_flight.store(0, Ordering::SeqCst);
+            match ended {
                 Ok(()) => {
                     socket.leave().await;
                     return self.sent;
@@ -223,12 +278,20 @@ impl Sender {
     }
 
     async fn talk(&mut self, socket: &mut Socket) -> Result<(), Over> {
+        let mut last_frame = Instant::now();
         loop {
-            self.fill(socket).await?;
-            if self.unanswered.is_empty() {
+            if !self.progress.stop.load(Ordering::SeqCst) {
+                self.add_messages();
+            } else if self.unanswered.is_empty() {
                 return Ok(());
             }
-            self.read(socket).await?;
+            self.send_due(socket).await?;
+            match tokio::time::timeout(PAUSE / 2, socket.read()).await {
+                Ok(read) => read?,
+                Err(_) if last_frame.elapsed() > SILENCE_MAX => return Err(Over::Silent),
+                Err(_) => continue,
+            }
+            last_frame = Instant::now();
             self.acknowledge_own(socket).await?;
             while let Some((request, reply)) = socket.take_reply() {
                 self.answered(&request, &reply);
@@ -236,28 +299,33 @@ impl Sender {
         }
     }
 
-    /// Sends all messages that have no request on this socket, oldest first.
-    async fn fill(&mut self, socket: &mut Socket) -> Result<(), Over> {
-        let stop = self.progress.stop.load(Ordering::SeqCst);
-        while !stop && self.unanswered.len() < WINDOW {
-            let (number, first_sent) = (self.next, Instant::now());
-            self.unanswered.push_back(OpenSend { number, request: None, first_sent });
-            self.next += 1;
+    fn add_messages(&mut self) {
+        let (now, is_busy) = (Instant::now(), self.progress.is_busy());
+        while self.unanswered.len() < WINDOW && (is_busy || now >= self.next_due) {
+            let number = self.next;
+            self.unanswered.push_back(OpenSend {
+                number,
+                request: None,
+                first_sent: now,
+                due: now,
+            });
+            (self.next, self.next_due) = (number + 1, now + PAUSE);
         }
-        for OpenSend { number, request, .. } in &mut self.unanswered {
-            if request.is_none() {
+    }
+
+    /// Sends the due messages that have no request on this socket, oldest first.
+    async fn send_due(&mut self, socket: &mut Socket) -> Result<(), Over> {
+        let now = Instant::now();
+        for OpenSend { number, request, due, .. } in &mut self.unanswered {
+            if request.is_none() && *due <= now {
                 let (cid, body) = (format!("t{number}"), number.to_string());
                 let d = json!({"to": self.to, "cid": cid, "kind": "text", "body": body});
                 *request = Some(socket.ask("send", d).await?);
             }
         }
+        let requests = self.unanswered.iter().filter(|message| message.request.is_some());
+        self.progress.in_flight.store(requests.count(), Ordering::SeqCst);
         Ok(())
-    }
-
-    /// Reads one frame. Returns an error after 8 s without a frame.
-    async fn read(&self, socket: &mut Socket) -> Result<(), Over> {
-        let read = tokio::time::timeout(Duration::from_secs(8), socket.read()).await;
-        read.unwrap_or(Err(Over::Silent))
     }
 
     async fn acknowledge_own(&self, socket: &mut Socket) -> Result<(), Over> {
@@ -278,7 +346,9 @@ impl Sender {
         };
         let Some(ok) = reply.get("ok") else {
             assert_eq!(reply["err"]["retry"], true, "final refusal: {reply}");
+            let wait = Duration::from_millis(reply["err"]["retry_after_ms"].as_u64().unwrap_or(0));
             self.unanswered[at].request = None;
+            self.unanswered[at].due = Instant::now() + wait.max(PAUSE);
             self.sent.refused.insert(self.unanswered[at].number);
             return;
         };

@@ -110,3 +110,22 @@ pub async fn register(url: &str, user: &str) -> String {
     assert_eq!(answer.body["user"], user);
     answer.body["token"].as_str().expect("a token").to_owned()
 }
+
+#[track_caller]
+pub fn text(value: &Value) -> String {
+    value.as_str().unwrap().to_owned()
+}
+
+/// Returns the body of an answer that must be a success.
+#[track_caller]
+pub fn ok(answer: Answer) -> Value {
+    assert!(answer.status < 300, "{}", answer.text);
+    answer.body
+}
+
+/// Checks status, field and reason of a refusal, such as `410 secret used`.
+#[track_caller]
+pub fn refused(answer: Answer, expected: &str) {
+    let [field, reason] = ["field", "reason"].map(|key| answer.body[key].as_str().unwrap_or(""));
+    assert_eq!(format!("{} {field} {reason}", answer.status).trim(), expected, "{}", answer.text);
+}

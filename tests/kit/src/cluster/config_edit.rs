@@ -7,6 +7,9 @@ use toml::{Table, Value};
 
 use super::Cluster;
 
+/// Setting with which a node accepts no copies.
+pub const FULL_DISK: &str = "media.free_min_mib = 1073741824";
+
 /// Returns the configuration of a cluster with some settings replaced, such as
 /// `cluster.replicas = 1`. `node.a` is the section of the node `a`.
 pub fn edited(cluster: &Cluster, edit: &str) -> String {

@@ -2,13 +2,16 @@
 //!
 //! All nodes end with the test process.
 
+pub mod commands;
 pub mod config_edit;
 pub mod disks;
+pub mod offline_fixture;
 pub mod probe;
 mod process;
 mod program;
 pub mod resource_limits;
 mod shared_cluster;
+pub mod versions;
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -6,6 +6,17 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
+/// Defines `ROOKERY`, the program that cargo has built for the calling tests.
+#[macro_export]
+macro_rules! program_under_test {
+    () => {
+        const ROOKERY: $crate::cluster::Program = $crate::cluster::Program {
+            path: env!("CARGO_BIN_EXE_rookery"),
+            scratch: env!("CARGO_TARGET_TMPDIR"),
+        };
+    };
+}
+
 /// Program under test. Cargo tells its paths only to the tests of the package `rookery`.
 #[derive(Debug, Clone, Copy)]
 pub struct Program {

@@ -256,11 +256,8 @@ impl PendingReaders {
                     missing[&(*first, Reverse(*last))].contains(id),
                     "each reader is listed under the messages that it needs"
                 );
-                let mut sent = self.groups[group].sent.keys();
-                assert!(
-                    sent.any(|(from, to)| from <= first && last <= to),
-                    "each missing message is requested"
-                );
+                let mut sent = self.groups[group].sent.range(..=(*first, Seq(u64::MAX))).rev();
+                assert!(sent.any(|((_, to), _)| last <= to), "each missing message is requested");
             }
         }
     }

@@ -1,0 +1,160 @@
+//! Key directory: HTTP calls for device chains and key packages, with retries. Their answers have the
+//! cluster's time.
+
+use std::time::Duration;
+
+use hyper::Method;
+use rookery_client_core::Client;
+use rookery_client_core::http::{self, Failed};
+use rookery_client_core::protocol::{Device, Fault};
+use rookery_e2ee::{Supply, Upload};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::cluster_clock::ClusterClock;
+
+/// First and longest pause before a call is repeated.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(15));
+
+/// Keys that the cluster stores.
+pub(super) struct Directory {
+    client: Client,
+    pub(super) clock: ClusterClock,
+}
+
+impl Directory {
+    pub(super) fn new(client: Client) -> Self {
+        Self { client, clock: ClusterClock::default() }
+    }
+
+    /// Returns the device chain of a user. Empty if the user has none.
+    pub(super) async fn chain(&self, user: &str) -> Result<Vec<String>, Fault> {
+        #[derive(Deserialize)]
+        struct Chain {
+            entries: Vec<String>,
+        }
+        match self.call::<Chain>(Method::GET, &format!("/v1/users/{user}/devices"), None).await {
+            Ok(chain) => Ok(chain.entries),
+            Err(fault) if fault.code == "not_found" => Ok(Vec::new()),
+            Err(fault) => Err(fault),
+        }
+    }
+
+    /// Appends an entry to the user's own device chain. Returns false if the chain has changed.
+    pub(super) async fn append(&self, entry: &str) -> Result<bool, Fault> {
+        self.append_with(json!({"entry": entry})).await
+    }
+
+    /// Appends an entry that may remove spare keys. Nodes refuse such an entry in `append`.
+    pub(super) async fn append_over_spares(&self, entry: &str) -> Result<bool, Fault> {
+        match self.append_with(json!({"entry": entry, "spares": true})).await {
+            // Older nodes do not know the field.
+            Err(fault) if fault.code == "bad_request" => self.append(entry).await,
+            appended => appended,
+        }
+    }
+
+    pub(super) async fn append_with(&self, body: Value) -> Result<bool, Fault> {
+        match self.call::<()>(Method::POST, "/v1/devices", Some(&body)).await {
+            Ok(()) => Ok(true),
+            Err(fault) if fault.code == "conflict" => Ok(false),
+            Err(fault) => Err(fault),
+        }
+    }
+
+    /// Returns a key package of each device of a user, and after it the long-lived one.
+    pub(super) async fn packages(&self, user: &str) -> Result<Vec<(String, String)>, Fault> {
+        #[derive(Deserialize)]
+        struct Keys {
+            keys: Vec<Key>,
+            server_time_ms: Option<u64>,
+        }
+        #[derive(Deserialize)]
+        struct Key {
+            device: String,
+            package: String,
+            long: Option<String>,
+        }
+        let path = format!("/v1/users/{user}/keys");
+        let keys: Keys = self.call(Method::POST, &path, Some(&json!({}))).await?;
+        self.clock.set(keys.server_time_ms);
+        let both = |Key { device, package, long }| {
+            [package].into_iter().chain(long).map(move |package| (device.clone(), package))
+        };
+        Ok(keys.keys.into_iter().flat_map(both).collect())
+    }
+
+    /// Returns the number of this device's key packages that were not given out.
+    pub(super) async fn supply(&self, device: &str) -> Result<Supply, Fault> {
+        #[derive(Deserialize)]
+        struct Answer {
+            #[serde(flatten)]
+            supply: Supply,
+            server_time_ms: Option<u64>,
+        }
+        let path = format!("/v1/devices/{device}/keys?time=true");
+        let answer: Answer = self.call(Method::GET, &path, None).await?;
+        self.clock.set(answer.server_time_ms);
+        Ok(answer.supply)
+    }
+
+    pub(super) async fn upload(&self, device: &str, upload: &Upload) -> Result<(), Fault> {
+        let path = format!("/v1/devices/{device}/keys");
+        self.call(Method::PUT, &path, Some(&json!(upload))).await
+    }
+
+    /// Returns the names of the user's devices that are logged in.
+    pub(super) async fn devices(&self) -> Result<Vec<String>, Fault> {
+        #[derive(Deserialize)]
+        struct Devices {
+            devices: Vec<Device>,
+        }
+        let devices: Devices = self.call(Method::GET, "/v1/devices", None).await?;
+        Ok(devices.devices.into_iter().map(|device| device.device).collect())
+    }
+
+    pub(super) async fn members(&self, group: &str) -> Result<Vec<String>, Fault> {
+        #[derive(Deserialize)]
+        struct Group {
+            members: Vec<Member>,
+        }
+        #[derive(Deserialize)]
+        struct Member {
+            user: String,
+        }
+        let group: Group = self.call(Method::GET, &format!("/v1/groups/{group}"), None).await?;
+        Ok(group.members.into_iter().map(|member| member.user).collect())
+    }
+
+    /// Makes a call. Repeats it with all nodes until one answers, or the client stops.
+    pub(super) async fn call<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<T, Fault> {
+        let (mut pause, longest) = PAUSES;
+        for attempt in 0.. {
+            let fault = match self.client.access().await {
+                Ok((urls, token)) => {
+                    let url = urls.get(attempt % urls.len().max(1)).map_or("", String::as_str);
+                    match http::call(url, method.clone(), path, Some(&token), body).await {
+                        Ok(answer) => return Ok(answer),
+                        Err(Failed::Refused(fault)) => fault,
+                        Err(error) => Fault::here("unavailable", &error.to_string(), true),
+                    }
+                }
+                Err(fault) => fault,
+            };
+            if !fault.retry {
+                return Err(fault);
+            }
+            tracing::debug!(%fault, path, "call of the key directory is repeated");
+            let wait = fault.retry_after_ms.map_or(pause, Duration::from_millis);
+            tokio::time::sleep(wait.max(pause)).await;
+            pause = (pause * 2).min(longest);
+        }
+        Err(Fault::here("unavailable", "no node answers", true))
+    }
+}

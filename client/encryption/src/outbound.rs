@@ -1,0 +1,133 @@
+//! Outbound: encrypts messages, and invites devices before them.
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use rookery_client_core::media::MediaError;
+use rookery_client_core::protocol::{Accepted, Fault, Letter, Resume};
+use rookery_e2ee::{Outgoing, Refusal, SavedMessage, Sealed};
+
+use super::{Encryption, EncryptionState, refused};
+use crate::clock;
+
+/// Attempts to get a key package of a user who has just begun to use encryption.
+const PACKAGE_ATTEMPTS: usize = 4;
+/// Pause between these attempts.
+const PACKAGE_PAUSE: Duration = Duration::from_secs(1);
+
+impl Encryption {
+    /// Encrypts and sends a message. Sends it as it is if a participant has no keys, and no earlier
+    /// message was encrypted.
+    ///
+    /// Waits while no node can be reached. A conversation that has to wait delays no other one.
+    ///
+    /// # Errors
+    /// `encryption` if the message must not be sent. Its text is for the user. Otherwise the error of
+    /// the node.
+    pub async fn send(&self, letter: Letter) -> Result<Accepted, Fault> {
+        self.0.send(letter).await
+    }
+}
+
+impl EncryptionState {
+    pub(super) async fn send(&self, letter: Letter) -> Result<Accepted, Fault> {
+        let cid = letter.cid.clone();
+        let ticket = {
+            let turn = self.turn_of(&letter.to);
+            let _turn = turn.lock().await;
+            let letter = self.sealed(letter).await?;
+            self.client.send_letter(letter)
+        };
+        let accepted = ticket.await?;
+        self.change(|rules| rules.accepted(&cid, &accepted.mid))?;
+        Ok(accepted)
+    }
+
+    fn turn_of(&self, conv: &str) -> Arc<tokio::sync::Mutex<()>> {
+        let mut turns = self.turns.lock().unwrap_or_else(PoisonError::into_inner);
+        turns.entry(conv.to_owned()).or_default().clone()
+    }
+
+    /// Encrypts a message, if possible.
+    async fn sealed(&self, letter: Letter) -> Result<Letter, Fault> {
+        self.wait_until_registered().await;
+        let members = self.members_of(&letter.to).await?;
+        self.follow_epoch().await?;
+        let mut attempts = 0;
+        loop {
+            let outgoing = Outgoing {
+                cid: &letter.cid,
+                conv: &letter.to,
+                members: &members,
+                kind: &letter.kind,
+                body: &letter.body,
+                ttl: letter.ttl_s.map(|seconds| Duration::from_secs(seconds.into())),
+            };
+            let sealed = self.change(|rules| {
+                rules.retire_groups(clock::since_epoch());
+                let sealed = rules.seal(&outgoing, self.now());
+                if matches!(sealed, Ok(Sealed::Encrypted { .. } | Sealed::Unencrypted(_))) {
+                    rules.keep_outgoing(&letter.cid, content_of(letter.clone()), self.now());
+                }
+                sealed
+            })?;
+            if matches!(sealed, Err(Refusal::NoPackages(_))) && attempts < PACKAGE_ATTEMPTS {
+                // A new device uploads its first key packages just after its approval.
+                attempts += 1;
+                tokio::time::sleep(PACKAGE_PAUSE).await;
+                continue;
+            }
+            match sealed.map_err(|refusal| refused(&refusal))? {
+                Sealed::Encrypted { kind, body } => {
+                    return Ok(Letter { kind: kind.to_owned(), body, ..letter });
+                }
+                Sealed::Unencrypted(_) => return Ok(letter),
+                Sealed::Needs(needs) => self.supply(needs).await?,
+                Sealed::Welcome { cid, welcome } => {
+                    let file = self.client.media().store(Bytes::from(welcome)).await;
+                    let file = file.map_err(|error| no_file(&error))?;
+                    self.change(|rules| rules.stored_welcome(&cid, &file))?;
+                }
+                Sealed::Invitation { cid, body } => {
+                    let invitation = Letter::text(&letter.to, cid.clone(), &body);
+                    let invitation = Letter { kind: ".mls".to_owned(), ..invitation };
+                    let accepted = self.client.send_letter(invitation).await?;
+                    self.change(|rules| rules.accepted(&cid, &accepted.mid))?;
+                }
+            }
+        }
+    }
+
+    /// Tells the rules the epoch of the user's log, which changes with a restore of the cluster.
+    async fn follow_epoch(&self) -> Result<(), Fault> {
+        let Some(Resume { epoch, .. }) = self.client.position().await else { return Ok(()) };
+        let is_known = self.lock().rules().epoch() == Some(&epoch);
+        if is_known { Ok(()) } else { self.change(|rules| rules.learn_epoch(&epoch)) }
+    }
+
+    /// Returns the members of a group. Empty for other conversations.
+    pub(super) async fn members_of(&self, conv: &str) -> Result<Vec<String>, Fault> {
+        let Some(group) = conv.strip_prefix("g:") else { return Ok(Vec::new()) };
+        let known = self.members.lock().unwrap_or_else(PoisonError::into_inner).get(conv).cloned();
+        if let Some(members) = known {
+            return Ok(members);
+        }
+        let members = self.directory.members(group).await?;
+        let mut known = self.members.lock().unwrap_or_else(PoisonError::into_inner);
+        known.insert(conv.to_owned(), members.clone());
+        Ok(members)
+    }
+}
+
+fn content_of(Letter { to, kind, body, reply_to, client, ttl_s, .. }: Letter) -> SavedMessage {
+    SavedMessage { conv: to, kind, body, reply_to, client, ttl_s, ..SavedMessage::default() }
+}
+
+/// Returns the error of an invitation that cannot be stored as a file.
+fn no_file(error: &MediaError) -> Fault {
+    let why = format!(
+        "the keys for this large group must be stored as a file, and that has failed: {error}"
+    );
+    Fault::here("encryption", &why, false)
+}

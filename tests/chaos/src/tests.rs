@@ -1,0 +1,101 @@
+//! Short chaos runs: with many faults, with a backup, and with encryption.
+//!
+//! They test the `rookery` in the build directory, which `cargo long-tests` builds first.
+
+use std::time::Duration;
+
+use tempfile::TempDir;
+use testkit::build_directory;
+use testkit::capacity::{self, Load};
+
+use super::{FAULTS, Fault, KILLS, Plan, judge, run};
+use crate::checker::Counts;
+
+/// Duration of the fault injection.
+const LASTS: Duration = Duration::from_secs(100);
+
+fn seed() -> u64 {
+    std::env::var("ROOKERY_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1)
+}
+
+/// Returns a plan with its temporary folder.
+fn plan(name: &str) -> (TempDir, Plan) {
+    let built = build_directory::path().unwrap();
+    // The directory for temporary files of the system can be in memory.
+    let dir = TempDir::with_prefix_in("chaos-", &built).unwrap();
+    let seed = seed();
+    let plan = Plan {
+        program: built.join("rookery"),
+        dir: dir.path().to_owned(),
+        history: dir.path().join("chaos.jsonl"),
+        command: format!("ROOKERY_SEED={seed} cargo long-tests tests::{name}"),
+        seed,
+        nodes: 3,
+        users: 100,
+        rate: 150,
+        // Ten more members than `users`: ten additional users are offline until the end.
+        group_size: 110,
+        lasts: LASTS,
+        faults_min: 8,
+        faults: FAULTS.into_iter().filter(|fault| !fault.is_long()).collect(),
+        encrypted: false,
+    };
+    (dir, plan)
+}
+
+/// Runs a plan. Returns the number of faults and the counters of a history without anomalies.
+async fn clean(dir: TempDir, plan: Plan) -> (u32, Counts) {
+    let _share = capacity::reserve(Load::Exclusive);
+    let ended = run(&plan, |line| eprintln!("{line}")).await;
+    let report = dir.path().join("chaos.md");
+    let unfinished = ended.as_ref().err().cloned();
+    let judgement = judge(&plan.history, &report, unfinished).unwrap();
+    if !judgement.is_clean() {
+        let kept = dir.keep();
+        panic!(
+            "{judgement}\nlogs, data and report: {}\nrepeat with: {}",
+            kept.display(),
+            plan.command
+        );
+    }
+    eprintln!("{:?}", judgement.counts());
+    (ended.unwrap(), *judgement.counts())
+}
+
+#[tokio::test]
+async fn no_message_is_lost_duplicated_or_reordered_under_faults() {
+    let (dir, plan) = plan("no_message");
+    let (faults, counts) = clean(dir, plan).await;
+    assert!(faults >= 8, "too few faults");
+    assert!(counts.acknowledged >= 5_000, "too few messages: {counts:?}");
+    assert!(counts.posts_acknowledged >= 1_000, "too few group messages: {counts:?}");
+    assert!(counts.changes >= 50, "too few group changes: {counts:?}");
+}
+
+#[tokio::test]
+async fn a_backup_under_traffic_has_each_confirmed_message_and_file() {
+    let (dir, plan) = plan("a_backup");
+    let (lasts, faults) = (Duration::from_secs(1), vec![Fault::Greed, Fault::Backup]);
+    let plan = Plan { users: 30, rate: 100, group_size: 10, lasts, faults_min: 2, faults, ..plan };
+    let (faults, counts) = clean(dir, plan).await;
+    assert!(faults == 2 && counts.acknowledged >= 200, "too few messages: {counts:?}");
+}
+
+#[tokio::test]
+async fn each_device_reads_each_encrypted_message_once_under_faults() {
+    let (dir, plan) = plan("each_device");
+    let plan = Plan {
+        users: 8,
+        rate: 8,
+        group_size: 4,
+        lasts: Duration::from_secs(40),
+        faults_min: 3,
+        faults: KILLS.to_vec(),
+        encrypted: true,
+        ..plan
+    };
+    let (faults, counts) = clean(dir, plan).await;
+    assert!(faults >= 3, "too few faults");
+    assert!(counts.acknowledged >= 100, "too few messages: {counts:?}");
+    assert!(counts.posts_acknowledged >= 20, "too few group messages: {counts:?}");
+}

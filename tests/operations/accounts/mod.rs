@@ -1,0 +1,11 @@
+//! Accounts: the ways into a server and out of it, and the powers of its operator.
+mod closed_server;
+mod departure;
+mod directory;
+mod export_and_deletion;
+mod invitations;
+mod moderation;
+mod passkeys;
+mod relations;
+mod sign_on;
+mod user_commands;

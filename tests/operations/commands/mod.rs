@@ -1,0 +1,12 @@
+//! Commands: the commands and procedures of operators.
+mod archive;
+mod backup;
+mod command_line;
+mod drain;
+mod logging;
+mod membership;
+mod monitoring;
+mod operator_page;
+mod published_secrets;
+mod rolling_restart;
+mod setup;

@@ -1,0 +1,208 @@
+//! Setup: `rookery setup` in a temporary directory. Its authority is a reserved port of loopback, and
+//! the tools of the system are scripts. `web/tests/calls/call-after-setup.test.js` has an authority.
+
+use std::fs;
+use std::net::{TcpListener, UdpSocket};
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+use std::process::Command;
+
+use tempfile::TempDir;
+use testkit::capacity::{self, Load};
+use testkit::cluster::ports::{Addresses, Block};
+use testkit::cluster::{NodeProcess, probe};
+use testkit::deadline::{PATIENCE, eventually};
+
+use crate::ROOKERY;
+
+/// Empty directory with ports. Calls use the port of the fourth node, the authority that of the fifth.
+struct Machine {
+    dir: TempDir,
+    nodes: Vec<Addresses>,
+    _ports: Block,
+}
+
+impl Machine {
+    fn new() -> Self {
+        let ports = Block::reserve();
+        Self { dir: ROOKERY.scratch(), nodes: ports.nodes().collect(), _ports: ports }
+    }
+
+    fn path(&self, path: &str) -> PathBuf {
+        self.dir.path().join(path)
+    }
+
+    fn read(&self, path: &str) -> String {
+        fs::read_to_string(self.path(path)).unwrap()
+    }
+
+    fn write(&self, path: &str, text: &str) {
+        fs::create_dir_all(self.path(path).parent().unwrap()).unwrap();
+        fs::write(self.path(path), text).unwrap();
+    }
+
+    fn mode(&self, path: &str) -> u32 {
+        fs::metadata(self.path(path)).unwrap().permissions().mode() & 0o777
+    }
+
+    /// Runs the program, which finds no tool of the real system. Returns exit code and output.
+    fn run(&self, arguments: &str) -> (Option<i32>, String) {
+        let mut command = ROOKERY.command();
+        command
+            .args(arguments.split(' '))
+            .current_dir(self.dir.path())
+            .env("PATH", self.path("tools"));
+        let output = command.output().unwrap();
+        (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    }
+
+    #[track_caller]
+    fn expect(&self, arguments: &str, code: i32, texts: &[&str]) -> String {
+        let (found, output) = self.run(arguments);
+        assert!(
+            found == Some(code) && texts.iter().all(|text| output.contains(text)),
+            "{found:?}: {output}"
+        );
+        output
+    }
+
+    #[track_caller]
+    fn setup(&self, arguments: &str, code: i32, texts: &[&str]) -> String {
+        let [listen, turn, authority] = [0, 3, 4].map(|node| self.nodes[node].client);
+        let options = format!(
+            "--listen {listen} --turn-port {} --acme-directory https://{authority}/dir",
+            turn.port()
+        );
+        self.expect(&format!("setup {arguments} --address 127.0.0.1 {options}"), code, texts)
+    }
+
+    fn start(&self, name: &str) -> NodeProcess {
+        let (config, log) = (self.path("cluster.toml"), self.path(&format!("{name}.log")));
+        NodeProcess::spawn(ROOKERY.command(), name, &config, &log).unwrap()
+    }
+
+    async fn ready(&self) {
+        eventually("the first node is ready", || probe::get(self.nodes[0].admin, "/readyz")).await;
+    }
+}
+
+#[test]
+fn a_dry_run_and_failed_checks_change_nothing() {
+    let machine = Machine::new();
+    let output = machine.setup("chat.test --root . --dry-run", 0, &["would write", "would start"]);
+    assert_eq!(output.contains("warning: this build is unoptimised"), cfg!(debug_assertions));
+    machine.setup("127.0.0.1 --dir chat", 2, &["must be a DNS name"]);
+    let high = format!(
+        "--listen 127.0.0.1:65400 --acme-directory https://{}/dir",
+        machine.nodes[4].client
+    );
+    machine.expect(
+        &format!("setup chat.test --dir . --address 127.0.0.1 {high}"),
+        2,
+        &["up to 65000"],
+    );
+    let _chat = TcpListener::bind(machine.nodes[0].client).unwrap();
+    let _calls = UdpSocket::bind(machine.nodes[3].client).unwrap();
+    machine.setup(
+        "chat.test --root .",
+        1,
+        &["use --listen", "use --turn-port", "nothing was changed"],
+    );
+    assert_eq!(fs::read_dir(machine.dir.path()).unwrap().count(), 0);
+    machine.write("file", "");
+    machine.setup("chat.test --dir . --acme-root file", 2, &["no certificate in PEM format"]);
+    machine.setup("chat.test --dir file/chat", 1, &["cannot write to", "use --listen"]);
+    machine.write("data/node.id", "");
+    machine.setup("chat.test --dir .", 2, &["has data, but its configuration is missing"]);
+}
+
+#[test]
+fn a_repetition_keeps_the_secrets() {
+    let machine = Machine::new();
+    let output = machine.setup("https://Chat.Test/ --dir .", 0, &["node --config", "crontab"]);
+    let text = machine.read("cluster.toml");
+    let config: toml::Table = text.parse().unwrap();
+    assert!(!output.contains(config["auth"]["token_secret"].as_str().unwrap()));
+    assert_eq!(machine.mode("cluster.toml"), 0o600);
+    machine.expect("check cluster.toml --json", 0, &["\"warnings\":[]"]);
+    machine.setup("chat.test --dir . --json", 0, &["ok  kept", "\"running\":false"]);
+    machine.setup("chat.test --dir . --contact a@chat.test", 2, &["`acme.contact` in", "differs"]);
+    machine.setup("other.test --dir .", 2, &["is for https://chat.test"]);
+    assert_eq!(machine.read("cluster.toml"), text);
+}
+
+#[test]
+fn the_service_replaces_the_example_of_the_package_and_keeps_edited_units() {
+    let machine = Machine::new();
+    machine.write("etc/rookery/cluster.toml", include_str!("../../../cluster.toml"));
+    machine.write("etc/systemd/system/rookery-backup.timer", "edited");
+    let script = "#!/bin/sh\necho \"${0##*/} $*\" >> calls\n\
+                  case $1 in rookery|enable) echo refused >&2; exit 1; esac\n";
+    machine.write("tools/script", script);
+    for tool in ["id", "useradd", "chown", "systemctl"] {
+        // A file that this process has written can still be open in a child, and then does not run.
+        let copied = Command::new("install")
+            .args(["script", tool])
+            .current_dir(machine.path("tools"))
+            .status();
+        assert!(copied.unwrap().success());
+    }
+    let failure = "`systemctl enable --now rookery@a rookery-backup.timer` failed: refused";
+    machine.setup("chat.test --root .", 1, &["moved the unused example", failure]);
+    let calls = machine.read("calls");
+    assert!(calls.contains("useradd --system") && calls.contains("daemon-reload"), "{calls}");
+    let modes = ["etc/rookery/cluster.toml", "var/backups/rookery", "usr/local/bin/rookery"];
+    assert_eq!(modes.map(|path| machine.mode(path)), [0o640, 0o700, 0o755]);
+    let unit = machine.read("etc/systemd/system/rookery@.service");
+    assert!(unit.contains("/usr/local/bin/rookery node") && unit.contains("CAP_NET_BIND_SERVICE"));
+    assert_eq!(machine.read("etc/systemd/system/rookery-backup.timer"), "edited");
+}
+
+#[tokio::test]
+async fn a_single_node_needs_no_cookie_and_grows_to_three() {
+    let (machine, _share) = (Machine::new(), capacity::reserve(Load::Light));
+    machine.setup("chat.test --dir .", 0, &[]);
+    let text = machine.read("cluster.toml").replace("[cluster]", "[cluster]\nshards = 4");
+    machine.write("cluster.toml", &text.replace("cookie =", "# cookie ="));
+    let mut single = machine.start("a");
+    machine.ready().await;
+    machine.expect(
+        "invite --note kept --config cluster.toml",
+        0,
+        &["https://chat.test/chat/#invite/"],
+    );
+    machine.setup(
+        "chat.test --dir .",
+        1,
+        &["the node is running", "no certificate yet", "port 443"],
+    );
+    single.signal(rustix::process::Signal::TERM);
+    single.ended(PATIENCE).await.unwrap();
+
+    let section = |name: &str, Addresses { client, link, .. }: Addresses| {
+        format!(
+            "[[node]]\nname = '{name}'\nurl = 'https://{name}.chat.test'\nlisten = '{client}'\ncluster_listen = '{link}'\ndata = '{name}'\n"
+        )
+    };
+    let others = section("b", machine.nodes[1]) + &section("c", machine.nodes[2]);
+    machine.write("cluster.toml", &(machine.read("cluster.toml") + &others));
+    machine.expect(
+        "check cluster.toml",
+        2,
+        &["cookie: is required", "cluster_listen of node \"a\": is required"],
+    );
+    let text = text
+        .replace("[[node]]", &format!("[[node]]\ncluster_listen = '{}'", machine.nodes[3].link));
+    machine.write("cluster.toml", &text);
+    let first = machine.start("a");
+    machine.ready().await;
+    machine.write("cluster.toml", &(text + &others));
+    let _others = [machine.start("b"), machine.start("c")];
+    let shows = async |command: &str, text: &str| {
+        machine.run(&format!("{command} --config cluster.toml")).1.contains(text).then_some(())
+    };
+    eventually("both nodes wait", || shows("nodes", "nodes add b c")).await;
+    machine.expect("nodes add b c --yes --config cluster.toml", 0, &["3 nodes with 3 copies"]);
+    drop(first);
+    eventually("the new nodes have the data", || shows("invite --list", "kept")).await;
+}

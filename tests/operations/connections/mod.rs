@@ -1,0 +1,3 @@
+//! Connections: certificates, and the relay for calls.
+mod relay;
+mod tls;

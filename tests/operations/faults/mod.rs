@@ -1,0 +1,10 @@
+//! Faults: damaged disks, scarce resources and wrong settings lose no data.
+mod absence;
+mod cluster_sizes;
+mod damaged_data;
+mod edited_replicas;
+mod edited_settings;
+mod lost_disk;
+mod mismatched_nodes;
+mod scarce_resources;
+mod zones;

@@ -1,0 +1,7 @@
+//! Files: their transfers and copies, buckets, caches, and the backups of users.
+mod bucket;
+mod cache_and_scanner;
+mod copies;
+mod plain_bucket;
+mod transfers;
+mod user_backups;

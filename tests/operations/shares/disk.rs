@@ -1,0 +1,113 @@
+//! Promise: a nearly full disk refuses new messages and files, while everything else goes on.
+
+use bytes::Bytes;
+use hyper::Method;
+use serde_json::{Value, json};
+use testkit::client::files::{File, ask, download, upload};
+use testkit::client::key_directory::publish;
+use testkit::client::socket::Socket;
+use testkit::client::web::{self, PASSWORD};
+use testkit::cluster::config_edit::edited_copy;
+use testkit::cluster::disks::SmallDisk;
+use testkit::cluster::{Cluster, User, unique};
+use testkit::deadline::eventually;
+
+use crate::ROOKERY;
+
+fn message(to: &User, kind: &str) -> Value {
+    json!({"to": to.conv(), "cid": unique("c"), "kind": kind, "body": "hello"})
+}
+
+/// Waits until new notes of a user are refused because of this limit, or else accepted.
+async fn notes_meet(limit: Option<&str>, cluster: &Cluster, user: &User) {
+    let url = format!("{}/v1/messages", cluster.first_url());
+    eventually(&format!("new messages should meet the limit {limit:?}"), || async {
+        let note = message(user, "text");
+        let answer = web::call(Method::POST, &url, Some(&user.token), Some(&note)).await.unwrap();
+        limit.map_or(answer.status < 300, |limit| answer.body["limit"] == limit).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_nearly_full_disk_stops_only_new_messages_and_files() {
+    let cluster = Cluster::prepared(ROOKERY, 1, "[media]\nfree_min_mib = 0");
+    let Some(disk) = SmallDisk::mount(&cluster.data("a"), 256) else {
+        testkit::skip("mounting a small file system needs root rights");
+        return;
+    };
+    cluster.start_all();
+    cluster.ready().await;
+    let (ann, bob, node) = (cluster.user("ann").await, cluster.user("bob").await, cluster.url("a"));
+    let mut sender = Socket::login(&node, &ann.token, "phone").await;
+    let sent = sender.send(&bob.conv(), "before", "hello").await;
+    let file = upload(&node, &ann, &File::new(100)).await;
+
+    disk.leave(60 << 20).unwrap();
+    notes_meet(Some("disk_space"), &cluster, &ann).await;
+    assert_eq!(sender.send(&bob.conv(), "before", "hello").await["mid"], sent["mid"], "a retry");
+    let waiting = message(&bob, "text");
+    let refused = sender.request("send", waiting.clone()).await.unwrap_err();
+    assert_eq!((&refused["limit"], &refused["retry"]), (&json!("disk_space"), &json!(true)));
+    let uploads = format!("{node}/v1/uploads");
+    let refused = ask(Method::POST, &uploads, &ann, &[("upload-length", "1")], Bytes::new()).await;
+    assert_eq!((refused.status, &refused.body["limit"]), (503, &json!("disk_space")));
+
+    let eve = cluster.user("eve").await;
+    let mut greedy = Socket::login(&node, &eve.token, "phone").await;
+    let mut large = message(&eve, ".state");
+    large["body"] = "x".repeat((32 << 10) - 256 - ".state".len()).into();
+    for number in 0..=64 {
+        large["cid"] = unique("c").into();
+        let limit = greedy.request("send", large.clone()).await.err().map(|it| it["limit"].clone());
+        assert_eq!(limit, (number == 64).then(|| json!("disk_space")), "note {number}");
+    }
+
+    let login = json!({"user": bob.name, "password": PASSWORD});
+    let login = web::post(&format!("{node}/v1/login"), &login).await.unwrap().body;
+    let mut reader = Socket::login(&node, login["token"].as_str().unwrap(), "phone").await;
+    let n = reader.event("message").await["n"].as_u64().unwrap();
+    reader.ack(n).await;
+    sender.receipt("delivered", 1).await;
+    assert_eq!(download(&node, &bob, &file).await.status, 200);
+    publish(&node, &bob, &["MQ=="]).await;
+    reader.request("send", message(&bob, ".device")).await.unwrap();
+    reader.request("send", message(&bob, ".delete")).await.unwrap();
+    sender.request("erase", json!({"conv": bob.conv(), "mid": sent["mid"]})).await.unwrap();
+    reader.event("erased").await;
+
+    disk.free().unwrap();
+    notes_meet(None, &cluster, &ann).await;
+    assert_eq!(sender.request("send", waiting).await.unwrap()["seq"], 2);
+    upload(&node, &ann, &File::new(100)).await;
+}
+
+#[tokio::test]
+async fn a_full_follower_stops_new_messages_until_it_is_stopped() {
+    let cluster = Cluster::start(ROOKERY, 3).await;
+    let ann = cluster.user_led_by("ann", "a").await;
+    cluster.kill9("c");
+    cluster.start_node_with("c", &edited_copy(&cluster, "storage.free_min_mib = 1073741824"));
+    cluster.node_ready("c").await;
+    notes_meet(Some("disk_space"), &cluster, &ann).await;
+    let mut socket = Socket::login(&cluster.first_url(), &ann.token, "phone").await;
+    let refused =
+        socket.request("group.create", json!({"cid": "g", "title": "Club"})).await.unwrap_err();
+    assert_eq!((&refused["code"], &refused["retry"]), (&json!("unavailable"), &json!(true)));
+    let enter = async |path: &str, user: &str| {
+        let body = json!({"user": user, "password": PASSWORD});
+        web::post(&format!("{}/v1/{path}", cluster.first_url()), &body).await.unwrap()
+    };
+    eventually("all leaders should refuse new accounts", || async {
+        (enter("register", &unique("new")).await.body["limit"] == "disk_space").then_some(())
+    })
+    .await;
+    assert_eq!(enter("login", &ann.name).await.status, 200);
+    eventually("the status should name the node", || async {
+        let (code, text) = cluster.run(&["status"]);
+        (code == Some(1) && text.contains("the disk of node c is nearly full")).then_some(())
+    })
+    .await;
+    cluster.kill9("c");
+    notes_meet(None, &cluster, &ann).await;
+}

@@ -1,0 +1,69 @@
+//! Promise: one account takes only its share of a node's HTTP calls, exports and waiting messages.
+
+use futures_util::future::join_all;
+use hyper::Method;
+use serde_json::{Value, json};
+use testkit::client::key_directory::call;
+use testkit::client::socket::Socket;
+use testkit::cluster::{User, unique};
+
+use super::kit::Scene;
+use super::stalled_request::{assert_limited, bearer, stall};
+
+fn note(user: &User, bytes: usize) -> Value {
+    json!({"to": user.conv(), "cid": unique("c"), "kind": "text", "body": "x".repeat(bytes)})
+}
+
+#[tokio::test]
+async fn each_account_has_its_own_http_rates_and_export() {
+    let settings = "[limits]\nhttp_requests_per_second = 45\nhttp_messages_per_second = 30\n\
+                    user_kib_per_second = 16";
+    let scene = Scene::start(1, settings).await;
+    let (url, Scene { greedy, ann, .. }) = (scene.cluster.first_url(), &scene);
+    let send =
+        |user, bytes| call(&url, Method::POST, "/v1/messages", user, Some(note(user, bytes)));
+    let export = |user| call(&url, Method::GET, "/v1/export", user, None);
+    let flood = async |limit: &str, bytes| {
+        while scene.refusals(limit).await == 0 {
+            join_all((0..70).map(|_| send(greedy, bytes))).await;
+        }
+        assert!(send(ann, bytes).await.status < 300, "{limit}");
+    };
+    let work = async {
+        // The export must be larger than the buffers of its connection.
+        let stored = join_all((0..60).map(|_| send(greedy, 32 << 10))).await;
+        assert!(stored.iter().any(|it| it.status == 201), "{:?}", stored[0]);
+        let token = bearer(greedy);
+        let _held =
+            stall("GET", &format!("{url}/v1/export"), &[("authorization", &token)], 200).await;
+        assert_limited(&export(greedy).await, "exports");
+        assert_eq!(export(ann).await.status, 200);
+        flood("message_bytes", 32 << 10).await;
+        flood("message_rate", 4 << 10).await;
+        flood("request_rate", 4 << 10).await;
+    };
+    scene.beside_ordinary_users(work).await;
+}
+
+#[tokio::test]
+async fn the_sockets_of_an_account_share_its_unanswered_messages() {
+    let scene = Scene::start(1, "").await;
+    let (url, greedy) = (scene.cluster.first_url(), &scene.greedy);
+    let burst = async |device: &str| {
+        let (mut socket, mut asked) =
+            (Socket::login(&url, &greedy.token, device).await, Vec::new());
+        for _ in 0..250 {
+            asked.push(socket.ask("send", note(greedy, 1)).await.unwrap());
+        }
+        for id in asked {
+            if socket.reply(&id).await.is_err_and(|it| it["limit"] == "unanswered_messages") {
+                return true;
+            }
+        }
+        false
+    };
+    let devices = ["a", "b", "c", "d", "e", "f", "g", "h"];
+    let work = async { while !join_all(devices.map(&burst)).await.contains(&true) {} };
+    scene.beside_ordinary_users(work).await;
+    assert!(scene.refusals("unanswered_messages").await > 0);
+}

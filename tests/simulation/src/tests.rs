@@ -1,0 +1,74 @@
+//! Tests: all guarantees hold in simulated clusters, and the simulation detects planted bugs.
+//!
+//! `ROOKERY_SEED=7 cargo long-tests all_guarantees` runs one seed. `ROOKERY_SEEDS=5000` runs a
+//! longer campaign.
+
+use std::sync::Mutex;
+
+use actors::clock;
+
+use crate::campaign::{all_but, campaign, outcome, shrink};
+use crate::{Plant, Scenario, TURNS, planted};
+
+const SEEDS: u64 = 60;
+
+fn number(name: &str) -> Option<u64> {
+    std::env::var(name).ok().and_then(|value| value.parse().ok())
+}
+
+#[test]
+fn all_guarantees_hold_under_faults() {
+    let seeds = match number("ROOKERY_SEED") {
+        Some(seed) => seed..seed + 1,
+        None => 0..number("ROOKERY_SEEDS").unwrap_or(SEEDS),
+    };
+    let whole = seeds.end - seeds.start >= SEEDS;
+    let summary = campaign(seeds, 2, |_| ()).unwrap_or_else(|failure| {
+        panic!("seed {}: {}; repeat with: {}", failure.seed, failure.why, failure.command())
+    });
+    eprintln!("{summary:?} of {TURNS:?}");
+    let all = summary.counts.nothing_is_missing() && summary.faults.iter().all(|n| *n > 0);
+    assert!(!whole || all, "some kind of event or fault never happened");
+}
+
+#[test]
+fn equal_seeds_give_equal_runs() {
+    for seed in [1, 2] {
+        let again = || outcome(&Scenario::new(seed, Plant::Nothing));
+        assert_eq!(again(), again());
+    }
+}
+
+/// Removes the unnecessary faults from a failing run. The run must still fail with the others.
+#[test]
+fn a_failing_seed_is_reduced_to_the_necessary_faults() {
+    let bug = planted().into_iter().find(|bug| bug.plant == Plant::ForgetsIncarnation).unwrap();
+    let seed = bug.detect().expect("the planted bug is detected").0;
+    let skip = shrink(seed, Plant::ForgetsIncarnation);
+    let needed: Vec<u64> = (1..100).filter(|fault| !skip.contains(fault)).collect();
+    assert!((1..4).contains(&needed.len()), "expected 1 to 3 necessary faults: {needed:?}");
+    assert_eq!(skip, all_but(&needed), "all other faults are skipped");
+    let scenario = Scenario { skip, ..Scenario::new(seed, Plant::ForgetsIncarnation) };
+    assert!(outcome(&scenario).is_err());
+}
+
+#[test]
+fn every_planted_bug_is_detected() {
+    let planted = Mutex::new(planted());
+    let missed = Mutex::new(Vec::new());
+    let work = || {
+        while let Some(bug) = { planted.lock().unwrap().pop() } {
+            let begin = clock::monotonic();
+            match bug.detect() {
+                Some((seed, why)) => {
+                    let why = why.lines().next().unwrap_or_default();
+                    eprintln!("{:?}: seed {seed}, {:?}: {why}", bug.plant, begin.elapsed());
+                }
+                None => missed.lock().unwrap().push(bug),
+            }
+        }
+    };
+    std::thread::scope(|scope| (0..2).for_each(|_| drop(scope.spawn(work))));
+    let missed = missed.into_inner().unwrap();
+    assert!(missed.is_empty(), "undetected bugs: {missed:?}");
+}

@@ -1,0 +1,19 @@
+//! Upgrades: an older and a newer version run side by side.
+//!
+//! `tests/cluster/stored_data` opens the recorded data of older releases.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a failed test panics"
+)]
+
+mod previous_release;
+mod procedures;
+mod release_0_2;
+#[cfg(debug_assertions)]
+mod side_by_side;
+
+testkit::program_under_test!();
