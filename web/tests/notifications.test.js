@@ -161,5 +161,9 @@ browserTest(
     await bob.locator("talk-list").evaluate((/** @type {any} */ { chat }) => chat.signOut({ evenUnsent: true }));
     await eventually(async () => !(await shown(bob, toEve)));
   },
-  { allowed: /favicon|Push API in incognito|ERR_INTERNET_DISCONNECTED|WebSocket connection/, hasServiceWorker: true },
+  {
+    allowed: /favicon|Push API in incognito|ERR_INTERNET_DISCONNECTED|WebSocket connection/,
+    hasServiceWorker: true,
+    isFullBrowser: true,
+  },
 );

@@ -7,8 +7,9 @@ import { existsSync, readdirSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { meterProcessorTime } from "./processor-time.js";
 
-/** Result of one file. `skipped` has its `SKIPPED` lines. @typedef {{ file: string, isPassed: boolean, seconds: number, skipped: string[] }} Result */
+/** Result of one file. `skipped` has its `SKIPPED` lines. @typedef {{ file: string, isPassed: boolean, seconds: number, processorSeconds: number, skipped: string[] }} Result */
 
 const web = fileURLToPath(new URL("../", import.meta.url));
 
@@ -79,6 +80,7 @@ async function runFile(file, options) {
     stream.setEncoding("utf8").on("data", (text) => {
       output += text;
     });
+  const stopMeter = meterProcessorTime(child.pid);
   // A program that the file has left behind can hold the pipes open.
   child.once("exit", () =>
     setTimeout(() => [child.stdout, child.stderr].forEach((stream) => stream.destroy()), 5_000).unref(),
@@ -92,7 +94,7 @@ async function runFile(file, options) {
   const skipped = lines.filter((line) => line.startsWith("SKIPPED "));
   console.log(`\n== ${file}: ${status === 0 ? "passed" : `FAILED with ${status}`}, ${seconds.toFixed(1)} s`);
   console.log(lines.filter((line) => !skipped.includes(line)).join("\n"));
-  return { file, isPassed: status === 0, seconds, skipped };
+  return { file, isPassed: status === 0, seconds, processorSeconds: stopMeter(), skipped };
 }
 
 /** Runs files in their order, several at a time. @param {string[]} files @param {number} concurrency @param {string[]} options */
@@ -110,9 +112,9 @@ async function runFiles(files, concurrency, options) {
 
 /** Prints the times, the skipped tests and the failed files. @param {Result[]} results */
 function printSummary(results) {
-  console.log("\n== seconds of each file");
-  for (const { file, seconds } of results.toSorted((a, b) => b.seconds - a.seconds))
-    console.log(`${seconds.toFixed(1).padStart(7)}  ${file}`);
+  console.log("\n== wall and processor seconds of each file");
+  for (const { file, seconds, processorSeconds } of results.toSorted((a, b) => b.seconds - a.seconds))
+    console.log(`${seconds.toFixed(1).padStart(7)} ${processorSeconds.toFixed(1).padStart(7)}  ${file}`);
   for (const line of results.flatMap(({ skipped }) => skipped)) console.log(line);
   const failed = results.filter(({ isPassed }) => !isPassed);
   for (const { file } of failed) console.log(`FAILED ${file}`);

@@ -3,7 +3,7 @@
 import { execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdtemp, realpath, rm, writeFile } from "node:fs/promises";
+import { cp, mkdtemp, realpath, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -16,6 +16,8 @@ import { reservePorts } from "./ports.js";
 
 /** @import { Chat, ChatOptions, Live } from "../rookery.js" */
 
+/** Folder with a data directory for each node, and the secrets of their cluster. @typedef {{ data: string, secrets: { cookie: string, token: string } }} Recorded */
+
 export const program = process.env.ROOKERY || fileURLToPath(new URL("../../../target/debug/rookery", import.meta.url));
 
 /** Reason to skip the tests, if any. */
@@ -27,9 +29,9 @@ export const skip = existsSync(program)
  * Writes the configuration that `rookery dev` would write, with the pages of this working tree and further settings.
  *
  * @param {string} data Directory of the cluster. @param {number} nodes @param {number} port @param {string} settings
- * @param {{ pages?: string, auth?: string, hasRelay?: boolean }} how
+ * @param {{ pages?: string, auth?: string, hasRelay?: boolean, secrets?: Recorded["secrets"] }} how
  */
-async function configure(data, nodes, port, settings, { pages, auth = "open_registration = true", hasRelay }) {
+async function configure(data, nodes, port, settings, { pages, auth = "open_registration = true", hasRelay, secrets }) {
   const secret = () => randomBytes(32).toString("hex");
   const tables = [..."abcde".slice(0, nodes)].map(
     (name, index) => `[[node]]
@@ -46,10 +48,10 @@ ${hasRelay && index === 0 ? `turn_listen = "127.0.0.1:${port + 4}"` : ""}
     join(data, "cluster.toml"),
     `[cluster]
 name = "dev"
-cookie = "${secret()}"
+cookie = "${secrets?.cookie ?? secret()}"
 
 [auth]
-token_secret = "${secret()}"
+token_secret = "${secrets?.token ?? secret()}"
 ${auth}
 
 ${tables.join("\n")}
@@ -66,16 +68,18 @@ ${settings}`,
  *
  * @param {number} nodes 1 to 5.
  * @param {string} [settings] Further tables of `cluster.toml`.
- * @param {{ isDefault?: boolean, previous?: string, pages?: string, auth?: string, hasRelay?: boolean, url?: string }} [how]
+ * @param {{ isDefault?: boolean, previous?: string, pages?: string, auth?: string, hasRelay?: boolean, url?: string,
+ *   recorded?: Recorded }} [how]
  *   `isDefault`: `dev` writes its own configuration, and
  *   serves the pages of its program. `previous`: program that runs until `upgrade`. `pages`: directory with other pages.
  *   `auth`: settings of `[auth]` in the place of the open registration.
  *   `hasRelay`: the first node relays calls, at the port of a fifth node. `url`: replaces `ROOKERY_URL`.
+ *   `recorded`: data with which the nodes begin.
  */
 export async function start(
   nodes,
   settings = "",
-  { isDefault, previous, pages, auth, hasRelay, url: known = process.env.ROOKERY_URL } = {},
+  { isDefault, previous, pages, auth, hasRelay, recorded, url: known = process.env.ROOKERY_URL } = {},
 ) {
   const nothing = async () => {};
   if (known) {
@@ -136,7 +140,8 @@ export async function start(
     clearTimeout(late);
   };
 
-  if (!isDefault) await configure(data, nodes, port, settings, { pages, auth, hasRelay });
+  if (recorded) await cp(recorded.data, data, { recursive: true });
+  if (!isDefault) await configure(data, nodes, port, settings, { pages, auth, hasRelay, secrets: recorded?.secrets });
   await run();
   /** Returns the process ids of the nodes, in the order of `urls`. `asked` is the index of the node that answers. @returns {Promise<number[]>} */
   const processes = async (asked = 0) => {

@@ -13,7 +13,7 @@ import { deriveSpare, recordOf } from "../recovery/spare-key.js";
 import { codeLogin, createCode, openSeal } from "../seal.js";
 import { enrol } from "./simulated-devices.js";
 
-const previous = process.env.ROOKERY_PREVIOUS;
+const previous = process.env.ROOKERY_0_2;
 let cluster;
 const ends = [];
 
@@ -147,8 +147,8 @@ test("a code makes room in a chain with eight lost devices", { skip }, async () 
 });
 
 test(
-  "the previous release neither removes a spare key nor begins anew",
-  { skip: skip || (!previous && "no previous release: set ROOKERY_PREVIOUS to the path of its program") },
+  "version 0.2.0 neither removes a spare key nor begins anew",
+  { skip: skip || (!previous && "ROOKERY_0_2 is not set; `.ci/build-previous aa3ab08` prints its value") },
   async () => {
     const released = await start(1, "", { isDefault: true, previous });
     const source = await fetch(`${released.urls[0]}/chat/parts/seal.js`)

@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import { chromium } from "playwright-core";
 import { isLive, open, skip as noCluster, start } from "../../client/tests/cluster.js";
 import { memoryStore } from "../../client/rookery.js";
-import { program, QUIET } from "./chromium.js";
+import { program, QUIET, shell } from "./chromium.js";
 import { DEADLINE, eventually } from "./eventually.js";
 
 /** @import { Browser, BrowserContext, BrowserContextOptions, Page } from "playwright-core" */
@@ -158,17 +158,22 @@ export const ready = (page) => page.locator("html[data-ready]").waitFor({ state:
  *
  * @param {string} name
  * @param {(visit: Visit) => Promise<void>} run
- * @param {{ nodes?: number, allowed?: RegExp, settings?: string, skip?: string | false, hasServiceWorker?: boolean }
- *   & Parameters<typeof start>[2]} [options]
+ * @param {{ nodes?: number, allowed?: RegExp, settings?: string, skip?: string | false, hasServiceWorker?: boolean,
+ *   isFullBrowser?: boolean } & Parameters<typeof start>[2]} [options]
  *   `allowed` are the errors that the test provokes, and `settings` further tables of `cluster.toml`. The service worker is
- *   off by default: its copy of the app doubles the processor time of a profile.
+ *   off by default: its copy of the app doubles the processor time of a profile. `isFullBrowser` is for features that the
+ *   headless shell lacks. The first test of a file decides it.
  */
-export function browserTest(name, run, { nodes = 1, allowed, settings, skip: reason, hasServiceWorker, ...how } = {}) {
+export function browserTest(name, run, options = {}) {
+  const { nodes = 1, allowed, settings, skip: reason, hasServiceWorker, isFullBrowser, ...how } = options;
   test(name, { skip: skip || reason, timeout: 400_000 }, async () => {
     cluster ??= await start(nodes, settings, how);
     // An earlier test can have failed while the nodes were stopped.
     await cluster.up();
-    browser ??= await chromium.launch({ executablePath: program, args: [...QUIET, ...MICROPHONE] });
+    browser ??= await chromium.launch({
+      executablePath: isFullBrowser ? program : shell,
+      args: [...QUIET, ...MICROPHONE],
+    });
     const visit = new Visit(cluster, allowed, hasServiceWorker);
     try {
       await run(visit);

@@ -2,11 +2,11 @@
 
 import { execFileSync } from "node:child_process";
 
-/** Finds the program of the browser. */
-function find() {
+/** Returns the first installed program with one of these names. @param {string[]} names */
+function find(...names) {
   const { BROWSER_UNDER_TEST } = process.env;
   if (BROWSER_UNDER_TEST) return BROWSER_UNDER_TEST;
-  for (const name of ["chromium", "chromium-browser", "google-chrome"]) {
+  for (const name of names) {
     try {
       return execFileSync("which", [name], { encoding: "utf8" }).trim();
     } catch {
@@ -16,7 +16,10 @@ function find() {
   return "";
 }
 
-export const program = find();
+export const program = find("chromium", "chromium-browser", "google-chrome");
+
+/** Chromium without the parts of a desktop browser, which needs less processor time. Otherwise the full one. */
+export const shell = find("chromium-headless-shell") || program;
 
 /** Features of Chromium that are off. The browser reads only the last such list, so this one replaces Playwright's. */
 const DISABLED_FEATURES = [

@@ -1,0 +1,112 @@
+// Scene of an upgrade: two people chat with the pages of a release, and go on with the pages of this version.
+
+import assert from "node:assert/strict";
+import { enterPassword, installed, keeps, messages, ready, say, talkTo } from "../support/browser.js";
+import { filesWith } from "../support/disk-search.js";
+import { eventually } from "../support/eventually.js";
+
+/** @import { Page } from "playwright-core" */
+/** @import { Visit } from "../support/browser.js" */
+
+/** Creates an account with the pages of version 0.2.0, which do not tell when they are ready. @param {Visit} visit @param {string} name */
+export async function joinUnbundled(visit, name) {
+  const page = await (await visit.profile()).newPage();
+  await page.goto(visit.url);
+  await page.getByRole("group", { name: "Account" }).getByRole("button", { name: "Create account" }).click();
+  await page.getByLabel("Your name").fill(name);
+  await enterPassword(page, visit.user(name.toLowerCase()));
+  await eventually(() =>
+    page.evaluate(async () => {
+      const { chat } = /** @type {any} */ (document.querySelector("talk-list") ?? {});
+      return "keys-announced" in localStorage && (await chat.call("GET /v1/profile", {})).name;
+    }),
+  );
+  await installed(page);
+  return page;
+}
+
+/** Opens the chat, which the worker of the release serves, and waits for its change to this one. @param {Page} page @param {string} url */
+export async function changeVersion(page, url) {
+  // A page that has been open for some seconds asks first.
+  await page.addLocatorHandler(page.getByRole("button", { name: "Reload" }), (button) => button.click());
+  await page.goto(url);
+  await ready(page);
+}
+
+/** Returns the safety number of the open conversation. @param {Page} page */
+async function safetyNumber(page) {
+  await page.getByRole("button", { name: "Messages are end-to-end encrypted" }).click();
+  const number = await page.getByRole("group", { name: "Safety number" }).innerText();
+  await page.getByRole("button", { name: "Back", exact: true }).click();
+  await page.getByRole("button", { name: "Close" }).click();
+  return number;
+}
+
+/** Returns the content of a received file. @param {Page} page @param {string} name */
+async function download(page, name) {
+  const [saved] = await Promise.all([
+    page.waitForEvent("download"),
+    messages(page).filter({ hasText: name }).getByRole("button", { name: "Save" }).click(),
+  ]);
+  return Buffer.concat(await (await saved.createReadStream()).toArray()).toString();
+}
+
+/** The list of calls needs an index, which the storage of version 0.2.0 lacks. @param {Page} page */
+async function findMissedCall(page) {
+  await page.getByRole("button", { name: "Menu", exact: true }).click();
+  await page.getByRole("menuitem", { name: "Calls" }).click();
+  await page.getByRole("list", { name: "Calls" }).getByText("Missed voice call").waitFor();
+  await page.getByRole("button", { name: "Close" }).click();
+}
+
+/**
+ * Lets Ann send a text, a missed call and a file to Bob, and a further text after he has left.
+ *
+ * @param {Visit} visit @param {Page} ann @param {Page} bob
+ * @returns Their safety number, and the addresses of their conversation.
+ */
+export async function writeHistory(visit, ann, bob) {
+  await talkTo(ann, visit.user("bob"));
+  await say(ann, "An old wolpertinger");
+  await ann.evaluate(
+    async (conv) => {
+      const file = new File(["The plan of the wolpertinger"], "plan.txt", { type: "text/plain" });
+      const talk = /** @type {any} */ (document.querySelector("talk-list")).chat.talk(conv);
+      await talk.send({ kind: "call", body: '{"outcome":"missed"}' });
+      await talk.sendFile(file);
+    },
+    `u:${visit.user("bob")}`,
+  );
+  await bob.getByRole("link", { name: /Ann.*plan\.txt/ }).click();
+  await messages(bob).filter({ hasText: "An old wolpertinger" }).waitFor();
+  const number = await safetyNumber(bob);
+  const [ofAnn, ofBob] = [ann.url(), bob.url()];
+  await bob.goto("about:blank");
+  await say(ann, "A waiting wolpertinger");
+  await messages(ann).filter({ hasText: "A waiting" }).waitFor();
+  await keeps(ann, "outbox", 0);
+  return { number, ofAnn, ofBob };
+}
+
+/** Checks that Bob has the result of `writeHistory`. @param {Page} bob @param {string} number */
+export async function assertHistory(bob, number) {
+  for (const text of ["An old", "A waiting"]) await messages(bob).filter({ hasText: text }).waitFor();
+  assert.equal(await download(bob, "plan.txt"), "The plan of the wolpertinger");
+  assert.equal(await safetyNumber(bob), number);
+  await findMissedCall(bob);
+}
+
+/** Checks that Ann writes encrypted with Bob and with a new account. @param {Visit} visit @param {Page} ann @param {Page} bob @param {string} annsUser @param {Page} cleo */
+export async function assertChatGoesOn(visit, ann, bob, annsUser, cleo) {
+  await say(bob, "A new wolpertinger");
+  for (const text of ["An old", "plan.txt", "A new"]) await messages(ann).filter({ hasText: text }).waitFor();
+  for (const page of [ann, bob]) assert.equal(await page.getByRole("img", { name: "Not encrypted" }).count(), 0);
+
+  await talkTo(cleo, annsUser);
+  await say(cleo, "Is that a wolpertinger?");
+  await ann.getByRole("link", { name: /Cleo.*Is that/ }).click();
+  await say(ann, "Yes, a wolpertinger");
+  await messages(cleo).filter({ hasText: "Yes, a" }).waitFor();
+  assert.notEqual(await filesWith(visit.cluster.data, visit.user("cleo")), 0);
+  assert.equal(await filesWith(visit.cluster.data, "wolpertinger"), 0);
+}
