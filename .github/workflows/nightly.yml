@@ -1,0 +1,36 @@
+name: nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [simulation, fuzz, audit, upgrades]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      image: rust:1.95-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # Upgrade tests build an earlier release.
+          fetch-depth: 0
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - run: .ci/install runner
+      - run: .ci/nightly ${{ matrix.part }}
+      - if: failure() && matrix.part == 'fuzz'
+        uses: actions/upload-artifact@v4
+        with:
+          name: fuzz-inputs
+          path: fuzz/artifacts
