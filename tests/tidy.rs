@@ -478,9 +478,14 @@ fn tests_and_examples_reuse_the_crates_of_the_nodes() {
         assert!(nodes.len() > 100 && nodes.len() < tests.len(), "{nodes:?}");
         again.extend(nodes.difference(&tests).cloned());
     }
-    // Build scripts and tests use `regex` with equal features. `cargo tree` then shows it once, and
-    // hides the copy of this crate for build scripts, which lacks `dfa-build`.
-    again.retain(|line| !line.starts_with("regex-automata ") || line.contains("dfa-build"));
+    // A crate of build scripts is also compiled again if only tests link it.
+    let linked = tree("--edges normal,no-proc-macro");
+    let of_scripts = &tree("--edges normal,build") - &linked;
+    again.extend(&of_scripts & &tree("--edges normal,no-proc-macro,dev --workspace"));
+    // Build scripts and tests have copies of `regex` with equal features and different dependencies.
+    // `cargo tree` shows them as one, and hides the `regex-automata` of the build scripts.
+    let is_hidden = |line: &str| line.starts_with("regex-automata ") && !line.contains("dfa-build");
+    again.retain(|line| !line.starts_with("regex ") && !is_hidden(line));
     check(
         again,
         "tests switch on more features in these crates: add them to Cargo.toml's [dependencies]",

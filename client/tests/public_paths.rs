@@ -49,6 +49,16 @@ fn public_items_keep_their_names_and_types() {
     let _ = (requests, http_calls, files);
 }
 
+/// `.ci/run` compiles this with clippy.
+#[cfg(feature = "encryption")]
+#[test]
+fn the_feature_adds_the_encryption() {
+    use rookery_client::encryption::{Approval, Encryption, Next, Notice, Protection};
+
+    let _: Option<(Approval, Encryption, Next, Notice, Protection)> = None;
+    let _: fn(&Client, &str, &str, &str) -> Letter = Client::letter;
+}
+
 async fn requests(client: Client) -> Result<(), GroupRefused> {
     let _: Result<Accepted, Fault> = client.send_with("u:bob", "cid", "text", "hi").await;
     let _: Result<Value, Fault> = client.ask("device.list", Value::Null).await;

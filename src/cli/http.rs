@@ -32,6 +32,9 @@ impl Pool {
         if request.uri().scheme_str() == Some("http") {
             return Ok(self.plain.request(request));
         }
+        if let Some(secure) = self.secure.get() {
+            return Ok(secure.request(request));
+        }
         let new = client::https(KeepAlive::Default)?;
         Ok(self.secure.get_or_init(|| new).request(request))
     }

@@ -16,9 +16,6 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
 
-const NO_CERTIFICATES: &str = "https needs CA certificates, and this machine has none: install the \
-    package ca-certificates, or name a file in SSL_CERT_FILE";
-
 /// Client for `https://` and `http://`, with request bodies of type `B`.
 pub type HttpsClient<B> = Client<HttpsConnector<HttpConnector>, B>;
 
@@ -47,8 +44,7 @@ pub fn https<B: Body<Data: Send> + Send>(keep_alive: KeepAlive) -> io::Result<Ht
     let settings = match MACHINE.get() {
         Some(settings) => settings,
         None => {
-            let loaded =
-                tls()?.with_native_roots().map_err(|_| io::Error::other(NO_CERTIFICATES))?;
+            let loaded = tls()?.with_native_roots().map_err(no_certificates)?;
             MACHINE.get_or_init(|| loaded.with_no_client_auth())
         }
     };
@@ -96,6 +92,13 @@ pub(crate) fn for_files<B: Body<Data: Send> + Send>(
     connector.set_connect_timeout(Some(connect_within));
     connector.set_nodelay(true);
     builder(keep_alive).http1_max_buf_size(buffer_max).build(connector)
+}
+
+fn no_certificates(error: io::Error) -> io::Error {
+    io::Error::other(format!(
+        "https needs CA certificates: install the package ca-certificates, or name a file in \
+         SSL_CERT_FILE ({error})"
+    ))
 }
 
 fn tls() -> io::Result<ConfigBuilder<ClientConfig, WantsVerifier>> {

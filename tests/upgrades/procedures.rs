@@ -34,11 +34,11 @@ pub(crate) async fn upgrade_in_turn_and_together(release: &Release) {
     for is_upgrade in [true, false] {
         for name in cluster.names() {
             let program = if is_upgrade { ROOKERY.command() } else { release.command() };
-            replace(&cluster, &name, program).await;
+            traffic.amid(replace(&cluster, &name, program)).await;
             traffic.goes_on(20).await;
         }
     }
-    stop_all(&cluster).await;
+    traffic.amid(stop_all(&cluster)).await;
     start_all(&cluster, || ROOKERY.rising_after(500)).await;
     rises(&cluster, NEWEST).await;
     traffic.goes_on(100).await;

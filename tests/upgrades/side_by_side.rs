@@ -32,13 +32,13 @@ async fn nodes_are_upgraded_in_every_order_until_the_level_rises() {
     // Each order upgrades or downgrades all nodes, and the level stays.
     for (turn, order) in ["abc", "cba", "bca", "acb", "cab", "bac"].into_iter().enumerate() {
         for name in order.chars() {
-            replace(&cluster, &name.to_string(), version(turn)).await;
+            traffic.amid(replace(&cluster, &name.to_string(), version(turn))).await;
             traffic.goes_on(10).await;
         }
     }
     rises(&cluster, 1).await;
     for name in cluster.names() {
-        replace(&cluster, &name, ROOKERY.rising_after(500)).await;
+        traffic.amid(replace(&cluster, &name, ROOKERY.rising_after(500))).await;
     }
     rises(&cluster, NEWEST).await;
     traffic.goes_on(50).await;

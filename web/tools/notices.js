@@ -65,7 +65,7 @@ const otherLibraries = () => [
     title: "Swagger UI, inside utoipa-swagger-ui-vendored",
     licence: "Apache-2.0",
     address: "https://github.com/swagger-api/swagger-ui",
-    holders: "SmartBear Software Inc.",
+    holders: "2020-2021 SmartBear Software Inc.",
     texts: [standardText("Apache-2.0")],
   },
   {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use actors::clock::monotonic;
 use actors::cluster::Timing;
+use rustix::process::{Pid, Signal, kill_process};
 use testbase::PATIENCE;
 use testbase::ports::Block;
 
@@ -158,10 +159,8 @@ impl Node {
         }
     }
 
-    pub(crate) fn signal(&self, signal: &str) {
-        let pid = self.process.id().to_string();
-        let done = Command::new("kill").args([signal, &pid]).status().unwrap();
-        assert!(done.success());
+    pub(crate) fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.process), signal).unwrap();
     }
 
     pub(crate) fn forget(&mut self) {

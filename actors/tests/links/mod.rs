@@ -17,6 +17,7 @@ use actors::clock::monotonic;
 use harness::{
     Cluster, Connection, Node, QUEUED, REAPED, REFUSED, REPORTS, ROLE, UNREADY, UPS, Wire, alone,
 };
+use rustix::process::Signal;
 use testbase::PATIENCE;
 
 /// Entry point of the processes that `Node::start` creates. Does nothing in other test runs.
@@ -87,7 +88,7 @@ fn a_frozen_peer_is_disconnected_and_memory_stays_bounded() {
     for _ in 0..3 {
         nodes[0].forget();
         let before = nodes[0].ask("usage", "usage");
-        nodes[1].signal("-STOP");
+        nodes[1].signal(Signal::STOP);
         nodes[0].tell("flood 2 3000");
         nodes[0].wait("down 2", PATIENCE);
         let flooded = nodes[0].wait("flooded", PATIENCE);
@@ -97,7 +98,7 @@ fn a_frozen_peer_is_disconnected_and_memory_stays_bounded() {
         let after = nodes[0].ask("usage", "usage");
         assert!(after[0] < before[0] + 64 * 1024, "memory grew: {before:?} to {after:?}");
         assert!(after[2] <= before[2] + 1, "open files grew: {before:?} to {after:?}");
-        nodes[1].signal("-CONT");
+        nodes[1].signal(Signal::CONT);
         nodes[0].wait("up 2", PATIENCE);
         nodes[1].wait_status(UPS, |up| up == 1);
         nodes[0].wait_status(UPS, |up| up == 1);

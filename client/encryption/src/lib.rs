@@ -93,14 +93,17 @@ pub enum Next {
 /// Encryption of a client's messages. Clones share the keys.
 ///
 /// Read all events through [`Encryption::open`], and send all messages with [`Encryption::send`].
-/// Use [`Acks::Manual`](rookery_client_core::Acks::Manual), and acknowledge an event after `open` has returned it.
-/// Otherwise, a crash can lose a message.
+/// Use [`Acks::Manual`](rookery_client_core::Acks::Manual), and acknowledge an event after `open` has
+/// returned it. Otherwise, a crash can lose a message.
 ///
 /// ```no_run
 /// use std::path::Path;
 ///
-/// use rookery_client_core::{Acks, Client, Credential, Event, Options};
-/// # use rookery_client_encryption::Encryption;
+/// # mod rookery_client {
+/// #     pub use {rookery_client_core::*, rookery_client_encryption as encryption};
+/// # }
+/// use rookery_client::encryption::Encryption;
+/// use rookery_client::{Acks, Client, Credential, Event, Options};
 ///
 /// # async fn chat(nodes: &[String]) -> Result<(), Box<dyn std::error::Error>> {
 /// let login = Credential::Password { password: "correct horse".to_owned(), register: true };

@@ -7,8 +7,7 @@ use std::process::Stdio;
 
 use hyper::Method;
 use serde_json::{Value, json};
-use testkit::client::files::{File, MIB, download, upload};
-use testkit::client::files::{serves_files, uploads};
+use testkit::client::files::{MIB, download, serves_files, uploads};
 use testkit::client::socket::Socket;
 use testkit::client::traffic::Traffic;
 use testkit::client::web;
@@ -64,7 +63,8 @@ async fn a_running_cluster_is_saved_with_its_files_and_restored_to_other_nodes()
     // At this speed, the shards write several checkpoints during the backup.
     let traffic = Traffic::start(&ann, &chat.cluster.urls(), &eve, &chat.cluster.urls());
     traffic.goes_on(20).await;
-    let second = done(&chat.cluster, &["backup", "--to", to, "--keep", "1", "--speed", "1"]).await;
+    let slowly = ["backup", "--to", to, "--keep", "1", "--speed", "1"];
+    let second = traffic.amid(done(&chat.cluster, &slowly)).await;
     traffic.finish().await;
     assert_eq!((&second["new_files"], &second["deleted"]), (&json!(1), &json!([first["path"]])));
     assert_eq!(parts(&dir.path().join("files")).len(), 5, "the blocked file is deleted");

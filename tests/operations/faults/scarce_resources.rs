@@ -18,26 +18,24 @@ use crate::sweep_switch;
 /// Time that a starved node runs after its start, unless it becomes ready or ends.
 const GRACE: Duration = Duration::from_secs(3);
 
-impl Chat {
-    /// Starts all nodes with few resources, and kills those that do not end by themselves. Then
-    /// starts all nodes without a limit. An ended node must have named this remedy.
-    async fn survives(&mut self, what: &str, remedy: &str, command: impl Fn() -> Command) {
-        let names = self.cluster.names();
-        names.iter().for_each(|name| self.cluster.start_node_by(command(), name));
-        let ends = join_all(names.iter().map(|name| self.cluster.started_or_ended(name, GRACE)));
-        for (name, ended) in names.iter().zip(ends.await) {
-            match ended {
-                Some(status) => {
-                    let log = self.cluster.log(name);
-                    let error = log.lines().rev().find(|line| line.starts_with("error: "));
-                    let error = error.unwrap_or_else(|| panic!("{what}: no error in {log}"));
-                    assert_eq!(status.code(), Some(1), "{what}: {error}");
-                    assert!(error.contains(remedy), "{what}: {error}");
-                }
-                None => self.cluster.kill9(name),
+/// Starts all nodes with few resources, and kills those that do not end by themselves. Then
+/// starts all nodes without a limit. An ended node must have named this remedy.
+async fn survives(chat: &mut Chat, what: &str, remedy: &str, command: impl Fn() -> Command) {
+    let names = chat.cluster.names();
+    names.iter().for_each(|name| chat.cluster.start_node_by(command(), name));
+    let ends = join_all(names.iter().map(|name| chat.cluster.started_or_ended(name, GRACE)));
+    for (name, ended) in names.iter().zip(ends.await) {
+        match ended {
+            Some(status) => {
+                let log = chat.cluster.log(name);
+                let error = log.lines().rev().find(|line| line.starts_with("error: "));
+                let error = error.unwrap_or_else(|| panic!("{what}: no error in {log}"));
+                assert_eq!(status.code(), Some(1), "{what}: {error}");
+                assert!(error.contains(remedy), "{what}: {error}");
             }
-            assert_nothing_moved(&self.cluster.data(name), what);
+            None => chat.cluster.kill9(name),
         }
+        assert_nothing_moved(&chat.cluster.data(name), what);
     }
 }
 
@@ -48,8 +46,13 @@ async fn nodes_with_few_open_files_lose_no_data() {
     chat.cluster.kill9_all();
     for limit in sweep_switch::values(vec![10, 22, 40, 56], 10..=64) {
         let command = || Resource::Files.limited(limit, Path::new(ROOKERY.path));
-        chat.survives(&format!("{limit} open files"), "raise the limit of open files", command)
-            .await;
+        survives(
+            &mut chat,
+            &format!("{limit} open files"),
+            "raise the limit of open files",
+            command,
+        )
+        .await;
         chat.recovers().await;
     }
 }
@@ -65,7 +68,8 @@ async fn nodes_with_few_threads_lose_no_data() {
     chat.cluster.kill9_all();
     for limit in sweep_switch::values(vec![1, 16, 20, 30], 1..=40) {
         let command = || Resource::Threads.limited(limit, Path::new(ROOKERY.path));
-        chat.survives(&format!("{limit} threads"), "raise the limit of threads", command).await;
+        survives(&mut chat, &format!("{limit} threads"), "raise the limit of threads", command)
+            .await;
         chat.recovers().await;
     }
 }
@@ -91,7 +95,7 @@ async fn nodes_with_full_disks_lose_no_data() {
             disk.fill(free << 10).await.unwrap();
         }
         let what = format!("{free} KiB of free disk space");
-        chat.survives(&what, "free disk space", || ROOKERY.command()).await;
+        survives(&mut chat, &what, "free disk space", || ROOKERY.command()).await;
         disks.iter().for_each(|disk| disk.free().unwrap());
         chat.recovers().await;
     }

@@ -59,7 +59,7 @@ async fn a_thousand_simultaneous_connections_do_not_affect_other_users() {
             socket
         }
     });
-    let mut sockets: Vec<Socket> = join_all(come).await;
+    let mut sockets: Vec<Socket> = traffic.amid(join_all(come)).await;
     traffic.goes_on(20).await;
     // Each client writes to the next client, on another node, and receives a message from the
     // previous one.
