@@ -82,6 +82,13 @@ async fn start(replicas: u64) -> Cluster {
     cluster
 }
 
+async fn restart_all(cluster: &Cluster) {
+    for node in cluster.names() {
+        assert!(cluster.terminate(&node).await.success());
+        cluster.start_node(&node);
+    }
+}
+
 /// Waits until all nodes have a current replica of every shard.
 async fn all_nodes_have_all_shards(cluster: &Cluster) {
     eventually("all nodes should have all shards", || async {
@@ -109,10 +116,8 @@ async fn nodes_with_edited_replicas_lose_no_data() {
         traffic.goes_on(20).await;
         for replicas in &edits[1..] {
             edit(&cluster, *replicas);
-            for node in cluster.names() {
-                assert!(traffic.amid(cluster.terminate(&node)).await.success());
-                cluster.start_node(&node);
-            }
+            // The traffic can pause until all nodes have the new file.
+            traffic.amid(restart_all(&cluster)).await;
             cluster.ready().await;
             traffic.goes_on(20).await;
             accounts.are_served_by(&cluster.first_url()).await;

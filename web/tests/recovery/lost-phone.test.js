@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { createCode, seedOf } from "../../e2ee/recovery/spare-code.js";
 import { openPhone, press, see } from "../accounts/phones.js";
 import { photo } from "../support/attachments.js";
-import { browserTest, isStored, makeContacts, messages, ready, say, talkTo } from "../support/browser.js";
+import { browserTest, isStored, isStored, makeContacts, messages, ready, say, talkTo } from "../support/browser.js";
+import { eventually } from "../support/eventually.js";
 import { dataUrl, holdUp, installCamera } from "../support/camera.js";
 import { filesWith } from "../support/disk-search.js";
 import { pagesWithLanguage } from "../support/invented-language.js";
@@ -80,6 +81,8 @@ async function writeTo(page, user) {
 }
 
 async function seeHistory(page, user) {
+  // A page of the nodes' history can overwrite a message that is restored at the same moment, until the next backup.
+  await eventually(() => isStored(page, "Hello choir", "messages"));
   await openTalk(page, user);
   await messages(page).filter({ hasText: "Hello choir" }).waitFor();
   await page.waitForFunction(() =>
