@@ -218,7 +218,7 @@ fn remove(path: &Path) -> Result<(), ArchiveError> {
 }
 
 /// Refuses root in the directory of another user, also in one that does not exist yet.
-fn check_owner(dir: &Path) -> Result<(), ArchiveError> {
+pub fn check_owner(dir: &Path) -> Result<(), ArchiveError> {
     let full = std::path::absolute(dir).map_err(failed(dir))?;
     let nearest = full.ancestors().find_map(|dir| fs::metadata(dir).ok());
     let is_of_root = nearest.is_none_or(|found| found.uid() == 0);

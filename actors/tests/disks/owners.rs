@@ -2,20 +2,20 @@
 
 use std::os::unix::fs::chown;
 
-use actors::archive::{ArchiveError, BackupDirectory};
+use actors::archive::{ArchiveError, BackupDirectory, check_owner};
 use rustix::process::geteuid;
 
 #[test]
 fn root_writes_nothing_for_other_users() {
-    let (own, foreign) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    BackupDirectory::open(own.path(), "nest").unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    check_owner(dir.path()).unwrap();
     if !geteuid().is_root() {
         testbase::skip("only root can give a directory to another user");
         return;
     }
-    chown(foreign.path(), Some(12_345), None).unwrap();
-    for dir in [foreign.path(), &foreign.path().join("new/data")] {
-        let opened = BackupDirectory::open(dir, "nest");
-        assert!(matches!(opened, Err(ArchiveError::Owner(_))), "{dir:?}");
+    chown(dir.path(), Some(12_345), None).unwrap();
+    assert!(matches!(BackupDirectory::open(dir.path(), "nest"), Err(ArchiveError::Owner(_))));
+    for dir in [dir.path(), &dir.path().join("new/data")] {
+        assert!(matches!(check_owner(dir), Err(ArchiveError::Owner(_))), "{dir:?}");
     }
 }
