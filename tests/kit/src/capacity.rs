@@ -6,8 +6,7 @@
 use std::cell::RefCell;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 
-/// Permits of the whole machine. `RUST_TEST_THREADS` in `.cargo/config.toml` is higher, so that
-/// tests which wait for a permit leave threads for the others.
+/// Permits of the whole machine. `RUST_TEST_THREADS` in `.cargo/config.toml` is not lower.
 const PERMITS: usize = 6;
 
 /// Load that a test puts on the machine.

@@ -1,10 +1,12 @@
 //! Shared cluster: one cluster for all tests that let no node fail.
 
 use std::ops::Deref;
+use std::sync::Arc;
 
 use tokio::sync::OnceCell;
 
 use super::{Cluster, Program};
+use crate::capacity::{self, Load, Share};
 
 /// Cluster for a static variable, started by its first user.
 ///
@@ -16,6 +18,7 @@ pub struct SharedCluster(OnceCell<Cluster>);
 /// Use of a shared cluster by one test. Prints the nodes' logs if the test fails.
 pub struct ClusterLease {
     cluster: &'static Cluster,
+    _share: Arc<Share>,
 }
 
 impl SharedCluster {
@@ -27,14 +30,15 @@ impl SharedCluster {
 
     /// Returns the ready cluster. The first call starts three nodes with additional settings.
     pub async fn get(&'static self, program: Program, settings: &str) -> ClusterLease {
+        let share = capacity::reserve(Load::Light);
         let cluster = self.0.get_or_init(|| async {
             program.remove_old_directories();
             let mut cluster = Cluster::with(program, 3, settings).await;
-            // It never ends, so it must not hold a permit.
+            // Each test brings its own share.
             cluster.share = None;
             cluster
         });
-        ClusterLease { cluster: cluster.await }
+        ClusterLease { cluster: cluster.await, _share: share }
     }
 }
 
