@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createCode, seedOf } from "../../e2ee/recovery/spare-code.js";
 import { openPhone, press, see } from "../accounts/phones.js";
 import { photo } from "../support/attachments.js";
-import { browserTest, isStored, isStored, makeContacts, messages, ready, say, talkTo } from "../support/browser.js";
+import { browserTest, isStored, makeContacts, messages, ready, say, talkTo } from "../support/browser.js";
 import { eventually } from "../support/eventually.js";
 import { dataUrl, holdUp, installCamera } from "../support/camera.js";
 import { filesWith } from "../support/disk-search.js";
