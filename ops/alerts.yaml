@@ -39,6 +39,26 @@ groups:
         annotations:
           summary: "node {{ $labels.instance }} does not answer"
 
+      - alert: NodeUnfit
+        expr: rookery_unfit > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "node {{ $labels.instance }} is unfit ({{ $labels.cause }}): other nodes do its work"
+
+      - alert: LinkBad
+        expr: rookery_link_bad > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the link from {{ $labels.instance }} to node {{ $labels.peer }} is cut, flapping or congested"
+
+      - alert: DiskHangs
+        expr: rookery_disk_wait_seconds > 30
+        labels: {severity: page}
+        annotations:
+          summary: "a disk operation ({{ $labels.operation }}) of {{ $labels.instance }} has lasted for {{ $value | humanizeDuration }}"
+
       - alert: SendsRefused
         expr: |
           sum(rate(rookery_messages_refused_total{code=~"unavailable|internal|mailbox_full"}[5m]))

@@ -12,6 +12,7 @@ mod options;
 mod push;
 mod readiness;
 mod redirect;
+mod rest_backend;
 mod socket_tokens;
 mod status;
 mod test_faults;
@@ -96,7 +97,6 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let sessions_supervisor = SessionsSupervisor::start(&node, &registry).await?;
     let (sockets, metrics) = (Arc::clone(&registry), recorder.clone());
     let view = View::new(config.clone(), &own, &node, sockets, metrics, certificates.clone());
-    let view = Arc::new(view);
     let incarnations = node.store().incarnation_store.clone();
     let backups = admin::Backups::open(&config, &own, node.router().clone(), incarnations);
     let mut background = vec![
@@ -116,7 +116,8 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let (drain, listening) = NodeDrain::new(&config, &node, &registry, &view);
     let removal = decommission::watch(node.router().clone(), Arc::clone(&drain), own.data.clone());
     let nodes = admin::Nodes::new(&config, &own, node.router().clone(), view.clone());
-    background.extend([tokio::spawn(removal), tokio::spawn(nodes.clone().adopt_first_zones())]);
+    let (zones, fitness) = (nodes.clone().adopt_first_zones(), drain.clone().follow_fitness());
+    background.extend([tokio::spawn(removal), tokio::spawn(zones), tokio::spawn(fitness)]);
     let operators = admin::drain_routes(&view, &drain).merge(nodes.routes());
     let operators = operators.merge(files.operator_routes()).merge(backups.routes());
     let env = gateway_env(&config, &own, &node, &registry, &tokens, senders.web, started);

@@ -40,6 +40,8 @@ const SHARED: &[&str] = &[
     "directory",
     "register",
     "facts",
+    "fitness",
+    "disk_waits",
     "disk_space",
     "map",
     "placement",

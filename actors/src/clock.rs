@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use rustix::time::{ClockId, clock_gettime};
+
 use crate::ids::{Timestamp, millis};
 
 /// Clocks of one node. Simulations and tests have their own.
@@ -13,6 +15,11 @@ pub trait Clock: Send + Sync {
 
     /// Reads the wall clock.
     fn wall(&self) -> Timestamp;
+
+    /// Reads the processor time that the calling thread has used. Simulated threads use none.
+    fn processor_time(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 struct System;
@@ -24,6 +31,10 @@ impl Clock for System {
 
     fn wall(&self) -> Timestamp {
         wall()
+    }
+
+    fn processor_time(&self) -> Duration {
+        clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
     }
 }
 

@@ -32,6 +32,9 @@
 //! The process does not restart a failed worker, for two reasons. Only the start of a node reads
 //! journal and checkpoints. And unfinished disk work of the old worker would reach the new one.
 //!
+//! A node that runs, but has a bad disk, processor or link, hands over its shards by itself
+//! ([`fitness`]).
+//!
 //! # Lost disks
 //!
 //! Each data directory of a node has its own incarnation, a number on which the nodes agree
@@ -70,6 +73,7 @@
 //! | [`mutant`] | planted bugs that the simulation must detect, not in release builds |
 //! | [`directory`] | search for accounts by parts of their names |
 //! | [`facts`] | settings and progress that the nodes compare |
+//! | [`fitness`], [`disk_waits`] | detection of nodes that run, but work badly |
 //! | [`map`], [`placement`] | nodes of the cluster, and the nodes of each shard and of each file |
 //! | [`packet`], [`message`] | data types of packets between nodes, and of messages between users |
 //! | [`level`] | versions of replicated rules and stored formats |
@@ -96,9 +100,11 @@ pub mod cluster;
 pub mod codec;
 pub mod directory;
 pub mod disk_space;
+pub mod disk_waits;
 pub mod facts;
 mod file_system;
 pub mod files;
+pub mod fitness;
 #[doc(hidden)]
 pub mod fuzzing;
 pub mod group;

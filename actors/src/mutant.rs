@@ -53,6 +53,8 @@ pub enum Mutant {
     EndsChangeEarly,
     /// The old replicas of a moving shard lose their votes before the new ones are filled.
     RemovesEarly,
+    /// An unfit node keeps its shards and its clients.
+    KeepsShardsWhenUnfit,
 }
 
 #[cfg(debug_assertions)]

@@ -2,6 +2,7 @@
 
 mod bootstrap;
 mod data_dir;
+mod fitness_watch;
 mod introduction;
 mod map_sync;
 mod peer_progress;
@@ -29,12 +30,13 @@ use crate::level::UnknownLevel;
 use crate::map::{ClusterMap, Contact, Member};
 use crate::router::{self, Router};
 use crate::shard::worker::{self, Disks, Settings, Worker};
-use crate::store::{MapStore, Store, StoreError, StoreOptions};
+use crate::store::{Durability, MapStore, Store, StoreError, StoreOptions};
 use bootstrap::{PendingReplicas, Port, Replicas};
 use data_dir::DataDir;
 use map_sync::MapSync;
 use peer_progress::Progress;
 
+pub use fitness_watch::STALLED_AFTER;
 pub use workers::Workers;
 
 /// Options for the start of a node.
@@ -151,7 +153,8 @@ pub struct Node {
     root: ActorRef<()>,
     health: watch::Receiver<Health>,
     progress: Progress,
-    map_sync: Option<JoinHandle<()>>,
+    /// Tasks that follow the cluster map and the fitness.
+    tasks: Vec<JoinHandle<()>>,
 }
 
 /// Root supervisor: watches the shard workers, the links and the incarnation service. Data on disk
@@ -216,7 +219,7 @@ impl Node {
             root,
             health,
             progress,
-            map_sync: None,
+            tasks: Vec::new(),
         };
         let mut workers = Vec::new();
         for shards in hosted {
@@ -236,7 +239,10 @@ impl Node {
             Port { router: router.clone(), granted: settled_tx, health: Arc::clone(&health_tx) };
         node.start_incarnations(Arc::clone(&map), port).await?;
         tokio::spawn(replicas.follow(granted, node.workers.clone(), Arc::clone(&health_tx)));
+        let flushes = options.store.journal.durability == Durability::Disk;
+        let probed = node.store.file_for_probes().filter(|_| flushes);
         node.start_links(options, &map, health_tx).await?;
+        node.tasks.push(tokio::spawn(fitness_watch::run(router, probed)));
         Ok(node)
     }
 
@@ -273,7 +279,7 @@ impl Node {
             health,
         };
         self.router.set_links(Box::new(links));
-        self.map_sync = Some(tokio::spawn(map_sync.run()));
+        self.tasks.push(tokio::spawn(map_sync.run()));
         Ok(())
     }
 
@@ -350,7 +356,7 @@ impl Node {
 
     /// Writes a last checkpoint and stops the node: first the workers, then the storage.
     pub async fn stop(self) {
-        self.map_sync.iter().for_each(JoinHandle::abort);
+        self.tasks.iter().for_each(JoinHandle::abort);
         self.workers.checkpoint();
         // The workers answer this request after the checkpoint request. By then, the storage has
         // queued the checkpoint.

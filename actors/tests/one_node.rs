@@ -169,6 +169,7 @@ impl<'a> Socket<'a> {
                 | Inbound::Named { .. }
                 | Inbound::Erased { .. }
                 | Inbound::Signalled { .. }
+                | Inbound::Nodes(_)
                 | Inbound::Drain { .. } => {}
             }
         }

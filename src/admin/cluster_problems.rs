@@ -3,7 +3,7 @@
 use super::view::{
     ClusterView, MissingView, NodeState, NodeView, Part, ProblemView, ReplicaView, ShardView,
 };
-use super::{certificates, missing_files};
+use super::{certificates, missing_files, unfit_nodes};
 
 /// Returns the reasons why a cluster is incomplete, the most severe first.
 #[must_use]
@@ -12,8 +12,7 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
     let mut add = |part, nodes: &[&str], text, action| {
         all.push(MissingView::new(part, nodes, text, action));
     };
-    let down = down(view);
-    let start = start(&down);
+    let (down, start) = (down(view), start(view));
     if view.shards.is_empty() {
         let action = "wait until the node has started, or read its log";
         add(Part::Leaders, &[], "the node reports no shards".to_owned(), action.to_owned());
@@ -42,6 +41,8 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
         // The same action brings missing leaders back.
         add(Part::Replicas, &down, text, if lost > 0 { String::new() } else { action });
     }
+    let after_leaders = all.iter().take_while(|missing| missing.part == Part::Leaders).count();
+    all.splice(after_leaders..after_leaders, unfit_nodes::missing(view));
     all.extend(view.nodes.iter().filter_map(full_disk));
     all.extend(view.files.iter().flat_map(|files| missing_files::missing(view, files)));
     all.extend(view.problems.iter().map(different_setting));
@@ -92,7 +93,7 @@ fn without_leader(shards: usize) -> String {
 /// Returns the action for shards without a leader.
 fn for_leaders(view: &ClusterView) -> String {
     let (down, empty) = (down(view), emptied(view));
-    let start = start(&down);
+    let start = start(view);
     if without_majority(view, &[&down[..], &empty[..]].concat()) == 0 {
         return start;
     }
@@ -104,12 +105,25 @@ fn for_leaders(view: &ClusterView) -> String {
 }
 
 /// Returns the action that brings nodes back.
-pub(super) fn start(down: &[&str]) -> String {
-    match down {
-        [] => "check the network between the nodes".to_owned(),
-        [one] => format!("start node {one}, or restore its network connection"),
-        more => format!("start the nodes {}, or restore their connections", more.join(", ")),
+pub(super) fn start(view: &ClusterView) -> String {
+    match (&stopped(view)[..], &down(view)[..]) {
+        ([], []) => "check the network between the nodes".to_owned(),
+        ([], running) => {
+            format!(
+                "restore the connection from node {} to the running {}",
+                view.node,
+                nodes(running)
+            )
+        }
+        ([one], _) => format!("start node {one}, or restore its network connection"),
+        (more, _) => format!("start the nodes {}, or restore their connections", more.join(", ")),
     }
+}
+
+/// Returns the names of the nodes that are down for all others, too.
+pub(super) fn stopped(view: &ClusterView) -> Vec<&str> {
+    let stopped = view.nodes.iter().filter(|node| node.state == NodeState::Down && !node.cut_off);
+    stopped.map(|node| node.name.as_str()).collect()
 }
 
 /// Returns the action that makes a draining node count again.
@@ -176,7 +190,8 @@ pub fn joining(view: &ClusterView) -> (usize, Vec<&str>) {
 /// other replicas always counts.
 #[must_use]
 pub fn at_risk(view: &ClusterView) -> usize {
-    let down = down(view);
+    let hung = view.nodes.iter().filter(|node| unfit_nodes::has_hung_disk(node));
+    let down: Vec<&str> = hung.map(|node| node.name.as_str()).chain(down(view)).collect();
     let is_at_risk = |shard: &&ShardView| {
         let votes =
             |replica: &&ReplicaView| !replica.joining && !down.contains(&replica.node.as_str());
@@ -190,7 +205,8 @@ pub fn at_risk(view: &ClusterView) -> usize {
 const BEHIND_MAX: u64 = 1_000;
 
 /// Returns the shards that would lose their majority if a node stopped. Draining nodes count as
-/// stopped, because they soon will be, and replicas far behind their leader do not count.
+/// stopped, because they soon will be. Replicas far behind their leader, on a hung disk or behind a
+/// cut link do not count.
 #[must_use]
 pub fn lost_without(view: &ClusterView, node: &str) -> Vec<u16> {
     lost_without_all(view, &[node])
@@ -199,15 +215,20 @@ pub fn lost_without(view: &ClusterView, node: &str) -> Vec<u16> {
 /// Returns the shards that would lose their majority if all these nodes stopped.
 pub(super) fn lost_without_all(view: &ClusterView, stopped: &[&str]) -> Vec<u16> {
     let stays = |name: &str| {
-        let mut nodes = view.nodes.iter();
-        !stopped.contains(&name)
-            && nodes.any(|other| other.name == name && other.state == NodeState::Up)
+        let works = |node: &NodeView| {
+            (node.state == NodeState::Up || node.cut_off) && !unfit_nodes::has_hung_disk(node)
+        };
+        !stopped.contains(&name) && view.nodes.iter().any(|node| node.name == name && works(node))
     };
     let is_lost = |shard: &&ShardView| {
         let votes = |one: &&ReplicaView| {
             !one.joining && one.behind.is_none_or(|behind| behind <= BEHIND_MAX) && stays(&one.node)
         };
-        let voting = shard.replicas.iter().filter(votes).count();
+        let voters = || shard.replicas.iter().filter(votes);
+        let reached_from = |leader: &ReplicaView| {
+            voters().filter(|one| !unfit_nodes::is_cut(view, &leader.node, &one.node)).count()
+        };
+        let voting = voters().map(reached_from).max().unwrap_or_default();
         shard.replicas.iter().any(|one| stopped.contains(&one.node.as_str()))
             && voting * 2 <= shard.replicas.len()
     };
@@ -224,14 +245,16 @@ pub fn needed(view: &ClusterView, node: &str) -> Option<(String, String)> {
     let reason =
         format!("without node {node}, {} of {of} shards would have no majority", lost.len());
     let has_few = |shard: &ShardView| shard.replicas.len() < 3 && lost.contains(&shard.shard);
-    let others = |state| {
-        let others = view.nodes.iter().filter(move |other| other.name != node);
-        others.filter(move |other| other.state == state).map(|other| other.name.as_str())
+    // Beside an earlier release, an unfit node seems to be drained.
+    let is_drained = |other: &&NodeView| {
+        other.name != node && other.state == NodeState::Draining && other.unfit.is_none()
     };
-    let remedy = if let Some(drained) = others(NodeState::Draining).next() {
-        end_drain(drained)
-    } else if let Some(down) = others(NodeState::Down).next() {
+    let remedy = if let Some(drained) = view.nodes.iter().find(is_drained) {
+        end_drain(&drained.name)
+    } else if let Some(down) = stopped(view).into_iter().find(|other| *other != node) {
         format!("start node {down} first")
+    } else if let Some(repair) = unfit_nodes::repair_before_stop(view, node) {
+        repair
     } else if view.shards.iter().any(has_few) {
         "with fewer than 3 copies, choose a time at which the users can wait".to_owned()
     } else {

@@ -41,6 +41,7 @@ const SELECTED: &[&str] = &[
     "rookery_disk_free_bytes",
     "rookery_disk_full",
     "rookery_disk_size_bytes",
+    "rookery_disk_wait_seconds",
     "rookery_journal_write_p99_seconds",
     "rookery_mailboxes",
     "rookery_media_lost_files",

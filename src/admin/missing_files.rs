@@ -1,6 +1,6 @@
 //! Missing files: reasons why photos and other files make a cluster incomplete, or a node needed.
 
-use super::cluster_problems::{down, nodes, start};
+use super::cluster_problems::{down, nodes, start, stopped};
 use super::view::{ClusterView, FilesView, MissingView, NodeState, Part};
 
 /// Returns the troubles of the files, the most severe first.
@@ -15,7 +15,7 @@ pub(super) fn missing(view: &ClusterView, files: &FilesView) -> Vec<MissingView>
     }
     if files.unreachable > 0 {
         let text = format!("{} no copy on a reachable node", have(files.unreachable));
-        add(text, reach(view, files).unwrap_or_else(|| start(&down)));
+        add(text, reach(view, files).unwrap_or_else(|| start(view)));
     }
     // Earlier versions report only single copies.
     if files.short.max(files.single_copies) > 0 {
@@ -67,6 +67,7 @@ fn remedy(view: &ClusterView, files: &FilesView) -> String {
     let copying = "wait until the nodes have copied the files, and stop no node until then; if the \
                    number stays, check their free disk space";
     match (down(view).is_empty(), reach(view, files)) {
+        (false, _) if stopped(view).is_empty() => start(view),
         (false, _) if !view.changing => {
             "start the missing node, or wait: after 10 minutes, others copy its files".to_owned()
         }

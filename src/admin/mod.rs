@@ -21,6 +21,7 @@ mod settled_view;
 #[cfg(test)]
 mod tests;
 mod token;
+mod unfit_nodes;
 mod view;
 mod zones;
 
@@ -50,8 +51,8 @@ pub use nodes::Nodes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
 pub use token::AdminTokens;
 pub use view::{
-    ClusterView, FilesView, LevelView, MetricsView, MissingView, NodeState, NodeView, Part,
-    ProblemView, ReplicaView, SessionView, ShardView, WhereQuery, WhereView,
+    BadLinkView, ClusterView, FilesView, LevelView, MetricsView, MissingView, NodeState, NodeView,
+    Part, ProblemView, ReplicaView, SessionView, ShardView, UnfitView, WhereQuery, WhereView,
 };
 pub use zones::{ZoneView, add_zones, zone_lines};
 

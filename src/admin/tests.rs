@@ -40,6 +40,8 @@ impl StatusSource for FakeNode {
             admin_url: "http://127.0.0.1:8180".into(),
             state: NodeState::Up,
             empty: false,
+            cut_off: false,
+            unfit: None,
             pid: Some(42),
             version: Some("0.1.0".into()),
             leads: 1,

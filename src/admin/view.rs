@@ -30,6 +30,9 @@ pub struct ClusterView {
     /// Omitted if empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<ProblemView>,
+    /// Bad links between running nodes, anywhere in the cluster. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bad_links: Vec<BadLinkView>,
     /// Reasons why the cluster is incomplete, the most severe first. Omitted if it is complete.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<MissingView>,
@@ -132,7 +135,7 @@ pub enum Part {
     Replicas,
     /// Replicas that are still copying data, and copies of files.
     Copies,
-    /// Equal settings on all nodes, and certificates and disk space that fit them.
+    /// Equal settings on all nodes, and fit machines, links and certificates.
     Settings,
 }
 
@@ -177,6 +180,12 @@ pub struct NodeView {
     /// Omitted if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub empty: bool,
+    /// Whether the node is down only for the answering node, and runs for others. Omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cut_off: bool,
+    /// Verdict if the node runs, but works badly. Omitted otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unfit: Option<UnfitView>,
     /// Process id; `None` until the first heartbeat of the node.
     pub pid: Option<u32>,
     /// Version of rookery; `None` until the first heartbeat of the node.
@@ -199,6 +208,35 @@ impl NodeView {
     pub fn metric(&self, name: &str) -> Option<f64> {
         self.metrics.as_ref()?.values.get(name).copied()
     }
+}
+
+/// Verdict about an unfit node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnfitView {
+    /// `hung_disk`, `slow_disk`, `processor` or `link`.
+    pub cause: String,
+    /// Cause as a clause, such as "its disk is slow".
+    pub text: String,
+    /// Name of the node at the other end of the link. Omitted for other causes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub peer: Option<String>,
+    /// Whether the cause has ended, and the node waits out its probation.
+    pub recovering: bool,
+    /// Whether the node hands over its shard leaderships.
+    pub yields_shards: bool,
+    /// Whether the node sends its clients to other nodes.
+    pub yields_clients: bool,
+}
+
+/// Bad link between two running nodes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BadLinkView {
+    /// Names of both ends.
+    pub nodes: [String; 2],
+    /// `cut`, `flapping` or `congested`.
+    pub fault: String,
+    /// Fault as a predicate, such as "is cut".
+    pub text: String,
 }
 
 /// Selected metrics of a node, about a second old.

@@ -182,7 +182,8 @@ enum Command {
     /// Show the nodes and shards of a running cluster.
     ///
     /// Exits with 1 if no node answers, if a shard lacks its leader or a replica, if a file lacks a
-    /// copy, if settings differ between the nodes, or if a certificate is for another name.
+    /// copy, if a node is unfit or a link is bad, if settings differ between the nodes, or if a
+    /// certificate is for another name.
     #[command(after_help = "Examples:\n  \
         rookery status --url http://127.0.0.1:8180\n  \
         rookery status --watch --config cluster.toml\n  \

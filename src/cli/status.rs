@@ -116,7 +116,8 @@ fn safe_to_stop(view: &ClusterView, name: &str, json: bool) -> Outcome {
         return Err(Failure::configuration(format!("the cluster has no node `{name}`")));
     };
     // If all others go on without the node, its stop changes nothing.
-    let is_missed = node.state != NodeState::Down || leaderless(view) > 0;
+    let is_down = node.state == NodeState::Down && !node.cut_off;
+    let is_missed = !is_down || leaderless(view) > 0;
     // The only node has no better moment to wait for.
     let is_alone = view.nodes.len() == 1;
     let needed = needed(view, name).filter(|_| is_missed && !is_alone);
@@ -128,9 +129,9 @@ fn safe_to_stop(view: &ClusterView, name: &str, json: bool) -> Outcome {
             serde_json::json!({"node": name, "safe_to_stop": is_safe, "shards": shards, "files": files}),
         );
     } else if needed.is_none() {
-        say(match node.state {
-            NodeState::Down => format!("node {name} is down: every shard goes on without it"),
-            _ if is_alone => {
+        say(match (is_down, is_alone) {
+            (true, _) => format!("node {name} is down: every shard goes on without it"),
+            (_, true) => {
                 format!(
                     "node {name} can stop and loses nothing; as the only node, it pauses the chat"
                 )
@@ -206,6 +207,8 @@ fn table(view: &ClusterView, url: &str) -> Vec<String> {
             node.name.clone(),
             if node.empty {
                 "empty".to_owned()
+            } else if node.unfit.is_some() && node.state == NodeState::Up {
+                "unfit".to_owned()
             } else {
                 format!("{:?}", node.state).to_lowercase()
             },

@@ -144,6 +144,10 @@ impl Connection {
         self.heartbeat.heard(now.running);
         let Frame { id, auth, request } = frame;
         match (&self.stage, request) {
+            // After a pause of this node, the client has long since moved to another one.
+            (Stage::Greeted { until, .. }, _) if now.running >= *until => {
+                self.close(CloseReason::NoAuth, actions);
+            }
             (Stage::Greeted { .. }, Ok(Request::Auth(login))) => match admit(&login.token) {
                 Err(why) => self.not_admitted(id, why, actions),
                 Ok(verified) => self.log_in(id, *login, verified, now, actions),
@@ -187,6 +191,8 @@ impl Connection {
             Inbound::Signalled { request, told } => {
                 self.answer(RequestRef(request), told.map(Body::Told), now, actions);
             }
+            Inbound::Nodes(urls) => actions.push(Action::Tell(Outgoing::Nodes(urls))),
+            Inbound::Drain { .. } if self.drained.is_some() => {}
             Inbound::Drain { wait_ms, elsewhere: url } => {
                 let wait = Duration::from_millis(wait_ms) + DRAIN_GRACE;
                 self.drained = Some(now.running + wait);

@@ -22,8 +22,8 @@
 //!    messages are slow. For a file that is stored already, `api::possession` asks only for the
 //!    last bytes, as a proof that the client has the file.
 //! 3. **Placement.** The id is a keyed hash of the file's SHA-256. Its prefix ranks the nodes in
-//!    the same order everywhere. `replication::lookup` chooses the first nodes that answer and have
-//!    space: the *storage nodes*, two by default.
+//!    the same order everywhere. `replication::lookup` chooses the first nodes that answer, are
+//!    fit and have space: the *storage nodes*, two by default.
 //! 4. **Storage.** `replication::upload` writes the bytes to all storage nodes at once.
 //!    `replication::backend` hides whether a store is this node's disk, another node or a `bucket`.
 //!    Signed requests to another node go from `replication::peer_client` to its
@@ -97,7 +97,7 @@ use policy::scanner::Scanner;
 use policy::throttle::Throttle;
 use replication::backend::Store;
 use replication::census::CensusRunner;
-use replication::peer_client::{ClusterClock, NodeStatus};
+use replication::peer_client::{ClusterClock, NodeStatus, PeerEnv};
 use replication::peers::Peers;
 use replication::upload::RecentUploads;
 
@@ -107,6 +107,7 @@ pub use api::losses::{LostFile, LostFiles};
 pub use api::openapi::openapi;
 pub use import::{Import, NotImported};
 pub use replication::census::{CensusResult, Roster};
+pub use replication::peer_client::{Condition, Conditions};
 pub use replication::peers::Nodes;
 pub use replication::repair::RemoteNodes;
 pub use server::{Listener, Server, unavailable_routes};
@@ -151,6 +152,8 @@ pub struct MediaEnv {
     pub me: NodeId,
     /// Source of the cluster map.
     pub nodes: Nodes,
+    /// Source of the nodes' conditions.
+    pub conditions: Conditions,
     /// Cluster clock.
     pub clock: ClusterClock,
     /// Address and limits of the service, for clients.
@@ -205,15 +208,17 @@ impl Media {
         env: MediaEnv,
         faults: TestFaults,
     ) -> Result<(Arc<Self>, Repair<RemoteNodes>), NotOpened> {
-        let MediaEnv { me, nodes, clock, information, rest } = env;
+        let MediaEnv { me, nodes, conditions, clock, information, rest } = env;
         let mut settings = config.media.clone();
         settings.free_min = settings.free_min.max(config.storage.reserve(&own.data));
         settings.user_stored_max = settings.user_total_on(config::disk_size(&own.data));
         let options = DiskOptions { free_min: settings.free_min, fault: faults.fault };
         let disk = Disk::open(&own.data, options)?;
         let key = MediaKey::of(config.cluster.cookie.reveal());
-        let peers =
-            Arc::new(Peers::new(me, nodes, key.clone(), Arc::clone(&clock), settings.clone()));
+        let own_condition = Arc::clone(&conditions);
+        disk.fail_while(Arc::new(move || own_condition(me) == Condition::Hung));
+        let env = PeerEnv { key: key.clone(), clock: Arc::clone(&clock), conditions };
+        let peers = Arc::new(Peers::new(me, nodes, env, settings.clone()));
         let usual = RepairOptions::default();
         let (pause, patience) = faults.repair.unwrap_or((usual.pause, usual.patience));
         let options = RepairOptions {

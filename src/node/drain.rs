@@ -1,5 +1,5 @@
 //! Graceful drain: moves load balancers, shard leaderships and clients to the other nodes, before
-//! this node stops or when an operator asks for it.
+//! this node stops or when an operator asks for it. An unfit node moves its clients in the same way.
 //!
 //! Promises  clients are accepted until they are told to leave; they leave at a rate that the other
 //!           nodes accept. `drain_timeout_s` limits the whole drain.
@@ -29,6 +29,10 @@ use crate::http::ListenerStage;
 const POLL: Duration = Duration::from_millis(20);
 /// Time in which the upgrades of the last accepted sockets end.
 const UPGRADES_WITHIN: Duration = Duration::from_secs(1);
+/// Time within which the clients of an unfit node leave, however many they are.
+const UNFIT_WITHIN: Duration = Duration::from_secs(10);
+/// Time after which an unfit node sends away the clients that have come meanwhile.
+const UNFIT_EVERY: Duration = Duration::from_secs(3);
 
 /// Drain of this node.
 pub(super) struct NodeDrain {
@@ -98,6 +102,23 @@ impl NodeDrain {
         }
     }
 
+    /// Sends the clients away while the fitness of this node demands it. Never returns.
+    ///
+    /// New sockets are accepted, because `hello` may be their only way to another address.
+    pub(super) async fn follow_fitness(self: Arc<Self>) {
+        let mut reports = self.router.watch_fitness();
+        while reports.changed().await.is_ok() {
+            let is_serving = matches!(*self.progress(), Progress::Serving);
+            if is_serving
+                && self.view.yields_clients(self.router.me())
+                && self.registry.sockets() > 0
+            {
+                self.say_farewell(UNFIT_WITHIN);
+                sleep(UNFIT_EVERY).await;
+            }
+        }
+    }
+
     /// Returns whether a drain has taken all its steps.
     pub(super) fn is_over(&self) -> bool {
         matches!(&*self.progress(), Progress::Draining(steps) if steps.is_finished())
@@ -148,6 +169,11 @@ impl NodeDrain {
             }
         };
         let _upgrades_ended = timeout(UPGRADES_WITHIN.min(left), upgraded).await;
+        self.say_farewell(left);
+    }
+
+    /// Sends `goaway` to all clients that have not got it, with waits that end within `left`.
+    fn say_farewell(&self, left: Duration) {
         let (sockets, elsewhere) = (self.registry.sockets(), self.view.elsewhere());
         let spread = spread(sockets, elsewhere.len(), self.sockets_per_second, left);
         tracing::info!(sockets, spread_s = spread.as_secs_f32(), "sending clients to other nodes");

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use actors::ids::NodeId;
 use actors::router::Router;
 use axum::Router as Routes;
 
 use super::{NodeError, other, test_faults};
 use crate::config::{self, Config};
 use crate::http::ServerSettings;
-use crate::media::{self, Information, Listener, Media, MediaEnv, Server};
+use crate::media::{self, Condition, Information, Listener, Media, MediaEnv, Server};
 use crate::rest::Rest;
 
 /// Time that transfers in progress have to end when the node stops. Clients continue them at another
@@ -38,6 +39,15 @@ pub(super) fn listen(own: &config::Node) -> Result<Option<Listener>, NodeError> 
     }
 }
 
+fn condition(router: &Router, node: NodeId) -> Condition {
+    match router.unfit(node) {
+        _ if !router.is_up(node) => Condition::Unlinked,
+        Some(unfit) if unfit.has_hung_disk() => Condition::Hung,
+        Some(unfit) if !unfit.is_recovering => Condition::Unfit,
+        _ => Condition::Good,
+    }
+}
+
 /// Media service of this node.
 pub(super) struct Files {
     running: Option<(Server, Arc<Media>)>,
@@ -63,8 +73,9 @@ impl Files {
         let information = Information::new(config, address);
         let (me, cluster) = (router.me(), router.clone());
         let nodes = Arc::new(move || cluster.nodes());
-        let env =
-            MediaEnv { me, nodes, clock, information: information.clone(), rest: Arc::clone(rest) };
+        let (cluster, rest) = (router.clone(), Arc::clone(rest));
+        let conditions = Arc::new(move |node| condition(&cluster, node));
+        let env = MediaEnv { me, nodes, conditions, clock, information: information.clone(), rest };
         let opened = Media::open(config, own, env, test_faults::files());
         let (media, repair) = match opened {
             Ok(opened) => opened,

@@ -79,11 +79,7 @@ pub(super) fn of(
         settings,
         facts: facts::with_zone(facts::of(config), own),
         store,
-        timing: Timing {
-            probe: config.link.probe,
-            suspect: config.link.suspect,
-            ..Timing::default()
-        },
+        timing: Timing::new(config.link.probe, config.link.suspect),
     }
 }
 

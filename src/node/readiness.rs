@@ -2,7 +2,7 @@
 //!
 //! Promises  a node becomes ready when its replicas have caught up once since the start, so that
 //!           the next node of a rolling restart may stop. Later it becomes unready only for reasons
-//!           of its own: it is stopping, or it does not reach the other nodes.
+//!           of its own: it is stopping, it does not reach the other nodes, or it is unfit.
 //! Never     takes all nodes out of service because some shards have no leader.
 
 use std::collections::BTreeSet;
@@ -40,6 +40,8 @@ pub(super) enum NotReady {
     },
     /// The node is stopping.
     Stopping,
+    /// The node is unfit, and another one takes its clients.
+    Unfit,
     /// The node reaches no majority of the nodes.
     Isolated {
         /// Number of reachable nodes, including this one.
@@ -68,6 +70,7 @@ impl fmt::Display for NotReady {
                 "the node is starting: {replicas} of its replicas still copy data from other nodes"
             ),
             Self::Stopping => f.write_str("the node is stopping or drained"),
+            Self::Unfit => f.write_str("the node is unfit: `rookery status` names the cause"),
             Self::Isolated { nodes, of } => {
                 write!(f, "the node reaches no majority: {nodes} of {of} nodes, including itself")
             }

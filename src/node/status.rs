@@ -1,7 +1,9 @@
 //! Cluster status: state of the cluster as known to this node, for the admin API and metrics.
 
+mod client_urls;
 mod empty_disks;
 mod files;
+mod fitness;
 mod gauges;
 mod outages;
 
@@ -11,18 +13,15 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
 
 use actors::clock;
-use actors::directory::{Matches, Search};
 use actors::facts::Metrics;
 use actors::facts::rules::Problem;
 use actors::ids::{NodeId, ShardId, Timestamp};
 use actors::level;
 use actors::map::{self, ClusterMap, Member};
-use actors::message::moderation::OwnerKind;
-use actors::message::people::ProfileSummary;
-use actors::message::{self, Accepted, Refusal};
+use actors::message::Refusal;
 use actors::node as chat;
 use actors::packet::{Answer, Question, ShardHealth};
-use actors::router::{Addition, NotAdded, ProfilePurpose, Router, UserPage};
+use actors::router::Router;
 use actors::shard::worker::ShardStatus;
 use actors::store::Journal;
 
@@ -36,7 +35,8 @@ use crate::admin::{
 use crate::config::Config;
 use crate::gateway::ConnectionRegistry;
 use crate::media::Media;
-use crate::rest::{self, Pending};
+use crate::rest::Pending;
+use client_urls::Announced;
 use outages::Outages;
 
 /// Time between two updates from the workers.
@@ -62,6 +62,7 @@ pub(super) struct View {
     readiness: Mutex<Readiness>,
     probes: Mutex<Probes>,
     outages: Mutex<Outages>,
+    announced: Mutex<Announced>,
     certificates: Certificates,
     recorder: Recorder,
     /// Last selected metrics of this node.
@@ -80,7 +81,7 @@ impl View {
         registry: Arc<ConnectionRegistry>,
         recorder: Recorder,
         certificates: Certificates,
-    ) -> Self {
+    ) -> Arc<Self> {
         let (router, workers) = (node.router().clone(), node.workers().clone());
         let view = Self {
             config,
@@ -93,14 +94,15 @@ impl View {
             readiness: Mutex::default(),
             probes: Mutex::default(),
             outages: Mutex::default(),
+            announced: Mutex::default(),
             recorder,
             certificates,
             metrics: Mutex::default(),
             media: OnceLock::new(),
             started: clock::wall(),
         };
-        view.registry.set_nodes(view.client_urls());
-        view
+        view.publish_urls();
+        Arc::new(view)
     }
 
     /// Updates the status and the clock of the gateway every second. Never returns.
@@ -122,8 +124,9 @@ impl View {
                 let clocks = own.iter().map(|shard| shard.expiry_clock);
                 media.set_expiry_clock(clocks.max().unwrap_or_default());
             }
-            self.registry.set_nodes(self.client_urls());
+            self.publish_urls();
             let has_started = self.observe_readiness(&own);
+            self.router.set_ready(self.readiness().is_ok());
             *self.own.write().unwrap_or_else(PoisonError::into_inner) = own;
             self.report_files();
             self.report();
@@ -179,6 +182,7 @@ impl View {
         lock(&self.probes).are_regular(clock::monotonic())
     }
 
+    /// Returns whether the node can serve clients, apart from its fitness.
     fn readiness(&self) -> Result<(), NotReady> {
         if self.router.is_draining() {
             return Err(NotReady::Stopping);
@@ -202,6 +206,8 @@ impl View {
             admin_url: node.contact.admin_url.clone(),
             state: NodeState::Down,
             empty: false,
+            cut_off: false,
+            unfit: None,
             pid: None,
             version: None,
             leads: 0,
@@ -231,23 +237,6 @@ impl View {
         view.version = Some(beat.version.into());
         view.sessions = if peer.up { beat.sessions } else { 0 };
         view
-    }
-
-    /// Returns the client URLs of this node and of the other nodes that are up.
-    fn client_urls(&self) -> Vec<Arc<str>> {
-        let own =
-            self.router.nodes().nodes.get(&self.me).map(|node| node.contact.url.as_str().into());
-        own.into_iter().chain(self.elsewhere()).collect()
-    }
-
-    /// Returns the client URLs of the other nodes that are up and not draining.
-    pub(super) fn elsewhere(&self) -> Vec<Arc<str>> {
-        let map = self.router.nodes();
-        let views = map
-            .others(self.me)
-            .filter(|(id, _)| map.stays(*id))
-            .map(|(id, node)| self.node(id, node));
-        views.filter(|view| view.state == NodeState::Up).map(|view| view.url.into()).collect()
     }
 
     /// Returns the level of the replicas on this node, and the nodes that delay the next one.
@@ -350,6 +339,7 @@ impl StatusSource for View {
         };
         self.add_metrics(&map, &mut view);
         self.mark_empty_disks(&map, &mut view);
+        self.add_fitness(&map, &mut view);
         view.files = self.files(&map, &view.nodes);
         admin::add_zones(&mut view, &map, &self.router.configured_zones());
         view.missing = admin::missing(&view);
@@ -387,92 +377,8 @@ impl StatusSource for View {
 
     fn ready(&self) -> Result<(), String> {
         lock(&self.probes).asked(clock::monotonic());
-        self.readiness().map_err(|reason| reason.to_string())
-    }
-}
-
-impl rest::Backend for Router {
-    fn ask<'a>(
-        &'a self,
-        user: &'a actors::ids::UserId,
-        question: Question,
-        within: Duration,
-    ) -> Pending<'a, Result<Answer, Refusal>> {
-        Box::pin(self.ask(user, question, within))
-    }
-
-    fn now(&self) -> actors::ids::Timestamp {
-        self.agreed()
-    }
-
-    fn admit(
-        &self,
-        addition: Addition,
-        within: Duration,
-    ) -> Pending<'_, Result<Addition, NotAdded>> {
-        Box::pin(self.admit(addition, within))
-    }
-
-    fn unknown_of(
-        &self,
-        users: Vec<actors::ids::UserId>,
-        within: Duration,
-    ) -> Pending<'_, Result<Option<actors::ids::UserId>, Refusal>> {
-        Box::pin(self.unknown_of(users, within))
-    }
-
-    fn users_after(
-        &self,
-        after: Option<actors::ids::UserId>,
-        limit: usize,
-        within: Duration,
-    ) -> Pending<'_, Result<UserPage, Refusal>> {
-        Box::pin(self.users_after(after, limit, within))
-    }
-
-    fn owners_after(
-        &self,
-        kind: OwnerKind,
-        after: Option<actors::ids::UserId>,
-        limit: usize,
-        within: Duration,
-    ) -> Pending<'_, Result<UserPage, Refusal>> {
-        Box::pin(self.owners_after(kind, after, limit, within))
-    }
-
-    fn search_directory(
-        &self,
-        search: Search,
-        within: Duration,
-    ) -> Pending<'_, Result<Matches, Refusal>> {
-        Box::pin(self.search_directory(search, within))
-    }
-
-    fn profiles<'a>(
-        &'a self,
-        users: Vec<actors::ids::UserId>,
-        by: &'a actors::ids::UserId,
-        what: ProfilePurpose,
-    ) -> Pending<'a, BTreeMap<actors::ids::UserId, ProfileSummary>> {
-        Box::pin(self.profiles(users, by, what))
-    }
-
-    fn erase<'a>(
-        &'a self,
-        by: &'a actors::ids::UserId,
-        conv: &'a actors::ids::Conversation,
-        mid: actors::ids::MessageId,
-        within: Duration,
-    ) -> Pending<'a, Result<(), Refusal>> {
-        Box::pin(self.erase(by, conv, mid, within))
-    }
-
-    fn send_once(
-        &self,
-        send: message::Send,
-        within: Duration,
-    ) -> Pending<'_, Result<Accepted, Refusal>> {
-        Box::pin(self.send_once(send, within))
+        let fitness = if self.yields_clients(self.me) { Err(NotReady::Unfit) } else { Ok(()) };
+        self.readiness().and(fitness).map_err(|reason| reason.to_string())
     }
 }
 

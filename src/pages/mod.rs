@@ -187,6 +187,7 @@ impl Pages {
         headers.insert(CONTENT_SECURITY_POLICY, policy::of(&nodes));
         if path == files::SERVICE_WORKER {
             headers.insert(SERVICE_WORKER_ALLOWED, HeaderValue::from_static("/"));
+            headers.insert(CONTENT_SECURITY_POLICY, policy::of_service_worker());
         }
         response
     }

@@ -19,3 +19,9 @@ pub(super) fn of(nodes: &[String]) -> HeaderValue {
     }
     HeaderValue::from_str(&policy).unwrap_or(HeaderValue::from_static(FIXED))
 }
+
+/// Returns the policy of the service worker. A browser keeps it until the script changes, so it
+/// cannot name the nodes: later ones would be missing. The worker shows no content of users.
+pub(super) const fn of_service_worker() -> HeaderValue {
+    HeaderValue::from_static("default-src 'none'; connect-src 'self' https: http:")
+}

@@ -87,8 +87,8 @@ async fn healthz() -> Json<HealthResponse> {
 /// Readiness check: whether load balancers should send clients to this node.
 ///
 /// A node is ready when its replicas have caught up once since the start. Later it becomes unready
-/// only if it is stopping, or if it cannot reach the other nodes. Otherwise the answer is 503
-/// `unavailable`, and `detail` has the reason: check again after a second.
+/// only if it is stopping, cannot reach the other nodes, or is unfit and sends its clients away.
+/// Then the answer is 503 `unavailable`, and `detail` has the reason: check again after a second.
 #[utoipa::path(
     get,
     path = "/readyz",

@@ -59,6 +59,12 @@ export type CatchUpPosition = {
   n: number;
 };
 
+/** Nodes of the cluster. */
+export type ClusterNodes = {
+  /** Addresses of all nodes, also of those that are down at present. */
+  urls: string[];
+};
+
 /** Server version, and limits of the connection. */
 export type ConnectionLimits = {
   /** Time in which the client must authenticate, in milliseconds. */
@@ -639,9 +645,9 @@ export type SettingsResponse = {
   read_receipts?: boolean;
 };
 
-/** Announcement that the node shuts down. */
+/** Announcement that the node ends its connections. */
 export type ShutdownNotice = {
-  /** Reason of the shutdown. Always `drain`. */
+  /** Reason of the announcement. Always `drain`. */
   reason: string;
   /** Address of another node that accepts connections. Missing if none is known. */
   url?: string;
@@ -1831,7 +1837,7 @@ export interface Events {
   erased: ErasedMessage;
   /** Reports that a message of the user was deleted before delivery. */
   expired: ExpiredMessage;
-  /** Announces that the node shuts down. */
+  /** Announces that the node shuts down, or cannot serve its clients well. */
   goaway: ShutdownNotice;
   /** Reports a change of a group to its members, in the same order as the messages of the group. */
   group: GroupChange;
@@ -1839,6 +1845,8 @@ export interface Events {
   hello: ConnectionLimits;
   /** Delivers a message to the user. */
   message: Message;
+  /** Reports that nodes were added to the cluster or removed from it. */
+  nodes: ClusterNodes;
   /** Takes the place of an event that is not for this device, so that the numbers have no gap. */
   none: NoContent;
   /** Answers the request `ping`. */

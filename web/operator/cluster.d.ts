@@ -23,6 +23,9 @@ export interface ClusterNode {
   url: string;
   admin_url: string;
   state: "up" | "draining" | "down";
+  /** Whether the node is down only for the answering node. */
+  cut_off?: boolean;
+  unfit?: { text: string; recovering: boolean };
   pid: number | null;
   version: string | null;
   leads: number;

@@ -47,11 +47,13 @@ export function showNodes(list, cluster, accepted, now) {
   cluster.nodes.forEach((node, index) => {
     const card = /** @type {HTMLElement} */ (list.children[index]);
     const [name, state, figures, program] = card.children;
-    card.dataset.state = node.state;
+    const unfit = node.state === "up" ? node.unfit : undefined;
+    card.dataset.state = unfit ? "unfit" : node.state;
     card.dataset.node = String(index % 8);
     setText(name, node.name);
     const since = node.state === "down" ? ` ${age(cluster, node.down_since, now)}` : "";
-    setText(state, STATES[node.state] + since);
+    const verdict = unfit && (unfit.recovering ? "on probation" : `unfit: ${unfit.text}`);
+    setText(state, verdict ?? (node.cut_off ? "cut off" : STATES[node.state]) + since);
     setRows(figures, rows(cluster, node, accepted.get(node.name) ?? 0));
     const started = sum(node.metrics, "process_start_time_seconds") * 1000;
     const running = node.metrics && started > 0 ? `, running for ${duration(node.metrics.at - started)}` : "";

@@ -84,14 +84,18 @@ pub(super) fn append(out: &mut Vec<u8>, sequence: u64, frame: &[u8]) {
     out.extend_from_slice(frame);
 }
 
-/// Reads the next record. Returns its sequence number and its frame.
-pub(super) async fn read(reading: &mut ReadHalf) -> io::Result<(u64, Bytes)> {
-    let mut head = reading.next_bytes(RECORD_HEAD_BYTES).await?;
+/// Reads the next record. Returns its sequence number and its frame. Calls `received` whenever
+/// bytes arrive.
+pub(super) async fn read(
+    reading: &mut ReadHalf,
+    received: impl Fn() + Copy,
+) -> io::Result<(u64, Bytes)> {
+    let mut head = reading.next_bytes(RECORD_HEAD_BYTES, received).await?;
     let (length, sequence) = (head.get_u32_le() as usize, head.get_u64_le());
     if length > FRAME_BYTES_MAX {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "frame exceeds the maximum length"));
     }
-    Ok((sequence, reading.next_bytes(length).await?))
+    Ok((sequence, reading.next_bytes(length, received).await?))
 }
 
 /// Checks the ticket. Runs on the thread of the link, so that the socket wakes no other thread.
@@ -132,7 +136,7 @@ mod tests {
         tokio::spawn(async move { far.write_all(&bytes).await });
         let mut records = Vec::new();
         loop {
-            match read(&mut reading).await {
+            match read(&mut reading, || ()).await {
                 Ok(record) => records.push(record),
                 Err(error) => return (records, error.kind()),
             }

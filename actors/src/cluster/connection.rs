@@ -103,12 +103,18 @@ pub(super) struct ReadHalf {
 }
 
 impl ReadHalf {
-    /// Reads exactly `count` bytes, without a copy. The caller limits `count`.
-    pub(super) async fn next_bytes(&mut self, count: usize) -> io::Result<Bytes> {
+    /// Reads exactly `count` bytes, without a copy. The caller limits `count`. Calls `received`
+    /// whenever bytes arrive.
+    pub(super) async fn next_bytes(
+        &mut self,
+        count: usize,
+        received: impl Fn(),
+    ) -> io::Result<Bytes> {
         while self.buffer.len() < count {
             if poll_fn(|context| self.poll_more(context)).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
+            received();
         }
         Ok(self.buffer.split_to(count).freeze())
     }

@@ -16,8 +16,9 @@ use ractor_cluster::RactorMessage;
 
 use super::bulk_connection::BulkConnection;
 use super::dialer::dial;
+use super::flow_control::Confirmations;
 use super::frame::{self, Head, Hello, Joiner, Kind, Rest};
-use super::rules::{Class, Confirmations, Detector, Handshake, Health, Redial};
+use super::rules::{Class, Detector, Handshake, Health, Redial};
 use super::send_buffer::{Route, SendBuffer};
 use super::session::{ControlConnection, Position, Session};
 use super::shared_state::SharedState;
@@ -268,8 +269,7 @@ impl State {
     fn measure(&mut self, clock_echo: u32) {
         if clock_echo != 0 {
             let micros = clock(self.shared.now()).wrapping_sub(clock_echo);
-            let rtt = Duration::from_micros(u64::from(micros));
-            self.buffer.count(|counts| counts.rtt = Some(rtt));
+            self.buffer.round_trip(Duration::from_micros(u64::from(micros)));
         }
     }
 
@@ -363,6 +363,9 @@ impl State {
     fn probe(&mut self) {
         let now = self.shared.now();
         self.buffer.sample(now);
+        if let Some(session) = self.sessions.last() {
+            self.detector.received(session.received_at());
+        }
         if self.detector.look(now) == Health::Suspect {
             self.reap();
         } else if self.buffer.is_up() {

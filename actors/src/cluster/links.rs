@@ -369,7 +369,7 @@ impl State {
         let Some(opened) = self.opened.remove(&id) else { return };
         // A connection that takes longer has failed for lack of time.
         if let Some((buffer, _)) = self.shared.peer_of(session)
-            && now.saturating_sub(opened) < self.shared.timing.ready / 2
+            && now.saturating_sub(opened) < self.shared.timing.ready / 5
         {
             self.other_cookie(buffer.node);
         }

@@ -31,6 +31,7 @@ mod connection;
 mod control;
 mod dialer;
 mod encryption;
+pub mod flow_control;
 pub mod frame;
 mod frame_receiver;
 mod link;
@@ -157,7 +158,7 @@ pub enum LinksError {
 }
 
 /// Status of the link to one peer. All counters start at 0 when this node starts.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PeerStatus {
     /// Id of the peer.
     pub node: NodeId,
@@ -167,6 +168,8 @@ pub struct PeerStatus {
     pub boot: Option<BootId>,
     /// Last measured round trip time, without the time that the peer held the measurement.
     pub rtt: Option<Duration>,
+    /// Time for which a packet to the peer waits behind earlier ones.
+    pub queue_delay: Duration,
     /// Bytes queued or sent that the peer has not confirmed.
     pub bytes_queued: u64,
     /// Number of frames received from the peer.

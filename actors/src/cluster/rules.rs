@@ -1,4 +1,4 @@
-//! Link rules: failure detection, connection attempts, flow control and handshake.
+//! Link rules: failure detection, connection attempts and handshake.
 //!
 //! Pure: times are measured from the start of the node, and random numbers are arguments.
 //!
@@ -7,14 +7,14 @@
 
 use std::time::Duration;
 
-use crate::ids::{BootId, millis};
+use crate::ids::BootId;
 
 /// Intervals and timeouts of the links.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
     /// Time between two heartbeats.
     pub probe: Duration,
-    /// Time without any frame after which a peer is disconnected.
+    /// Time without any byte after which a peer is disconnected.
     pub suspect: Duration,
     /// Average time between connection attempts to a peer without a session. Varies by up to 30 %.
     pub redial: Duration,
@@ -26,21 +26,27 @@ pub struct Timing {
 
 impl Default for Timing {
     fn default() -> Self {
-        Self {
-            probe: Duration::from_millis(150),
-            suspect: Duration::from_millis(600),
-            redial: Duration::from_millis(300),
-            connect: Duration::from_millis(600),
-            ready: Duration::from_millis(1_000),
-        }
+        Self::new(Duration::from_millis(150), Self::CONNECT_MIN)
     }
 }
 
 impl Timing {
+    /// Range of the timeout for opening a connection.
+    const CONNECT_MAX: Duration = Duration::from_secs(3);
+    const CONNECT_MIN: Duration = Duration::from_millis(600);
+
+    /// Derives the timeouts of new connections from `suspect`. A session needs six round trips, so
+    /// links come up at a round trip of half of `suspect`, and of at most 1.5 s.
+    #[must_use]
+    pub fn new(probe: Duration, suspect: Duration) -> Self {
+        let connect = suspect.clamp(Self::CONNECT_MIN, Self::CONNECT_MAX);
+        Self { probe, suspect, redial: Duration::from_millis(300), connect, ready: connect * 4 }
+    }
+
     /// Returns the deadline of a call. It is longer than `suspect`, so that a silent peer is logged
     /// as such.
     pub(super) fn call(&self) -> Duration {
-        self.suspect + self.ready * 2
+        self.suspect + self.ready
     }
 
     /// Returns the timeout for opening a bulk connection, including the call for its ticket.
@@ -58,7 +64,7 @@ pub enum Health {
     Suspect,
 }
 
-/// Failure detector for one peer, based on the time since its last frame.
+/// Failure detector for one peer, based on the time since its last byte.
 #[derive(Debug, Clone)]
 pub struct Detector {
     probe: Duration,
@@ -97,6 +103,13 @@ impl Detector {
     pub fn heard(&mut self, now: Duration) {
         self.heard = self.heard.map(|heard| heard.max(now));
         self.forgiven = false;
+    }
+
+    /// Handles the time of the peer's last bytes. A long frame on a thin link takes seconds.
+    pub fn received(&mut self, at: Duration) {
+        if self.heard.is_some_and(|heard| heard < at) {
+            self.heard(at);
+        }
     }
 
     /// Returns whether the peer has sent a frame within the time of two heartbeats.
@@ -261,143 +274,6 @@ impl Class {
             Self::Normal => 1,
             Self::Bulk => 2,
         }
-    }
-}
-
-/// Lowest limit for unconfirmed bytes of normal traffic.
-pub const CREDIT_BYTES_MIN: u64 = 64 * 1024;
-/// Highest limit for unconfirmed bytes of normal traffic. A single call can exceed it.
-pub const CREDIT_BYTES_MAX: u64 = 8 * 1024 * 1024;
-/// Limit for unconfirmed bytes before the first measurement.
-pub const CREDIT_BYTES_FIRST: u64 = 1024 * 1024;
-/// Limit for unconfirmed bytes of control traffic. Protects the memory from a bug.
-pub const CONTROL_BYTES_MAX: u64 = 1024 * 1024;
-
-/// Flow control towards one peer: limits the bytes that are queued or sent, but not confirmed.
-///
-/// The limit for normal traffic is the amount that the peer receives in 0.1 s. So a heartbeat waits
-/// at most about that long behind it. Bulk traffic gets a quarter of the limit.
-#[derive(Debug, Clone)]
-pub struct Credit {
-    sent: [u64; 3],
-    taken: [u64; 3],
-    limit: u64,
-    starved: bool,
-    sampled: Option<(Duration, u64)>,
-}
-
-impl Default for Credit {
-    fn default() -> Self {
-        Self {
-            sent: [0; 3],
-            taken: [0; 3],
-            limit: CREDIT_BYTES_FIRST,
-            starved: false,
-            sampled: None,
-        }
-    }
-}
-
-impl Credit {
-    /// Returns whether more packets of this class can be queued.
-    pub fn admits(&mut self, class: Class) -> bool {
-        let limit = match class {
-            Class::Control => CONTROL_BYTES_MAX,
-            Class::Normal => self.limit,
-            Class::Bulk => self.limit / 4,
-        };
-        let admitted = self.under_way(class) < limit;
-        if !admitted && class != Class::Control {
-            self.starved = true;
-        }
-        admitted
-    }
-
-    /// Records queued bytes of a class.
-    pub fn sent(&mut self, class: Class, bytes: u64) {
-        self.sent[class.index()] += bytes;
-    }
-
-    /// Applies the peer's confirmations: total received bytes by class. Impossible values are
-    /// corrected.
-    pub fn taken(&mut self, totals: [u64; 3]) {
-        for ((taken, sent), total) in self.taken.iter_mut().zip(self.sent).zip(totals) {
-            *taken = (*taken).max(total.min(sent));
-        }
-        self.check();
-    }
-
-    /// Measures the speed of the peer and adjusts the limit. Must be called every `probe`.
-    ///
-    /// An idle link does not show how fast it could be, so it can only raise the limit. If packets
-    /// were refused, the measured speed is the real one, and the limit can also decrease.
-    pub fn sample(&mut self, now: Duration) {
-        let total: u64 = self.taken.iter().sum();
-        let Some((then, before)) = self.sampled.replace((now, total)) else {
-            return;
-        };
-        let span = millis(now.saturating_sub(then));
-        if span == 0 {
-            return;
-        }
-        let in_a_tenth = (total - before).saturating_mul(100) / span;
-        let starved = std::mem::take(&mut self.starved);
-        let wanted = if starved {
-            // The limit approaches twice the measured amount, which leaves room to discover a
-            // higher speed.
-            self.limit / 2 + in_a_tenth
-        } else {
-            self.limit.max(in_a_tenth)
-        };
-        self.limit = wanted.clamp(CREDIT_BYTES_MIN, CREDIT_BYTES_MAX);
-    }
-
-    /// Returns the unconfirmed bytes of one class.
-    #[must_use]
-    pub fn under_way(&self, class: Class) -> u64 {
-        self.sent[class.index()] - self.taken[class.index()]
-    }
-
-    /// Returns the unconfirmed bytes of all classes.
-    #[must_use]
-    pub fn under_way_in_all(&self) -> u64 {
-        Class::ALL.iter().map(|class| self.under_way(*class)).sum()
-    }
-
-    /// Checks the invariants.
-    pub fn check(&self) {
-        // Invariant: the peer cannot confirm more than was sent.
-        debug_assert!(self.taken.iter().zip(self.sent).all(|(t, s)| *t <= s));
-        debug_assert!((CREDIT_BYTES_MIN..=CREDIT_BYTES_MAX).contains(&self.limit));
-    }
-}
-
-/// Received bytes by class, and how many of them are confirmed.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Confirmations {
-    taken: [u64; 3],
-    told: u64,
-}
-
-impl Confirmations {
-    /// Number of unconfirmed bytes after which a confirmation is sent in a frame of its own.
-    pub const DUE: u64 = 16 * 1024;
-
-    /// Records received bytes of a class.
-    pub fn took(&mut self, class: Class, bytes: u64) {
-        self.taken[class.index()] += bytes;
-    }
-
-    /// Returns whether a confirmation is due.
-    #[must_use]
-    pub fn is_due(&self) -> bool {
-        self.taken.iter().sum::<u64>() - self.told >= Self::DUE
-    }
-
-    /// Returns the totals for a confirmation, and records them as confirmed.
-    pub fn take_totals(&mut self) -> [u64; 3] {
-        self.told = self.taken.iter().sum();
-        self.taken
     }
 }
 

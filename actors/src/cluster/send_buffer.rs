@@ -12,9 +12,10 @@ use std::time::Duration;
 
 use ractor::ActorRef;
 
+use super::flow_control::Credit;
 use super::frame::Packer;
 use super::link;
-use super::rules::{Class, Credit};
+use super::rules::Class;
 use super::substitute_heartbeat::SubstituteHeartbeat;
 use super::{PeerStatus, Refused};
 use crate::ids::{BootId, NodeId};
@@ -39,7 +40,7 @@ impl Route {
     fn of(class: Class, packet: &Packet) -> Self {
         match (class, packet) {
             // Later frames wait for each call, so periodic packets avoid it.
-            (_, Packet::Facts(facts)) if facts.is_progress() => Self::Bulk,
+            (_, Packet::Facts(facts)) if facts.is_periodic() => Self::Bulk,
             (Class::Control, Packet::Facts(_) | Packet::Incarnation(_) | Packet::Beat(_)) => {
                 Self::Call
             }
@@ -245,6 +246,13 @@ impl SendBuffer {
         self.lock().credit.taken(totals);
     }
 
+    /// Records a round trip.
+    pub(super) fn round_trip(&self, rtt: Duration) {
+        let mut inner = self.lock();
+        inner.counts.rtt = Some(rtt);
+        inner.credit.round_trip(rtt);
+    }
+
     /// Updates the estimate of the peer's speed.
     pub(super) fn sample(&self, now: Duration) {
         self.lock().credit.sample(now);
@@ -268,6 +276,7 @@ impl SendBuffer {
             up: inner.boot.is_some(),
             boot: inner.boot,
             rtt: counts.rtt,
+            queue_delay: inner.credit.queue_delay(),
             bytes_queued: inner.credit.under_way_in_all(),
             frames_in: counts.frames_in,
             frames_out: counts.frames_out,

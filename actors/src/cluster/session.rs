@@ -7,6 +7,8 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
@@ -25,7 +27,7 @@ use super::shared_state::SharedState;
 use super::substitute_heartbeat::Destination;
 use super::tickets::Ticket;
 use super::{frame_receiver, link};
-use crate::ids::BootId;
+use crate::ids::{BootId, millis};
 
 /// Authenticated session of the library.
 pub(super) struct ControlConnection {
@@ -70,6 +72,8 @@ struct Context {
     actor: ActorRef<NodeSessionMessage>,
     shared: Arc<SharedState>,
     buffer: Arc<SendBuffer>,
+    /// Time of the last bytes on the bulk connection, in milliseconds since the start of the links.
+    received_ms: Arc<AtomicU64>,
 }
 
 impl Session {
@@ -84,7 +88,8 @@ impl Session {
         let remote = actor.get_children();
         let find =
             |name| remote.iter().find(|cell| cell.get_name().as_ref() == Some(&name)).cloned();
-        let (context, mut tasks) = (Context { actor, shared, buffer }, JoinSet::new());
+        let context = Context { actor, shared, buffer, received_ms: Arc::default() };
+        let mut tasks = JoinSet::new();
         let transport = if let Some(cell) = find(control::name(boot)) {
             let control = RemoteControl::new(cell.into(), context.shared.timing.call());
             if let Some(address) = dialed {
@@ -103,6 +108,11 @@ impl Session {
 
     pub(super) fn id(&self) -> ActorId {
         self.context.actor.get_id()
+    }
+
+    /// Returns the time of the last bytes from the peer, even if their frame is incomplete.
+    pub(super) fn received_at(&self) -> Duration {
+        Duration::from_millis(self.context.received_ms.load(Ordering::Relaxed))
     }
 
     /// Returns whether the session waits for its bulk connection.
@@ -201,8 +211,9 @@ impl Context {
 
     /// Passes the frames of the bulk connection to the link, until the connection ends.
     async fn read(self, mut reading: ReadHalf, ticket: Ticket) {
+        let received = || self.received_ms.store(millis(self.shared.now()), Ordering::Relaxed);
         loop {
-            let (sequence, frame) = match bulk_connection::read(&mut reading).await {
+            let (sequence, frame) = match bulk_connection::read(&mut reading, received).await {
                 Ok(record) => record,
                 Err(error) => return self.stop(error),
             };

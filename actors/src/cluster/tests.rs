@@ -8,14 +8,14 @@ use proptest::prelude::{Just, ProptestConfig, Strategy, any, prop_assert, prop_a
 use proptest::{prop_oneof, proptest};
 
 use super::Refused;
+use super::flow_control::{
+    CONTROL_BYTES_MAX, CREDIT_BYTES_MAX, CREDIT_BYTES_MIN, CREDIT_BYTES_NEAR, Confirmations, Credit,
+};
 use super::frame::{
     self, BadFrame, FRAME_BYTES_MAX, HEAD_BYTES, Head, Hello, Joiner, Kind, PACKET_BYTES_MAX,
     Packer, Rest,
 };
-use super::rules::{
-    CONTROL_BYTES_MAX, CREDIT_BYTES_FIRST, CREDIT_BYTES_MAX, CREDIT_BYTES_MIN, Class,
-    Confirmations, CookieCheck, Credit, Detector, Handshake, Health, Redial, Timing,
-};
+use super::rules::{Class, CookieCheck, Detector, Handshake, Health, Redial, Timing};
 use super::send_buffer::SendBuffer;
 use crate::ids::{BootId, NodeId, ShardId};
 use crate::packet::Packet;
@@ -93,7 +93,7 @@ fn an_attempt_without_a_result_does_not_block_further_ones() {
     let mut redial = Redial::new(&Timing::default());
     redial.begun(ms(0), 7);
     assert!(redial.due(redial.wait(ms(0))));
-    assert!(redial.wait(ms(0)) < ms(2_000));
+    assert!(redial.wait(ms(0)) < ms(4_000));
 }
 
 #[test]
@@ -126,8 +126,8 @@ fn a_frozen_peer_gets_no_more_than_the_credit() {
         }
     }
     assert!(queued[0] < CONTROL_BYTES_MAX + 1_000);
-    assert!(queued[1] < CREDIT_BYTES_FIRST + 1_000);
-    assert!(queued[2] < CREDIT_BYTES_FIRST / 4 + 1_000);
+    assert!(queued[1] < CREDIT_BYTES_MIN + 1_000);
+    assert!(queued[2] < CREDIT_BYTES_MIN / 4 + 1_000);
     assert_eq!(credit.under_way_in_all(), queued.iter().sum::<u64>());
 }
 
@@ -170,11 +170,69 @@ fn credit_follows_what_the_peer_drains() {
 #[test]
 fn an_idle_link_keeps_its_credit() {
     let mut credit = Credit::default();
+    credit.round_trip(ms(1));
     for tick in 0..100 {
         credit.sample(ms(150 * tick));
     }
-    credit.sent(Class::Normal, CREDIT_BYTES_FIRST - 1);
+    credit.sent(Class::Normal, CREDIT_BYTES_NEAR - 1);
     assert!(credit.admits(Class::Normal));
+}
+
+#[test]
+fn a_queue_is_a_delay_and_a_distance_is_none() {
+    let mut credit = Credit::default();
+    credit.round_trip(ms(300));
+    credit.sent(Class::Normal, CREDIT_BYTES_MIN);
+    assert!(!credit.admits(Class::Normal), "a distant link begins with the minimum");
+    credit.round_trip(ms(300));
+    assert_eq!(credit.queue_delay(), ms(0));
+    credit.round_trip(ms(550));
+    assert_eq!(credit.queue_delay(), ms(250));
+}
+
+#[test]
+fn a_busy_link_is_emptied_once_to_tell_a_new_distance_from_a_queue() {
+    for (of_empty_link, queue) in [(300, 0), (20, 280)] {
+        let (mut credit, mut total, mut refusals) = (Credit::default(), 0, 0);
+        credit.round_trip(ms(1));
+        for tick in 0..100 {
+            credit.sample(ms(150 * tick));
+            credit.taken([0, total, 0]);
+            let admits = credit.admits(Class::Normal);
+            let bytes = if admits { CREDIT_BYTES_MIN } else { 0 };
+            credit.sent(Class::Normal, bytes);
+            (total, refusals) = (total + bytes, refusals + u32::from(!admits));
+            credit.round_trip(ms(if admits { 300 } else { of_empty_link }));
+        }
+        assert_eq!(credit.queue_delay(), ms(queue));
+        assert!((1..=3).contains(&refusals), "{refusals} refusals");
+    }
+}
+
+#[test]
+fn the_credit_of_a_distant_link_grows() {
+    let (mut credit, mut total) = (Credit::default(), 0);
+    credit.round_trip(ms(300));
+    for trip in 0..20 {
+        credit.taken([0, total, 0]);
+        credit.sample(ms(300 * trip));
+        while credit.admits(Class::Normal) {
+            credit.sent(Class::Normal, 1_024);
+            total += 1_024;
+        }
+    }
+    assert_eq!(credit.under_way_in_all(), CREDIT_BYTES_MAX);
+}
+
+#[test]
+fn bytes_of_an_incomplete_frame_count_as_life() {
+    let mut detector = detector();
+    detector.opened(ms(0));
+    for now in (150..5_000).step_by(150) {
+        detector.received(ms(now.min(3_000)));
+        let expected = if now < 3_600 { Health::Fine } else { Health::Suspect };
+        assert_eq!(detector.look(ms(now)), expected, "at {now} ms");
+    }
 }
 
 #[test]

@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::codec;
 use crate::disk_space::DiskSpace;
+use crate::fitness::Reports;
 use crate::ids::{NodeId, Timestamp};
 use crate::map::{ClusterMap, Contact, Moves};
 
@@ -90,6 +91,8 @@ pub const LAST_BACKUP: Field<Option<Timestamp>> = Field::new(28);
 pub const ZONE: Field<String> = Field::new(29);
 /// Free space of the disk. Missing until it was short for the first time.
 pub const DISK_SPACE: Field<DiskSpace> = Field::new(30);
+/// Fitness report of the node, and those of nodes that the receiver cannot reach.
+pub const FITNESS: Field<Reports> = Field::new(33);
 
 /// Metrics by name and labels, with the time at which they were read.
 pub type Metrics = (Timestamp, Vec<(String, f64)>);
@@ -127,10 +130,10 @@ impl Facts {
         self.0.contains_key(&field.number)
     }
 
-    /// Returns whether these facts are only the periodic report of progress.
+    /// Returns whether these facts are only a periodic report of progress or fitness.
     #[must_use]
-    pub fn is_progress(&self) -> bool {
-        self.0.len() == 1 && self.has(CONFIRMED)
+    pub fn is_periodic(&self) -> bool {
+        self.0.len() == 1 && (self.has(CONFIRMED) || self.has(FITNESS))
     }
 
     /// Sets a field.

@@ -13,7 +13,7 @@ use super::fault_injection::{Fault, Faults};
 use super::local_copies::Copies;
 use super::reader::OpenFile;
 use super::repair::Summary;
-use super::threads::{Areas, Threads};
+use super::threads::{Areas, IsHung, Threads};
 use super::uploads::Uploads;
 use super::{FileId, FilesError, Plan, Progress, Stored, Totals, UploadName};
 use crate::file_system;
@@ -81,6 +81,11 @@ impl Disk {
         let (media, free_min) = (Arc::new(media), options.free_min);
         let catalogue = Arc::new(Catalogue::new(data));
         Ok(Self { media, free_min, copies, cached: Some(cached), catalogue, threads })
+    }
+
+    /// Makes calls fail with `Hung` instead of waiting, while `is_hung` says so.
+    pub fn fail_while(&self, is_hung: IsHung) {
+        let _set_once = self.threads.is_hung.set(is_hung);
     }
 
     /// Opens the cache of this node: a separate storage for files of other nodes, on the same

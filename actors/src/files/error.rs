@@ -88,6 +88,9 @@ pub enum FilesError {
         #[source]
         source: Arc<std::io::Error>,
     },
+    /// The disk hangs. The operation stays queued, and may still take effect.
+    #[error("the disk of this node does not answer: use another node")]
+    Hung,
     /// The threads of the disk storage have ended.
     #[error("the storage of files is closed, because the node is stopping")]
     Stopped,

@@ -23,7 +23,7 @@ use super::error::io;
 use super::fault_injection::{Faults, Step};
 use super::gc::is_abandoned;
 use super::id::{DIRECTORIES, FileId, directory_name};
-use super::record::{self, Read, Record, Stored, delete, flush_directory};
+use super::record::{self, Read, Record, Stored, delete, flush_directory, watched};
 use super::{FilesError, Totals};
 use crate::ids::Timestamp;
 
@@ -297,7 +297,7 @@ impl Copies {
         let fresh = path.with_extension("new");
         let out = record::write(&fresh, record)?;
         self.faults.pass(Step::FlushRecord)?;
-        out.sync_all().map_err(io("flush", &fresh))?;
+        watched(|| out.sync_all()).map_err(io("flush", &fresh))?;
         self.faults.pass(Step::RenameRecord)?;
         fs::rename(&fresh, record_path(&path)).map_err(io("rename", &fresh))?;
         self.faults.pass(Step::FlushDirectory)?;

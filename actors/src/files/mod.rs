@@ -44,6 +44,7 @@ pub use hashes::BLOCK_BYTES;
 pub use id::{DIRECTORIES, FileId, MediaKey, Purpose, UploadName, directory_name};
 pub use local_copies::has_stored;
 pub use record::{Plan, Stored};
+pub use threads::IsHung;
 
 /// Progress of an upload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

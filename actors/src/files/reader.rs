@@ -14,7 +14,7 @@ use super::error::io;
 use super::hashes::BLOCK_BYTES;
 use super::id::FileId;
 use super::local_copies::Copies;
-use super::record::{Record, Stored};
+use super::record::{Record, Stored, watched};
 
 /// Open file with the blocks that were checked since it was opened.
 pub(super) struct OpenFile {
@@ -87,7 +87,7 @@ impl OpenFile {
     /// Reads at most one block.
     fn bytes(&self, from: u64, length: u64) -> Result<Bytes, FilesError> {
         let mut bytes = vec![0; length as usize];
-        match self.file.read_exact_at(&mut bytes, from) {
+        match watched(|| self.file.read_exact_at(&mut bytes, from)) {
             Ok(()) => Ok(bytes.into()),
             // Something has shortened the file.
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => Err(self.set_aside()),

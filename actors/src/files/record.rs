@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use super::FilesError;
 use super::error::io;
 use crate::codec::{self, BadBytes};
+use crate::disk_waits::{self, Operation};
 use crate::file_system;
 use crate::ids::Timestamp;
 
@@ -92,9 +93,14 @@ impl Stored {
     }
 }
 
+/// Runs system calls on a file, so that the node notices if they hang.
+pub(super) fn watched<T>(calls: impl FnOnce() -> T) -> T {
+    disk_waits::during(Operation::File, calls)
+}
+
 /// Reads the record in a file.
 pub(super) fn read<T: DeserializeOwned>(file: &Path) -> Result<Read<T>, FilesError> {
-    let bytes = match std::fs::read(file) {
+    let bytes = match watched(|| std::fs::read(file)) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Read::Missing),
         Err(error) => return Err(io("read", file)(error)),
@@ -110,21 +116,20 @@ pub(super) fn read<T: DeserializeOwned>(file: &Path) -> Result<Read<T>, FilesErr
 
 /// Writes a record to a file. Does not flush it.
 pub(super) fn write<T: Serialize>(file: &Path, record: &T) -> Result<File, FilesError> {
-    let written = File::create(file).and_then(|mut out| {
-        out.write_all(&codec::seal(VERSION, record))?;
-        Ok(out)
-    });
+    let bytes = codec::seal(VERSION, record);
+    let written =
+        watched(|| File::create(file).and_then(|mut out| out.write_all(&bytes).map(|()| out)));
     written.map_err(io("write", file))
 }
 
 /// Flushes the entries of a directory to disk.
 pub(super) fn flush_directory(dir: &Path) -> Result<(), FilesError> {
-    file_system::flush_directory(dir).map_err(io("flush directory", dir))
+    watched(|| file_system::flush_directory(dir)).map_err(io("flush directory", dir))
 }
 
 /// Deletes a file, if it exists.
 pub(super) fn delete(file: &Path) -> Result<(), FilesError> {
-    match std::fs::remove_file(file) {
+    match watched(|| std::fs::remove_file(file)) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(io("delete", file)(error)),
         _ => Ok(()),
     }

@@ -3,10 +3,12 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::thread::Builder;
+use std::time::Duration;
 
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 use super::FilesError;
 use super::error::io;
@@ -22,6 +24,11 @@ const FLUSHERS: usize = 2;
 /// Nice value of all threads: about a tenth of the processor time of a normal thread, if both want
 /// it.
 const NICE: i32 = 10;
+/// Time after which a caller gives up, if the disk is known to hang.
+const PATIENCE: Duration = Duration::from_millis(500);
+
+/// Returns whether the disk hangs, while those of other nodes work.
+pub type IsHung = Arc<dyn Fn() -> bool + Send + Sync>;
 
 pub(super) type Job<T> = Box<dyn FnOnce(&mut T) + Send>;
 
@@ -39,6 +46,7 @@ pub(super) struct Threads {
     readers: Sender<Job<()>>,
     /// Thread for long work, such as the check of all files.
     background: Sender<Job<()>>,
+    pub(super) is_hung: OnceLock<IsHung>,
 }
 
 impl Threads {
@@ -55,7 +63,7 @@ impl Threads {
             }
             let readers = spawn("files-read", READERS, || ())?;
             let background = spawn("files-check", 1, || ())?;
-            Ok(Self { writers, readers, background })
+            Ok(Self { writers, readers, background, is_hung: OnceLock::new() })
         };
         start().map_err(io("start the threads for", media))
     }
@@ -70,7 +78,7 @@ impl Threads {
         W: FnOnce(&mut Areas) -> Result<T, FilesError> + Send + 'static,
     {
         let hash = xxhash_rust::xxh3::xxh3_64(name.as_str().as_bytes());
-        run(&self.writers[(hash % WRITERS as u64) as usize], work)
+        self.run(&self.writers[(hash % WRITERS as u64) as usize], work)
     }
 
     /// Runs short work.
@@ -78,7 +86,7 @@ impl Threads {
         &self,
         work: impl FnOnce() -> Result<T, FilesError> + Send + 'static,
     ) -> Result<T, FilesError> {
-        run(&self.readers, |(): &mut ()| work()).await
+        self.run(&self.readers, |(): &mut ()| work()).await
     }
 
     /// Runs work that can take minutes.
@@ -86,22 +94,37 @@ impl Threads {
         &self,
         work: impl FnOnce() -> Result<T, FilesError> + Send + 'static,
     ) -> Result<T, FilesError> {
-        run(&self.background, |(): &mut ()| work()).await
+        self.run(&self.background, |(): &mut ()| work()).await
+    }
+
+    /// Adds work to a queue at once. The returned future only waits for the result.
+    fn run<S, T: Send + 'static, W>(
+        &self,
+        queue: &Sender<Job<S>>,
+        work: W,
+    ) -> impl Future<Output = Result<T, FilesError>> + Send + use<S, T, W>
+    where
+        W: FnOnce(&mut S) -> Result<T, FilesError> + Send + 'static,
+    {
+        let (reply, result) = oneshot::channel();
+        // Without a thread, the closure and its sender are dropped, and the future reports it.
+        let _ = queue.send(Box::new(move |state| drop(reply.send(work(state)))));
+        wait_for(result, self.is_hung.get().cloned())
     }
 }
 
-/// Adds work to a queue at once. The returned future only waits for the result.
-fn run<S, T: Send + 'static, W>(
-    queue: &Sender<Job<S>>,
-    work: W,
-) -> impl Future<Output = Result<T, FilesError>> + Send + use<S, T, W>
-where
-    W: FnOnce(&mut S) -> Result<T, FilesError> + Send + 'static,
-{
-    let (reply, result) = oneshot::channel();
-    // Without a thread, the closure and its sender are dropped, and the future reports it.
-    let _ = queue.send(Box::new(move |state| drop(reply.send(work(state)))));
-    async { result.await.unwrap_or(Err(FilesError::Stopped)) }
+async fn wait_for<T>(
+    mut result: oneshot::Receiver<Result<T, FilesError>>,
+    is_hung: Option<IsHung>,
+) -> Result<T, FilesError> {
+    let Some(is_hung) = is_hung else { return result.await.unwrap_or(Err(FilesError::Stopped)) };
+    loop {
+        match timeout(PATIENCE, &mut result).await {
+            Ok(result) => return result.unwrap_or(Err(FilesError::Stopped)),
+            Err(_) if is_hung() => return Err(FilesError::Hung),
+            Err(_) => {}
+        }
+    }
 }
 
 /// Starts `count` threads that share a queue.

@@ -27,7 +27,7 @@ use super::gc::is_abandoned;
 use super::hashes::Hashes;
 use super::id::{FileId, UploadName};
 use super::local_copies::{Copies, record_path};
-use super::record::{self, Plan, Read, Record, Stored, delete, flush_directory};
+use super::record::{self, Plan, Read, Record, Stored, delete, flush_directory, watched};
 use super::threads::Job;
 use super::{FilesError, Progress};
 use crate::clock;
@@ -131,7 +131,7 @@ impl Uploads {
         }
         let fresh = usize::try_from(known).ok().and_then(|known| bytes.get(known..));
         let Some(fresh) = fresh.filter(|fresh| !fresh.is_empty()) else { return Ok(end) };
-        upload.file.write_all_at(fresh, end).map_err(io("write", &upload.path))?;
+        watched(|| upload.file.write_all_at(fresh, end)).map_err(io("write", &upload.path))?;
         upload.end += fresh.len() as u64;
         if upload.hashes.at() == end {
             upload.hashes.add(fresh);
@@ -181,7 +181,8 @@ impl Uploads {
         let upload = self.get(name)?;
         let length = upload.end.saturating_sub(from).min(length as u64);
         let mut bytes = vec![0; usize::try_from(length).unwrap_or_default()];
-        upload.file.read_exact_at(&mut bytes, from).map_err(io("read", &upload.path))?;
+        watched(|| upload.file.read_exact_at(&mut bytes, from))
+            .map_err(io("read", &upload.path))?;
         Ok(bytes.into())
     }
 
@@ -260,7 +261,7 @@ impl Uploads {
             };
             let opened = OpenOptions::new().read(true).write(true).open(&path).and_then(|file| {
                 // Earlier writes may not have reached the disk.
-                file.sync_data()?;
+                watched(|| file.sync_data())?;
                 Ok((file.metadata()?.len(), file))
             });
             let (end, file) = match opened {
@@ -304,7 +305,7 @@ impl Upload {
         self.end_flush()?;
         faults.pass(Step::FlushData)?;
         let ((done, result), file) = (channel(), Arc::clone(&self.file));
-        let flush = move |(): &mut ()| drop(done.send(file.sync_data()));
+        let flush = move |(): &mut ()| drop(done.send(watched(|| file.sync_data())));
         flushers.send(Box::new(flush)).map_err(|_| FilesError::Stopped)?;
         self.flushing = Some(RunningFlush { end: self.end, result });
         Ok(())
@@ -324,13 +325,13 @@ impl Upload {
         self.end_flush()?;
         if self.flushed < self.end {
             faults.pass(Step::FlushData)?;
-            self.file.sync_data().map_err(io("flush", &self.path))?;
+            watched(|| self.file.sync_data()).map_err(io("flush", &self.path))?;
         }
         // A complete upload gets its final name next, and needs no entry here.
         if !self.is_listed && self.end < self.plan.length {
             let plan = record_path(&self.path);
             faults.pass(Step::FlushPlan)?;
-            File::open(&plan).and_then(|plan| plan.sync_all()).map_err(io("flush", &plan))?;
+            watched(|| File::open(&plan)?.sync_all()).map_err(io("flush", &plan))?;
             faults.pass(Step::FlushUploads)?;
             flush_directory(self.path.parent().unwrap_or(&self.path))?;
             self.is_listed = true;

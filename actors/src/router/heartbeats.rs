@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use super::{Router, read, write};
 use crate::cluster::Class;
 use crate::ids::{NodeId, ShardId, Timestamp};
-use crate::packet::{Beat, Packet};
+use crate::packet::{Beat, Packet, ShardHealth};
 
 /// Last known status of another node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,6 +18,34 @@ pub struct Peer {
 }
 
 impl Router {
+    /// Sets the number of connected sessions that heartbeats report.
+    pub fn set_connected(&self, sessions: u32) {
+        self.0.connected.store(sessions, Ordering::Relaxed);
+    }
+
+    /// Sets the replica status of the shards that this node leads. Heartbeats report it.
+    pub fn set_health(&self, health: Vec<ShardHealth>) {
+        *write(&self.0.health) = health;
+    }
+
+    /// Returns the replica status of the shards that this node leads.
+    #[must_use]
+    pub fn health(&self) -> Vec<ShardHealth> {
+        read(&self.0.health).clone()
+    }
+
+    /// Sets whether the node is draining. Heartbeats then ask the other nodes to give it no
+    /// leadership.
+    pub fn set_draining(&self, is_draining: bool) {
+        self.0.draining.store(is_draining, Ordering::Relaxed);
+    }
+
+    /// Returns whether the node is draining.
+    #[must_use]
+    pub fn is_draining(&self) -> bool {
+        self.0.draining.load(Ordering::Relaxed)
+    }
+
     /// Sends a heartbeat to all peers at once, to announce which shards this node leads.
     pub fn announce(&self) {
         let beat = self.heartbeat();
@@ -133,7 +161,7 @@ impl Router {
             leads,
             sessions: self.0.connected.load(Ordering::Relaxed),
             version: env!("CARGO_PKG_VERSION").into(),
-            draining: self.is_draining(),
+            draining: self.is_draining() || self.must_seem_draining(),
             pid: std::process::id(),
             health: read(&self.0.health).clone(),
         }

@@ -273,6 +273,7 @@ impl Router {
                     | Inbound::Named { .. }
                     | Inbound::Erased { .. }
                     | Inbound::Signalled { .. }
+                    | Inbound::Nodes(_)
                     | Inbound::Drain { .. } => None,
                 };
                 if let Some(answer) = answer {

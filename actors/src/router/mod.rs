@@ -12,6 +12,7 @@ mod backup;
 pub mod cluster_clock;
 mod disk_reports;
 mod erase_message;
+mod fitness_reports;
 pub mod group_message_cache;
 mod heartbeats;
 mod leader_changes;
@@ -41,6 +42,7 @@ use std::time::{Duration, Instant};
 use ractor::ActorRef;
 
 use self::cluster_clock::ClusterClock;
+use self::fitness_reports::Fitness;
 use self::group_message_cache::GroupMessageCache;
 use self::membership::Membership;
 use self::node_admission::Admission;
@@ -103,6 +105,7 @@ struct RouterState {
     next_session: AtomicU64,
     connected: AtomicU32,
     draining: AtomicBool,
+    fitness: Fitness,
     /// Nodes with too little disk space.
     short_disks: RwLock<BTreeMap<NodeId, DiskSpace>>,
     health: RwLock<Vec<ShardHealth>>,
@@ -163,6 +166,7 @@ impl Router {
             next_session: AtomicU64::new(1),
             connected: AtomicU32::new(0),
             draining: AtomicBool::new(false),
+            fitness: Fitness::new(me),
             short_disks: RwLock::default(),
             health: RwLock::default(),
             watchers: (0..shards).map(|_| RwLock::default()).collect(),
@@ -247,34 +251,6 @@ impl Router {
         }
     }
 
-    /// Sets the number of connected sessions that heartbeats report.
-    pub fn set_connected(&self, sessions: u32) {
-        self.0.connected.store(sessions, Ordering::Relaxed);
-    }
-
-    /// Sets the replica status of the shards that this node leads. Heartbeats report it.
-    pub fn set_health(&self, health: Vec<ShardHealth>) {
-        *write(&self.0.health) = health;
-    }
-
-    /// Returns the replica status of the shards that this node leads.
-    #[must_use]
-    pub fn health(&self) -> Vec<ShardHealth> {
-        read(&self.0.health).clone()
-    }
-
-    /// Sets whether the node is draining. Heartbeats then ask the other nodes to give it no
-    /// leadership.
-    pub fn set_draining(&self, is_draining: bool) {
-        self.0.draining.store(is_draining, Ordering::Relaxed);
-    }
-
-    /// Returns whether the node is draining.
-    #[must_use]
-    pub fn is_draining(&self) -> bool {
-        self.0.draining.load(Ordering::Relaxed)
-    }
-
     /// Sends a request to the leader of a mailbox's shard. Fails if the leader is unknown or
     /// unreachable.
     pub fn ask_leader(&self, ask: LeaderRequest) -> Result<(), NoLeader> {
@@ -322,6 +298,13 @@ impl Router {
             let (wait_ms, elsewhere) = farewell();
             let drain = Inbound::Drain { wait_ms, elsewhere };
             session.inbox.send(Box::new(drain));
+        }
+    }
+
+    /// Tells the clients of all sessions the addresses of the nodes.
+    pub fn announce_nodes(&self, urls: &Arc<[Arc<str>]>) {
+        for session in read(&self.0.sessions).values() {
+            session.inbox.send(Box::new(Inbound::Nodes(Arc::clone(urls))));
         }
     }
 

@@ -172,7 +172,7 @@ impl Router {
         let peer = admission.peers.entry(node).or_default();
         (peer.boot, peer.since, peer.reported) = (Some(boot), self.running(), confirmed);
         drop(admission);
-        self.send_facts(node, self.with_contact(facts));
+        self.send_facts(node, self.with_fitness(self.with_contact(facts)));
         self.review(node);
     }
 

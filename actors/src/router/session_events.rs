@@ -50,6 +50,8 @@ pub enum Inbound {
         /// Number of devices that received the signal.
         told: Result<u32, Refusal>,
     },
+    /// The nodes of the cluster have changed. Has their addresses for clients.
+    Nodes(Arc<[Arc<str>]>),
     /// The node is draining. The client must reconnect to another node.
     Drain {
         /// Time before the client reconnects, in milliseconds.

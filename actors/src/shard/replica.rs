@@ -207,6 +207,12 @@ impl Replica {
         self.raft.raft.raft_log.last_index()
     }
 
+    /// The index of the newest entry that is known to be committed.
+    #[must_use]
+    pub fn committed(&self) -> u64 {
+        self.raft.raft.raft_log.committed
+    }
+
     /// Whether `advance` has work: messages, writes, reads, entries to apply, or proposals.
     #[must_use]
     pub fn has_steps(&self) -> bool {

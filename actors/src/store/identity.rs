@@ -160,9 +160,12 @@ impl Identity {
     }
 }
 
+/// Name of the empty file that carries the lock.
+pub(super) const LOCK: &str = "LOCK";
+
 /// Locks the directory for this process. The lock ends when the returned file is closed.
 pub(crate) fn lock(dir: &Path) -> Result<File, StoreError> {
-    let path = dir.join("LOCK");
+    let path = dir.join(LOCK);
     let file = File::create(&path).map_err(io("create", &path))?;
     match file.try_lock() {
         Ok(()) => Ok(file),

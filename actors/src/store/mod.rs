@@ -23,7 +23,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use raft::eraftpb::{ConfState, HardState};
@@ -132,6 +132,7 @@ pub struct Store {
     /// Checkpoints of all shards.
     pub checkpoints: Checkpoints,
     _lock: File,
+    dir: PathBuf,
 }
 
 /// Recovered state of one shard.
@@ -228,14 +229,20 @@ impl Store {
         journal.write(repeats, Arc::new(|_| ()));
         let recovery = Recovery { shards, checkpoints_lost: opened.set_aside.is_some() };
         let checkpoints = opened.checkpoints;
+        let (_lock, dir) = (lock, dir.to_owned());
         let store =
-            Self { identity, incarnations, incarnation_store, journal, checkpoints, _lock: lock };
+            Self { identity, incarnations, incarnation_store, journal, checkpoints, _lock, dir };
         Ok((store, recovery))
     }
 
     /// Gives an unused directory the number that the cluster has for its node.
     pub fn renumber(&mut self, dir: &Path, wanted: &ExpectedIdentity) -> Result<(), StoreError> {
         self.identity.replace(dir, wanted)
+    }
+
+    /// Opens a file without content, whose flushes show whether the disk works.
+    pub(crate) fn file_for_probes(&self) -> Option<File> {
+        File::open(self.dir.join(identity::LOCK)).ok()
     }
 
     /// Writes all pending data and ends all threads.

@@ -107,10 +107,10 @@ pub(crate) fn run(role: &str) {
         encrypts: parts[7].parse().unwrap(),
         listener: TcpListener::bind(parts[4]).unwrap(),
         peers: parts[5].split(',').filter(|p| !p.is_empty()).map(peer).collect(),
-        timing: Timing {
-            suspect: Duration::from_millis(parts[6].parse().unwrap()),
-            ..Timing::default()
-        },
+        timing: Timing::new(
+            Timing::default().probe,
+            Duration::from_millis(parts[6].parse().unwrap()),
+        ),
         lanes: (0..2).map(start_lane).collect(),
     };
     let recorder = Arc::new(Recorder { me, boot, seen: Mutex::default() });

@@ -11,6 +11,7 @@ use actors::packet::{Answer, Presence, Signal};
 use super::content::{write_content, written};
 use super::devices;
 use super::group::{self, GroupBody};
+use super::nodes::{self, Greeting};
 use super::people::{self, PeopleBody};
 use super::presence;
 use super::signal;
@@ -63,6 +64,8 @@ pub(crate) enum Outgoing {
     Signal(Box<Signal>),
     /// Event `changed`.
     Changed(AccountPart),
+    /// Event `nodes`, with the client addresses of all nodes.
+    Nodes(Arc<[Arc<str>]>),
     /// Event `goaway`.
     GoAway {
         /// Time to wait before the client reconnects, in milliseconds.
@@ -159,27 +162,6 @@ impl From<Answer> for Body {
     }
 }
 
-/// Content of the event `hello`.
-#[derive(Debug, Clone)]
-pub(crate) struct Greeting<'a> {
-    /// Name and version of the software.
-    pub server: &'a str,
-    /// Name of the node.
-    pub node: &'a str,
-    /// Maximum time between two frames of the client, in milliseconds.
-    pub heartbeat_ms: u64,
-    /// Time in which the client must authenticate, in milliseconds.
-    pub auth_deadline_ms: u64,
-    /// Maximum size of a frame from the client, in bytes.
-    pub frame_bytes_max: u64,
-    /// Maximum number of numbered events without acknowledgement.
-    pub window: u64,
-    /// Wall clock time of the node.
-    pub server_time: Timestamp,
-    /// Client addresses of the nodes that are up, this one first.
-    pub nodes: &'a [Arc<str>],
-}
-
 /// Encoder for the frames of one connection.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Encoder<'a> {
@@ -207,21 +189,7 @@ impl Encoder<'_> {
     #[must_use]
     pub(crate) fn hello(self, greeting: &Greeting<'_>) -> Vec<u8> {
         let mut frame = self.event("hello", None, FRAME_ABOUT);
-        frame.map(9);
-        frame.key("server").text(greeting.server);
-        frame.key("node").text(greeting.node);
-        frame.key("protocol").number(1);
-        frame.key("heartbeat_ms").number(greeting.heartbeat_ms);
-        frame.key("auth_deadline_ms").number(greeting.auth_deadline_ms);
-        frame.key("frame_bytes_max").number(greeting.frame_bytes_max);
-        frame.key("window").number(greeting.window);
-        frame.key("server_time_ms").number(greeting.server_time.0);
-        frame.key("nodes").list(greeting.nodes.len());
-        for url in greeting.nodes {
-            frame.item();
-            frame.text(url);
-        }
-        frame.end_list();
+        nodes::write_greeting(&mut frame, greeting);
         finish(frame)
     }
 
@@ -269,14 +237,14 @@ impl Encoder<'_> {
                 people::write_change(&mut frame, *part);
                 finish(frame)
             }
+            Outgoing::Nodes(urls) => {
+                let mut frame = self.event("nodes", None, FRAME_ABOUT);
+                nodes::write_members(&mut frame, urls);
+                finish(frame)
+            }
             Outgoing::GoAway { wait_ms, url } => {
                 let mut frame = self.event("goaway", None, 80);
-                frame.map(2 + usize::from(url.is_some()));
-                frame.key("reason").text("drain");
-                frame.key("wait_ms").number(*wait_ms);
-                if let Some(url) = url {
-                    frame.key("url").text(url);
-                }
+                nodes::write_farewell(&mut frame, *wait_ms, url.as_deref());
                 finish(frame)
             }
         }

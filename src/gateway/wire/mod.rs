@@ -13,6 +13,7 @@ mod devices;
 mod events;
 mod group;
 mod msgpack;
+mod nodes;
 mod people;
 mod presence;
 mod raw;
@@ -26,8 +27,9 @@ mod writer;
 use std::borrow::Cow;
 use std::time::Duration;
 
-pub(crate) use events::{Body, Encoder, Greeting, Outgoing};
+pub(crate) use events::{Body, Encoder, Outgoing};
 pub(crate) use group::{GroupBody, GroupRequest};
+pub(crate) use nodes::Greeting;
 pub(crate) use people::PeopleRequest;
 pub(crate) use presence::PresenceRequest;
 pub(crate) use request::{Frame, FrameError, Login, Request, decode};

@@ -22,9 +22,9 @@ use crate::protocol::codes::Code::{
     Unavailable,
 };
 use events::{
-    AccountChange, CatchUpPosition, ConnectionLimits, DeviceSignal, ErasedMessage, ExpiredMessage,
-    GroupChange, Message, NoContent, PongStatus, ReadPosition, Receipt, SentMessage,
-    ShutdownNotice, TypingStatus, UserPresence,
+    AccountChange, CatchUpPosition, ClusterNodes, ConnectionLimits, DeviceSignal, ErasedMessage,
+    ExpiredMessage, GroupChange, Message, NoContent, PongStatus, ReadPosition, Receipt,
+    SentMessage, ShutdownNotice, TypingStatus, UserPresence,
 };
 use replies::{
     AuthResponse, BlockedUsersResponse, CreateGroupResponse, DevicesResponse, EmptyResponse,
@@ -406,9 +406,14 @@ pub(crate) const EVENTS: &[Event] = &[
         "Reports that a device of the user has changed the account.\n\n\
          Request the named part again.",
     ),
+    event::<ClusterNodes>(
+        "nodes",
+        "Reports that nodes were added to the cluster or removed from it.\n\n\
+         Store the addresses for later connections.",
+    ),
     event::<ShutdownNotice>(
         "goaway",
-        "Announces that the node shuts down.\n\n\
+        "Announces that the node shuts down, or cannot serve its clients well.\n\n\
          Reconnect after `wait_ms`, preferably to `url`. \
          The server then closes the connection with code 4001.",
     ),

@@ -377,6 +377,8 @@ fn events_are_as_the_protocol_says() {
     let goaway = told(&Outgoing::GoAway { wait_ms: 2310, url: Some("http://b".into()) }, None);
     let d = json!({"reason": "drain", "wait_ms": 2310, "url": "http://b"});
     assert_eq!(goaway, json!({"ev": "goaway", "d": d}));
+    let nodes = told(&Outgoing::Nodes(["http://a".into(), "http://b".into()].into()), None);
+    assert_eq!(nodes, json!({"ev": "nodes", "d": {"urls": ["http://a", "http://b"]}}));
 }
 
 #[test]

@@ -3,19 +3,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::files::{FileId, Stored};
+use actors::files::{FileId, FilesError, Stored};
 use actors::ids::NodeId;
 use actors::placement::rank;
 use futures_util::future::join_all;
 
 use super::backend::Store;
 use super::error::blocked;
-use super::peer_client::FRESH;
+use super::peer_client::{Condition, FRESH, Peer};
 use crate::media::Media;
 use crate::rest::{Code, Problem};
 
 /// Time between two status requests to a node that does not answer. `refresh` skips earlier ones.
 const RETRY_EVERY: Duration = FRESH;
+/// Time for which a client's request waits for a node that did not answer the last time.
+const SILENT_WITHIN: Duration = Duration::from_millis(250);
 
 /// Stored file, and the nodes that can serve it, the best one first.
 #[derive(Clone)]
@@ -40,8 +42,8 @@ pub(crate) enum Search {
 
 impl Media {
     /// Returns the storage nodes for files with this placement prefix, chosen among the nodes
-    /// that answer and have space. Refuses if there are too few, because a single copy does not
-    /// count as safe.
+    /// that answer and have space, and if possible are fit. Refuses if there are too few, because a
+    /// single copy does not count as safe.
     pub(in crate::media) async fn storage(&self, prefix: u16) -> Result<Vec<Store>, Problem> {
         if let Some(bucket) = self.bucket() {
             return Ok(vec![bucket]);
@@ -54,6 +56,10 @@ impl Media {
         members.extend(self.status().has_space.then_some(self.me));
         members.retain(|node| self.peers.stays(*node));
         let copies = self.copies();
+        let mut conditions: Vec<_> = members.iter().map(|it| self.peers.condition(*it)).collect();
+        conditions.sort_unstable();
+        let needed = conditions.get(copies.saturating_sub(1)).unwrap_or(&Condition::Unlinked);
+        members.retain(|node| self.peers.condition(*node) <= *needed);
         let chosen = self.peers.layout().storage_nodes(prefix, &members, copies);
         if chosen.len() < copies {
             let detail = "too few nodes are up and have disk space for a new file; try again later";
@@ -67,7 +73,7 @@ impl Media {
 
     /// Asks the other nodes for their status, if the last answers are old.
     pub(in crate::media) async fn refresh(&self) {
-        join_all(self.peers.all().values().map(|peer| peer.refresh())).await;
+        join_all(self.peers.all().values().map(|peer| refresh_briefly(peer))).await;
     }
 
     /// Asks nodes again that did not answer, so that the status soon shows their return. Never
@@ -81,10 +87,12 @@ impl Media {
         }
     }
 
-    /// Returns all other nodes with a media service, in the rank order of this prefix.
+    /// Returns all other nodes with a media service, by their condition and the rank of this prefix.
     pub(in crate::media) fn others(&self, prefix: u16) -> Vec<Store> {
         let members: Vec<NodeId> = self.peers.all().keys().copied().collect();
-        rank(prefix, &members).into_iter().filter_map(|node| self.store(node)).collect()
+        let mut ranked = rank(prefix, &members);
+        ranked.sort_by_cached_key(|node| self.peers.condition(*node));
+        ranked.into_iter().filter_map(|node| self.store(node)).collect()
     }
 
     /// Finds a file. `None` if every node reports that it is missing.
@@ -130,7 +138,7 @@ impl Media {
 
     async fn search_nodes(&self, id: &FileId) -> Search {
         let others = self.others(id.prefix());
-        let mut deleted_upto = None;
+        let (mut deleted_upto, mut silent) = (None, 0);
         match self.disk.stored(id).await {
             // Other nodes can have a new upload of the file.
             Ok(Some(stored)) if stored.is_tombstone() => deleted_upto = Some(stored.until),
@@ -140,6 +148,7 @@ impl Media {
                 return Search::Found(FileLocation { id: *id, stored, stores, is_here: true });
             }
             Ok(None) => {}
+            Err(FilesError::Hung) => silent += 1,
             // Another node may have a good copy.
             Err(error) => tracing::warn!(file = %id, %error, "file not readable on this node"),
         }
@@ -151,7 +160,7 @@ impl Media {
         let answers = join_all(others.iter().map(|store| store.stored(id))).await;
         let tombstones = answers.iter().flatten().flatten().filter(|stored| stored.is_tombstone());
         let deleted_upto = tombstones.map(|stored| stored.until).chain(deleted_upto).max();
-        let (mut found, mut stores, mut silent) = (None, Vec::new(), 0);
+        let (mut found, mut stores) = (None, Vec::new());
         for (answer, store) in answers.into_iter().zip(others) {
             match answer {
                 Ok(Some(stored)) if stored.is_block() => {
@@ -176,4 +185,9 @@ impl Media {
             None => Search::Missing,
         }
     }
+}
+
+async fn refresh_briefly(peer: &Peer) {
+    let within = if peer.is_silent() { SILENT_WITHIN } else { Duration::MAX };
+    let _still_silent = tokio::time::timeout(within, peer.refresh()).await;
 }

@@ -30,6 +30,8 @@ const STATUS_WITHIN: Duration = Duration::from_secs(3);
 const SOON: Duration = Duration::from_secs(5);
 /// Time for an answer that may need to read and flush a whole file.
 const LATE: Duration = Duration::from_secs(180);
+/// Time for which a request waits for a node without a link.
+const UNLINKED_FOR: Duration = Duration::from_millis(500);
 /// Time to connect to another node.
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 /// Time after which an unused connection is closed. Shorter than the idle timeout of the listener.
@@ -42,8 +44,29 @@ pub(crate) const BUFFER: usize = 256 << 10;
 /// Returns the time by the cluster clock.
 pub(crate) type ClusterClock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
 
-/// Client for all other nodes.
-pub(crate) type NodeClient = PlainClient<Body>;
+/// Returns the present condition of a node.
+pub type Conditions = Arc<dyn Fn(NodeId) -> Condition + Send + Sync>;
+
+/// Condition of a node as the chat knows it, the best first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Condition {
+    /// The node works.
+    Good,
+    /// The node works badly, and gets new files only if no other can take them.
+    Unfit,
+    /// The disk of the node hangs.
+    Hung,
+    /// This node has no link to the node.
+    Unlinked,
+}
+
+/// Parts of this node that all peers use.
+#[derive(Clone)]
+pub(crate) struct PeerEnv {
+    pub(crate) key: MediaKey,
+    pub(crate) clock: ClusterClock,
+    pub(crate) conditions: Conditions,
+}
 
 /// Storage status that a node shows to the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,9 +85,9 @@ pub(crate) struct Peer {
     pub(crate) id: NodeId,
     name: String,
     dial: String,
-    key: MediaKey,
-    clock: ClusterClock,
-    client: NodeClient,
+    env: PeerEnv,
+    /// Client with the open connections to the node.
+    client: Mutex<PlainClient<Body>>,
     status: Mutex<LastStatus>,
 }
 
@@ -74,6 +97,8 @@ struct LastStatus {
     /// `None` if the node did not answer.
     status: Option<NodeStatus>,
     asked: Option<Instant>,
+    /// Whether the log says that the address leads to another server.
+    is_misdirected: bool,
 }
 
 /// Body of the request that completes an upload.
@@ -83,22 +108,14 @@ pub(crate) struct Finish {
     pub(crate) until: Timestamp,
 }
 
-/// Returns a client for all other nodes.
-pub(crate) fn client() -> NodeClient {
+fn client() -> PlainClient<Body> {
     client::for_files(KeepAlive::For(IDLE), CONNECT_WITHIN, BUFFER)
 }
 
 impl Peer {
-    pub(crate) fn new(
-        id: NodeId,
-        name: &str,
-        dial: &str,
-        key: MediaKey,
-        clock: ClusterClock,
-        client: NodeClient,
-    ) -> Arc<Self> {
-        let (name, dial) = (name.to_owned(), dial.to_owned());
-        Arc::new(Self { id, name, dial, key, clock, client, status: Mutex::default() })
+    pub(crate) fn new(id: NodeId, name: &str, dial: &str, env: PeerEnv) -> Arc<Self> {
+        let (name, dial, client) = (name.to_owned(), dial.to_owned(), Mutex::new(client()));
+        Arc::new(Self { id, name, dial, env, client, status: Mutex::default() })
     }
 
     /// Returns the last status, or `None` if the node did not answer.
@@ -116,16 +133,43 @@ impl Peer {
         self.status.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn set_status(&self, status: Option<NodeStatus>) {
-        let mut known = self.known();
-        if known.status.is_some() != status.is_some() {
-            tracing::info!(
-                node = self.name,
-                reachable = status.is_some(),
-                "media service of a node"
-            );
+    fn client(&self) -> MutexGuard<'_, PlainClient<Body>> {
+        self.client.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn set_status(&self, status: Result<NodeStatus, &StoreError>) {
+        let (mut known, node) = (self.known(), &self.name);
+        match (known.status, status) {
+            (None, Ok(_)) => tracing::info!(node, "media service of a node answers"),
+            (None, Err(_)) if known.asked.is_some() => {}
+            (_, Err(error)) => tracing::info!(node, %error, "media service of a node is silent"),
+            (Some(_), Ok(_)) => {}
         }
-        *known = LastStatus { status, asked: Some(clock::monotonic()) };
+        known.is_misdirected &= status.is_err();
+        (known.status, known.asked) = (status.ok(), Some(clock::monotonic()));
+    }
+
+    /// Closes all connections to the node, and counts it as silent. The next request resolves its
+    /// address again.
+    fn disconnect(&self, why: &dyn std::fmt::Display) -> StoreError {
+        *self.client() = client();
+        let error = self.failed(why);
+        self.set_status(Err(&error));
+        error
+    }
+
+    /// Waits until the node has had no link for a while. A machine that drops all packets would
+    /// otherwise hold a request until its timeout.
+    async fn unlinked(&self) {
+        let mut was_unlinked = false;
+        loop {
+            let is_unlinked = (self.env.conditions)(self.id) == Condition::Unlinked;
+            if is_unlinked && was_unlinked {
+                return;
+            }
+            was_unlinked = is_unlinked;
+            tokio::time::sleep(UNLINKED_FOR).await;
+        }
     }
 
     /// Asks for the status of the node if the last answer is old. So idle nodes exchange nothing.
@@ -140,7 +184,7 @@ impl Peer {
     /// Asks for the status of the node.
     pub(crate) async fn ask_status(&self) {
         let status = self.ask(Method::GET, "/nodes/status", Body::empty(), STATUS_WITHIN).await;
-        self.set_status(status.ok());
+        self.set_status(status.as_ref().copied());
     }
 
     /// Sends a request and reads the JSON answer.
@@ -163,7 +207,7 @@ impl Peer {
     /// Sends a request and returns the body of the answer.
     async fn send(&self, method: Method, target: &str, body: Body) -> Result<Incoming, StoreError> {
         let signed = SignedParts { method: method.as_str(), target, to: &self.name };
-        let signature = signature::sign(&self.key, signed, (self.clock)());
+        let signature = signature::sign(&self.env.key, signed, (self.env.clock)());
         let request = Request::builder()
             .method(method)
             .uri(format!("http://{}{target}", self.dial))
@@ -172,14 +216,27 @@ impl Peer {
             .header(CONTENT_TYPE, "application/json")
             .body(body)
             .map_err(|error| self.failed(&error))?;
-        let response = self.client.request(request).await.map_err(|error| {
-            // Other requests need not wait for the next status request.
-            self.set_status(None);
-            self.failed(&error)
-        })?;
+        let requested = self.client().request(request);
+        let response = tokio::select! {
+            response = requested => response.map_err(|error| {
+                // Other requests need not wait for the next status request.
+                let error = self.failed(&client::root_cause(&error));
+                self.set_status(Err(&error));
+                error
+            })?,
+            () = self.unlinked() => return Err(self.disconnect(&"no link and no answer")),
+        };
         let (status, body) = (response.status(), response.into_body());
         if status.is_success() {
             return Ok(body);
+        }
+        // The signature names the node, so each other one refuses it.
+        if status == StatusCode::FORBIDDEN {
+            if !std::mem::replace(&mut self.known().is_misdirected, true) {
+                let (node, address) = (&self.name, &self.dial);
+                tracing::warn!(node, address, "address for files leads to another node or cluster");
+            }
+            return Err(self.disconnect(&"its address leads to another node or cluster"));
         }
         let bytes = Limited::new(body, ANSWER_MAX).collect().await;
         let bytes = bytes.map_err(|error| self.failed(&error))?.to_bytes();
@@ -234,8 +291,13 @@ impl Peer {
             let bytes = Limited::new(body, length).collect().await;
             bytes.map(http_body_util::Collected::to_bytes).map_err(|error| self.failed(&error))
         };
-        let read = tokio::time::timeout(SOON, exchange).await;
-        read.map_err(|_| self.failed(&"no answer in time"))?
+        tokio::select! {
+            read = tokio::time::timeout(SOON, exchange) => {
+                read.map_err(|_| self.failed(&"no answer in time"))?
+            }
+            // The node can fall silent in the middle of its answer.
+            () = self.unlinked() => Err(self.disconnect(&"no link and no answer")),
+        }
     }
 
     pub(crate) async fn begin(

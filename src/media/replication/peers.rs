@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use actors::files::{DIRECTORIES, MediaKey};
+use actors::files::DIRECTORIES;
 use actors::ids::NodeId;
 use actors::map::{ClusterMap, Member, Role};
 use actors::placement::FileLayout;
 
-use super::peer_client::{self, ClusterClock, NodeClient, Peer};
+use super::peer_client::{Condition, Peer, PeerEnv};
 use crate::config;
 
 /// Returns the cluster map with the newest addresses. The pointer changes with the content.
@@ -20,9 +20,7 @@ type PeerMap = Arc<BTreeMap<NodeId, Arc<Peer>>>;
 pub(crate) struct Peers {
     me: NodeId,
     nodes: Nodes,
-    key: MediaKey,
-    clock: ClusterClock,
-    client: NodeClient,
+    env: PeerEnv,
     settings: config::Media,
     /// Peers of the map that was seen last.
     known: Mutex<Option<(Arc<ClusterMap>, PeerMap)>>,
@@ -31,23 +29,8 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    pub(crate) fn new(
-        me: NodeId,
-        nodes: Nodes,
-        key: MediaKey,
-        clock: ClusterClock,
-        settings: config::Media,
-    ) -> Self {
-        Self {
-            me,
-            nodes,
-            key,
-            clock,
-            client: peer_client::client(),
-            settings,
-            known: Mutex::default(),
-            layout: Mutex::default(),
-        }
+    pub(crate) fn new(me: NodeId, nodes: Nodes, env: PeerEnv, settings: config::Media) -> Self {
+        Self { me, nodes, env, settings, known: Mutex::default(), layout: Mutex::default() }
     }
 
     /// Returns the present peers, including those that leave.
@@ -64,16 +47,7 @@ impl Peers {
                 all.get(&node).filter(|_| seen.nodes[&node].contact == *contact).cloned()
             });
             let (name, dial) = (&contact.name, &contact.media.as_ref()?.dial);
-            let new = || {
-                Peer::new(
-                    node,
-                    name,
-                    dial,
-                    self.key.clone(),
-                    Arc::clone(&self.clock),
-                    self.client.clone(),
-                )
-            };
+            let new = || Peer::new(node, name, dial, self.env.clone());
             Some((node, same.unwrap_or_else(new)))
         };
         let all: PeerMap = Arc::new(map.others(self.me).filter_map(peer).collect());
@@ -97,6 +71,11 @@ impl Peers {
     /// Returns one peer.
     pub(crate) fn get(&self, node: NodeId) -> Option<Arc<Peer>> {
         self.all().get(&node).cloned()
+    }
+
+    /// Returns the condition of a node, which can be this one.
+    pub(crate) fn condition(&self, node: NodeId) -> Condition {
+        (self.env.conditions)(node)
     }
 
     /// Returns whether a node, which can be this one, may receive files.

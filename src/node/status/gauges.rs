@@ -4,6 +4,7 @@
 use std::fs;
 
 use actors::clock;
+use actors::disk_waits::{self, Operation};
 use actors::facts::Metrics;
 use actors::ids::Timestamp;
 use actors::map::ClusterMap;
@@ -26,8 +27,9 @@ impl View {
         metrics::gauge!("rookery_state_bytes").set(number(bytes));
         let crashed = self.registry.crashed();
         metrics::counter!("rookery_sockets_crashed_total").absolute(crashed);
-        let stats = journal.stats();
-        metrics::gauge!("rookery_journal_write_p99_seconds").set(stats.write_p99.as_secs_f64());
+        let (stats, disk) = (journal.stats(), disk_waits::read());
+        let slowest = stats.write_p99.max(disk.of(Operation::Flush));
+        metrics::gauge!("rookery_journal_write_p99_seconds").set(slowest.as_secs_f64());
         metrics::counter!("rookery_journal_entries_total").absolute(stats.entries);
         metrics::counter!("rookery_journal_flushes_total").absolute(stats.batches);
         for peer in self.router.links().map(|links| links.status()).unwrap_or_default() {
@@ -42,6 +44,7 @@ impl View {
             }
         }
         self.record_shards(own);
+        self.record_fitness(&disk);
         self.record_process();
         self.certificates.record();
     }

@@ -365,8 +365,10 @@ async fn every_websocket_event_is_sent_as_the_asyncapi_document_says() {
 
     let document = rookery::gateway::asyncapi();
     let events = document["components"]["messages"].as_object().unwrap().keys();
-    // `expired` comes after 30 days. The tests of `gateway::wire` cover this event.
-    let events = events.filter_map(|name| name.strip_prefix("ev.")).filter(|ev| *ev != "expired");
+    // `expired` comes after 30 days, and `nodes` with a change of the cluster. The tests of
+    // `gateway::wire` cover both.
+    let events = events.filter_map(|name| name.strip_prefix("ev."));
+    let events = events.filter(|event| !["expired", "nodes"].contains(event));
     let silent: Vec<&str> = events.filter(|event| !heard.contains(event)).collect();
     assert!(silent.is_empty(), "extend this test by the events {silent:?}");
 }

@@ -13,11 +13,27 @@ pub(super) const DELAYS_ABOVE: u64 = 256;
 /// Number of such entries above which it drops further ones. A leader without confirmations still
 /// sends a few messages a second.
 pub(super) const DROPS_ABOVE: u64 = 4_096;
+/// Number of steps with answers that wait for the disk, from which heartbeats get no answer. A hung
+/// disk would otherwise collect one for each heartbeat.
+pub(super) const HELD_MAX: usize = 64;
 
 impl Replica {
     /// Whether a message has entries for which this follower has no room.
     pub(super) fn has_no_room_for(&self, message: &Message) -> bool {
         !message.entries.is_empty() && self.unapplied() > DROPS_ABOVE
+    }
+
+    /// Takes a heartbeat of the known leader without an answer, if too many answers wait for the
+    /// disk. Returns whether it did.
+    pub(super) fn absorbs_heartbeat(&mut self, message: &Message) -> bool {
+        let raft = &mut self.raft.raft;
+        let absorbs = self.held.len() >= HELD_MAX
+            && message.get_msg_type() == MessageType::MsgHeartbeat
+            && (message.from, message.term) == (raft.leader_id, raft.term);
+        if absorbs {
+            raft.election_elapsed = 0;
+        }
+        absorbs
     }
 
     /// Sends a message whose step is durable, unless it is a confirmation that must wait.

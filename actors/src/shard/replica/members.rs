@@ -243,6 +243,12 @@ impl Replica {
         }
     }
 
+    /// Returns whether a transfer of the leadership is in progress.
+    #[must_use]
+    pub fn is_transferring(&self) -> bool {
+        self.raft.raft.lead_transferee.is_some()
+    }
+
     /// Reports that messages to a node were lost.
     pub fn unreachable(&mut self, node: NodeId) {
         if let Some(id) = self.id_of(node)

@@ -15,6 +15,9 @@ impl Replica {
         if self.installing || message.to != self.raft.raft.id || self.has_no_room_for(&message) {
             return;
         }
+        if self.absorbs_heartbeat(&message) {
+            return;
+        }
         // A replica without state cannot serve requests, so it ignores a leadership transfer. The
         // old leader continues.
         if self.lacks_state && message.get_msg_type() == MessageType::MsgTimeoutNow {

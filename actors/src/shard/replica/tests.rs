@@ -458,3 +458,17 @@ fn a_leader_keeps_the_entries_that_another_replica_lacks() {
     let last = trio.replicas.iter().map(Replica::last_index);
     assert!(last.min() >= Some(all_had + 2_000), "the replica catches up without a checkpoint");
 }
+
+#[test]
+fn a_follower_with_a_hung_disk_neither_collects_answers_nor_starts_an_election() {
+    let mut follower = Trio::new().replicas.remove(1);
+    for _ in 0..10 * back_pressure::HELD_MAX {
+        let mut heartbeat = Message { from: 1, to: 2, term: 1, ..Message::default() };
+        heartbeat.set_msg_type(MessageType::MsgHeartbeat);
+        follower.step(heartbeat);
+        follower.tick();
+        follower.advance(Duration::ZERO, Timestamp(0), &mut Outputs::default());
+    }
+    assert_eq!(follower.held.len(), back_pressure::HELD_MAX);
+    assert_eq!(follower.role().leader, Some(NodeId(1)));
+}

@@ -1,8 +1,18 @@
-//! Leader balance: transfers leadership to the preferred nodes, or away from a draining node.
+//! Leader balance: transfers leadership to the preferred nodes, or away from a draining or unfit node.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use super::WorkerCore;
+use crate::fitness::{Reports, Standing};
 use crate::ids::NodeId;
+use crate::map::ClusterMap;
+use crate::router::{Peer, Router};
+use crate::shard::replica::Replica;
 use crate::shard::replica::members::CAUGHT_UP;
+
+/// Maximum number of transfers at a time, unless the node is unfit. Each pauses its shard briefly.
+const AT_ONCE: usize = 4;
 
 impl WorkerCore {
     /// Begins or ends a drain. Proposes the piggybacked commands, which a transfer would lose.
@@ -16,45 +26,104 @@ impl WorkerCore {
         self.schedule();
     }
 
-    /// Transfers leadership of some shards. Normally only a shard's preferred node receives it, but
-    /// while this node drains or the shard moves away, other nodes can.
-    pub(super) fn move_leaders(&mut self) {
-        const AT_ONCE: usize = 4;
-        let peers = self.router.peers();
-        let willing = |node: &NodeId| {
-            let peer = peers.get(node);
-            peer.is_some_and(|p| p.up && p.beat.as_ref().is_some_and(|beat| !beat.draining))
+    /// Transfers the leadership of some shards if `is_due`, and on an unfit node of all at once.
+    pub(super) fn move_leaders(&mut self, is_due: bool) {
+        let yields = self.router.unfit(self.router.me()).is_some_and(|unfit| unfit.yields_shards);
+        let can_move = |replica: &Replica| match yields {
+            // A leader with a hung disk may never begin to serve.
+            true => replica.role().leads && !replica.is_transferring(),
+            false => is_due && replica.role().serves,
         };
-        let (me, map) = (self.router.me(), self.router.map());
-        let mut moved = Vec::new();
-        for hosted in self.shards.values_mut() {
-            let placement = map.voters(hosted.shard());
-            let must_move = self.draining || !map.is_first() && !placement.contains(&me);
-            let is_preferred = placement.first() == Some(&me);
-            if moved.len() >= AT_ONCE || !hosted.replica.role().serves || is_preferred && !must_move
-            {
-                continue;
-            }
-            let last = hosted.replica.last_index();
-            let caught_up = |node: &NodeId| {
-                let progress = hosted.replica.progress(*node);
-                let caught_up =
-                    progress.is_some_and(|(matched, active)| active && matched + CAUGHT_UP >= last);
-                caught_up && hosted.replica.could_lead(*node)
-            };
-            let others = hosted.replica.voting_nodes().filter(|_| self.draining);
-            let nodes = placement.iter().copied().chain(others).take(if must_move {
-                usize::MAX
-            } else {
-                1
-            });
-            let to = nodes.filter(|node| *node != me && willing(node)).find(caught_up);
-            if let Some(to) = to {
-                tracing::debug!(shard = %hosted.shard(), node = %to, "transferring leadership");
-                hosted.replica.transfer(to);
-                moved.push(hosted.shard());
-            }
+        if !self.replicas().any(can_move) {
+            return;
         }
-        moved.into_iter().for_each(|shard| self.touch(shard));
+        let successors = Successors::of(&self.router, self.draining, yields);
+        let moves = self.replicas().filter(|replica| can_move(replica));
+        let moves =
+            moves.filter_map(|replica| Some((replica.shard(), successors.choose(replica)?)));
+        let moves: Vec<_> = moves.take(if yields { usize::MAX } else { AT_ONCE }).collect();
+        for (shard, to) in moves {
+            tracing::debug!(%shard, node = %to, "transferring leadership");
+            self.shards.entry(shard).and_modify(|hosted| hosted.replica.transfer(to));
+            self.touch(shard);
+        }
+    }
+}
+
+/// State of the nodes that decides where a leadership goes.
+struct Successors {
+    me: NodeId,
+    is_draining: bool,
+    /// Standing of this node if it gives up its shards, otherwise `Fit`.
+    standing: Standing,
+    map: Arc<ClusterMap>,
+    peers: BTreeMap<NodeId, Peer>,
+    reports: Arc<Reports>,
+}
+
+impl Successors {
+    fn of(router: &Router, is_draining: bool, yields: bool) -> Self {
+        let (me, reports) = (router.me(), router.fitness());
+        let standing = if yields { Standing::of(&reports, me) } else { Standing::Fit };
+        Self { me, is_draining, standing, map: router.map(), peers: router.peers(), reports }
+    }
+
+    /// Returns the next leader of a shard. Normally only its preferred node, and only if that is fit.
+    /// A node that must give the shard away takes the fittest other one.
+    fn choose(&self, replica: &Replica) -> Option<NodeId> {
+        let placement = self.map.voters(replica.shard());
+        let is_failing = self.standing == Standing::Failing;
+        let has_moved = !self.map.is_first() && !placement.contains(&self.me);
+        let (count, worst) = match self.standing {
+            _ if self.is_draining => (usize::MAX, Standing::Failing),
+            _ if is_failing || has_moved => (usize::MAX, Standing::Recovering),
+            Standing::Fit => (1, Standing::Fit),
+            _ => (usize::MAX, Standing::Fit),
+        };
+        let others = replica.voting_nodes().filter(|_| self.is_draining || is_failing);
+        let nodes = placement.iter().copied().chain(others).take(count);
+        let able: Vec<NodeId> = nodes.filter(|node| self.is_able(*node, replica)).collect();
+        let willing = able.iter().filter(|node| !self.drains(**node));
+        let best = willing.min_by_key(|node| self.standing_of(**node));
+        let best = best.filter(|node| self.standing_of(**node) <= worst);
+        best.or_else(|| able.iter().find(|node| is_failing && self.is_relay(**node, replica)))
+            .copied()
+    }
+
+    /// Returns whether a node has caught up, and has links to a majority of the shard's voters.
+    fn is_able(&self, node: NodeId, replica: &Replica) -> bool {
+        // The followers of an unfit leader may never come close to the end of its log.
+        let goal =
+            if self.standing == Standing::Fit { replica.last_index() } else { replica.committed() };
+        let has_caught_up = |(matched, is_active)| is_active && matched + CAUGHT_UP >= goal;
+        let reached = replica.voting_nodes().filter(|voter| self.reaches(node, *voter));
+        self.peers.get(&node).is_some_and(|peer| peer.up && peer.beat.is_some())
+            // The standing of a node is known only after an assessment with its link.
+            && self.reaches(self.me, node)
+            && replica.progress(node).is_some_and(has_caught_up)
+            && replica.could_lead(node)
+            && reached.count() * 2 > replica.voting_nodes().count()
+    }
+
+    /// Returns whether a node can pass the leadership on to a fit one that this node cannot reach.
+    fn is_relay(&self, node: NodeId, replica: &Replica) -> bool {
+        replica.voting_nodes().any(|voter| {
+            let is_ready = self.reports.get(&voter).is_some_and(|report| report.is_ready);
+            let is_beyond = !self.reaches(self.me, voter) && self.reaches(node, voter);
+            is_beyond && is_ready && self.standing_of(voter) == Standing::Fit
+        })
+    }
+
+    /// Returns whether one node has a link to another. Without a report, it is taken to have one.
+    fn reaches(&self, from: NodeId, to: NodeId) -> bool {
+        from == to || self.reports.get(&from).is_none_or(|report| report.links.contains_key(&to))
+    }
+
+    fn drains(&self, node: NodeId) -> bool {
+        self.peers.get(&node).and_then(|peer| peer.beat.as_ref()).is_some_and(|beat| beat.draining)
+    }
+
+    fn standing_of(&self, node: NodeId) -> Standing {
+        Standing::of(&self.reports, node)
     }
 }

@@ -71,6 +71,7 @@ use ractor::{ActorProcessingErr, RpcReplyPort};
 
 use super::leader::Output;
 use super::replica::{Pace, Replica};
+use crate::fitness::TickMeter;
 use crate::ids::{NodeId, ShardId, Timestamp};
 use crate::mailbox::rules::Policy;
 use crate::router::Router;
@@ -125,6 +126,7 @@ pub struct WorkerCore {
     announce: bool,
     draining: bool,
     ticks: u64,
+    tick_meter: TickMeter,
     /// Empty list for the next outputs of a shard leader, which saves its allocation.
     spare_outputs: Vec<Output>,
     /// Number of the newest checkpoint transfer, in either direction.
@@ -170,6 +172,7 @@ impl WorkerCore {
             announce: false,
             draining: false,
             ticks: 0,
+            tick_meter: TickMeter::default(),
             spare_outputs: Vec::new(),
             last_transfer: 0,
             transfer_queue: TransferQueue::new(workers),
@@ -346,6 +349,10 @@ impl WorkerCore {
     fn tick(&mut self) {
         let (now, wall) = (self.now(), self.wall());
         self.ticks += 1;
+        let Settings { clock, tick, .. } = &self.settings;
+        if let Some(tick) = self.tick_meter.tick(now, clock.processor_time(), *tick) {
+            self.router.record_tick(tick);
+        }
         let shards: Vec<ShardId> = self.shards.keys().copied().collect();
         for shard in shards {
             let Some(hosted) = self.shards.get_mut(&shard) else { continue };
@@ -372,8 +379,9 @@ impl WorkerCore {
         self.continue_transfers();
         // Raft forgets at each election timeout which replicas were active, so this check runs out
         // of step with that timeout.
-        if self.ticks.is_multiple_of(7) {
-            self.move_leaders();
+        let is_due = self.ticks.is_multiple_of(7);
+        self.move_leaders(is_due);
+        if is_due {
             self.follow_map();
             self.raise_levels();
         }

@@ -8,6 +8,7 @@ use rustix::io::Errno;
 use super::layout::{self, PREFIX, Value};
 use super::{CheckpointId, Chunk, Disk, Last, Pairs, Reply, StoreError, value_log};
 use crate::codec::BadBytes;
+use crate::disk_waits::{self, Operation};
 use crate::ids::ShardId;
 use crate::store::error::io;
 
@@ -58,7 +59,8 @@ impl Disk {
     /// Reads a value. Looks again if its record has moved, and waits for missing system resources.
     fn value(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         for _ in 0..TRIES {
-            let value = self.db.get(key).map_err(self.failed())?;
+            let value = disk_waits::during(Operation::Read, || self.db.get(key));
+            let value = value.map_err(self.failed())?;
             let Some(value) = value else { return Ok(None) };
             if let Some(value) = self.unseal(key, &value)? {
                 return Ok(Some(value));
@@ -82,7 +84,7 @@ impl Disk {
         };
         let mut patience = PATIENCE;
         loop {
-            match value_log::read(&dir, key, location) {
+            match disk_waits::during(Operation::Read, || value_log::read(&dir, key, location)) {
                 Ok(read) => return read.map(Some).map_err(bad),
                 Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
                 // Other threads will close files if too many are open.
@@ -137,7 +139,8 @@ impl Disk {
         };
         let to = layout::key(shard, generation + 1, b"");
         let (mut chunk, mut bytes) = (Chunk::default(), 0);
-        for item in self.db.range(from..to) {
+        let mut items = self.db.range(from..to);
+        while let Some(item) = disk_waits::during(Operation::Read, || items.next()) {
             let (key, value) = item.map_err(self.failed())?;
             let Some(value) = self.value_seen(&key, &value)? else { continue };
             bytes += key.len() + value.len();

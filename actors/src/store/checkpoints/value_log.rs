@@ -25,6 +25,7 @@ use std::path::{Path, PathBuf};
 
 use super::layout;
 use crate::codec::BadBytes;
+use crate::disk_waits::{self, Operation};
 use crate::store::StoreError;
 use crate::store::durable_file::flush_directory;
 use crate::store::error;
@@ -157,7 +158,8 @@ impl ValueLog {
         let Some(newest) = &mut self.newest else { return Ok(()) };
         if std::mem::take(&mut newest.changed) {
             newest.write()?;
-            newest.file.sync_data().map_err(error::io("sync", &newest.path))?;
+            let synced = disk_waits::during(Operation::Checkpoint, || newest.file.sync_data());
+            synced.map_err(error::io("sync", &newest.path))?;
         }
         Ok(())
     }
@@ -217,7 +219,7 @@ impl Newest {
     fn create(dir: &Path, number: u64) -> Result<Self, StoreError> {
         let path = path_of(dir, number);
         let file = File::create_new(&path).map_err(error::io("create", &path))?;
-        flush_directory(dir)?;
+        disk_waits::during(Operation::Checkpoint, || flush_directory(dir))?;
         Ok(Self { number, path, file, waiting: Vec::new(), changed: false })
     }
 
@@ -234,7 +236,9 @@ impl Newest {
     }
 
     fn write(&mut self) -> Result<(), StoreError> {
-        self.file.write_all(&self.waiting).map_err(error::io("write", &self.path))?;
+        let written =
+            disk_waits::during(Operation::Checkpoint, || self.file.write_all(&self.waiting));
+        written.map_err(error::io("write", &self.path))?;
         self.waiting.clear();
         Ok(())
     }

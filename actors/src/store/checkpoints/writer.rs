@@ -15,6 +15,7 @@ use super::{
     Checkpoint, CheckpointId, CheckpointOptions, Disk, Pairs, Reply, ShardImage, StoreError, Stored,
 };
 use crate::clock;
+use crate::disk_waits::{self, Operation};
 use crate::ids::ShardId;
 use crate::store::Fatal;
 
@@ -211,7 +212,8 @@ impl Writer {
         }
         self.redirect(moves)?;
         self.count_some()?;
-        self.disk.db.flush().map_err(self.disk.failed())?;
+        let flushed = disk_waits::during(Operation::Checkpoint, || self.disk.db.flush());
+        flushed.map_err(self.disk.failed())?;
         self.flushed = clock::monotonic();
         self.free(emptied)?;
         for (stored, done) in answers {
@@ -270,9 +272,14 @@ impl Writer {
         let mut batch = sled::Batch::default();
         self.put_image(&mut batch, shard, &image, &values)?;
         self.fill(&mut batch, values)?;
-        self.disk.db.apply_batch(batch).map_err(self.disk.failed())?;
+        self.write(batch)?;
         self.show(shard, image);
         Ok(())
+    }
+
+    fn write(&self, batch: sled::Batch) -> Result<(), StoreError> {
+        let written = disk_waits::during(Operation::Checkpoint, || self.disk.db.apply_batch(batch));
+        written.map_err(self.disk.failed())
     }
 
     fn fill(&mut self, batch: &mut sled::Batch, values: Values) -> Result<(), StoreError> {
@@ -305,7 +312,7 @@ impl Writer {
         // keys valid.
         let mut batch = sled::Batch::default();
         self.fill(&mut batch, values)?;
-        self.disk.db.apply_batch(batch).map_err(self.disk.failed())?;
+        self.write(batch)?;
         Ok(Ok(()))
     }
 
@@ -314,7 +321,7 @@ impl Writer {
         let deletes = keys.iter().map(|own| (layout::key(shard, generation, own), None));
         let mut batch = sled::Batch::default();
         self.fill(&mut batch, deletes.collect())?;
-        self.disk.db.apply_batch(batch).map_err(self.disk.failed())
+        self.write(batch)
     }
 
     fn finish(
@@ -353,7 +360,7 @@ impl Writer {
         for key in self.disk.db.scan_prefix(layout::prefix(shard, LIST)).keys() {
             batch.remove(key.map_err(self.disk.failed())?);
         }
-        self.disk.db.apply_batch(batch).map_err(self.disk.failed())?;
+        self.write(batch)?;
         self.flush()?;
         self.trash.extend(self.generations.remove(&shard).map(|generation| (shard, generation)));
         Ok(())
@@ -366,7 +373,7 @@ impl Writer {
         let keys = keys.map_err(self.disk.failed())?;
         let (mut batch, count) = (sled::Batch::default(), keys.len());
         self.fill(&mut batch, keys.iter().map(|key| (key.to_vec(), None)).collect())?;
-        self.disk.db.apply_batch(batch).map_err(self.disk.failed())?;
+        self.write(batch)?;
         if count < TRASH_KEYS {
             self.trash.pop_front();
         }

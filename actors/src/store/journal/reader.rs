@@ -11,6 +11,7 @@ use raft::eraftpb::Entry;
 
 use super::writer::region;
 use super::{Engine, Entries, EntriesRead, StoreError};
+use crate::disk_waits::{self, Operation};
 use crate::ids::ShardId;
 use crate::store::error::io;
 use crate::store::start_progress::panic_text;
@@ -71,7 +72,8 @@ fn fetch(engine: &Engine, read: &Read) -> Result<Vec<Entry>, String> {
     let fetch = AssertUnwindSafe(|| {
         engine.fetch_entries_to::<Entries>(region, start, end, Some(read.bytes_max), &mut entries)
     });
-    match catch_unwind(fetch).map_err(|panic| panic_text(panic.as_ref()))? {
+    let fetched = disk_waits::during(Operation::Read, || catch_unwind(fetch));
+    match fetched.map_err(|panic| panic_text(panic.as_ref()))? {
         Ok(_) => Ok(entries),
         Err(EntryCompacted | EntryNotFound) => Ok(Vec::new()),
         Err(error) => Err(error.to_string()),

@@ -21,6 +21,7 @@ use super::{
     Durability, Engine, Entries, Fatal, Job, JournalOptions, LogStart, Record, Recovered,
     StoreError, Written,
 };
+use crate::disk_waits::{self, Operation};
 use crate::ids::ShardId;
 use crate::store::error::io;
 use crate::store::start_progress::panic_text;
@@ -213,7 +214,8 @@ impl Writer {
         let began = clock::monotonic();
         let (engine, sync) = (&self.engine, self.sync);
         // raft-engine panics if a flush fails. A panic counts as a failed write.
-        let bytes = match catch_unwind(AssertUnwindSafe(|| engine.write(batch, sync))) {
+        let write = || disk_waits::during(Operation::Flush, || engine.write(batch, sync));
+        let bytes = match catch_unwind(AssertUnwindSafe(write)) {
             Ok(Ok(bytes)) => bytes,
             Ok(Err(error)) => return Err(write_failed(&self.dir, error.to_string())),
             Err(panic) => return Err(write_failed(&self.dir, panic_text(panic.as_ref()))),
@@ -427,7 +429,7 @@ impl Purger {
     fn purge(&mut self) -> Result<(), StoreError> {
         let alone = self.purging.lock().unwrap_or_else(PoisonError::into_inner);
         let purge = AssertUnwindSafe(|| self.engine.purge_expired_files());
-        let regions = match catch_unwind(purge) {
+        let regions = match disk_waits::during(Operation::Checkpoint, || catch_unwind(purge)) {
             Ok(Ok(regions)) => regions,
             Ok(Err(error)) => return Err(write_failed(&self.dir, error.to_string())),
             Err(panic) => return Err(write_failed(&self.dir, panic_text(panic.as_ref()))),

@@ -110,10 +110,17 @@ pub(super) struct TypingStatus {
     pub(super) on: bool,
 }
 
-/// Announcement that the node shuts down.
+/// Nodes of the cluster.
+#[derive(ToSchema)]
+pub(super) struct ClusterNodes {
+    /// Addresses of all nodes, also of those that are down at present.
+    pub(super) urls: Vec<String>,
+}
+
+/// Announcement that the node ends its connections.
 #[derive(ToSchema)]
 pub(super) struct ShutdownNotice {
-    /// Reason of the shutdown. Always `drain`.
+    /// Reason of the announcement. Always `drain`.
     pub(super) reason: String,
     /// Time to wait before the client reconnects, in milliseconds.
     pub(super) wait_ms: u64,
