@@ -1,5 +1,6 @@
 // Updates: registers the service worker, and changes to another version of the page when no tab is busy.
 
+import { followAddedNodes } from "./added-nodes.js";
 import { chooseLanguage, languageSetting } from "./i18n/language.js";
 import { t } from "./i18n/translation.js";
 import { beginBusy, isAnyBusy, reloadWhenIdle } from "./ui/busy-tabs.js";
@@ -23,6 +24,7 @@ export async function registerServiceWorker(chat) {
   const { serviceWorker } = navigator;
   if (!serviceWorker) return;
   watchUnsent(/** @type {Client} */ (chat));
+  followAddedNodes(/** @type {Client} */ (chat));
   // The policy of the page allows the address of this one script.
   const { trustedTypes } = /** @type {any} */ (window);
   const policy = trustedTypes?.createPolicy("worker", { createScriptURL: () => SCRIPT });

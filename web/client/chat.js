@@ -158,7 +158,7 @@ export class Client {
 
   /** Handles a notice of the tab with the socket, or of another tab. @param {Notice} notice */
   async handleNotice(notice) {
-    const { changes, frame, link, storage, isNew, isReload, isEnd } = notice;
+    const { changes, frame, link, nodes, storage, isNew, isReload, isEnd } = notice;
     if (changes) {
       this.data.apply(changes);
       if (changes.some(({ key }) => key === "session")) this.session?.resume(this.data.session);
@@ -175,9 +175,14 @@ export class Client {
         this.privacyState.refresh();
       }
     }
+    if (nodes && !this.leader) {
+      this.nodes.replace(nodes.urls);
+      this.nodes.reached(nodes.urls[0], nodes.silent);
+    }
     if (storage) this.storageState.report(LEADER, storage.failure);
     if (isNew && this.leader) {
       this.post(this.#linkNotice);
+      this.post({ nodes: { urls: this.nodes.urls, silent: [] } });
       this.storageState.share();
     }
     // A tab of an older version has deleted the stored rows.

@@ -3,14 +3,16 @@
 import { Nodes, Refusal } from "./http.js";
 import { letterOf } from "./kinds.js";
 import { Answers } from "./live.js";
+import { race } from "./dial/race.js";
 import { Rules } from "./rules/rules.js";
+import { Watchdog } from "./rules/watchdog.js";
 import { signIn, withLabel } from "./sign-in.js";
+import { openSocket } from "./dial/socket-attempt.js";
 
 /** @import { Calls, ChatOptions, Connection, ConnectionOptions, Entry, Position } from "./rookery.js" */
+/** @import { Winner } from "./dial/race.js" */
 /** @import { Effect, Fault, Letter } from "./rules/effects.js" */
 
-/** Time after which an attempt to open a socket has failed, in milliseconds. */
-const DIAL_TIMEOUT = 10_000;
 /** Value of `readyState`. */
 const CLOSING = 2;
 /** Age from which a token of the cluster is renewed, in seconds. The user can then stay away for nearly its whole life. */
@@ -152,6 +154,9 @@ export class Wire {
   #isTried = false;
   /** @type {any} Open socket, or the attempt to open one. */
   #socket;
+  #watchdog = new Watchdog();
+  /** Cancels the attempt to replace a silent socket. @type {(() => void) | undefined} */
+  #cancelStandby;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   /** Results of messages by `cid`, and of requests by their ticket. */
@@ -190,7 +195,7 @@ export class Wire {
       clearTimeout(this.#timer);
       // Set again after each frame: browsers delay the timers of hidden tabs, but less if no other timer has set them.
       if (this.delay > -Infinity) {
-        this.#timer = setTimeout(() => this.run((rules) => rules.due()), -this.delay);
+        this.#timer = setTimeout(() => this.run((rules) => this.#due(rules)), -this.delay);
       }
     }
     return output;
@@ -198,7 +203,7 @@ export class Wire {
 
   /** Delay of the timer, in milliseconds. */
   get delay() {
-    return this.#now() - this.rules.wake();
+    return this.#now() - Math.min(this.rules.wake(), this.#watchdog.wake);
   }
 
   /** Sends a message, and repeats it until a node answers. @param {Letter} letter */
@@ -222,6 +227,7 @@ export class Wire {
     if (effect.do === "dial") this.#dial(effect.renew);
     else if (effect.do === "write") {
       const { frame } = effect;
+      if (this.rules.isWaiting || frame.op === "ping") this.#watchdog.asked(this.rules.now);
       this.#options.trace?.("out", frame.op === "auth" ? { ...frame, d: "…" } : frame);
       // A closing socket would log an error. Its event `close` follows, and the rules then repeat the frame.
       if (this.#socket.readyState !== CLOSING) this.#socket.send(JSON.stringify(frame));
@@ -229,62 +235,94 @@ export class Wire {
     else if (effect.do === "answer") this.#answers.settle(effect.cid, effect);
     else if (effect.do === "hangUp") {
       const socket = this.#socket;
-      this.#socket = undefined;
-      this.#session.nodes.next(true);
+      this.#release(true);
       socket?.close?.();
     } else if (effect.do === "prefer") this.#session.nodes.prefer(effect.url);
     else if (effect.do === "learn") this.#session.nodes.learn(effect.urls);
-    else this.#listener(effect);
+    else {
+      if (effect.do === "tell" && effect.frame.ev === "nodes") this.#session.nodes.replace(effect.frame.d.urls);
+      this.#listener(effect);
+    }
+  }
+
+  /** @param {Rules} rules */
+  #due(rules) {
+    rules.due();
+    // The rules may have ended the connection.
+    const step = rules.isLive && this.#watchdog.due(rules.now);
+    if (step === "probe") rules.tell("ping", {});
+    const urls = step === "standby" ? this.#session.nodes.forStandby() : [];
+    // After a failure, the timeout of the heartbeat ends the connection.
+    if (urls.length) this.#cancelStandby = this.#race(urls, (winner) => winner && this.#switch(winner), true);
+  }
+
+  /** @param {readonly string[]} urls @param {(winner?: Winner<WebSocket>) => void} done @param {boolean} [goesOn] */
+  #race(urls, done, goesOn) {
+    return race(urls, (url, end) => openSocket(this.#options, url, end), done, goesOn);
+  }
+
+  /** @param {Winner<WebSocket>} winner */
+  #switch(winner) {
+    winner.silent.push(this.#session.nodes.urls[0]);
+    this.run((rules) => rules.switch());
+    this.#adopt(winner);
+  }
+
+  /** Forgets the socket or the attempt, and selects the next address. @param {boolean} wasOpen */
+  #release(wasOpen) {
+    this.#socket = undefined;
+    this.#watchdog.closed();
+    this.#cancelStandby?.();
+    this.#session.nodes.next(wasOpen);
   }
 
   /** @param {boolean} renew */
   async #dial(renew) {
-    const { trace, WebSocket = globalThis.WebSocket } = this.#options;
-    let current = (this.#socket = {});
-    let isOpen = false;
-    /** @param {(rules: Rules) => void} input */
-    const end = (input) => {
-      if (this.#socket !== current) return;
-      this.#socket = undefined;
-      this.#session.nodes.next(isOpen);
-      this.run(input);
-    };
+    const attempt = (this.#socket = { close() {} });
     /** @param {Fault} [fault] */
-    const fail = (fault) => end((rules) => rules.dialFailed(fault));
+    const fail = (fault) => {
+      if (this.#socket !== attempt) return;
+      this.#release(false);
+      this.run((rules) => rules.dialFailed(fault));
+    };
     try {
       const token = await this.#session.get(renew && this.#isTried ? "refused" : "start");
-      if (this.#socket !== current) return;
-      const url = `${this.#session.nodes.urls[0].replace("http", "ws")}/v1/socket`;
-      trace?.("dial", url);
-      const socket = (current = this.#socket = new WebSocket(url, "rookery.v1.json"));
-      const timeout = setTimeout(() => {
-        fail();
-        socket.close();
-      }, DIAL_TIMEOUT);
-      socket.onopen = () => {
-        clearTimeout(timeout);
-        isOpen = this.#isTried = true;
+      if (this.#socket !== attempt) return;
+      attempt.close = this.#race(this.#session.nodes.urls, (winner) => {
+        if (!winner) return fail();
+        this.#isTried = true;
+        this.#adopt(winner);
         this.run((rules) => rules.dialed(token));
-      };
-      socket.onmessage = ({ data }) => {
-        const frame = JSON.parse(data);
-        trace?.("in", frame);
-        if (frame.ev === "hello") this.clockAhead = Date.now() - frame.d.server_time_ms || 0;
-        if (this.#socket === socket) this.run((rules) => rules.arrived(frame));
-      };
-      // `close` follows each error. Without a handler, the package `ws` would end the program.
-      socket.onerror = () => {};
-      socket.onclose = ({ code, reason }) => {
-        clearTimeout(timeout);
-        trace?.("closed", { code, reason });
-        if (isOpen) end((rules) => rules.closed(code, reason));
-        else fail();
-      };
+      });
     } catch (error) {
       // Without a fault, the function of the application has failed. It is called again later.
       const { fault, message } = /** @type {Refusal} */ (error);
       fail(/** @type {Fault} */ (fault ?? { code: "unavailable", message, retry: true }));
     }
+  }
+
+  /** Uses an open socket. @param {Winner<WebSocket>} winner */
+  #adopt({ url, value: socket, silent }) {
+    const { trace } = this.#options;
+    this.#socket = socket;
+    this.#session.nodes.reached(url, silent);
+    socket.onmessage = ({ data }) => {
+      const frame = JSON.parse(data);
+      trace?.("in", frame);
+      if (this.#socket !== socket) return;
+      if (frame.ev === "hello") this.clockAhead = Date.now() - frame.d.server_time_ms || 0;
+      this.#cancelStandby?.();
+      this.run((rules) => {
+        rules.arrived(frame);
+        this.#watchdog.heard(rules.isWaiting, rules.now);
+      });
+    };
+    socket.onclose = ({ code, reason }) => {
+      trace?.("closed", { code, reason });
+      if (this.#socket !== socket) return;
+      this.#release(true);
+      this.run((rules) => rules.closed(code, reason));
+    };
   }
 }
 

@@ -2,8 +2,10 @@
 
 /** @import { Calls, Codes, ReasonCode } from "./rookery.js" */
 
-/** Time after which a call without an answer is repeated at another node, in milliseconds. */
+/** Time after which a call without an answer is repeated at another node. All times are in milliseconds. */
 const TIMEOUT = 15_000;
+/** Time for which calls avoid a node that was left for its silence. */
+const AVOIDED_FOR = 30_000;
 
 /**
  * Refusal as the protocol describes it. Only the library sets `reasonCode` and `isDowngrade`.
@@ -36,25 +38,76 @@ export const offline = () =>
 
 /** Addresses of the nodes. The first one is used, and the others are tried after it. */
 export class Nodes {
+  /** Functions that are called after a change of the present node or of the list. @type {Set<(silent: string[]) => void>} */
+  listeners = new Set();
+
   #isDirect = false;
+  #given;
+  /** End of the requests to each node, with the time until which the node is avoided. @type {Map<string, { end: AbortController, until: number }>} */
+  #requests = new Map();
 
   /** @param {string | readonly string[]} urls */
   constructor(urls) {
-    this.urls = [urls].flat().map((url) => url.replace(/\/+$/, ""));
+    this.urls = this.#given = [urls].flat().map((url) => url.replace(/\/+$/, ""));
   }
 
   /** Selects the next address, after a lost connection (`wasOpen`) or a failed attempt. @param {boolean} [wasOpen] */
   next(wasOpen) {
     // A proxy may be the only way to the cluster, so it is tried again first.
-    if (!wasOpen || this.#isDirect) this.urls.push(/** @type {string} */ (this.urls.shift()));
+    if (!wasOpen || this.#isDirect) this.urls = [...this.urls.slice(1), this.urls[0]];
+  }
+
+  /** Returns the addresses for a standby connection. A proxy is first, because it can lead to another node. */
+  forStandby() {
+    return this.urls.slice(this.#isDirect ? 1 : 0);
+  }
+
+  /** Selects the address of a new connection, and ends the requests to the silent ones that it has replaced. @param {string} url @param {string[]} silent */
+  reached(url, silent) {
+    const at = Math.max(this.urls.indexOf(url), 0);
+    this.urls = [...new Set([url, ...this.urls.slice(at), ...this.urls])];
+    for (const left of silent) {
+      const { end } = this.#requestsTo(left);
+      this.#requests.set(left, { end, until: Date.now() + AVOIDED_FOR });
+      end.abort();
+    }
+    // A proxy that leads to another node now loses only its running requests.
+    if (this.#requests.get(url)?.end.signal.aborted) this.#requests.delete(url);
+    for (const listener of this.listeners) listener(silent);
+  }
+
+  /** Returns a signal that aborts when the client leaves a node for its silence. @param {string} url */
+  signalOf(url) {
+    return this.#requestsTo(url).end.signal;
+  }
+
+  /** @param {string} url */
+  #requestsTo(url) {
+    const known = this.#requests.get(url);
+    const requests = known && Date.now() < known.until ? known : { end: new AbortController(), until: Infinity };
+    this.#requests.set(url, requests);
+    return requests;
   }
 
   /** Adds addresses that a node has named. @param {readonly string[]} urls */
   learn(urls) {
-    this.#isDirect = urls.includes(this.urls[0]);
+    // An address that several nodes share is that of a proxy.
+    this.#isDirect = urls.filter((url) => url === this.urls[0]).length === 1;
+    this.#extend(this.urls, urls);
+  }
+
+  /** Replaces the addresses that nodes have named. The present one stays. @param {readonly string[]} urls */
+  replace(urls) {
+    const stays = (/** @type {string} */ url) => url === this.urls[0] || [...urls, ...this.#given].includes(url);
+    this.#extend(this.urls.filter(stays), urls);
+  }
+
+  /** @param {string[]} known @param {readonly string[]} more */
+  #extend(known, more) {
     // A client that uses https never changes to http. Pages could not do that either.
-    const [scheme] = this.urls[0].split("/");
-    this.urls = [...new Set([...this.urls, ...urls.filter((url) => url.startsWith(scheme))])];
+    const [scheme] = known[0].split("/");
+    this.urls = [...new Set([...known, ...more.filter((url) => url.startsWith(scheme))])];
+    for (const listener of this.listeners) listener([]);
   }
 
   /** Selects the address that follows the present connection. @param {string} url */
@@ -70,7 +123,7 @@ export class Nodes {
    * @param {C} call
    * @param {Calls[C]["given"]} given
    * @param {string} [token]
-   * @param {Pick<RequestInit, "keepalive">} [options]
+   * @param {Pick<RequestInit, "keepalive" | "signal">} [options]
    * @returns {Promise<Calls[C]["ok"]>}
    */
   async call(call, given, token, options) {
@@ -94,14 +147,14 @@ export class Nodes {
       const url = this.urls[attempt % this.urls.length];
       /** @type {Fault} */
       let fault;
+      const left = options?.signal ?? this.signalOf(url);
+      const end = new AbortController();
+      const abort = () => end.abort();
+      const timer = setTimeout(abort, TIMEOUT);
+      left.addEventListener("abort", abort);
       try {
-        const response = await fetch(url + path, {
-          ...options,
-          method,
-          headers,
-          body,
-          signal: AbortSignal.timeout(TIMEOUT),
-        });
+        left.throwIfAborted();
+        const response = await fetch(url + path, { ...options, method, headers, body, signal: end.signal });
         const isJson = /json$/.test(response.headers.get("content-type") ?? "");
         const answer = await (isJson ? response.json() : response.text());
         if (response.ok) return answer;
@@ -110,7 +163,11 @@ export class Nodes {
         // JavaScript does not tell these two causes apart.
         const message = `${url} cannot be reached, or its setting \`[http] cors_origins\` lacks this page`;
         fault = { code: "unavailable", reasonCode: "unreachable", message, retry: true };
+      } finally {
+        clearTimeout(timer);
+        left.removeEventListener("abort", abort);
       }
+      if (options?.signal?.aborted) throw new Refusal(fault);
       const wait = fault.retry_after_ms ?? 100 * attempt;
       if (!isSafe || !fault.retry || attempt > this.urls.length + 2 || wait > 5_000) throw new Refusal(fault);
       await new Promise((resolve) => setTimeout(resolve, wait));

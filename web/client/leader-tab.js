@@ -55,6 +55,15 @@ export class Leader {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #tokenTimer;
 
+  /** Tells the other tabs which node answers, and stores the addresses for the next start. @param {string[]} silent */
+  #shareNodes = (silent) => {
+    const { urls } = this.#chat.nodes;
+    this.#chat.post({ nodes: { urls, silent } });
+    const row = this.#data.session;
+    if (row && !this.#isLost && `${row.urls}` !== `${urls}`)
+      this.#data.commit([{ table: "self", key: "session", row: { ...row, urls } }]);
+  };
+
   /** @param {Client} chat */
   constructor(chat) {
     this.#chat = chat;
@@ -62,6 +71,7 @@ export class Leader {
     this.#timers = new TimerKeeper(chat);
     this.purger = new Purger(chat, this.#end.signal);
     void this.purger.run();
+    chat.nodes.listeners.add(this.#shareNodes);
     this.#start();
   }
 
@@ -95,6 +105,7 @@ export class Leader {
   stop() {
     this.#isOver = true;
     this.#end.abort();
+    this.#chat.nodes.listeners.delete(this.#shareNodes);
     this.#timers.stop();
     this.#hangUp();
   }

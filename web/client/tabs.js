@@ -11,7 +11,7 @@ import { Answers } from "./live.js";
  * Notice or request to the other tabs of the same user. All values can be cloned.
  *
  * @typedef {{ changes?: Change[], frame?: Frame, link?: any, isNew?: boolean, isEnd?: boolean, isReload?: boolean, claim?: boolean,
- *   delayed?: { conv: string, fault: import("./http.js").Fault }, story?: object,
+ *   delayed?: { conv: string, fault: import("./http.js").Fault }, story?: object, nodes?: { urls: string[], silent: string[] },
  *   storage?: { failure?: "full" | "failing" }, ask?: number, request?: Request, answer?: number, ok?: unknown, err?: any }} Notice
  */
 

@@ -52,6 +52,36 @@ browserTest(
 );
 
 browserTest(
+  "an open page leaves a machine that falls silent, and so does a page that is opened again",
+  async (visit) => {
+    const { cluster } = visit;
+    const [ann, bob, cat] = await Promise.all([
+      visit.join("Ann"),
+      visit.join("Bob", { url: cluster.urls[1] }),
+      visit.join("Cat"),
+    ]);
+    await talkTo(ann, visit.user("bob"));
+    await talkTo(bob, visit.user("cat"));
+    await installed(cat);
+    await cat.close();
+
+    const [silent] = await cluster.processes();
+    process.kill(silent, "SIGSTOP");
+    try {
+      await say(ann, "Ann writes 1.");
+      await messages(ann).getByRole("img", { name: TICK }).waitFor();
+      await say(bob, "Bob writes 1.");
+      const again = await cat.context().newPage();
+      await again.goto(`${visit.url}/chat/#u:${visit.user("bob")}`);
+      await messages(again).filter({ hasText: "Bob writes 1." }).waitFor();
+    } finally {
+      process.kill(silent, "SIGCONT");
+    }
+  },
+  { nodes: 3, allowed: UNREACHABLE, hasServiceWorker: true },
+);
+
+browserTest(
   "two people write while a node is killed: nothing is lost or doubled, and all is in order",
   async (visit) => {
     const { cluster } = visit;

@@ -1,33 +1,32 @@
 //! Connection: performs the effects of the rules, with a real socket and clock.
 //!
-//! Owns      the socket or the attempt to open one, the frames to send, and one timer.
+//! Owns      the socket or the attempts to open one, the frames to send, and one timer.
 //! Promises  that `step` is cancel-safe: dropping its future loses nothing.
-//! Never     decides: `Rules` does. Never spawns a task: all work happens inside `step`.
+//! Never     decides: `Rules` and `Watchdog` do. Never spawns a task: all work happens inside `step`.
 //!
 //! A load generator runs thousands of connections, each in its own loop. So this is no task.
 
+mod step;
+
 use std::collections::VecDeque;
-use std::future::{Future, poll_fn};
+use std::future::poll_fn;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
-use futures_util::{Sink, Stream};
 use serde_json::Value;
 use tokio::time::Sleep;
-use tokio_tungstenite::tungstenite::{self, Message as Packet};
+use tokio_tungstenite::tungstenite::Message as Packet;
 
 use super::clock;
-use super::dial::{Credential, Dial, DialError, Socket, packet};
+use super::dial::{Credential, Dial, Socket, packet};
+use super::dial_race::{self, AfterFailure, Race};
 use super::events::Event;
 use super::frames;
 use super::nodes::Nodes;
 use super::options::{Options, Seen};
-use super::protocol::{Accepted, Fault, Frame, Letter};
+use super::protocol::{Accepted, Fault, Letter, Request};
 use super::rules::{Effect, Rules, Settings, unreadable_reply};
-
-/// Maximum number of frames to read before their events are returned.
-const READ_BATCH: usize = 64;
+use super::watchdog::Watchdog;
 
 /// Result of a step.
 #[derive(Debug, Clone, PartialEq)]
@@ -42,11 +41,9 @@ pub enum Happened {
     Replied { ticket: u64, result: Result<Value, Fault> },
 }
 
-type DialFuture = Pin<Box<dyn Future<Output = Result<(Socket, String), DialError>> + Send>>;
-
 enum Transport {
     None,
-    DialFuture(DialFuture),
+    Dialing(Race),
     Open(Box<Socket>),
     /// The client has closed the connection. The close frame still has to be sent.
     Closing(Box<Socket>),
@@ -60,6 +57,9 @@ pub struct Connection {
     rules: Rules,
     start: Instant,
     transport: Transport,
+    watchdog: Watchdog,
+    /// Attempt to replace a silent connection.
+    standby: Option<Race>,
     pub(super) nodes: Nodes,
     pub(super) token: Option<String>,
     unsent: VecDeque<Packet>,
@@ -89,6 +89,8 @@ impl Connection {
             options,
             start: clock::monotonic(),
             transport: Transport::None,
+            watchdog: Watchdog::default(),
+            standby: None,
             token: None,
             unsent: VecDeque::new(),
             unflushed: false,
@@ -106,6 +108,12 @@ impl Connection {
     #[must_use]
     pub fn rules(&self) -> &Rules {
         &self.rules
+    }
+
+    /// Returns the known addresses of nodes, the present one first.
+    #[must_use]
+    pub fn nodes(&self) -> Vec<String> {
+        self.nodes.all()
     }
 
     /// Waits for the next event or result. `None` after the client has stopped.
@@ -230,8 +238,11 @@ impl Connection {
             Effect::Dial { renew } => self.dial(renew),
             Effect::HangUp => self.hang_up(),
             Effect::Prefer(url) => self.nodes.prefer(&url),
-            Effect::Learn(urls) => urls.iter().for_each(|url| self.nodes.learn(url)),
+            Effect::Learn(urls) => self.nodes.greeted(&urls),
             Effect::Write(request) => {
+                if self.rules.is_waiting() || matches!(request, Request::Ping { .. }) {
+                    self.watchdog.asked(self.start.elapsed());
+                }
                 let bytes = frames::encode(&request, self.options.format);
                 self.observe(Seen::Out(&bytes));
                 self.unsent.push_back(packet(bytes, self.options.format));
@@ -260,6 +271,12 @@ impl Connection {
     /// Adds an event for the application. If too many wait, events without a number are dropped.
     /// The node limits the number of the others.
     fn tell_application(&mut self, event: Event) {
+        if let Event::Signal { ev, d } = &event
+            && ev == "nodes"
+            && let Ok(urls) = serde_json::from_value::<Vec<String>>(d["urls"].clone())
+        {
+            self.nodes.replace(&urls);
+        }
         let ephemeral = matches!(
             event,
             Event::Presence(_)
@@ -275,20 +292,28 @@ impl Connection {
     }
 
     fn dial(&mut self, renew: bool) {
-        let dial = Dial {
-            url: self.nodes.current().to_owned(),
+        let dial = self.dial_to(self.nodes.current(), self.token.clone().filter(|_| !renew));
+        // A login by password is expensive for the nodes, so only one at a time gets it.
+        let has_token = dial.token.is_some() || matches!(dial.credential, Credential::Token(_));
+        let others = self.nodes.all().into_iter().skip(1).filter(|_| has_token).collect();
+        self.unsent.clear();
+        self.transport = Transport::Dialing(dial_race::start(dial, others, AfterFailure::GiveUp));
+    }
+
+    fn dial_to(&self, url: &str, token: Option<String>) -> Dial {
+        Dial {
+            url: url.to_owned(),
             user: self.options.user.clone(),
             device: self.options.device.clone(),
             label: self.options.label.clone(),
             credential: self.options.credential.clone(),
-            token: if renew { None } else { self.token.clone() },
+            token,
             format: self.options.format,
-        };
-        self.unsent.clear();
-        self.transport = Transport::DialFuture(Box::pin(dial.open()));
+        }
     }
 
     fn hang_up(&mut self) {
+        self.stop_watching();
         self.transport = match std::mem::replace(&mut self.transport, Transport::None) {
             Transport::Open(socket) => {
                 self.unsent.push_back(Packet::Close(None));
@@ -301,199 +326,21 @@ impl Connection {
     }
 
     fn ended(&mut self, code: Option<u16>, reason: String) {
+        self.stop_watching();
         self.observe(Seen::Ended);
         self.unsent.clear();
         self.nodes.lost();
         self.with_rules(|rules, now, chance, fx| rules.closed(code, reason, now, chance, fx));
     }
 
+    fn stop_watching(&mut self) {
+        self.watchdog.closed();
+        self.standby = None;
+    }
+
     fn observe(&self, seen: Seen<'_>) {
         if let Some(observer) = &self.options.observer {
             observer(seen);
         }
-    }
-}
-
-/// Work of one step.
-impl Connection {
-    fn poll_step(&mut self, cx: &mut Context<'_>, room: bool) -> Poll<Option<Happened>> {
-        loop {
-            let moved = self.poll_transport(cx);
-            self.poll_write(cx);
-            if let Some(happened) = self.take(room) {
-                return Poll::Ready(Some(happened));
-            }
-            let over = self.rules.is_stopped() && self.events.is_empty();
-            if over && matches!(self.transport, Transport::None) {
-                return Poll::Ready(None);
-            }
-            if !moved && self.poll_timer(cx).is_pending() {
-                return Poll::Pending;
-            }
-        }
-    }
-
-    /// Connects or reads. Returns whether there may be more to do.
-    fn poll_transport(&mut self, cx: &mut Context<'_>) -> bool {
-        match &mut self.transport {
-            Transport::None => false,
-            Transport::DialFuture(dialing) => match dialing.as_mut().poll(cx) {
-                Poll::Pending => false,
-                Poll::Ready(outcome) => {
-                    self.dialed(outcome);
-                    true
-                }
-            },
-            Transport::Closing(_) => false,
-            Transport::Open(_) => self.poll_read(cx),
-        }
-    }
-
-    fn dialed(&mut self, outcome: Result<(Socket, String), DialError>) {
-        self.transport = Transport::None;
-        match outcome {
-            Ok((socket, token)) => {
-                self.observe(Seen::Opened(self.nodes.current()));
-                self.transport = Transport::Open(Box::new(socket));
-                self.token = Some(token.clone());
-                self.with_rules(|rules, now, _, _| rules.dialed(&token, now));
-            }
-            Err(DialError { why, not_before }) => {
-                self.nodes.failed();
-                self.with_rules(|rules, now, chance, fx| {
-                    rules.dial_failed(why, not_before, now, chance, fx);
-                });
-            }
-        }
-    }
-
-    fn poll_read(&mut self, cx: &mut Context<'_>) -> bool {
-        for _ in 0..READ_BATCH {
-            let Transport::Open(socket) = &mut self.transport else {
-                return true;
-            };
-            match Pin::new(socket.as_mut()).poll_next(cx) {
-                Poll::Pending => return false,
-                Poll::Ready(Some(Ok(packet))) => self.received(packet),
-                Poll::Ready(Some(Err(e))) => {
-                    self.transport = Transport::None;
-                    self.ended(None, e.to_string());
-                }
-                Poll::Ready(None) => {
-                    self.transport = Transport::None;
-                    self.ended(None, "the connection ended".to_owned());
-                }
-            }
-        }
-        true
-    }
-
-    fn received(&mut self, packet: Packet) {
-        match packet {
-            Packet::Text(text) => self.frame(text.as_bytes()),
-            Packet::Binary(bytes) => self.frame(&bytes),
-            Packet::Close(frame) => {
-                let (code, reason) = frame.map_or((None, String::new()), |frame| {
-                    (Some(frame.code.into()), frame.reason.as_str().to_owned())
-                });
-                // The WebSocket library has queued the reply to the close frame. It must still be
-                // sent.
-                if let Transport::Open(socket) =
-                    std::mem::replace(&mut self.transport, Transport::None)
-                {
-                    self.transport = Transport::Closing(socket);
-                }
-                self.unflushed = true;
-                self.ended(code, reason);
-            }
-            Packet::Ping(_) | Packet::Pong(_) | Packet::Frame(_) => self.unflushed = true,
-        }
-    }
-
-    fn frame(&mut self, bytes: &[u8]) {
-        self.observe(Seen::In(bytes));
-        let format = self.options.format;
-        let frame = frames::decode(bytes, format)
-            .unwrap_or_else(|error| frames::outline(bytes, format, &error));
-        let mut effects = std::mem::take(&mut self.effects);
-        let now = self.start.elapsed();
-        let chance = match &frame {
-            Frame::Err { .. } | Frame::Unreadable { .. } => rand::Rng::random(&mut rand::rng()),
-            _ => 0.5,
-        };
-        self.rules.arrived(frame, now, chance, &mut effects);
-        for effect in effects.drain(..) {
-            self.perform(effect, Some(bytes));
-        }
-        self.effects = effects;
-    }
-
-    /// Sends waiting frames, as far as the socket accepts them.
-    fn poll_write(&mut self, cx: &mut Context<'_>) {
-        match self.poll_send(cx) {
-            Poll::Pending | Poll::Ready(Ok(())) => {}
-            Poll::Ready(Err(e)) => {
-                let was_open = matches!(self.transport, Transport::Open(_));
-                self.transport = Transport::None;
-                self.unsent.clear();
-                if was_open {
-                    self.ended(None, e.to_string());
-                }
-                cx.waker().wake_by_ref();
-            }
-        }
-        // The close frame gets one attempt. The client does not wait for a slow node.
-        if matches!(self.transport, Transport::Closing(_)) {
-            self.transport = Transport::None;
-            self.unsent.clear();
-        }
-    }
-
-    fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), tungstenite::Error>> {
-        let (Transport::Open(socket) | Transport::Closing(socket)) = &mut self.transport else {
-            self.unflushed = false;
-            return Poll::Ready(Ok(()));
-        };
-        let mut socket = Pin::new(socket.as_mut());
-        while !self.unsent.is_empty() {
-            ready!(socket.as_mut().poll_ready(cx))?;
-            let Some(packet) = self.unsent.pop_front() else {
-                break;
-            };
-            socket.as_mut().start_send(packet)?;
-            self.unflushed = true;
-        }
-        if self.unflushed {
-            ready!(socket.as_mut().poll_flush(cx))?;
-            self.unflushed = false;
-        }
-        Poll::Ready(Ok(()))
-    }
-
-    /// Handles the timers of the rules. Ready if one was due.
-    fn poll_timer(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        let Some(wake) = self.rules.wake() else {
-            return Poll::Pending;
-        };
-        let now = self.start.elapsed();
-        if wake <= now {
-            self.with_rules(Rules::due);
-            return Poll::Ready(());
-        }
-        // An earlier timer stays: setting it again costs more than one unnecessary wake-up.
-        if self.timer_at.is_none_or(|armed| armed > wake || armed <= now) {
-            let deadline = tokio::time::Instant::from_std(self.start + wake);
-            match &mut self.timer {
-                Some(timer) => timer.as_mut().reset(deadline),
-                None => self.timer = Some(Box::pin(tokio::time::sleep_until(deadline))),
-            }
-            self.timer_at = Some(wake);
-        }
-        let Some(timer) = &mut self.timer else {
-            return Poll::Pending;
-        };
-        ready!(timer.as_mut().poll(cx));
-        self.timer_at = None;
-        Poll::Ready(())
     }
 }

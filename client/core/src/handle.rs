@@ -13,7 +13,9 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::connection::{Connection, Happened};
 use super::events::Event;
+use super::http::Failed;
 use super::media::{self, Attachment};
+use super::nodes::SilentNodes;
 use super::options::Options;
 use super::protocol::{Accepted, Device, Fault, Letter, Presence, Resume};
 
@@ -45,6 +47,7 @@ enum Command {
 pub struct Client {
     commands: mpsc::Sender<Command>,
     cids: Arc<CidGenerator>,
+    silent: SilentNodes,
 }
 
 /// Future with the result of a sent message. The client sends the message even if this is dropped.
@@ -80,8 +83,10 @@ impl Client {
     pub fn connect(options: Options) -> (Self, mpsc::Receiver<Event>) {
         let (commands, queue) = mpsc::channel(COMMANDS_MAX);
         let (events, for_application) = mpsc::channel(EVENTS_MAX);
-        tokio::spawn(run(Connection::new(options), queue, events));
-        (Self { commands, cids: Arc::new(CidGenerator::default()) }, for_application)
+        let connection = Connection::new(options);
+        let silent = connection.nodes.silent.clone();
+        tokio::spawn(run(connection, queue, events));
+        (Self { commands, cids: Arc::new(CidGenerator::default()), silent }, for_application)
     }
 
     /// Sends a text message to `u:<user>` or `g:<group>`.
@@ -237,6 +242,34 @@ impl Client {
         let (sender, reply) = oneshot::channel();
         self.command(Command::Position { reply: sender });
         reply.await.ok().flatten()
+    }
+
+    /// Returns the known addresses of nodes, the connected one first. Empty after the client has
+    /// stopped.
+    ///
+    /// Store them for [`Options::urls`] of the next start, after each [`Event::Connected`] and each
+    /// [`Event::Signal`] with the `ev` `nodes`.
+    pub async fn nodes(&self) -> Vec<String> {
+        let (sender, reply) = oneshot::channel();
+        self.command(Command::Access { reply: sender });
+        reply.await.map(|(urls, _)| urls).unwrap_or_default()
+    }
+
+    /// Runs an HTTP request to a node, and fails as soon as the client has left that node for its
+    /// silence.
+    #[doc(hidden)]
+    pub async fn unless_silent<T>(
+        &self,
+        url: &str,
+        request: impl Future<Output = T>,
+    ) -> Result<T, Failed> {
+        tokio::select! {
+            biased;
+            () = self.silent.wait_for(url) => {
+                Err(Failed::Unreachable { url: url.to_owned(), why: "no reply".to_owned() })
+            }
+            answer = request => Ok(answer),
+        }
     }
 
     /// Returns the addresses of nodes, the connected one first, and the access token.

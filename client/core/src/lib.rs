@@ -21,6 +21,7 @@
 //! | `outbox`, `request_queue` | unanswered messages and requests |
 //! | `reorder`, `watermarks` | order of events, check marks |
 //! | `nodes`, `reconnect` | addresses of nodes, wait times |
+//! | `watchdog`, `dial_race` | change from a silent node to another one |
 //! | [`protocol`], [`frames`] | requests, replies and events, and their encoding |
 //! | `events` | events for the application |
 //! | `timers` | time after which the messages of each conversation disappear |
@@ -33,6 +34,7 @@ mod clock;
 mod connection;
 mod deletion;
 mod dial;
+mod dial_race;
 mod events;
 pub mod frames;
 mod groups;
@@ -52,6 +54,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 mod timers;
+mod watchdog;
 mod watermarks;
 
 pub use connection::{Connection, Happened};

@@ -29,6 +29,10 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
 const STABLE_AFTER: Duration = Duration::from_secs(2);
 /// Time for a frame from the node after [`Rules::reconnect`]. Later, the connection counts as lost.
 const PROBE_WAIT: Duration = Duration::from_secs(3);
+/// Close code with which browsers report a connection that has ended without one.
+const BROKEN: u16 = 1006;
+/// Close code of a connection that another one of the same device has replaced.
+const REPLACED: u16 = 4305;
 /// Maximum number of requests that wait for a connection or may be repeated.
 const QUEUED_MAX: usize = 1_024;
 
@@ -118,6 +122,8 @@ pub struct Rules {
     renew: bool,
     skip_resume: bool,
     auth_error: Option<Fault>,
+    /// Number of logins without an answer. A node that thaws can still carry each of them out.
+    abandoned_logins: u32,
     backoff: Backoff,
     entries: ReorderBuffer,
     outbox: Outbox,
@@ -147,6 +153,7 @@ impl Rules {
             renew: true,
             skip_resume: false,
             auth_error: None,
+            abandoned_logins: 0,
             backoff,
             entries: ReorderBuffer::new(resume),
             outbox,
@@ -211,8 +218,13 @@ impl Rules {
             Some(fault) => Why::Refused(fault),
             None => Why::Closed(code, reason),
         };
+        let is_broken = matches!(why, Why::Closed(None | Some(BROKEN), _));
+        self.abandoned_logins +=
+            u32::from(is_broken && matches!(self.phase, Phase::Authenticating { .. }));
         self.detach(fx);
-        match after(code) {
+        let is_own_fault = code == Some(REPLACED) && self.abandoned_logins > 0;
+        self.abandoned_logins -= u32::from(is_own_fault);
+        match if is_own_fault { After::Resume } else { after(code) } {
             After::Stop => self.stop(why, fx),
             After::Renew if !self.settings.renewable => self.stop(why, fx),
             next => {
@@ -359,6 +371,8 @@ impl Rules {
         match self.phase {
             Phase::Waiting(Pause { until, .. }) if until <= now => self.dial(fx),
             Phase::Greeting { until } | Phase::Authenticating { until, .. } if until <= now => {
+                self.abandoned_logins +=
+                    u32::from(matches!(self.phase, Phase::Authenticating { .. }));
                 self.disconnect(Why::Silent, now, chance, fx);
             }
             Phase::Live { leave_at: Some(at), .. } if at <= now => {

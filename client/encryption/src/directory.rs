@@ -139,7 +139,8 @@ impl Directory {
             let fault = match self.client.access().await {
                 Ok((urls, token)) => {
                     let url = urls.get(attempt % urls.len().max(1)).map_or("", String::as_str);
-                    match http::call(url, method.clone(), path, Some(&token), body).await {
+                    let call = http::call(url, method.clone(), path, Some(&token), body);
+                    match self.client.unless_silent(url, call).await.and_then(|answer| answer) {
                         Ok(answer) => return Ok(answer),
                         Err(Failed::Refused(fault)) => fault,
                         Err(error) => Fault::here("unavailable", &error.to_string(), true),

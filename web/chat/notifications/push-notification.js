@@ -1,19 +1,20 @@
 // Push notification: the service worker's notification for a message or a call that arrived while no tab was open. The push
 // service knows no text and no names: they come from the node, or else from this device.
 
-import { Nodes } from "../../client/http.js";
 import { isSilent, project } from "../../client/kinds.js";
 import { Preview } from "../../e2ee/notification-preview.js";
 import { readSnapshot } from "../../e2ee/row-snapshot.js";
 import { chooseLanguage } from "../i18n/language.js";
 import { t, useLanguage } from "../i18n/translation.js";
 import { isUnreadable } from "../messages/message-text.js";
+import { reachNodes } from "./answering-node.js";
 import { countText, LANGUAGE_SETTING, notificationText, SOUND_OFF, TEXT_HIDDEN } from "./notification-text.js";
 import { callTag, closeInTray, showInTray } from "./tray.js";
 import { cleanName, Namesakes, peopleIn, withUserName } from "../ui/namesakes.js";
 
 /** @import { Conv, Message } from "../../client/rookery.js" */
 /** @import { SessionRow } from "../../client/data.js" */
+/** @import { Nodes } from "../../client/http.js" */
 /** @import { Cut } from "../../client/deletion/rules.js" */
 /** @import { Row } from "../../client/kinds.js" */
 
@@ -66,10 +67,12 @@ async function showNews(registration, { user, conv, unread, kind, since_ms: sinc
   const nameOf = (await optional(readNames(user), LOAD_WITHIN)) ?? ((each, given = each) => given);
   // Another device may have accepted a stored request.
   const mayBeRequest = !!session && conv[0] === "u" && (!!request || !talk?.at);
-  const isRequest = mayBeRequest && (await optional(isStranger(session, name), LOAD_WITHIN)) !== false;
+  const nodes = session && (mayBeRequest || !isCall) && (await optional(reachNodes(session), LOAD_WITHIN));
+  const isRequest =
+    mayBeRequest && (nodes && (await optional(isStranger(nodes, session, name), LOAD_WITHIN))) !== false;
   // The caller does not wait long, so a call does not load the conversation.
-  const isLoaded = session && !isCall;
-  const newest = (isLoaded ? await optional(newestConversations(session), LOAD_WITHIN) : undefined) ?? [];
+  const isLoaded = nodes && !isCall;
+  const newest = (isLoaded ? await optional(newestConversations(nodes, session), LOAD_WITHIN) : undefined) ?? [];
   const present = newest.find((each) => each.conv === conv);
   const closeOutdated = () =>
     closeInTray(registration, ({ tag, data }) =>
@@ -92,7 +95,7 @@ async function showNews(registration, { user, conv, unread, kind, since_ms: sinc
   const isMuted = (!isCall || conv[0] === "g") && (archived || mutedUntil > Date.now());
   const known = { n: position?.n ?? 0, readUpTo: present?.read_up_to ?? talk?.readUpTo ?? 0 };
   const hasText = isLoaded && !isHidden && !isRequest;
-  const message = hasText ? await optional(newestUnread(session, conv, known), TEXT_WITHIN) : undefined;
+  const message = hasText ? await optional(newestUnread(nodes, session, conv, known), TEXT_WITHIN) : undefined;
   const text = isCall
     ? t("Incoming call")
     : ((message && notificationText(message, nameOf, user)) ?? countText(unread));
@@ -163,15 +166,15 @@ async function isDeleted(user, { conv, mid = "", n = 0, at }) {
   return !!single || cuts.some((/** @type {Cut} */ cut) => n <= cut.n && at <= cut.at);
 }
 
-/** @param {SessionRow} session */
-async function newestConversations({ token }) {
-  const { conversations } = await new Nodes(location.origin).call("GET /v1/conversations", { limit: 20 }, token);
+/** @param {Nodes} nodes @param {SessionRow} session */
+async function newestConversations(nodes, { token }) {
+  const { conversations } = await nodes.call("GET /v1/conversations", { limit: 20 }, token);
   return conversations;
 }
 
-/** Whether the user has neither accepted the sender nor written to them. @param {SessionRow} session @param {string} sender */
-async function isStranger({ token }, sender) {
-  const answer = await new Nodes(location.origin).call("GET /v1/strangers", { users: sender }, token).catch((error) => {
+/** Whether the user has neither accepted the sender nor written to them. @param {Nodes} nodes @param {SessionRow} session @param {string} sender */
+async function isStranger(nodes, { token }, sender) {
+  const answer = await nodes.call("GET /v1/strangers", { users: sender }, token).catch((error) => {
     // Older nodes lack this call, and their cluster has no requests.
     if (error.code !== "not_found") throw error;
   });
@@ -193,13 +196,12 @@ async function readNames(me) {
 /**
  * Returns the newest unread message of a conversation, decrypted if possible.
  *
- * @param {SessionRow} session @param {Conv} conv
+ * @param {Nodes} nodes @param {SessionRow} session @param {Conv} conv
  * @param {{ n: number, readUpTo: number }} known `n`: position in the log up to which a tab has opened all messages.
  * @returns {Promise<Message | undefined>}
  */
-async function newestUnread(session, conv, { n, readUpTo }) {
+async function newestUnread(nodes, session, conv, { n, readUpTo }) {
   const { user, token } = session;
-  const nodes = new Nodes(location.origin);
   const preview = new Preview(session, nodes, (prefixes) => readSnapshot(`${databaseOf(user)} seal`, prefixes));
   const context = { me: user, delivered: 0, read: 0, starred: [] };
   const blocked = conv[0] === "g" ? (await nodes.call("GET /v1/blocked", {}, token)).users : [];

@@ -1,6 +1,7 @@
 // Subscription renewal: the service worker subscribes again after the browser has ended or replaced the subscription.
 
 import { openConnection } from "../../client/connection.js";
+import { urlsOf } from "./answering-node.js";
 import { databaseOf, optional, readRows } from "./push-notification.js";
 
 /** Time for the renewal, in milliseconds. After a failure, the next visit subscribes. */
@@ -12,7 +13,7 @@ export async function renewSubscription({ pushManager }, tab) {
   if (tab) return tab.postMessage({ subscribe: true });
   const session = await storedSession();
   if (!session) return;
-  const connection = openConnection({ url: location.origin, device: session.device, login: { token: session.token } });
+  const connection = openConnection({ url: urlsOf(session), device: session.device, login: { token: session.token } });
   const renew = async () => {
     const { key } = await connection.ask("device.push", {});
     const subscription = await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key });

@@ -33,9 +33,10 @@ async function pause({ link }, time, signal) {
 export class Node {
   #token;
 
-  /** @param {Service} service @param {string} [token] */
-  constructor(service, token) {
+  /** @param {Service} service @param {string} [token] @param {AbortSignal} [left] Aborts when the client leaves the node. */
+  constructor(service, token, left) {
     this.service = service;
+    this.left = left;
     this.#token = token;
   }
 
@@ -57,7 +58,7 @@ export class Node {
         method,
         headers: { ...(this.#token && { authorization: `Bearer ${this.#token}` }), ...headers },
         body: /** @type {Uint8Array<ArrayBuffer>} */ (body),
-        signal: signal ? AbortSignal.any([signal, late.signal]) : late.signal,
+        signal: AbortSignal.any([late.signal, signal ?? [], this.left ?? []].flat()),
       });
       if (response.ok) return response;
       throw await refusalOf(response);
@@ -107,11 +108,13 @@ export async function atNode(chat, act, { signal, isEndless } = {}) {
     signal?.throwIfAborted();
     const { urls } = chat.nodes;
     const url = urls[nodes.turn % urls.length];
+    const silence = chat.nodes.signalOf(url);
     try {
       const token = await chat.session?.get("start");
-      const service = nodes.services.get(url) ?? (await new Nodes(url).call("GET /v1/media", {}, token));
+      const service =
+        nodes.services.get(url) ?? (await new Nodes(url).call("GET /v1/media", {}, token, { signal: silence }));
       nodes.services.set(url, service);
-      return await act(new Node(service, token));
+      return await act(new Node(service, token, silence));
     } catch (error) {
       if (signal?.aborted || !(error instanceof Refusal)) throw error;
       left--;

@@ -154,7 +154,11 @@ export async function* contentOf(chat, file, { from = 0, to = file.size, signal 
   while (at < stored.to) {
     const start = at;
     const headers = { range: `bytes=${at}-${stored.to - 1}` };
-    const response = await atNode(chat, (node) => node.ask("GET", path, { headers, signal }), { signal });
+    const { response, left } = await atNode(
+      chat,
+      async (node) => ({ response: await node.ask("GET", path, { headers, signal }), left: node.left }),
+      { signal },
+    );
     if (response.status !== 206 && at)
       throw new Refusal({ code: "unavailable", message: "the answer has the wrong part of the file" });
     for await (const pieces of wholePieces(response, stored.to - at, signal)) {
@@ -163,7 +167,8 @@ export async function* contentOf(chat, file, { from = 0, to = file.size, signal 
       at += pieces.length;
       yield content.subarray(Math.max(from - begin, 0), Math.max(to - begin, 0));
     }
-    if (at === start) throw new Refusal({ code: "unavailable", message: "the connection is too slow", retry: true });
+    if (at === start && !left?.aborted)
+      throw new Refusal({ code: "unavailable", message: "the connection is too slow", retry: true });
   }
 }
 

@@ -45,6 +45,10 @@ export class Requests {
     this.#rules = rules;
   }
 
+  get isWaiting() {
+    return this.#unanswered.size > 0;
+  }
+
   get isFull() {
     return this.#queue.size >= QUEUED_MAX || this.#unanswered.size >= UNANSWERED_MAX;
   }

@@ -24,6 +24,10 @@ const PROBE_WAIT = 3_000;
 const PULL_LIMIT = 256;
 /** The connection counts as lost after this number of heartbeats without a frame. */
 const SILENT_HEARTBEATS = 2.5;
+/** Close code of a connection that has ended without one. */
+const BROKEN = 1006;
+/** Close code of a connection that another one of the same device has replaced. */
+const REPLACED = 4305;
 /** Pause that never ends, while no attempt is planned. */
 const NO_PAUSE = new Pause(Infinity, Infinity, 0);
 
@@ -67,6 +71,9 @@ export class Rules {
   #skipResume = false;
   /** @type {Fault | undefined} */
   #authError;
+  /** Number of logins without an answer. A node that thaws can still carry each of them out. */
+  #abandonedLogins = 0;
+  #isAuthenticating = false;
   #backoff;
   #events;
   #outbox;
@@ -91,6 +98,11 @@ export class Rules {
     return this.#events.position;
   }
 
+  /** Whether an authenticated connection has unanswered requests. */
+  get isWaiting() {
+    return this.isLive && this.#requests.isWaiting;
+  }
+
   /** Starts a connection attempt. */
   start() {
     this.#pause = NO_PAUSE;
@@ -102,6 +114,14 @@ export class Rules {
     this.#token = token;
     this.#renew = false;
     this.#authError = undefined;
+    this.#silentAt = this.now + LOGIN_TIMEOUT;
+  }
+
+  /** Leaves a silent connection for an open one to another node. */
+  switch() {
+    this.effects.push({ do: "hangUp" });
+    this.#wait({ is: "silent" }, 0);
+    this.#pause = NO_PAUSE;
     this.#silentAt = this.now + LOGIN_TIMEOUT;
   }
 
@@ -128,6 +148,11 @@ export class Rules {
     if (this.#silentAt === Infinity) return;
     /** @type {Why} */
     const why = this.#authError ? { is: "refused", fault: this.#authError } : { is: "closed", code, reason };
+    if (this.#isAuthenticating && !this.#authError && (code ?? BROKEN) === BROKEN) this.#abandonedLogins++;
+    if (code === REPLACED && this.#abandonedLogins) {
+      this.#abandonedLogins--;
+      return this.#waitAfterLoss(why);
+    }
     // 41xx: a new token is necessary. 42xx: the position is of no use. Higher ones: the next connection would end, too.
     const needsToken = code >= 4100 && code < 4200;
     if (code === 1000 || code >= 4300 || (needsToken && !this.#settings.renewable)) return this.#stop(why);
@@ -255,8 +280,10 @@ export class Rules {
     else if (this.#leaveAt <= now) {
       this.#hangUp();
       this.#wait({ is: "goAway" }, 0);
-    } else if (this.#silentAt <= now) this.#disconnect({ is: "silent" });
-    else if (this.isLive) this.#dueLive();
+    } else if (this.#silentAt <= now) {
+      if (this.#isAuthenticating) this.#abandonedLogins++;
+      this.#disconnect({ is: "silent" });
+    } else if (this.isLive) this.#dueLive();
   }
 
   /** Returns the earliest time at which `due` may have work. `Infinity` if there is none. */
@@ -278,6 +305,7 @@ export class Rules {
     this.#silentAt = this.now + LOGIN_TIMEOUT;
     this.#heartbeat = heartbeat_ms;
     this.#node = node;
+    this.#isAuthenticating = true;
     if (nodes?.length) this.effects.push({ do: "learn", urls: nodes });
     this.#authenticate(this.#skipResume ? undefined : this.position, ({ ok, err: fault }) => {
       if (ok) this.#loggedIn(ok);
@@ -301,6 +329,7 @@ export class Rules {
     const { n, head, epoch, resumed, reason = "unknown_epoch", heartbeat_ms } = welcome;
     const { now } = this;
     this.isLive = true;
+    this.#isAuthenticating = false;
     this.#liveSince = now;
     this.#skipResume = false;
     this.#alive(heartbeat_ms);
@@ -328,7 +357,7 @@ export class Rules {
 
   /** Resets the state of a lost connection. Messages and requests with retries stay queued. */
   #detach() {
-    this.isLive = false;
+    this.isLive = this.#isAuthenticating = false;
     this.#silentAt = this.#leaveAt = this.#pingAt = Infinity;
     this.#requests.detach();
     this.#outbox.detach();

@@ -26,6 +26,8 @@ pub(super) enum Login {
 pub(super) struct Node {
     /// Address, such as `http://127.0.0.1:8380`.
     pub(super) url: String,
+    /// Address of the same node for chat clients.
+    chat_url: String,
     pub(super) token: String,
     /// Maximum length of a stored file in bytes.
     pub(super) size_max: u64,
@@ -83,11 +85,12 @@ impl Attempts {
         let Some(url) = urls.get(self.failures % urls.len().max(1)) else {
             return Err(Interruption::Broken("no address of a node".to_owned()));
         };
-        let service = http::call(url, Method::GET, "/v1/media", Some(&token), None).await;
-        match service.map_err(Interruption::from) {
+        let call = http::call(url, Method::GET, "/v1/media", Some(&token), None);
+        let chat_url = url.clone();
+        match self.unless_silent(url, call).await {
             Ok(Service { url, size_max }) => {
                 self.without_media = 0;
-                Ok(Node { url, token, size_max })
+                Ok(Node { url, chat_url, token, size_max })
             }
             Err(Interruption::Refused(fault)) if fault.code == "not_found" => {
                 self.without_media += 1;
@@ -100,6 +103,26 @@ impl Attempts {
                 })
             }
             Err(interrupted) => Err(interrupted),
+        }
+    }
+
+    /// Runs requests to a node. They end early if the client leaves the node for its silence.
+    pub(super) async fn at<T>(
+        &self,
+        node: &Node,
+        requests: impl Future<Output = Result<T, impl Into<Interruption>>>,
+    ) -> Result<T, Interruption> {
+        self.unless_silent(&node.chat_url, requests).await
+    }
+
+    async fn unless_silent<T>(
+        &self,
+        url: &str,
+        requests: impl Future<Output = Result<T, impl Into<Interruption>>>,
+    ) -> Result<T, Interruption> {
+        match &self.login {
+            Login::Client(client) => client.unless_silent(url, requests).await?.map_err(Into::into),
+            Login::Token { .. } => requests.await.map_err(Into::into),
         }
     }
 

@@ -56,7 +56,8 @@ async fn receive(
         let before = offset;
         let progress = |offset| reporter.report(Phase::Moving, offset, total);
         progress(offset);
-        let result = fetch(&node, &file.id, &mut offset, total, to, progress).await;
+        let result =
+            attempts.at(&node, fetch(&node, &file.id, &mut offset, total, to, progress)).await;
         if offset > before {
             attempts.progressed();
         }
@@ -103,10 +104,12 @@ async fn fetch(
         let repeated = part.len().min(usize::try_from(skip).unwrap_or(usize::MAX));
         skip -= repeated as u64;
         part = part.slice(repeated..);
-        *offset += part.len() as u64;
+        // This future can be dropped while it waits, so the offset counts only parts that are sent.
+        let length = part.len() as u64;
         if to.send(part).await.is_err() {
             return Ok(());
         }
+        *offset += length;
         progress(*offset);
     }
     Ok(())

@@ -152,9 +152,10 @@ impl Media {
             let node = attempts.node().await?;
             let path = format!("/v1/media/{}/keep", file.id);
             let token = Some(node.token.as_str());
-            match http::call::<Kept>(&node.url, Method::POST, &path, token, None).await {
+            let call = http::call::<Kept>(&node.url, Method::POST, &path, token, None);
+            match attempts.at(&node, call).await {
                 Ok(kept) => return Ok(kept.until_ms),
-                Err(failed) => attempts.failed(failed.into()).await?,
+                Err(interrupted) => attempts.failed(interrupted).await?,
             }
         }
     }

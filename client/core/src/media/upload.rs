@@ -118,10 +118,11 @@ impl Upload {
         loop {
             let node = attempts.node().await?;
             let sent = Arc::new(Sent::default());
-            let interrupted = match self.attempt(&node, file, &sent, reporter).await {
-                Ok(id) => return Ok(id),
-                Err(interrupted) => interrupted,
-            };
+            let interrupted =
+                match attempts.at(&node, self.attempt(&node, file, &sent, reporter)).await {
+                    Ok(id) => return Ok(id),
+                    Err(interrupted) => interrupted,
+                };
             if let Some(error) = sent.error.lock().unwrap_or_else(PoisonError::into_inner).take() {
                 return Err(error.into());
             }

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use super::{Effect, Phase, Purpose, Rules, STABLE_AFTER, connection_lost, increment};
+use super::{
+    Effect, LOGIN_TIMEOUT, Phase, Purpose, Rules, STABLE_AFTER, connection_lost, increment,
+};
 use crate::events::{Event, Why};
 use crate::protocol::{Request, Resume};
 use crate::reconnect::Pause;
@@ -20,6 +22,19 @@ impl Rules {
         if self.is_live() {
             self.authenticate(Purpose::Renewal, None, fx);
         }
+    }
+
+    /// Returns whether an authenticated connection has unanswered requests.
+    pub(crate) fn is_waiting(&self) -> bool {
+        self.is_live() && !self.in_flight.is_empty()
+    }
+
+    /// Leaves a silent connection for an open one to another node.
+    pub(crate) fn switch(&mut self, now: Duration, fx: &mut Vec<Effect>) {
+        fx.push(Effect::HangUp);
+        self.detach(fx);
+        self.reconnect_after(Why::Silent, Pause::new(Duration::ZERO, Duration::ZERO, now), now, fx);
+        self.phase = Phase::Greeting { until: now + LOGIN_TIMEOUT };
     }
 
     pub(super) fn authenticate(

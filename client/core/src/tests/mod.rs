@@ -132,15 +132,20 @@ async fn broken_connections_lose_and_repeat_no_message() {
 }
 
 #[tokio::test]
-async fn after_a_failed_node_the_client_tries_the_next() {
+async fn after_a_silent_or_failed_node_the_client_tries_the_next() {
     let model = Model::new();
-    let dead = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let dead = format!("http://{}", dead.local_addr().unwrap());
-    let urls = [dead, model.node("b").await];
+    let listen = async || tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url =
+        |listener: &tokio::net::TcpListener| format!("http://{}", listener.local_addr().unwrap());
+    let silent = listen().await;
+    let urls = [url(&silent), model.node("b").await];
     let (_alice, mut hers) = Client::connect(options(&urls, "alice"));
-    let down = |event: &Event| matches!(event, Event::Disconnected { .. }).then_some(());
-    until(&mut hers, down).await;
-    assert_eq!(until(&mut hers, connected).await, "b");
+    let first = until(&mut hers, |event| Some(connected(event))).await;
+    assert_eq!(first.as_deref(), Some("b"), "the client does not wait for the silent node");
+
+    let urls = [url(&listen().await), model.node("c").await];
+    let (_bob, mut his) = Client::connect(options(&urls, "bob"));
+    assert_eq!(until(&mut his, connected).await, "c");
 }
 
 #[tokio::test]

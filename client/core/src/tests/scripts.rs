@@ -125,6 +125,9 @@ const SCRIPTS: &[Script] = &[
             &[RefusePassword { retry: false }, Cut, Timer, Exchange],
             // The node does not answer the login.
             &[Cut, Timer, Freeze, Timer, Timer, Pass, Freeze, Pass, Timer, Timer, Exchange],
+            // A node thaws, and an abandoned login replaces the connection. That happens only once.
+            &[Cut, Timer, Freeze, Pass, Timer, Timer, Exchange, Close(4305), Exchange, Timer],
+            &[Exchange, Close(4305), Exchange, Timer, Exchange, Close(4305), Exchange, Timer],
         ],
         random: &[
             Send(0),
