@@ -19,6 +19,7 @@ use actors::packet::Packet;
 use actors::session::{Output, RequestRef};
 use actors::store::{Incarnations, StoreId};
 
+use super::defects::{Defect, Defects};
 use super::disk::Drive;
 use super::host::Timer;
 use super::network::Network;
@@ -62,6 +63,18 @@ pub(crate) enum Plant {
     /// A production rule is broken.
     #[cfg(debug_assertions)]
     Rule(Mutant),
+}
+
+impl Plant {
+    /// Returns whether a run has defects, and nodes that judge their fitness. The other planted bugs
+    /// need neither, and are found sooner without.
+    pub(crate) fn has_defects(self) -> bool {
+        #[cfg(debug_assertions)]
+        if self == Self::Rule(Mutant::KeepsShardsWhenUnfit) {
+            return true;
+        }
+        self == Self::Nothing
+    }
 }
 
 /// Frame from a client.
@@ -126,6 +139,10 @@ pub(crate) enum Event {
     Operator,
     /// End of the isolation that began at this time.
     Reunite(u64),
+    /// The defect with this number acts again, or rests.
+    Pulse(u64),
+    /// End of the defect with this number.
+    Mend(u64),
     /// Next step of a client.
     Wake(usize),
     /// Frame for a client, with its connection.
@@ -192,6 +209,11 @@ pub(crate) struct Counts {
     pub(crate) discards: u64,
     /// Outages of a whole zone.
     pub(crate) zones_lost: u64,
+    /// Nodes that became unfit, and sockets that they closed.
+    pub(crate) unfit: u64,
+    pub(crate) sent_away: u64,
+    /// Runs in which all messages arrived while a minority had defects.
+    pub(crate) outlasted: u64,
 }
 
 impl Counts {
@@ -219,6 +241,9 @@ impl Counts {
         self.versions += other.versions;
         self.discards += other.discards;
         self.zones_lost += other.zones_lost;
+        self.unfit += other.unfit;
+        self.sent_away += other.sent_away;
+        self.outlasted += other.outlasted;
     }
 
     /// Returns whether all counters are above 0.
@@ -239,8 +264,9 @@ impl Counts {
         let of_users = [self.notices, self.copies, self.presence, self.typing];
         let of_operators =
             [self.weeks_off, self.risen, self.versions, self.discards, self.zones_lost];
+        let of_defects = [self.unfit, self.sent_away, self.outlasted];
         let all = all.iter().chain(&of_clients).chain(&of_users).chain(&of_operators);
-        all.into_iter().all(|count| *count > 0)
+        all.chain(&of_defects).all(|count| *count > 0)
     }
 }
 
@@ -283,6 +309,7 @@ pub(crate) struct Environment {
     /// Slowdown factor of the clients.
     pub(crate) pace: u64,
     pub(crate) minority: Option<Minority>,
+    pub(crate) defects: Defects,
     /// Time for which the whole cluster was off, in milliseconds.
     pub(crate) off_ms: u64,
     /// Newest level that the program of each node knows.
@@ -320,6 +347,7 @@ impl Environment {
             connections: 0,
             pace: 1,
             minority: None,
+            defects: Defects::default(),
             off_ms: 0,
             levels: vec![if begins_old(seed) { 1 } else { NEWEST }; nodes],
             counts: Counts::default(),
@@ -371,7 +399,11 @@ impl Environment {
     /// Schedules the end of a disk sync.
     pub(crate) fn sync(&mut self, node: usize, boot: u64) {
         let slow = self.rng.one_in(100);
-        let (from, to) = if slow { (5_000, 900_000) } else { (300, 5_000) };
+        let (from, to) = match slow {
+            _ if self.defects.has(Defect::SlowDisk(node)) => (300_000, 800_000),
+            true => (5_000, 900_000),
+            false => (300, 5_000),
+        };
         let span = self.rng.between(from, to);
         self.after(span, Event::Node(node, boot, At::Synced));
     }

@@ -9,6 +9,7 @@ use actors::ids::{NodeId, ReplicaId, ShardId};
 use actors::store::{Incarnations, StoreId};
 use testbase::rng::{SimRng, mix};
 
+use super::defects::Defect;
 use super::disk::DiskCopy;
 use super::environment::{At, DiskAge, Event, Minority, Plant};
 use super::node::{Node, index_of, node_id};
@@ -40,12 +41,19 @@ pub(crate) enum Fault {
     LoseDisk,
     /// Crashes a node, which cannot start while its disk is full.
     FullDisk,
+    /// These faults begin the [`Defect`] of the same name.
+    HungDisk,
+    SlowDisk,
+    Starved,
+    ThinLinks,
+    CutLink,
+    FlappingLink,
 }
 
 /// Number of kinds.
-pub(crate) const KINDS: usize = 14;
+pub(crate) const KINDS: usize = 20;
 
-/// All kinds in the order of their counters, with their weights. The sum of the weights is 24.
+/// All kinds in the order of their counters, with their weights. The defects are last.
 pub(crate) const TURNS: [(Fault, usize); KINDS] = [
     (Fault::Crash, 3),
     (Fault::LongAbsence, 1),
@@ -61,13 +69,19 @@ pub(crate) const TURNS: [(Fault, usize); KINDS] = [
     (Fault::CrashActors, 1),
     (Fault::LoseDisk, 2),
     (Fault::FullDisk, 1),
+    (Fault::HungDisk, 1),
+    (Fault::SlowDisk, 1),
+    (Fault::Starved, 1),
+    (Fault::ThinLinks, 1),
+    (Fault::CutLink, 1),
+    (Fault::FlappingLink, 1),
 ];
 
 /// Fault generator of a run.
 pub(crate) struct Faults {
     seed: u64,
     skip: BTreeSet<u64>,
-    told: bool,
+    pub(crate) told: bool,
     number: u64,
     pub(crate) done: [u64; KINDS],
 }
@@ -93,13 +107,15 @@ impl World {
         let (number, mut rng) = self.faults.next();
         let span = rng.between(50 * MS, 2_500 * MS);
         self.env.after(span, Event::Fault);
-        let mut turn = rng.below(24);
+        let has_defects = self.env.plant.has_defects();
+        let kinds = TURNS.iter().filter(|(fault, _)| has_defects || *fault < Fault::HungDisk);
+        let mut turn = rng.below(kinds.map(|(_, turns)| turns).sum());
         let kind = TURNS.iter().position(|(_, turns)| {
             let its = turn < *turns;
             turn = turn.wrapping_sub(*turns);
             its
         });
-        let kind = kind.expect("the sum of the weights is 24");
+        let kind = kind.expect("the turn is below the sum of the weights");
         let fault = TURNS[kind].0;
         if self.faults.skip.contains(&number) {
             return;
@@ -137,6 +153,13 @@ impl World {
             Fault::CrashActors => self.crash_actors(one),
             Fault::LoseDisk => return self.lose_disk(one),
             Fault::FullDisk => self.fill_disk(one),
+            Fault::HungDisk => self.impair_for_a_while(Defect::HungDisk(one)),
+            Fault::SlowDisk => self.impair_for_a_while(Defect::SlowDisk(one)),
+            Fault::Starved => self.impair_for_a_while(Defect::Starved(one)),
+            Fault::ThinLinks => self.impair_for_a_while(Defect::ThinLinks(one)),
+            Fault::CutLink | Fault::FlappingLink if one == other => return false,
+            Fault::CutLink => self.impair_for_a_while(Defect::CutLink(one, other)),
+            Fault::FlappingLink => self.impair_for_a_while(Defect::FlappingLink(one, other)),
         }
         true
     }

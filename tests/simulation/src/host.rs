@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use actors::cluster::{Class, Outbound, PeerStatus, Refused};
-use actors::ids::{NodeId, UserId};
+use actors::ids::{BootId, NodeId, UserId};
 use actors::mailbox::send_queue::{self, SendQueue};
 use actors::packet::Packet;
 use actors::shard::worker::{Child, Host, Kind, Msg};
@@ -293,8 +293,8 @@ pub(crate) type Sent = (NodeId, u64, Class, Vec<Packet>);
 struct LinksInner {
     plant: Plant,
     rng: SimRng,
-    /// Connected nodes, with the generation of each link.
-    up: BTreeMap<NodeId, u64>,
+    /// Connected nodes, with the generation and the status of each link.
+    up: BTreeMap<NodeId, (u64, PeerStatus)>,
     sent: Vec<Sent>,
 }
 
@@ -313,11 +313,19 @@ impl Links {
     }
 
     /// Sets the generation of the link to a node, or `None` if the link is lost.
-    pub(crate) fn set(&self, node: NodeId, generation: Option<u64>) {
+    pub(crate) fn set(&self, node: NodeId, boot: BootId, generation: Option<u64>) {
+        let status = PeerStatus { node, up: true, boot: Some(boot), ..PeerStatus::default() };
         let up = &mut self.inner().up;
         match generation {
-            Some(generation) => drop(up.insert(node, generation)),
+            Some(generation) => drop(up.insert(node, (generation, status))),
             None => drop(up.remove(&node)),
+        }
+    }
+
+    /// Sets the time for which data to each node waits, in microseconds.
+    pub(crate) fn set_queues(&self, queue: impl Fn(NodeId) -> u64) {
+        for (node, (_, status)) in &mut self.inner().up {
+            status.queue_delay = Duration::from_micros(queue(*node));
         }
     }
 
@@ -336,8 +344,10 @@ impl Outbound for Links {
     /// receiver must then fetch.
     fn send(&self, to: NodeId, class: Class, packets: &[Packet]) -> Result<(), Refused> {
         let mut inner = self.inner();
-        let generation = *inner.up.get(&to).ok_or(Refused::Down)?;
-        if class != Class::Control && inner.rng.one_in(100) {
+        let (generation, status) = inner.up.get(&to).ok_or(Refused::Down)?;
+        let (generation, once_in) =
+            (*generation, if status.queue_delay.is_zero() { 100 } else { 5 });
+        if class != Class::Control && inner.rng.one_in(once_in) {
             return Err(Refused::NoCredit);
         }
         let mut packets = packets.to_vec();
@@ -349,7 +359,7 @@ impl Outbound for Links {
     }
 
     fn status(&self) -> Vec<PeerStatus> {
-        Vec::new()
+        self.inner().up.values().map(|(_, status)| status.clone()).collect()
     }
 
     fn allow_replacement(&self, node: NodeId) {

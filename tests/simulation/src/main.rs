@@ -8,9 +8,11 @@
 
 mod campaign;
 mod clients;
+mod defects;
 mod disk;
 mod environment;
 mod faults;
+mod fitness;
 mod group_model;
 mod host;
 mod network;
@@ -18,6 +20,7 @@ mod node;
 mod operator;
 mod oracle;
 mod planted_bugs;
+mod progress;
 mod sockets;
 #[cfg(test)]
 mod tests;
@@ -36,6 +39,9 @@ use environment::Plant;
 use faults::TURNS;
 use planted_bugs::{PlantedBug, planted};
 use world::Scenario;
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Simulates whole clusters with faults, one for each seed, and finds broken promises
 #[derive(Parser)]

@@ -20,6 +20,8 @@ struct Link {
 pub(crate) struct Network {
     links: BTreeMap<(usize, usize), Link>,
     cuts: BTreeSet<(usize, usize)>,
+    /// Directions that defects cut. `heal` leaves them.
+    pub(crate) broken: BTreeSet<(usize, usize)>,
     /// Directions in which a packet was lost. All later packets are lost, too, until the link
     /// reconnects.
     doomed: BTreeSet<(usize, usize)>,
@@ -75,14 +77,14 @@ impl Network {
     /// Returns whether a packet from this generation of the link arrives.
     pub(crate) fn passes(&mut self, from: usize, to: usize, generation: u64) -> bool {
         let link = self.links[&pair(from, to)];
-        if self.cuts.contains(&(from, to)) {
+        if self.is_cut(from, to) {
             self.doomed.insert((from, to));
         }
         link.up && link.generation == generation && !self.doomed.contains(&(from, to))
     }
 
     pub(crate) fn is_cut(&self, from: usize, to: usize) -> bool {
-        self.cuts.contains(&(from, to))
+        self.cuts.contains(&(from, to)) || self.broken.contains(&(from, to))
     }
 
     pub(crate) fn cut(&mut self, from: usize, to: usize) {
@@ -104,7 +106,8 @@ impl Network {
     ) -> Vec<(usize, usize, u64, bool)> {
         let mut changed = Vec::new();
         for (&(a, b), link) in &mut self.links {
-            let cut = self.cuts.contains(&(a, b)) || self.cuts.contains(&(b, a));
+            let is_cut = |way| self.cuts.contains(way) || self.broken.contains(way);
+            let cut = [(a, b), (b, a)].iter().any(is_cut);
             let dead = !can_link(a, b);
             let silent = cut
                 || dead

@@ -32,6 +32,7 @@ use actors::user::{self, rules as user_rules};
 
 use super::disk::{Drive, cold_users};
 use super::environment::{At, Clock, DiskAge, Environment, Event, Plant};
+use super::fitness::Vitals;
 use super::host::{Actors, Links, Recipient};
 use super::network::Network;
 use super::operator::{Changes, commit};
@@ -75,8 +76,9 @@ pub(crate) struct Node {
     pub(crate) router: Router,
     worker: WorkerCore,
     actors: Actors,
-    links: Links,
-    drive: Drive,
+    pub(crate) links: Links,
+    pub(crate) drive: Drive,
+    pub(crate) vitals: Vitals,
     incarnations: Rules,
     pub(crate) sockets: BTreeMap<u64, Socket>,
     pub(crate) ready: Vec<Recipient>,
@@ -178,6 +180,7 @@ impl Node {
             actors,
             links,
             drive,
+            vitals: Vitals::default(),
             incarnations: Rules::new(me, BootId(boot), Vec::new(), known),
             sockets: BTreeMap::new(),
             ready: Vec::new(),
@@ -282,7 +285,7 @@ impl Node {
             At::Raft(from, packet) => self.router.packets(node_id(from), vec![packet]),
             At::Link(peer, boot, generation, up) => {
                 let (peer, boot) = (node_id(peer), BootId(boot));
-                self.links.set(peer, up.then_some(generation));
+                self.links.set(peer, boot, up.then_some(generation));
                 if up {
                     self.router.up(peer, boot);
                     self.incarnations(env, |rules, out| rules.up(peer, boot, out));
@@ -291,8 +294,7 @@ impl Node {
                     self.incarnations(env, |rules, out| rules.down(peer, out));
                 }
             }
-            At::Synced => self.drive.synced(),
-            At::Disk(number) => self.drive.end(number),
+            At::Synced | At::Disk(_) => self.end_disk_operations(Some(at), env),
             At::Accept(client, connection, user, device, resume) => {
                 let count = self.accept(client, connection, env);
                 let (now, wall) = (self.now(), env.wall(self.wall));
@@ -344,6 +346,8 @@ impl Node {
         for peer in self.links.peers() {
             let _down = self.router.send(peer, Class::Control, std::slice::from_ref(&beat));
         }
+        self.end_disk_operations(None, env);
+        self.assess(env);
         let router = self.router.clone();
         let spared = |node| router.can_spare(node);
         self.incarnations(env, |rules, out| rules.tick(spared, out));
@@ -365,9 +369,11 @@ impl Node {
                 when = when.max(self.written_at + 1);
                 self.written_at = when;
             }
+            self.vitals.begin(number, writes, env.now);
             env.at(when, Event::Node(self.index, self.boot, At::Disk(number)));
         }
         if self.drive.begins_sync() {
+            self.vitals.begin_flush(env.now);
             env.sync(self.index, self.boot);
         }
         for (to, generation, class, packets) in self.links.take_sent() {
@@ -398,13 +404,14 @@ impl Node {
         env: &mut Environment,
     ) {
         let to = index_of(to);
+        let queue = if class == Class::Control { 0 } else { env.defects.queue(self.index, to) };
         for packet in packets.extract_if(.., |packet| matches!(packet, Packet::Raft(..))) {
             if env.rng.between(0, 1000) < env.network.loss_in_1000 {
                 continue;
             }
             let copies = if env.rng.one_in(100) { 2 } else { 1 };
             for _ in 0..copies {
-                let delay = Network::delay(&mut env.rng);
+                let delay = queue + Network::delay(&mut env.rng);
                 let at = At::Raft(self.index, packet.clone());
                 env.after(delay, Event::Node(to, 0, at));
             }
@@ -412,11 +419,13 @@ impl Node {
         if !packets.is_empty() {
             let class = Class::ALL.iter().position(|other| *other == class).unwrap();
             let (way, class) = ((self.index, to), u8::try_from(class).unwrap());
-            let greets = packets.iter().any(|packet| matches!(packet, Packet::Facts(_)));
+            let greets = packets
+                .iter()
+                .any(|packet| matches!(packet, Packet::Facts(it) if !(it.is_periodic() && it.has(facts::FITNESS))));
             let when = if greets {
                 env.network.arrival_of_all(way, env.now, &mut env.rng)
             } else {
-                env.network.arrival(way, class, env.now, &mut env.rng)
+                env.network.arrival(way, class, env.now + queue, &mut env.rng)
             };
             // Packets belong to a generation of the link, and not to a boot of the node.
             env.at(when, Event::Node(to, 0, At::Packets(self.index, generation, packets)));

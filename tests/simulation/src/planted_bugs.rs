@@ -68,7 +68,7 @@ fn rules() -> [PlantedBug; 0] {
 
 /// Returns the production rules that can be broken.
 #[cfg(debug_assertions)]
-fn rules() -> [PlantedBug; 23] {
+fn rules() -> [PlantedBug; 24] {
     [
         bug(Plant::Rule(Mutant::ForgetsMessages), 0, 10, "per row"),
         bug(Plant::Rule(Mutant::LosesWatermark), 0, 60, "is stored twice"),
@@ -93,5 +93,6 @@ fn rules() -> [PlantedBug; 23] {
         bug(Plant::Rule(Mutant::JoinsUnasked), 1, 60, "applied different entries"),
         bug(Plant::Rule(Mutant::EndsChangeEarly), 1, 40, "did not settle"),
         bug(Plant::Rule(Mutant::RemovesEarly), 2, 40, "fewer voters"),
+        bug(Plant::Rule(Mutant::KeepsShardsWhenUnfit), 0, 20, "no progress during"),
     ]
 }

@@ -25,7 +25,7 @@ pub(crate) struct Socket {
     pub(crate) events: Inbox<Box<Inbound>>,
     /// Number of events that `Node::ready` contains.
     pub(crate) counted: usize,
-    client: usize,
+    pub(crate) client: usize,
     pub(crate) connection: u64,
     /// Unanswered requests: recipient, and round of the client.
     asked: BTreeMap<RequestRef, (UserId, u32)>,

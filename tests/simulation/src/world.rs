@@ -9,6 +9,7 @@ use actors::store::StoreId;
 use testbase::rng::mix;
 
 use super::clients::{Client, Line};
+use super::defects::Defect;
 use super::disk::DiskCopy;
 use super::environment::{At, Clock, Counts, DiskAge, Environment, Event, Plant, begins_old};
 use super::faults::{Faults, KINDS};
@@ -22,7 +23,7 @@ pub(crate) const SECOND: u64 = 1_000 * MS;
 const PACES: [u64; 4] = [1, 9, 16, 25];
 /// Time limit for the delivery of all messages after the last fault, in microseconds. Sufficient
 /// for a client with a window of four entries.
-const DRAINED_WITHIN: u64 = 90 * SECOND;
+pub(crate) const DRAINED_WITHIN: u64 = 90 * SECOND;
 
 /// Result of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,6 +52,8 @@ pub(crate) struct World {
     /// Copy of each disk from the last crash, and the id of its data directory.
     pub(crate) copies: Vec<Option<(StoreId, DiskCopy)>>,
     pub(crate) healed: bool,
+    /// Whether the clients write no more messages.
+    pub(crate) is_quiet: bool,
     steps: u64,
     pub(crate) faults: Faults,
 }
@@ -91,6 +94,11 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
     let mut drained = world.until(faults + DRAINED_WITHIN, World::is_drained);
     if drained && world.env.changes == Some(Changes::InZones) {
         world.lose_zone();
+        world.heal();
+        drained = world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
+    }
+    if drained && scenario.plant.has_defects() {
+        world.impair_minority();
         world.heal();
         drained = world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
     }
@@ -187,6 +195,7 @@ impl World {
             clients,
             users,
             healed: false,
+            is_quiet: false,
             steps: 0,
             full: vec![0; disks],
             copies: vec![None; disks],
@@ -225,6 +234,8 @@ impl World {
                     self.reunite();
                 }
             }
+            Event::Pulse(defect) => self.pulse(defect),
+            Event::Mend(defect) => self.mend(defect),
             Event::Wake(client) => self.wake(client),
             Event::Client(client, connection, frame) => {
                 let client = &mut self.clients[client];
@@ -293,10 +304,15 @@ impl World {
     }
 
     pub(crate) fn pause(&mut self, index: usize) {
-        let Some(node) = &self.nodes[index] else { return };
         if self.paused[index].is_none() {
-            self.paused[index] = Some(Vec::new());
             let span = self.env.rng.between(10 * MS, 4 * SECOND);
+            self.pause_for(index, span);
+        }
+    }
+
+    pub(crate) fn pause_for(&mut self, index: usize, span: u64) {
+        if let Some(node) = &self.nodes[index] {
+            self.paused[index].get_or_insert_default();
             self.env.after(span, Event::Resume(index, node.boot));
         }
     }
@@ -330,7 +346,12 @@ impl World {
         let dials = |a: usize, b: usize| self.nodes[a].is_some() && self.env.knows(a, b);
         let dials: Vec<bool> = (0..count * count).map(|at| dials(at / count, at % count)).collect();
         let can_link = |a: usize, b: usize| dials[a * count + b] && dials[b * count + a];
-        let awake: Vec<bool> = self.paused.iter().map(Option::is_none).collect();
+        // In every second run, a starved node runs often enough for its heartbeats.
+        let beats = |at: usize| {
+            self.env.seed.is_multiple_of(2) && self.env.defects.has(Defect::Starved(at))
+        };
+        let is_awake = |at: usize| self.paused[at].is_none() || beats(at);
+        let awake: Vec<bool> = (0..count).map(is_awake).collect();
         let mut found = Vec::new();
         let Environment { network, rng, now, .. } = &mut self.env;
         for (a, b, generation, up) in network.look(*now, can_link, &awake, rng) {
@@ -349,17 +370,20 @@ impl World {
             self.clients.iter().any(|client| client.user == *user && client.is_known())
         };
         let mut to: Vec<UserId> = Vec::new();
-        if !self.healed {
+        if !self.is_quiet {
             let me = &self.clients[client].user;
             to = self.users.iter().filter(|u| *u != me && known(u)).cloned().collect();
         }
+        // Clients dial several nodes, so a silent one never gets a new connection.
+        let answers = |node: &&Node| !self.env.defects.has(Defect::Silent(node.index));
         let boots: Vec<Option<u64>> =
-            self.nodes.iter().map(|node| node.as_ref().map(|node| node.boot)).collect();
+            self.nodes.iter().map(|node| node.as_ref().filter(answers).map(|it| it.boot)).collect();
         self.clients[client].wake(&to, &boots, &mut self.env);
     }
 
     fn heal(&mut self) {
-        self.healed = true;
+        (self.healed, self.is_quiet) = (true, true);
+        self.mend_all();
         self.env.pace = 1;
         self.reunite();
         self.full.fill(0);
@@ -380,19 +404,26 @@ impl World {
     ///
     /// A settled cluster has delivered all messages, and its replicas are equal.
     fn missing(&self) -> Option<String> {
-        for client in &self.clients {
-            let log = self.env.oracle.logs.get(&client.user).map_or(0, Vec::len) as u64;
-            if client.line != Line::Online || !client.outbox.is_empty() || client.stored != log {
-                let (line, outbox) = (client.line, client.outbox.len());
-                let who = (&client.user, &client.device, client.stored);
-                return Some(format!("{who:?} {line:?}, {outbox} unanswered, log {log}"));
-            }
-            if let Some(friend) = client.misses() {
-                return Some(format!("{} of {} sees {friend} offline", client.device, client.user));
-            }
-        }
+        let sees_offline = |client: &Client| {
+            let friend = client.misses()?;
+            Some(format!("{} of {} sees {friend} offline", client.device, client.user))
+        };
         let mut shards = (0..self.env.shards).map(ShardId);
-        self.unsettled_map().or_else(|| shards.find_map(|shard| self.missing_in(shard)))
+        self.waiting_client()
+            .or_else(|| self.clients.iter().find_map(sees_offline))
+            .or_else(|| self.unsettled_map())
+            .or_else(|| shards.find_map(|shard| self.missing_in(shard)))
+    }
+
+    /// Describes a client that is offline, lacks a reply, or lacks an entry that another one has.
+    pub(crate) fn waiting_client(&self) -> Option<String> {
+        self.clients.iter().find_map(|client| {
+            let log = self.env.oracle.logs.get(&client.user).map_or(0, Vec::len) as u64;
+            let (line, outbox) = (client.line, client.outbox.len());
+            let who = (&client.user, &client.device, client.stored, client.node.0);
+            (line != Line::Online || outbox > 0 || client.stored != log)
+                .then(|| format!("{who:?} {line:?}, {outbox} unanswered, log {log}"))
+        })
     }
 
     fn missing_in(&self, shard: ShardId) -> Option<String> {
@@ -420,6 +451,12 @@ impl World {
         if state.level() < NEWEST {
             return Some(format!("{shard}: still at level {}", state.level()));
         }
+        self.undelivered(state)
+    }
+
+    /// Describes a message that a shard has not passed on, or that a client has not acknowledged.
+    pub(crate) fn undelivered(&self, state: &State) -> Option<String> {
+        let shard = state.shard();
         if let Some(to) = state.outbox().waiting().next() {
             return Some(format!("{shard}: envelopes wait for {to}"));
         }
@@ -445,10 +482,11 @@ impl World {
         self.missing().is_none()
     }
 
-    fn explain(&self) {
+    pub(crate) fn explain(&self) {
         eprintln!("missing: {:?}", self.missing());
         for node in self.nodes.iter().flatten() {
-            eprintln!("node {}: peers {:?}", node.index, node.peers());
+            let unfit = node.router.unfit(node.router.me());
+            eprintln!("node {}: peers {:?}, unfit {unfit:?}", node.index, node.peers());
             for replica in (0..self.env.shards).filter_map(|shard| node.replica(ShardId(shard))) {
                 let shard = replica.shard();
                 let (role, members) = (replica.role(), replica.members());
