@@ -9,6 +9,7 @@ mod directory;
 mod failures;
 mod file_step_costs;
 mod greed;
+mod half_dead;
 mod kernel_events;
 mod machine_limits;
 mod media;
@@ -60,6 +61,8 @@ pub(crate) enum Part {
     Directory,
     /// Loss of a node under load.
     Failover,
+    /// Time until all clients go on, after a machine or a link has become half dead.
+    HalfDead,
     /// Restart of all nodes in turn, at full load.
     Restart,
     /// The same load on ejabberd and NATS JetStream, if they are installed.
@@ -74,7 +77,7 @@ pub(crate) enum Part {
 
 impl Part {
     /// Parts of `--all`, in the order of measurement.
-    pub(crate) const ALL: [Self; 18] = [
+    pub(crate) const ALL: [Self; 19] = [
         Self::Throughput,
         Self::Latency,
         Self::Offline,
@@ -89,6 +92,7 @@ impl Part {
         Self::Greed,
         Self::Directory,
         Self::Failover,
+        Self::HalfDead,
         Self::Restart,
         Self::Compare,
         Self::Media,
@@ -117,6 +121,7 @@ impl Part {
             Self::Greed => "A greedy account",
             Self::Directory => "Directory",
             Self::Failover => "Loss of a node",
+            Self::HalfDead => "Half-dead machines",
             Self::Restart => "Rolling restart",
             Self::Compare => "Comparison with other servers",
             Self::Media => "Files",
@@ -214,6 +219,12 @@ impl Part {
                  fixed rate to three nodes. Each figure is the longest time that a sender\n\
                  waited between two check marks."
             }
+            Self::HalfDead => {
+                "27 pairs of Rust clients on three nodes. Each sender writes ten messages of 1,000\n\
+                 bytes a second. A figure is the time from the start of a fault to the last check\n\
+                 mark or delivery that took more than 250 ms. The fault lasts 5 s longer than the\n\
+                 goal. A silent machine is a suspended process. The pages need Node.js and Chromium."
+            }
             Self::Restart => {
                 "Each of three nodes gets SIGTERM and starts again, while 50 senders keep 8\n\
                  messages unanswered each. The next node stops when all are ready and lead shards.\n\
@@ -263,6 +274,7 @@ impl Part {
             Self::Greed => greed::greed(stage).await,
             Self::Directory => directory::directory(stage).await,
             Self::Failover => failures::failover(stage).await,
+            Self::HalfDead => half_dead::half_dead(stage).await,
             Self::Restart => failures::restart(stage).await,
             Self::Compare => comparison::compare(stage).await,
             Self::Media => media::media(stage).await,

@@ -13,12 +13,13 @@ use actors::level;
 use rustix::process::{Pid, Signal};
 use serde_json::Value;
 use testbase::rng::SimRng;
+use testkit::cluster::defects::Machine;
+use testkit::cluster::faulty_disk::FaultyDisk;
 use testkit::cluster::ports::{Addresses, Block, NODES_MAX};
+use testkit::cluster::proxy::Proxy;
 use testkit::cluster::{NodeProcess, probe};
 use testkit::deadline::PATIENCE;
 use tokio::sync::watch;
-
-use crate::proxy::Proxy;
 
 const SECRET: &str = "chaos-only-chaos-only-chaos-only-chaos-only";
 const COOKIE: &str = "cookie-for-chaos-only-cookie-for-chaos-only";
@@ -53,7 +54,7 @@ pub(crate) struct Cluster {
     members: watch::Sender<Vec<usize>>,
     /// Whether a node has joined or left.
     has_changed: bool,
-    pub(crate) proxy: Proxy,
+    proxy: Proxy,
     _ports: Vec<Block>,
 }
 
@@ -62,6 +63,7 @@ struct Node {
     addresses: Addresses,
     version: Version,
     data: PathBuf,
+    disk: FaultyDisk,
     process: Option<NodeProcess>,
 }
 
@@ -99,14 +101,13 @@ impl Cluster {
         let addresses: Vec<Addresses> = ports.iter().flat_map(Block::nodes).take(count).collect();
         let links: Vec<SocketAddr> = addresses.iter().map(|node| node.link).collect();
         let proxy = Proxy::start(&links, seed).await.map_err(|error| error.to_string())?;
-        let node = |index: usize| Node {
-            name: char::from(b'a' + u8::try_from(index).unwrap_or(0)).to_string(),
-            addresses: addresses[index],
-            version,
-            data: dir.join(format!("data-{index}")),
-            process: None,
+        let node = |index: usize| {
+            let name = char::from(b'a' + u8::try_from(index).unwrap_or(0)).to_string();
+            let disk = FaultyDisk::new(dir, &name).map_err(|error| format!("cc: {error}"))?;
+            let data = dir.join(format!("data-{index}"));
+            Ok(Node { name, addresses: addresses[index], version, data, disk, process: None })
         };
-        let nodes: Vec<Node> = (0..count).map(node).collect();
+        let nodes = (0..count).map(node).collect::<Result<Vec<Node>, String>>()?;
         let (program, dir) = (program.to_owned(), dir.to_owned());
         let members = watch::Sender::new((0..size).collect());
         let cluster =
@@ -296,6 +297,7 @@ impl Cluster {
         }
         command.env("ROOKERY_CRASH_ON_SIGUSR1", "1").env("ROOKERY_LEVEL_STEADY_MS", STEADY_MS);
         command.env("ROOKERY_CLOCK_OFFSET_FILE", self.clock(index));
+        node.disk.attach(&mut command);
         let process = NodeProcess::spawn(command, &node.name, config, &log);
         let process = process.map_err(|error| format!("{}: {error}", self.program.display()))?;
         self.nodes[index].process = Some(process);
@@ -319,9 +321,10 @@ impl Cluster {
         indexes.iter().for_each(|index| self.nodes[*index].process = None);
     }
 
-    /// Suspends the node (SIGSTOP) or resumes it (SIGCONT).
-    pub(crate) fn freeze(&mut self, index: usize, frozen: bool) {
-        self.signal(index, if frozen { Signal::STOP } else { Signal::CONT });
+    /// Returns the machine of a running node, with the other end of a link.
+    pub(crate) fn machine(&self, index: usize, peer: usize) -> Option<Machine<'_>> {
+        let (process, disk) = (self.process(index)?, &self.nodes[index].disk);
+        Some(Machine { process, disk, proxy: &self.proxy, index, peer })
     }
 
     /// Crashes the actors of one random user on this node.
@@ -375,8 +378,8 @@ impl Cluster {
         get(self.nodes[index].addresses.client, "/readyz").await.is_some()
     }
 
-    /// Waits until the cluster is healthy: all nodes are ready, every shard has a leader, and all
-    /// replicas are nearly up to date.
+    /// Waits until the cluster is healthy: all nodes are ready or on probation, every shard has a
+    /// leader, and all replicas are nearly up to date.
     pub(crate) async fn whole(&mut self) -> Result<(), String> {
         let mut missing = String::new();
         for _ in 0..WHOLE_WITHIN.as_millis() / 50 {
@@ -400,7 +403,11 @@ impl Cluster {
             }
             let ready = self.is_ready(index).await;
             let view = get(self.nodes[index].addresses.admin, "/admin/cluster").await;
-            let Some(view) = view.filter(|_| ready) else {
+            let on_probation = |view: &Value| {
+                let mut nodes = view["nodes"].as_array().into_iter().flatten();
+                nodes.any(|node| node["name"] == name && node["unfit"]["recovering"] == true)
+            };
+            let Some(view) = view.filter(|view| ready || on_probation(view)) else {
                 return Some(format!("node {name} is not ready"));
             };
             let shards = view["shards"].as_array().cloned().unwrap_or_default();

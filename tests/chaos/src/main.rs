@@ -27,7 +27,7 @@ mod encrypted_client;
 mod history;
 mod judgement;
 mod nemesis;
-mod proxy;
+mod progress;
 mod recorder;
 mod report;
 mod run;

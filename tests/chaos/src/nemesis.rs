@@ -3,9 +3,11 @@
 //! Waits after each fault until the cluster is healthy, and records both moments in the history.
 
 mod backup;
+mod faults;
 mod greed;
 mod maintenance;
 mod membership;
+mod minority;
 mod operator;
 
 use std::fs;
@@ -14,6 +16,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use bytes::Bytes;
+pub(crate) use faults::{FAULTS, Fault, KILLS};
 use maintenance::upgrade;
 use membership::Change;
 use operator::drain;
@@ -25,158 +28,13 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::cluster::Cluster;
 use crate::history::Occurrence;
-use crate::proxy::LinkCondition;
 use crate::recorder::Recorder;
-
-/// Kind of fault.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Fault {
-    /// Kills a single node (SIGKILL).
-    KillOne,
-    /// Kills a majority of the nodes at the same time.
-    KillMajority,
-    /// Kills all nodes at the same time.
-    KillAll,
-    /// Suspends a process (SIGSTOP) and resumes it (SIGCONT).
-    Freeze,
-    /// Stops (SIGTERM) and starts each node, one after another: a rolling restart.
-    Roll,
-    /// Isolates a node from all others.
-    CutOff,
-    /// Blocks the traffic from one node to another, but not the opposite direction.
-    CutOneWay,
-    /// Delays all traffic of a node.
-    Delay,
-    /// Delays some packets of a node, as if TCP retransmitted them.
-    Loss,
-    /// Fills the disk of a node.
-    FullDisk,
-    /// Kills a node and damages its journal before the restart.
-    Corrupt,
-    /// Kills a node and deletes all its data.
-    LoseDisk,
-    /// Crashes actors of a node, one after another.
-    CrashActors,
-    /// Breaks all client connections at the same time.
-    Storm,
-    /// Restarts a node with a limit of open files.
-    FewFiles,
-    /// Restarts a node with a limit of threads.
-    FewThreads,
-    /// Restarts a node whose disk reads and writes 1 MB/s.
-    SlowDisk,
-    /// Restarts a node with other settings, with which it must take part.
-    OtherSettings,
-    /// Restarts a node with other settings, with which it must not take part.
-    WrongSettings,
-    /// Replaces the data directory of a node by an older copy.
-    OldCopy,
-    /// Sets the clock of a node forward or back, by up to 400 days.
-    WrongClock,
-    /// Empties a running node as an operator does, and takes this back.
-    Drain,
-    /// Lets one account flood all nodes.
-    Greed,
-    /// Restarts each node with a newer version, and lets the level rise. Happens once in a run.
-    Upgrade,
-    /// Stops all nodes, saves an archive, deletes all data, and restores it.
-    Restore,
-    /// Saves a backup while a node dies, and checks it on a node with an empty disk.
-    Backup,
-    /// Adds a node to the cluster.
-    Join,
-    /// Removes a node from the cluster.
-    Leave,
-    /// Adds a node and removes another one in one change.
-    Replace,
-}
-
-/// All kinds of fault.
-pub(crate) const FAULTS: [Fault; 29] = [
-    Fault::KillOne,
-    Fault::CutOff,
-    Fault::Freeze,
-    Fault::Storm,
-    Fault::KillMajority,
-    Fault::CutOneWay,
-    Fault::Corrupt,
-    Fault::Delay,
-    Fault::FullDisk,
-    Fault::KillAll,
-    Fault::Loss,
-    Fault::LoseDisk,
-    Fault::Roll,
-    Fault::CrashActors,
-    Fault::FewFiles,
-    Fault::FewThreads,
-    Fault::SlowDisk,
-    Fault::OtherSettings,
-    Fault::WrongSettings,
-    Fault::OldCopy,
-    Fault::WrongClock,
-    Fault::Drain,
-    Fault::Greed,
-    Fault::Upgrade,
-    Fault::Join,
-    Fault::Backup,
-    Fault::Restore,
-    Fault::Replace,
-    Fault::Leave,
-];
 
 /// Number of nodes that store each shard. The cluster never has fewer members.
 const COPIES: usize = 3;
 
 /// Number of short faults before each long one.
 const SHORT_BEFORE_LONG: usize = 3;
-
-/// Faults that end processes, for a run with encryption.
-pub(crate) const KILLS: [Fault; 4] =
-    [Fault::KillOne, Fault::KillMajority, Fault::KillAll, Fault::Roll];
-
-impl Fault {
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::KillOne => "kill_one",
-            Self::KillMajority => "kill_majority",
-            Self::KillAll => "kill_all",
-            Self::Freeze => "freeze",
-            Self::Roll => "roll",
-            Self::CutOff => "cut_off",
-            Self::CutOneWay => "cut_one_way",
-            Self::Delay => "delay",
-            Self::Loss => "loss",
-            Self::FullDisk => "full_disk",
-            Self::Corrupt => "corrupt",
-            Self::LoseDisk => "lose_disk",
-            Self::CrashActors => "crash_actors",
-            Self::Storm => "storm",
-            Self::FewFiles => "few_files",
-            Self::FewThreads => "few_threads",
-            Self::SlowDisk => "slow_disk",
-            Self::OtherSettings => "other_settings",
-            Self::WrongSettings => "wrong_settings",
-            Self::OldCopy => "old_copy",
-            Self::WrongClock => "wrong_clock",
-            Self::Drain => "drain",
-            Self::Greed => "greed",
-            Self::Upgrade => "upgrade",
-            Self::Restore => "restore",
-            Self::Backup => "backup",
-            Self::Join => "join",
-            Self::Leave => "leave",
-            Self::Replace => "replace",
-        }
-    }
-
-    /// Returns whether the fault can take minutes.
-    pub(crate) const fn is_long(self) -> bool {
-        matches!(
-            self,
-            Self::Upgrade | Self::Restore | Self::Backup | Self::Join | Self::Leave | Self::Replace
-        )
-    }
-}
 
 /// Fault injector of a run.
 pub(crate) struct Nemesis {
@@ -187,6 +45,8 @@ pub(crate) struct Nemesis {
     pub(crate) small_disk: Option<SmallDisk>,
     /// Whether this system allows processes with few threads.
     pub(crate) limits_threads: bool,
+    /// Whether messages must arrive during a fault of a minority. Encrypting clients record no groups.
+    pub(crate) demands_progress: bool,
     /// Kinds of fault in this run.
     faults: Vec<Fault>,
     done: u32,
@@ -205,7 +65,18 @@ impl Nemesis {
         faults: Vec<Fault>,
     ) -> Self {
         let (done, order, files) = (0, Vec::new(), Vec::new());
-        Self { recorder, storm, rng, small_disk, limits_threads, faults, done, order, files }
+        Self {
+            recorder,
+            storm,
+            rng,
+            small_disk,
+            limits_threads,
+            demands_progress: true,
+            faults,
+            done,
+            order,
+            files,
+        }
     }
 
     /// Injects faults until the time is over, at least `faults_min`, and returns their number. Each
@@ -277,7 +148,11 @@ impl Nemesis {
         let detail = format!("{} {} for {} ms", fault.name(), nodes.join(" "), span.as_millis());
         let kind = fault.name().to_owned();
         self.recorder.write(Occurrence::Fault { id, kind, detail: detail.clone(), nodes });
-        self.act(cluster, fault, &hit, span).await?;
+        let acted = match self.defect(fault) {
+            Some(defect) => self.impair(cluster, defect, &hit, span).await,
+            None => self.act(cluster, fault, &hit, span).await,
+        };
+        acted.map_err(|why| format!("during {detail}: {why}"))?;
         self.recorder.write(Occurrence::Healed { id });
         cluster.whole().await.map_err(|why| format!("after {detail}: {why}"))?;
         self.recorder.write(Occurrence::Whole { id });
@@ -297,7 +172,9 @@ impl Nemesis {
             Fault::KillMajority => (0..=count / 2).map(after).collect(),
             Fault::KillAll | Fault::Roll | Fault::Upgrade | Fault::Restore => members,
             Fault::Storm | Fault::Greed => Vec::new(),
-            Fault::CutOneWay => vec![after(0), after(distance)],
+            Fault::CutOneWay | Fault::CutLink | Fault::FlappingLink => {
+                vec![after(0), after(distance)]
+            }
             Fault::FullDisk => vec![cluster.last_original()],
             Fault::Join => vec![spare()],
             Fault::Replace => vec![after(0), spare()],
@@ -305,7 +182,7 @@ impl Nemesis {
         }
     }
 
-    /// Injects one fault and ends it.
+    /// Injects one fault that is no defect, and ends it.
     async fn act(
         &mut self,
         cluster: &mut Cluster,
@@ -315,30 +192,17 @@ impl Nemesis {
     ) -> Result<(), String> {
         let index = hit.first().copied().unwrap_or(0);
         match fault {
-            Fault::KillOne | Fault::KillMajority | Fault::KillAll => {
+            Fault::KillOne => {
+                cluster.kill(hit);
+                self.outlast(span).await?;
+                cluster.launch_missing()
+            }
+            Fault::KillMajority | Fault::KillAll => {
                 cluster.kill(hit);
                 sleep(span).await;
                 cluster.launch_missing()
             }
-            Fault::Freeze => {
-                cluster.freeze(index, true);
-                sleep(span).await;
-                cluster.freeze(index, false);
-                Ok(())
-            }
             Fault::Roll => self.roll(cluster).await,
-            Fault::CutOff => self.condition(cluster, index, LinkCondition::Cut, span).await,
-            Fault::CutOneWay => {
-                cluster.proxy.set(hit[0], hit[1], LinkCondition::Cut);
-                sleep(span).await;
-                cluster.proxy.clear();
-                Ok(())
-            }
-            Fault::Delay => {
-                let late = Duration::from_millis(self.rng.between(20, 120));
-                self.condition(cluster, index, LinkCondition::Slow(late), span).await
-            }
-            Fault::Loss => self.condition(cluster, index, LinkCondition::Lossy(10), span).await,
             Fault::FullDisk => self.fill(cluster, span).await,
             Fault::Corrupt => self.corrupt(cluster, index),
             Fault::LoseDisk => {
@@ -378,20 +242,8 @@ impl Nemesis {
             Fault::Replace => {
                 self.change(cluster, Change::Replace { old: index, new: hit[1] }, span).await
             }
+            defect => unreachable!("{defect:?} is a defect"),
         }
-    }
-
-    async fn condition(
-        &self,
-        cluster: &Cluster,
-        index: usize,
-        condition: LinkCondition,
-        span: Duration,
-    ) -> Result<(), String> {
-        cluster.proxy.set_around(index, condition);
-        sleep(span).await;
-        cluster.proxy.clear();
-        Ok(())
     }
 
     fn corrupt(&mut self, cluster: &mut Cluster, index: usize) -> Result<(), String> {

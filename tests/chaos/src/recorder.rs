@@ -3,13 +3,14 @@
 use std::fs::File;
 use std::io::{BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use actors::clock;
 
 use crate::checker;
 use crate::history::{Line, Occurrence};
+use crate::progress::Progress;
 
 /// Writer of a history. Clones write to the same file.
 #[derive(Clone)]
@@ -19,6 +20,7 @@ struct Inner {
     began: Instant,
     path: PathBuf,
     file: Mutex<BufWriter<File>>,
+    progress: Mutex<Progress>,
 }
 
 impl Recorder {
@@ -26,15 +28,20 @@ impl Recorder {
     pub(crate) fn create(file: &Path) -> std::io::Result<Self> {
         let (path, file) = (file.to_owned(), Mutex::new(BufWriter::new(File::create(file)?)));
         let began = clock::monotonic();
-        Ok(Self(Arc::new(Inner { began, path, file })))
+        Ok(Self(Arc::new(Inner { began, path, file, progress: Mutex::default() })))
     }
 
     /// Writes one line. The timestamps ascend from line to line.
     pub(crate) fn write(&self, what: Occurrence) {
+        self.progress().follow(&what);
         let mut file = self.0.file.lock().unwrap_or_else(PoisonError::into_inner);
         let at = u64::try_from(self.0.began.elapsed().as_micros()).unwrap_or(u64::MAX);
         let line = serde_json::to_string(&Line { at, what }).expect("plain data has a JSON form");
         writeln!(file, "{line}").expect("the history file is writable");
+    }
+
+    pub(crate) fn progress(&self) -> MutexGuard<'_, Progress> {
+        self.0.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns all lines so far.

@@ -75,6 +75,7 @@ pub(crate) async fn run(plan: &Plan, mut tell: impl FnMut(String)) -> Result<u32
         limits_threads,
         plan.faults.clone(),
     );
+    nemesis.demands_progress = !plan.encrypted;
     let mut cluster = start(plan, rng.next()).await?;
     tell(format!("started {} nodes in {}", plan.nodes, plan.dir.display()));
 

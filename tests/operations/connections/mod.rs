@@ -1,3 +1,4 @@
 //! Connections: certificates, and the relay for calls.
 mod relay;
+mod silent_node;
 mod tls;

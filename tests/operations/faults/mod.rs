@@ -4,6 +4,7 @@ mod cluster_sizes;
 mod damaged_data;
 mod edited_replicas;
 mod edited_settings;
+mod half_dead_nodes;
 mod lost_disk;
 mod mismatched_nodes;
 mod scarce_resources;

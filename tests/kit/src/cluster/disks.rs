@@ -107,7 +107,7 @@ pub async fn slowed<T>(
     done
 }
 
-fn suspend(process: Pid, suspended: bool) {
+pub(super) fn suspend(process: Pid, suspended: bool) {
     let signal = if suspended { Signal::STOP } else { Signal::CONT };
     let _already_ended = kill_process(process, signal);
 }

@@ -4,11 +4,15 @@
 
 pub mod commands;
 pub mod config_edit;
+pub mod defects;
 pub mod disks;
+pub mod faulty_cluster;
+pub mod faulty_disk;
 pub mod offline_fixture;
 pub mod probe;
 mod process;
 mod program;
+pub mod proxy;
 pub mod resource_limits;
 mod shared_cluster;
 pub mod versions;
