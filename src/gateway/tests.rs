@@ -445,20 +445,18 @@ async fn a_user_has_only_so_many_sockets() {
 }
 
 #[tokio::test]
-async fn a_drained_client_is_told_when_to_come_back() {
+async fn a_drained_client_is_told_once_when_to_come_back() {
     let node = node(|_| ());
     let mut client = node.open().await;
     let mut other = node.open().await;
     node.model.tell_all(&Inbound::Drain { wait_ms: 20, elsewhere: None });
     let event = json!({"ev": "goaway", "d": {"reason": "drain", "wait_ms": 20}});
     assert_eq!([client.hear().await, other.hear().await], [event.clone(), event]);
+    let mut late = node.open().await;
     let elsewhere = Some("http://b:1".into());
     node.model.tell_all(&Inbound::Drain { wait_ms: 30, elsewhere });
     let event = json!({"reason": "drain", "wait_ms": 30, "url": "http://b:1"});
-    assert_eq!(
-        [client.hear().await, other.hear().await].map(|e| e["d"].clone()),
-        [event.clone(), event]
-    );
+    assert_eq!(late.hear().await["d"], event);
     client.ask("1", "send", message("c1")).await;
     assert_eq!(client.hear().await["re"], json!("1"));
     assert_eq!(client.closed().await, 4001);

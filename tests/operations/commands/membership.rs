@@ -123,6 +123,8 @@ async fn a_cluster_grows_from_one_node_to_five_and_shrinks_to_another_one() {
     traffic.amid(async { restart(&cluster, "a", "abc") }).await;
     start(&cluster, "b", "ba");
     start(&cluster, "c", "abc");
+    // Otherwise the command asks node b, which takes itself for a founder until it finds node a.
+    cluster.node_ready("a").await;
     begin(&cluster, "add b c").await;
     traffic.amid(async { restart(&cluster, "a", "a") }).await;
     settles(&cluster, "b", "a b c").await;
