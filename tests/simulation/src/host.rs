@@ -196,6 +196,13 @@ impl Actors {
         self.inner().users.insert(id, actor);
     }
 
+    /// Prints the progress of the sessions that the actors of users know.
+    pub(crate) fn explain(&self) {
+        for actor in self.inner().users.values() {
+            eprintln!("  {}: {:?}", actor.user, actor.rules);
+        }
+    }
+
     /// Ends all actors. They refer to this object and would keep it in memory.
     pub(crate) fn end(&self) {
         let (mailboxes, users, messages) = {

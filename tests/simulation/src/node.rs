@@ -75,7 +75,7 @@ pub(crate) struct Node {
     clock: Arc<NodeClock>,
     pub(crate) router: Router,
     worker: WorkerCore,
-    actors: Actors,
+    pub(crate) actors: Actors,
     pub(crate) links: Links,
     pub(crate) drive: Drive,
     pub(crate) vitals: Vitals,

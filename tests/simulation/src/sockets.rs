@@ -19,7 +19,7 @@ const SESSION_TICK: u64 = 200_000;
 
 /// Client connection.
 pub(crate) struct Socket {
-    session: Session,
+    pub(crate) session: Session,
     id: SessionId,
     frames: VecDeque<Frame>,
     pub(crate) events: Inbox<Box<Inbound>>,

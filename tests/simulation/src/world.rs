@@ -487,6 +487,8 @@ impl World {
         for node in self.nodes.iter().flatten() {
             let unfit = node.router.unfit(node.router.me());
             eprintln!("node {}: peers {:?}, unfit {unfit:?}", node.index, node.peers());
+            node.actors.explain();
+            node.sockets.values().for_each(|socket| eprintln!("  {:?}", socket.session));
             for replica in (0..self.env.shards).filter_map(|shard| node.replica(ShardId(shard))) {
                 let shard = replica.shard();
                 let (role, members) = (replica.role(), replica.members());

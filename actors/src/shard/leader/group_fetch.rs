@@ -217,6 +217,10 @@ impl ShardLeader {
             // The question is a repetition of one that still waits, and is answered once.
             return;
         }
+        if self.readers.has_newer(&reader) {
+            // The disk has answered after the end of this attachment.
+            return;
+        }
         if !self.readers.has_room(&reader, entries.len()) {
             return out.push(reader.overloaded());
         }

@@ -82,6 +82,16 @@ impl PendingReaders {
         self.all.contains_key(&id)
     }
 
+    /// Returns whether a later attachment of a page's session waits for a page of its own.
+    pub(super) fn has_newer(&self, reader: &Reader) -> bool {
+        match (reader, self.all.get(&reader.id()).map(|pending| &pending.reader)) {
+            (Reader::Page(_, read, _), Some(Reader::Page(_, pending, _))) => {
+                read.generation < pending.generation
+            }
+            _ => false,
+        }
+    }
+
     /// Returns whether the limits permit another reader that holds this number of entries.
     pub(super) fn has_room(&self, reader: &Reader, entries: usize) -> bool {
         let searches = self.all.values().filter_map(|pending| match &pending.reader {

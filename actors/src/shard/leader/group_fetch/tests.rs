@@ -325,6 +325,17 @@ fn a_session_waits_for_one_page_and_only_while_it_is_there() {
 }
 
 #[test]
+fn a_late_page_of_an_earlier_attachment_displaces_no_newer_one() {
+    let mut bench = Bench::with(&[("club", 9)]);
+    let request = ticket(&bench.read(1, 5, 1, 100_000));
+    bench.read(1, 4, 1, 100_000);
+    let out = bench.answer(request, "club", posts("club", 2..=10), 0);
+    let is_newer =
+        |it: &Output| matches!(it, Output::Connected(_, Input::Page { generation: 5, .. }));
+    assert!(out.iter().any(is_newer));
+}
+
+#[test]
 fn a_detached_session_waits_for_no_page() {
     let mut bench = Bench::with(&[("club", 9)]);
     bench.read(1, 5, 1, 100_000);
