@@ -32,7 +32,7 @@ const UPGRADES_WITHIN: Duration = Duration::from_secs(1);
 /// Time within which the clients of an unfit node leave, however many they are.
 const UNFIT_WITHIN: Duration = Duration::from_secs(10);
 /// Time after which an unfit node sends away the clients that have come meanwhile.
-const UNFIT_EVERY: Duration = Duration::from_secs(3);
+const UNFIT_EVERY: Duration = Duration::from_secs(1);
 
 /// Drain of this node.
 pub(super) struct NodeDrain {

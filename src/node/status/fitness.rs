@@ -17,11 +17,12 @@ impl View {
     /// Adds the reports of all running nodes. The nodes of `view` are in the order of the map.
     pub(super) fn add_fitness(&self, map: &ClusterMap, view: &mut ClusterView) {
         let reports = self.router.fitness();
+        let bad_links = bad_links(&reports);
         for (id, node) in map.nodes.keys().zip(&mut view.nodes) {
-            let is_reached = |(third, report): (&NodeId, &actors::fitness::Report)| {
-                *third != self.me && report.links.contains_key(id)
-            };
-            node.cut_off = node.state == NodeState::Down && reports.iter().any(is_reached);
+            // Only a confirmed fault counts: for a moment, third nodes still report a dead peer.
+            let link = (self.me.min(*id), self.me.max(*id));
+            let is_cut = bad_links.get(&link).is_some_and(|fault| *fault != LinkFault::Congested);
+            node.cut_off = node.state == NodeState::Down && is_cut;
             node.unfit = reports.get(id).and_then(|it| it.unfit).map(|it| described(it, map));
         }
         let link = |((a, b), fault): ((NodeId, NodeId), LinkFault)| BadLinkView {
@@ -29,7 +30,7 @@ impl View {
             fault: fault.label().to_owned(),
             text: fault.text().to_owned(),
         };
-        view.bad_links = bad_links(&reports).into_iter().map(link).collect();
+        view.bad_links = bad_links.into_iter().map(link).collect();
     }
 
     /// Updates the gauges for the fitness of this node, its links and its disk.
