@@ -33,6 +33,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use rookery_client_core::protocol::conversation_id;
 use rookery_client_core::{Client, Fault};
 use rookery_e2ee::{Readers, Rules, Store};
 use tokio::sync::{Notify, mpsc, watch};
@@ -188,6 +189,7 @@ impl Encryption {
     /// # Errors
     /// The client has stopped, or a node has refused a request.
     pub async fn next(&self, conv: &str) -> Result<Next, Fault> {
+        let conv = &conversation_id(conv);
         self.0.wait_until_registered().await;
         let members = self.0.members_of(conv).await?;
         loop {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_client_core::media::MediaError;
-use rookery_client_core::protocol::{Accepted, Fault, Letter, Resume};
+use rookery_client_core::protocol::{Accepted, Fault, Letter, Resume, conversation_id};
 use rookery_e2ee::{Outgoing, Refusal, SavedMessage, Sealed};
 
 use super::{Encryption, EncryptionState, refused};
@@ -32,6 +32,7 @@ impl Encryption {
 
 impl EncryptionState {
     pub(super) async fn send(&self, letter: Letter) -> Result<Accepted, Fault> {
+        let letter = Letter { to: conversation_id(&letter.to), ..letter };
         let cid = letter.cid.clone();
         let ticket = {
             let turn = self.turn_of(&letter.to);

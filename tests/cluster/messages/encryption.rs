@@ -331,6 +331,16 @@ async fn club(cluster: &Cluster, users: [&User; 3]) -> ([Device; 3], String) {
 }
 
 #[tokio::test]
+async fn a_group_is_encrypted_for_its_members_also_if_its_id_lacks_the_prefix() {
+    let cluster = shared().await;
+    let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
+    let cem = cluster.user("cem").await;
+    let ([sender, mut reader, _other], conv) = club(&cluster, [&ann, &bob, &cem]).await;
+    sender.send_to(conv.trim_start_matches("g:"), "hello all").await;
+    assert_eq!(reader.message().await, ("hello all".to_owned(), Protection::Encrypted));
+}
+
+#[tokio::test]
 async fn a_member_with_bad_packages_is_named_and_can_still_write() {
     let cluster = shared().await;
     let (ann, bob, eve) =
