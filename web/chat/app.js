@@ -89,8 +89,12 @@ const chat = openChat({
   seal: {
     close: async (conv, content) => (await encryption()).close(conv, content),
     open: async (message) => (await encryption()).open(message),
+    get ready() {
+      return encryption().then((seal) => seal.ready);
+    },
   },
 });
+chat.on("undone", (_, refusal) => toastError(refusal));
 keepStories(chat);
 watchSessionEnd(chat);
 

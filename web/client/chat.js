@@ -172,6 +172,7 @@ export class Client {
       this.link.set({ ...link, refusal: link.refusal && new Refusal(link.refusal) });
       if (link.state === "live") {
         this.people.watchAll();
+        this.talks.resume();
         this.privacyState.refresh();
       }
     }
@@ -332,7 +333,7 @@ export class Client {
     if (changes.some(({ key }) => key === "settings" || key === "blocked")) this.privacyState.show();
     this.talks.show(changes);
     this.emit("changed", changes);
-    if (changes.some(({ table, row }) => table === "purges" && row)) void this.leader?.purger.run();
+    if (changes.some(({ table, row }) => row && (table === "purges" || row.refusal))) void this.leader?.purger.run();
   }
 
   // Files

@@ -2,6 +2,7 @@
 
 import { purgesAfter } from "./deletion/rules.js";
 import { indexChanges } from "./storage/kind-index.js";
+import { RecentRows } from "./storage/recent-rows.js";
 import { SideStore, isWritten } from "./storage/side-store.js";
 import { WriteQueue } from "./storage/write-queue.js";
 
@@ -31,6 +32,7 @@ import { WriteQueue } from "./storage/write-queue.js";
  * @property {string} [owedBy] Set while a participant lacks the timer: the user who repeats it first.
  * @property {number} [missedAt] Time of the last message that has caused a repetition of the timer.
  * @property {number} [stateAt] Time of the message that has set `state`.
+ * @property {boolean} [isStateOwed] Whether `state` differs from the last message of this device about it.
  * @property {{ by: string, seq: number, at: number }} [joined] Last addition of the user to the group.
  * @property {Past} [past] Positions in earlier eras.
  * @property {number} [pastUnread] Messages that were unread at the end of their era.
@@ -49,11 +51,13 @@ import { WriteQueue } from "./storage/write-queue.js";
  */
 
 /**
- * Row to write, or to delete without `row`. `isOld` marks a message of the history. Only the tab that has asked for it
- * shows it. `conv` names the conversation of a deleted row, if it is to be shown without it. `sent` is the
- * confirmed form of a row that leaves the outbox. `hasOlder`: messages were stored before the first one of `conv`.
+ * Row to write, or to delete without `row`. `isOld` marks a message of the history. Only the tab that has asked for it adds
+ * it to its view, unless it `isMissed`: no page of the nodes may bring it. `conv` names the conversation of a deleted row, if
+ * it is to be shown without it. `sent` is the confirmed form of an own message, and `isLocal` says that this device wrote
+ * it. `hasOlder`: messages were stored before the first one of `conv`.
  *
- * @typedef {{ table: string, key: Key, row?: any, isOld?: boolean, conv?: Conv, sent?: Row, hasOlder?: boolean }} Change
+ * @typedef {{ table: string, key: Key, row?: any, isOld?: boolean, isMissed?: boolean, conv?: Conv, sent?: Row,
+ *   isLocal?: boolean, hasOlder?: boolean }} Change
  */
 
 export class Data {
@@ -63,7 +67,7 @@ export class Data {
    * - `drafts`: unsent text of each conversation.
    * - `replies`: `mid` of the message that the draft of a conversation answers.
    * - `floors`: number `n` for each conversation. All of its messages from there on are stored on this device.
-   * - `self`: `session`, `position`, `log`, `expiring`, `settings`, `blocked`, `clockAhead` and `deletionHints`.
+   * - `self`: `session`, `position`, `log`, `expiring`, `settings`, `blocked`, `clockAhead`, `deletionHints` and `editsChecked`.
    * - `deleted`, `cuts`, `purges`: messages that the user has deleted, by `mid` and by conversation. See `deletion/rules.js`.
    *
    * @type {{ talks: Map<string, TalkRow>, outbox: Map<string, OutboxRow>, people: Map<string, Profile & { at: number, icon?: string }>,
@@ -83,6 +87,7 @@ export class Data {
     cuts: new Map(),
     purges: new Map(),
   };
+  recent = new RecentRows();
   #chat;
   /** Whether rows have changed since `load` began. */
   #hasChanged = false;
@@ -184,8 +189,13 @@ export class Data {
    * @param {Change[]} given
    * @param {AbortSignal} [signal] Gives up the wait.
    */
-  async commit(given, signal) {
-    const changes = [...given, ...purgesAfter(this, given)];
+  commit(given, signal) {
+    const merged = given.map((change) => this.recent.merged(change));
+    return this.recent.during(() => this.#write([...merged, ...purgesAfter(this, merged)], signal));
+  }
+
+  /** @param {Change[]} changes @param {AbortSignal} [signal] */
+  async #write(changes, signal) {
     this.apply(changes);
     const rows = [...changes, ...changes.flatMap(indexChanges)].map(({ table, key, row }) => ({
       table,
@@ -211,6 +221,7 @@ export class Data {
   apply(changes) {
     this.#hasChanged = true;
     this.#set(changes);
+    this.recent.add(changes);
     this.#chat?.changed(changes);
   }
 

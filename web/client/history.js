@@ -2,7 +2,8 @@
 
 import { Deletions } from "./deletion/rules.js";
 import { timerIn } from "./disappearing/timer.js";
-import { isSilent, placeOf, project, timeOf } from "./kinds.js";
+import { isSilent, isUnreadable, placeOf, project, timeOf } from "./kinds.js";
+import { mergedState } from "./lists/settings.js";
 
 /** @import { Calls, Conv, Message } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -40,9 +41,9 @@ export class History {
   get state() {
     const { data, tables } = this.chat;
     let state = data.talk(this.conv).state ?? { seq: 0 };
-    for (const { kind, body } of tables.outbox.values()) {
-      const next = kind === ".state" && JSON.parse(body ?? "");
-      if (next?.conv === this.conv) state = next;
+    for (const { kind, body, client, refusal } of tables.outbox.values()) {
+      const next = kind === ".state" && !refusal && JSON.parse(body ?? "");
+      if (next?.conv === this.conv) state = mergedState(state, next, client?.changed);
     }
     return state;
   }
@@ -66,7 +67,7 @@ export class History {
   /** @param {Row} row @returns {Message} */
   project(row) {
     const unsent = [...this.chat.tables.outbox.values()].filter(
-      (note) => row.mid && note.reply_to === row.mid && isSilent(note),
+      (note) => row.mid && note.reply_to === row.mid && isSilent(note) && !note.refusal,
     );
     return project(row, [...this.notesOf(row), ...unsent], this.context);
   }
@@ -78,8 +79,9 @@ export class History {
 
   /** Adds a silent message. @param {Row} note */
   note(note) {
-    const target = note.reply_to;
-    this.#notes.set(target, (this.#notes.get(target) ?? new Map()).set(note.mid, note));
+    const notes = this.#notes.get(note.reply_to) ?? new Map();
+    // An older read can end after the decryption.
+    if (!isUnreadable(note) || !notes.has(note.mid)) this.#notes.set(note.reply_to, notes.set(note.mid, note));
   }
 
   /**
@@ -160,8 +162,9 @@ export class History {
   async fetch(range) {
     const { conv, chat } = this;
     const { data } = chat;
-    const page = await chat.call("GET /v1/conversations/{conv}/messages", { conv, ...range });
-    return this.storePage(range, page, data);
+    return data.recent.during(async () =>
+      this.storePage(range, await chat.call("GET /v1/conversations/{conv}/messages", { conv, ...range }), data),
+    );
   }
 
   /**

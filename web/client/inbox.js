@@ -5,14 +5,17 @@ import { TIMER, readTimer, replaces, timerIn } from "./disappearing/timer.js";
 import {
   isBefore,
   isBlocked,
+  isErasable,
   isSameEra,
   isSilent,
   isUnencrypted,
   isValidEdit,
   placeOf,
+  stripped,
   timeOf,
   timeText,
 } from "./kinds.js";
+import { isSameState, mergedState } from "./lists/settings.js";
 
 /** @import { Conv, Key } from "./rookery.js" */
 /** @import { Change, Data, TalkRow } from "./data.js" */
@@ -21,21 +24,6 @@ import {
 
 /** Time between two repetitions of a timer for senders who do not follow it, in milliseconds. */
 const REPEAT_EVERY = 600_000;
-
-/** Returns a message without its content. By `ttl_s`, a message that has disappeared differs from a deleted one. @param {Row} row @returns {Row} */
-const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s }) => ({
-  conv,
-  mid,
-  n,
-  seq,
-  era,
-  at,
-  from,
-  cid,
-  key,
-  ttl_s,
-  erased: true,
-});
 
 /** Returns the number of unread messages. @param {TalkRow} talk */
 export const unreadOf = ({ unread, recent, pastUnread = 0 }) => unread + recent.length + pastUnread;
@@ -97,7 +85,7 @@ export class Inbox {
       const row = { ...(written ?? d), mid, seq, at, n, era, from: me, sealed: undefined, refusal: undefined };
       const sent = d.erased ? stripped(row) : row;
       // This event can overtake the reply to `send`, and a silent message may leave no other row.
-      this.#changes.set(`outbox ${cid}`, { table: "outbox", key: cid, sent });
+      this.#changes.set(`outbox ${cid}`, { table: "outbox", key: cid, sent, isLocal: !!written });
       return this.message(sent);
     }
     if (ev === "receipt") {
@@ -111,8 +99,8 @@ export class Inbox {
       const message = "nobody fetched this message in time";
       const gone = (/** @type {Row} */ old) =>
         ev === "erased" ? stripped(old) : { ...old, refusal: { code: "gone", reasonCode: "not_fetched", message } };
-      // Nobody can hide the change of a setting.
-      if (row && row.kind !== TIMER && !row.change) this.put("messages", [conv, placeOf(row)], gone(row));
+      if (row && isErasable(row)) this.put("messages", [conv, placeOf(row)], gone(row));
+      if (ev === "erased" && isErasable(row ?? d)) this.purge(conv, mid, "erased");
       const talk = this.talk(conv);
       if (talk.last && talk.last.mid === mid) talk.last = gone(talk.last);
     } else return ev === "none";
@@ -225,9 +213,9 @@ export class Inbox {
     this.purge(conv);
   }
 
-  /** Asks for the removal of one deleted message, or of all. @param {Conv} conv @param {string} [mid] */
-  purge(conv, mid) {
-    const { table, key, row } = purgeRow(conv, mid);
+  /** Asks for a removal from the storage. @param {Parameters<typeof purgeRow>} given */
+  purge(...given) {
+    const { table, key, row } = purgeRow(...given);
     this.put(table, key, row);
   }
 
@@ -258,13 +246,19 @@ export class Inbox {
   }
 
   /** Settings of a conversation, which the user's devices send to each other. @param {Row} row */
-  #state({ seq, at, body = "" }) {
+  #state({ seq, at, cid = "", client, body = "" }) {
     const { conv, ...state } = JSON.parse(body);
     const talk = this.talk(conv);
     const known = talk.state?.seq;
     // Settings of an earlier era have no number.
-    const isOutdated = known === 0 ? at < (talk.stateAt ?? 0) : (known ?? 0) > seq;
-    if (!isOutdated) Object.assign(talk, { state: { ...state, seq }, stateAt: at });
+    const isOutdated = known === 0 ? at < (talk.stateAt ?? 0) : (known ?? 0) >= seq;
+    if (!isOutdated) {
+      // A sender that has seen the present settings knows all fields.
+      const isConcurrent = talk.state && client?.base < (talk.stateAt ?? 0);
+      const merged = mergedState(talk.state ?? {}, state, isConcurrent && client?.changed);
+      const isStateOwed = (this.#data.tables.outbox.has(cid) && !isSameState(state, merged)) || undefined;
+      Object.assign(talk, { state: { ...merged, seq }, stateAt: at, isStateOwed });
+    }
     const timer = readTimer(state.timer, at);
     // The user's password is enough to write these notes.
     if (timer && (!talk.timer || talk.timer.isCopy) && replaces(conv, timer, talk.timer))

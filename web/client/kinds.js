@@ -1,7 +1,7 @@
 // Kinds: the message that the user sees, computed from its stored row and the silent messages about it. And the message
 // that a node gets, computed from a draft.
 
-import { timerIn } from "./disappearing/timer.js";
+import { TIMER, timerIn } from "./disappearing/timer.js";
 import { Refusal } from "./http.js";
 
 /** @import { Conv, Draft, Events, LinkPreview, Message } from "./rookery.js" */
@@ -60,6 +60,9 @@ export const UNSENT = 1e15;
 /** Kind of the silent message that pins or unpins another one. */
 export const PIN = ".pin";
 
+/** Returns the full id of a conversation. Nodes also accept the id of a group without `g:`. @param {string} id */
+export const conversationId = (id) => /** @type {Conv} */ (/^[\dA-Z]{22}$/.test(id) ? `g:${id}` : id);
+
 /** Returns the key of a message, which stays the same from the first moment on. @param {Row} row */
 export const keyOf = (row) => row.key ?? row.cid ?? row.mid ?? "";
 
@@ -108,14 +111,39 @@ export const timeText = (at) =>
  */
 export const isSilent = ({ kind, read }) => kind?.[0] === "." || read !== undefined;
 
+/** Whether a row of the outbox changes a message or the settings of a conversation. @param {Row} row */
+export const isChange = (row) => row.kind === ".state" || (isSilent(row) && !!row.reply_to);
+
+/** Whether a row waits for its content. @param {Row} row */
+export const isUnreadable = ({ kind }) => kind === "mls" || kind === ".mls";
+
+/** Whether an erasure counts for a row. Nobody can hide the change of a setting. @param {Row} row */
+export const isErasable = ({ kind, change }) => kind !== TIMER && !change;
+
+/** Returns a message without its content. By `ttl_s`, a message that has disappeared differs from a deleted one. @param {Row} row @returns {Row} */
+export const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s }) => ({
+  conv,
+  mid,
+  n,
+  seq,
+  era,
+  at,
+  from,
+  cid,
+  key,
+  ttl_s,
+  erased: true,
+});
+
 /** Whether a blocked user has written a row in a group. @param {Row} row @param {{ blocked?: readonly string[] }} context */
 export const isBlocked = ({ conv, from }, { blocked }) => conv[0] === "g" && !!blocked?.includes(from);
 
 /** Whether a message has the mark for clear text in an encrypted conversation. @param {{ client?: any }} message */
 export const isUnencrypted = ({ client }) => !!client?.unencrypted;
 
-/** Whether an edit counts: it is from the author, and clear text replaces no encrypted text. @param {Row} edit @param {Row} row */
-export const isValidEdit = (edit, row) => edit.from === row.from && (!isUnencrypted(edit) || isUnencrypted(row));
+/** Whether an edit counts: it is from the author, its message is not erased, and clear text replaces no encrypted text. @param {Row} edit @param {Row} row */
+export const isValidEdit = (edit, row) =>
+  edit.from === row.from && !row.erased && (!isUnencrypted(edit) || isUnencrypted(row));
 
 /**
  * Returns whether a message belongs before another one of the same conversation. Both sides see the same order.

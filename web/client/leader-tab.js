@@ -7,6 +7,7 @@ import { TimerKeeper } from "./disappearing/timer-keeper.js";
 import { beginEra, overdueErasures, repeatedRow } from "./eras.js";
 import { Refusal, offline } from "./http.js";
 import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
+import { completeStates } from "./message-actions.js";
 import { loadConversations } from "./sign-in.js";
 
 /** @import { Client } from "./chat.js" */
@@ -70,6 +71,7 @@ export class Leader {
     this.#data = chat.data;
     this.#timers = new TimerKeeper(chat);
     this.purger = new Purger(chat, this.#end.signal);
+    this.purger.checkEdits();
     void this.purger.run();
     chat.nodes.listeners.add(this.#shareNodes);
     this.#start();
@@ -250,7 +252,7 @@ export class Leader {
     if (this.#isBusy) return;
     this.#isBusy = true;
     try {
-      while (this.#queue.length && !this.#isOver) await this.#storeBatch();
+      while (this.#queue.length && !this.#isOver) await this.#data.recent.during(() => this.#storeBatch());
       if (this.#isLost && !this.#isOver) await this.#changeLog();
     } catch (error) {
       console.warn("rookery: cannot store received events:", error);
@@ -322,6 +324,8 @@ export class Leader {
       void this.purger.run();
     } else if (state === "live")
       this.#timers.check(inbox.changes.flatMap(({ table, row }) => (table === "talks" ? row.conv : [])));
+    if (isCaughtUp || (state === "live" && received.some(({ d }) => d?.conv === `u:${chat.user}`)))
+      completeStates(chat);
   }
 
   async #changeLog() {

@@ -25,6 +25,14 @@ const REVOKED = {
   message: "this device was logged out; sign in again",
 };
 
+/** Reads the store of an application. Going on without it would make this a new device, with new keys. @param {Data} data */
+async function loadOwn(data) {
+  await data.load().catch((error) => {
+    throw new Refusal({ ...REASON, message: `the option \`store\` cannot be read: ${error?.message ?? error}` });
+  });
+  return data;
+}
+
 export class Lifecycle {
   #chat;
   #closing = new AbortController();
@@ -163,7 +171,7 @@ export class Lifecycle {
   }
 
   /**
-   * Reads the stored data. If that fails, returns empty data in memory, with the reason.
+   * Reads the stored data. If the browser fails to, returns empty data in memory, with the reason.
    *
    * @param {string} name Name of the database.
    * @param {Session} session
@@ -172,14 +180,13 @@ export class Lifecycle {
   async #loadData(name, session) {
     const chat = this.#chat;
     const { store } = chat.options;
+    if (store) return { data: await loadOwn(new Data(store, chat)) };
     /** @type {Data} */
-    const data = store
-      ? new Data(store, chat)
-      : new Data(
-          indexedDbStore(name, () => this.#checkStore(data)),
-          chat,
-          new SideStore(name),
-        );
+    const data = new Data(
+      indexedDbStore(name, () => this.#checkStore(data)),
+      chat,
+      new SideStore(name),
+    );
     const loading = data.load();
     const timeout = new Promise((_, reject) => {
       AbortSignal.timeout(STORE_WAIT).onabort = reject;

@@ -99,9 +99,9 @@ export class Answers {
     });
   }
 
-  /** Handles an answer. Only the first one counts. @param {unknown} key @param {{ ok?: any, err?: Fault }} answer */
+  /** Handles an answer. Only the first one counts. Returns whether a caller has waited. @param {unknown} key @param {{ ok?: any, err?: Fault }} answer */
   settle(key, answer) {
     this.#pending.get(key)?.(answer);
-    this.#pending.delete(key);
+    return this.#pending.delete(key);
   }
 }

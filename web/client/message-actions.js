@@ -2,8 +2,10 @@
 
 import { Deletions } from "./deletion/rules.js";
 import { newCid } from "./kinds.js";
+import { changedStars } from "./lists/settings.js";
 
 /** @import { Conversation, Message } from "./rookery.js" */
+/** @import { Client } from "./chat.js" */
 /** @import { Timer } from "./disappearing/timer.js" */
 /** @import { History } from "./history.js" */
 /** @import { Row } from "./kinds.js" */
@@ -125,12 +127,29 @@ export async function changeSettings(talk, { mutedUntil, markedUnread, ...state 
   });
 }
 
-/** @param {Talk} talk @param {object} changes */
+/** Changes some settings on all devices of the user. @param {Talk} talk @param {Record<string, unknown>} changes */
 export async function setState(talk, changes) {
-  const { chat, conv } = talk;
-  await chat.ready;
-  const { seq, ...state } = talk.state;
-  await chat.talk(`u:${chat.user}`).post({ kind: ".state", body: JSON.stringify({ conv, ...state, ...changes }) });
+  await talk.chat.ready;
+  const names = Object.keys(changes).flatMap((name) => (name === "starred" ? changedStars(talk.state, changes) : name));
+  await sendState(talk, { ...talk.state, ...changes }, names);
+}
+
+/** @param {Talk} talk @param {Talk["state"]} state @param {string[]} changed */
+function sendState({ chat, conv }, { seq, ...state }, changed) {
+  const client = { base: chat.data.talk(conv).stateAt ?? 0, changed };
+  return chat.talk(`u:${chat.user}`).post({ kind: ".state", body: JSON.stringify({ conv, ...state }), client });
+}
+
+/** Sends merged settings again, for new devices and earlier releases: these take the newest message whole. @param {Client} chat */
+export function completeStates(chat) {
+  for (const { isStateOwed, ...row } of [...chat.tables.talks.values()]) {
+    if (!isStateOwed) continue;
+    const talk = chat.talk(row.conv);
+    sendState(talk, talk.state, []).catch((/** @type {unknown} */ error) =>
+      console.warn("rookery: cannot send the merged settings:", error),
+    );
+    void chat.data.commit([{ table: "talks", key: row.conv, row }]);
+  }
 }
 
 /** @param {Talk} talk @param {Message} message */

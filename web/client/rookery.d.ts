@@ -54,7 +54,7 @@ export interface ChatOptions {
   label?: string;
   /**
    * Local storage. Default: IndexedDB where it exists, else memory. A store holds one user, and the login of another user
-   * empties it. So give each user a store of their own.
+   * empties it. So give each user a store of their own. If it cannot be read, the chat is `signed-out` with `no_storage`.
    */
   store?: Store;
   /** Encrypts and decrypts the content of messages. Without it, the content is sent as it is. */
@@ -170,6 +170,11 @@ export interface Chat {
   on(event: "signal", listener: (signal: Events["signal"]) => void): () => void;
   /** `delayed`: a limit has refused a message, which waits and is repeated. All tabs get this event. */
   on(event: "delayed", listener: (conv: Conv, refusal: Refusal) => void): () => void;
+  /**
+   * `undone`: an edit, a reaction, a vote, a pin or a setting was refused, and is undone. The tab that has made the change gets a
+   * rejected promise instead, unless it was reloaded since.
+   */
+  on(event: "undone", listener: (conv: Conv, refusal: Refusal) => void): () => void;
   /** `other`: an event unknown to this version, or the refusal of a request that expects no answer. */
   on(event: "other", listener: (frame: unknown) => void): () => void;
 

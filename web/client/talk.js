@@ -1,4 +1,6 @@
 // Talk: the messages of one conversation that are loaded, and the user's actions in it.
+//
+// The view is the result of its reads, followed by all changes since their start. Both reach it through `insert`.
 
 import { clear, deleteMessage } from "./deletion/actions.js";
 import { Deletions } from "./deletion/rules.js";
@@ -47,6 +49,8 @@ export class Talk extends History {
   /** Number of messages to load before any is shown. With a part of the unread ones, `firstUnread` would be wrong. */
   #awaited = 0;
   #isOpen = false;
+  /** Whether a failure has ended the first load. The view follows all changes nevertheless. */
+  #isPartial = false;
   /** @type {Promise<unknown>} */
   loading = Promise.resolve();
   #typedAt = 0;
@@ -83,8 +87,9 @@ export class Talk extends History {
 
   /** @param {boolean} isWatched */
   #open(isWatched) {
-    if (!this.#isOpen) {
+    if (!this.#isOpen || this.#isPartial) {
       this.#isOpen = true;
+      this.#isPartial = false;
       this.loading = this.#load();
     } else if (isWatched) {
       this.#lineAfter = this.#talk.readUpTo;
@@ -103,11 +108,16 @@ export class Talk extends History {
       while (this.entries.length < wanted && (await this.#earlier(wanted - this.entries.length)));
     } catch {
       // Without a connection, the stored part is shown.
-      this.#isOpen = false;
+      this.#isPartial = true;
     }
     this.#awaited = 0;
     this.#show();
     this.#lineAfter = Infinity;
+  }
+
+  /** Loads the messages that a failure has left out. */
+  resume() {
+    if (this.#isPartial && this.messages.isWatched) this.#open(false);
   }
 
   async earlier(count = PAGE) {
@@ -118,12 +128,16 @@ export class Talk extends History {
 
   /** @param {number} count */
   async #earlier(count) {
+    const { data } = this.chat;
     const [first] = this.entries;
-    const rows = await this.rowsBefore(first?.row, count);
-    const hasNew = rows.some(({ mid }) => !this.known.has(mid));
-    this.insert(rows);
-    // An admin can share messages whose times contradict their order. The same rows would then return for ever.
-    return hasNew || (rows.length > 0 && this.entries[0] !== first);
+    return data.recent.during(async () => {
+      const rows = await this.rowsBefore(first?.row, count);
+      if (data !== this.chat.data) return false;
+      const hasNew = rows.some(({ mid }) => !this.known.has(mid));
+      this.insert(rows);
+      // An admin can share messages whose times contradict their order. The same rows would then return for ever.
+      return hasNew || (rows.length > 0 && this.entries[0] !== first);
+    });
   }
 
   /** @param {string} mid */
@@ -133,13 +147,35 @@ export class Talk extends History {
 
   /** @param {Message} message */
   around(message) {
-    return actions.loadAround(this, message);
+    return this.chat.data.recent.during(() => actions.loadAround(this, message));
   }
 
   // Showing
 
+  /**
+   * Shows the result of a read, and then the changes that concern the loaded part.
+   *
+   * @param {Row[]} read The caller runs in `RecentRows.during` since before that read. @param {Change[]} [changes]
+   */
+  insert(read, changes = this.chat.data.recent.changes) {
+    this.#place(read);
+    /** @type {Row[]} */
+    const rows = [];
+    const first = this.entries[0]?.row;
+    for (const { table, row, isOld, isMissed } of changes) {
+      if (row?.conv !== this.conv) continue;
+      if (table === "notes") this.note(row);
+      this.#refresh(row.reply_to);
+      if (table !== "messages") continue;
+      const isInside = isOld ? isMissed && first && isBefore(first, row) : !first || !isOlder(row, first);
+      if (isInside || this.known.has(row.mid)) rows.push(row);
+    }
+    this.#place(rows);
+    this.#show();
+  }
+
   /** Adds messages in their places, or replaces them. @param {Row[]} rows */
-  insert(rows) {
+  #place(rows) {
     const entries = [];
     const deletions = new Deletions(this.chat.data);
     for (const row of rows) {
@@ -152,7 +188,6 @@ export class Talk extends History {
       }
     }
     if (entries.length) this.entries = this.entries.concat(entries).sort((a, b) => (isBefore(a.row, b.row) ? -1 : 1));
-    this.#show();
   }
 
   /** Shows all messages, and hides those whose time is over. */
@@ -248,23 +283,8 @@ export class Talk extends History {
     if (changes.every(({ table }) => table === "drafts")) return;
     this.#pins.changed(changes);
     if (this.timer.isWatched) this.#showTimer();
-    const hasDeletions = changes.some(({ table, row }) => table === "purges" && row);
-    if (hasDeletions) this.#dropDeleted();
-    // Without a connection, a conversation shows its stored part before it is open.
-    if (hasDeletions && !this.#isOpen) this.#show();
     if (!this.#isOpen) return;
-    /** @type {Row[]} */
-    const rows = [];
-    const [first] = this.entries;
-    for (const { table, row, isOld } of changes) {
-      if (row?.conv !== this.conv) continue;
-      if (table === "messages" && !isOld && (!first || this.known.has(row.mid) || !isOlder(row, first.row)))
-        rows.push(row);
-      // Shared messages can fill the time between two memberships.
-      else if (table === "messages" && first && sharedBy(row) && isBefore(first.row, row)) rows.push(row);
-      if (table === "notes") this.note(row);
-      this.#refresh(row.reply_to);
-    }
+    if (changes.some(({ table, row }) => table === "purges" && row && !row.cause)) this.#dropDeleted();
     const { context } = this;
     const isAllNew = changes.some(({ key }) => key === "clockAhead" || key === "blocked");
     for (const entry of this.entries) {
@@ -272,9 +292,9 @@ export class Talk extends History {
       if (isAllNew || item?.state !== stateOf(row, context) || item.starred !== isStarred(row, context))
         entry.item = undefined;
     }
-    this.insert(rows);
-    if (changes.some(({ hasOlder }) => hasOlder))
-      this.earlier().catch((error) => console.warn("rookery: cannot show shared messages:", error));
+    this.insert([], changes);
+    if (changes.some(({ hasOlder, isMissed }) => hasOlder || (isMissed && !this.entries.length)))
+      this.earlier().catch((error) => console.warn("rookery: cannot show earlier messages:", error));
   }
 
   /** Another user is typing, or has stopped. @param {string} user @param {boolean} on */
@@ -298,7 +318,7 @@ export class Talk extends History {
     this.entries = [];
     this.known.clear();
     this.gaps.clear();
-    this.#isOpen = false;
+    this.#isOpen = this.#isPartial = false;
     this.messages.set([]);
     this.timer.set(undefined);
     if (this.timer.isWatched) void this.chat.ready.then(() => this.#showTimer());

@@ -2,7 +2,8 @@
 
 import { Deletions } from "./deletion/rules.js";
 import { GroupTalk } from "./groups.js";
-import { UNSENT } from "./kinds.js";
+import { Refusal } from "./http.js";
+import { UNSENT, conversationId, isChange } from "./kinds.js";
 import { Answers } from "./live.js";
 import { Talk } from "./talk.js";
 
@@ -26,8 +27,9 @@ export class Talks {
     this.#chat = chat;
   }
 
-  /** Returns the same object for a conversation each time. @param {Conv} conv */
-  get(conv) {
+  /** Returns the same object for a conversation each time. @param {string} id */
+  get(id) {
+    const conv = conversationId(id);
     const talk = this.#talks.get(conv) ?? new (conv[0] === "g" ? GroupTalk : Talk)(this.#chat, conv);
     this.#talks.set(conv, talk);
     return talk;
@@ -52,7 +54,9 @@ export class Talks {
       else if (conv) convs.add(conv);
       if (table === "messages" && row) this.get(row.conv).setTyping(row.from, false);
       if (sent?.cid && (sent.refusal || sent.seq < UNSENT)) {
-        this.#sends.settle(sent.cid, { err: sent.refusal, ok: this.get(sent.conv).project(sent) });
+        const isAwaited = this.#sends.settle(sent.cid, { err: sent.refusal, ok: this.get(sent.conv).project(sent) });
+        if (!isAwaited && sent.refusal && isChange(sent))
+          this.#chat.emit("undone", sent.conv, new Refusal(sent.refusal));
       }
     }
     // One conversation holds the settings of all others.
@@ -73,6 +77,11 @@ export class Talks {
       const isWanted = item && (!chat.list.isQuiet(item) || message.mentions.includes(chat.user));
       if (!isRead && isWanted) chat.emit("message", message, talk);
     }, NOTICE_AFTER);
+  }
+
+  /** Completes the conversations that were opened without a connection. */
+  resume() {
+    for (const talk of this.#talks.values()) talk.resume();
   }
 
   /** Forgets all loaded messages. */

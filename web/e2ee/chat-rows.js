@@ -12,6 +12,7 @@ import {
   timeOf,
   previewIn,
 } from "../client/kinds.js";
+import { forgetContent } from "./content-copies.js";
 import { withRetry } from "./device-directory.js";
 import { isInternal } from "./earlier-messages/rules.js";
 
@@ -21,6 +22,7 @@ import { isInternal } from "./earlier-messages/rules.js";
 /** @import { Row } from "../client/kinds.js" */
 /** @import { Content } from "./content-copies.js" */
 /** @import { Earlier } from "./earlier-messages/rules.js" */
+/** @import { Vault } from "./vault.js" */
 /** Place of a message in the data of the chat. @typedef {Pick<Row, "conv" | "mid" | "kind" | "reply_to">} Place */
 
 /** Number of rows that are read at once. */
@@ -182,9 +184,28 @@ export async function readableContent(chat, place) {
   const row = await storedRow(chat, place);
   const { kind = "", body = "" } = row ?? {};
   // A shared row, or one without encryption, could be a forged one.
-  return row && !row.erased && !isUnencrypted(row) && !sharedBy(row) && kind && !isInternal(kind)
+  return row && !row.erased && !row.change && !isUnencrypted(row) && !sharedBy(row) && kind && !isInternal(kind)
     ? { kind, body, ...previewIn(row) }
     : undefined;
+}
+
+/**
+ * Runs a task that reads rows and writes them again, so that it undoes no change of that time. Older libraries lack this guard.
+ *
+ * @template T @param {Client} chat @param {() => Promise<T>} task
+ */
+export const withRecentRows = ({ data }, task) => data.recent?.during(task) ?? task();
+
+/** Carries out an erasure whose event this device has missed. @param {Client} chat @param {Vault} vault @param {Row} row */
+export async function erase(chat, vault, row) {
+  const { conv, mid = "" } = row;
+  const { data } = chat;
+  await forgetContent(vault, mid);
+  // After a logout, the chat can have the data of another user.
+  if (data !== chat.data) return;
+  const inbox = chat.inbox();
+  inbox.add({ ev: "erased", d: { conv, mid } }, row);
+  await data.commit(inbox.changes);
 }
 
 /**
@@ -202,9 +223,11 @@ export async function show({ data }, found) {
     if (deletions.has(row)) continue;
     const isNote = isSilent(row) && !timerIn(row);
     if (isNote && !row.reply_to) continue;
-    // The user sees a new one when scrolling there.
+    // The user sees a new one before the loaded part when scrolling there.
     changes.push(
-      isNote ? { table: "notes", key: noteIn(row), row } : { table: "messages", key: placeIn(row), row, isOld: isNew },
+      isNote
+        ? { table: "notes", key: noteIn(row), row }
+        : { table: "messages", key: placeIn(row), row, isOld: isNew, isMissed: isNew },
     );
     const talk = talks.get(row.conv) ?? data.talk(row.conv);
     const next = newest(talk, row);

@@ -5,22 +5,18 @@
 export class EncryptedConversations {
   #vault;
   #prefix;
-  #hasStore;
 
   /**
    * @param {Vault} vault
-   * @param {{ name?: string, hasStore?: boolean }} [options] `name`: name of a second record in `localStorage`, which survives
-   *   the loss of the keys. `hasStore`: false if this program has no place for keys, so that it cannot have encrypted.
+   * @param {string} [name] Name of a second record in `localStorage`, which survives the loss of the keys.
    */
-  constructor(vault, { name, hasStore = true } = {}) {
+  constructor(vault, name) {
     this.#vault = vault;
     this.#prefix = name && `${name} encrypted `;
-    this.#hasStore = hasStore;
   }
 
   /** Whether a conversation is encrypted. Also true if the record cannot be read. @param {string} conv */
   async has(conv) {
-    if (!this.#hasStore) return false;
     if (this.#withCopy((storage, prefix) => storage.getItem(prefix + conv))) return true;
     try {
       return !!(await this.#vault.get("conversations", conv));

@@ -45,13 +45,15 @@ export class Outbound {
   #conversations;
   #packages;
   #delayed;
+  #neverClearText;
 
   /**
    * @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Readers} readers
    * @param {Invitations} invitations @param {EncryptedConversations} conversations
-   * @param {(conv: Conv, fault: Fault) => void} delayed Called when a limit makes the messages of a conversation wait.
+   * @param {{ neverClearText?: boolean, delayed: (conv: Conv, fault: Fault) => void }} options `delayed` is called when a limit
+   *   makes the messages of a conversation wait.
    */
-  constructor(device, vault, directory, readers, invitations, conversations, delayed) {
+  constructor(device, vault, directory, readers, invitations, conversations, { neverClearText, delayed }) {
     this.#device = device;
     this.#vault = vault;
     this.#directory = directory;
@@ -59,6 +61,7 @@ export class Outbound {
     this.#invitations = invitations;
     this.#conversations = conversations;
     this.#delayed = delayed;
+    this.#neverClearText = neverClearText;
     this.#packages = new Packages(device, vault, directory);
   }
 
@@ -102,12 +105,20 @@ export class Outbound {
     });
   }
 
+  /** Whether a conversation stays clear text while it cannot be encrypted. All messages pass this gate. @param {Conv} conv */
+  async allowsClearText(conv) {
+    const { state, reasonCode } = this.#device.state.peek();
+    const hasFailed = state === "failed" && !this.#device.isUnsupported && reasonCode !== "seal_cluster_too_old";
+    return !this.#neverClearText && !hasFailed && !(await this.#conversations.has(conv));
+  }
+
   /** Returns the readers. Undefined if the message is sent as it is. @param {Conv} conv @param {number} [maxAge] */
   async #check(conv, maxAge) {
     const audience = await this.#readers.of(conv, maxAge, !!maxAge);
     const { reason, reasonCode, isOpen, isForSome, held } = audience;
-    if (isOpen && !(await this.#conversations.has(conv))) return;
-    if (reason && !isForSome) throw Object.assign(new SealError(reasonCode, reason), { isDowngrade: isOpen });
+    if (isOpen && (await this.allowsClearText(conv))) return;
+    if (reason && !isForSome)
+      throw Object.assign(new SealError(reasonCode, reason), { isDowngrade: isOpen && !this.#neverClearText });
     await this.#conversations.add(conv);
     if (held.length)
       throw new SealError(

@@ -48,6 +48,8 @@ export class OwnDevice {
   #timer;
   /** Whether the user has signed out, or the page closes. */
   isOver = false;
+  /** Whether the browser or the address lacks the cryptography, so that this device can never have keys. */
+  isUnsupported = !globalThis.crypto?.subtle;
   /** @type {Promise<void> | undefined} */
   #looking;
   /** Whether this tab compares the device with the chain from time to time. Only one tab does. */
@@ -92,7 +94,7 @@ export class OwnDevice {
   /** Loads the keys, or creates them. */
   async #start() {
     try {
-      if (!globalThis.crypto?.subtle) throw new Error("the page needs an address with https");
+      if (this.isUnsupported) throw new Error("the page needs an address with https");
       this.keys = await this.#loadKeys();
       await this.show();
       this.#vault.alone("device", async () => {
@@ -124,7 +126,11 @@ export class OwnDevice {
     return this.#vault.locked(async () => {
       const stored = await this.#vault.get("self", "keys");
       if (stored?.device === this.device && !(isRenewal && stored.publicKey === this.keys.publicKey)) return stored;
-      const row = { ...(await createKeys()), device: this.device };
+      const keys = await createKeys().catch((error) => {
+        this.isUnsupported = true;
+        throw error;
+      });
+      const row = { ...keys, device: this.device };
       // Key packages contain the key of the device.
       const packages = (await this.#vault.all("packages")).map(({ ref }) => ({ table: "packages", key: ref }));
       await this.#vault.write([{ table: "self", key: "keys", row }, ...packages]);

@@ -9,7 +9,8 @@ import type { Chat, Conv, Live, Login, ReasonCode, Seal, Store } from "../client
 /**
  * Starts the encryption for the signed-in user, also after a later login. Keys are kept in `store`. Default: a database
  * of their own in IndexedDB, which all tabs share. It is deleted only together with the data of the chat. A chat that has
- * its data only in memory has its keys there, too.
+ * its data only in memory has its keys there, too. Outside a browser, `store` is needed, and must not be that of the chat.
+ * Without a usable store, the device is `failed`, and all messages are refused.
  */
 export function openSeal(chat: Chat, store?: Store, options?: SealOptions): Encryption;
 
@@ -55,6 +56,11 @@ export interface SealOptions {
    * everybody can read its messages. Never take this answer from a node.
    */
   isPublic?(user: string): boolean;
+  /**
+   * Refuses a message that cannot be encrypted, also in a conversation that was never encrypted. A group is encrypted for its
+   * members with keys, if it has others than the user. Requests for approval (`.device`) and hints about spare keys (`.spare`) stay clear text.
+   */
+  neverClearText?: boolean;
   /** Settings of the application for the backup, as JSON values. `get` returns undefined for the default. Only then `set` is called. */
   settings?: Record<string, { get(): unknown; set(value: any): unknown }>;
 }

@@ -13,10 +13,9 @@
 //
 // `encrypted-conversations.js` forbids a return to clear text, and `clear-text-marks.js` marks clear text that arrives anyway.
 
-import { indexedDbStore } from "../client/data.js";
 import { DELETE } from "../client/deletion/rules.js";
+import { conversationId } from "../client/kinds.js";
 import { live } from "../client/live.js";
-import { memoryStore } from "../client/memory-store.js";
 import { Backup } from "./backup/backup.js";
 import { BACKUP } from "./backup/keys.js";
 import { Marks } from "./clear-text-marks.js";
@@ -31,6 +30,7 @@ import { SETTING } from "./group-history/rules.js";
 import { Inbound } from "./inbound.js";
 import { Invitations } from "./invitation-files.js";
 import { queue } from "./concurrency-limit.js";
+import { SHARED_STORE, keyStoreOf } from "./key-store.js";
 import { ANSWER, LinkProofs } from "./link-proofs.js";
 import { Outbound } from "./outbound.js";
 import { OwnDevice, REQUEST } from "./own-device.js";
@@ -54,36 +54,23 @@ const OPENED = 60_000;
 /** Time in which several changes are shown together. */
 const SHOW_AFTER = 100;
 
-/**
- * Returns a store in memory if the chat in a browser has its data there. That chat is another device, whose keys would replace
- * the stored ones. The chat decides: a second test of the database could have another result.
- *
- * @param {Client} chat
- */
-function temporaryStore({ data }) {
-  const isBrowser = "indexedDB" in globalThis || "document" in globalThis;
-  return isBrowser && "isTemporary" in (data.store ?? {}) ? memoryStore() : undefined;
-}
-
 /** Parts for one signed-in user. */
 class Session {
   /**
-   * @param {Client} chat @param {{ user: string, device: string }} me @param {Store | undefined} store
+   * @param {Client} chat @param {{ user: string, device: string }} me @param {Store | undefined} given
    * @param {() => void} changed @param {seal.SealOptions} options
    */
-  constructor(chat, { user, device }, store, changed, { isPublic, settings }) {
+  constructor(chat, { user, device }, given, changed, { isPublic, neverClearText, settings }) {
     const name = `${chat.name} ${user} seal`;
+    const { store, sharedAs } = keyStoreOf(chat, name, given);
     this.vault = new Vault(
-      store ?? indexedDbStore(name),
-      store ? undefined : name,
+      store,
+      sharedAs,
       changed,
       // An application can use this file with an older library.
       (failure) => chat.storageState?.report(this, failure),
     );
-    this.conversations = new EncryptedConversations(this.vault, {
-      name: globalThis.document && name,
-      hasStore: !!store || "indexedDB" in globalThis,
-    });
+    this.conversations = new EncryptedConversations(this.vault, globalThis.document && name);
     this.marks = new Marks(chat, this.vault, this.conversations);
     /** @type {Directory} */
     this.directory = new Directory(
@@ -102,7 +89,7 @@ class Session {
       this.readers,
       this.invitations,
       this.conversations,
-      (conv, fault) => chat.share({ delayed: { conv, fault } }),
+      { neverClearText, delayed: (conv, fault) => chat.share({ delayed: { conv, fault } }) },
     );
     this.earlier = new EarlierMessages(chat, this.device, this.vault, this.directory, this.outbound);
     this.inbound = new Inbound(this.device, this.vault, this.directory, this.invitations, () =>
@@ -165,6 +152,7 @@ class Encryption {
 
   /** @param {Client} chat @param {Store} [store] @param {seal.SealOptions} [options] */
   constructor(chat, store, options = {}) {
+    if (store && store === chat.options.store) throw new TypeError(SHARED_STORE);
     this.#chat = chat;
     this.#store = store;
     this.#options = options;
@@ -209,13 +197,7 @@ class Encryption {
     const old = this.#session.peek();
     old?.stop();
     if (!me) return;
-    const session = new Session(
-      this.#chat,
-      me,
-      this.#store ?? temporaryStore(this.#chat),
-      () => this.#changed(),
-      this.#options,
-    );
+    const session = new Session(this.#chat, me, this.#store, () => this.#changed(), this.#options);
     session.device.state.subscribe(this.device.set);
     session.spares.state.subscribe(this.spares.set);
     session.device.requests.subscribe(this.requests.set);
@@ -255,7 +237,7 @@ class Encryption {
     const { device, restores, outbound } = await this.#ready();
     await device.ready();
     await restores.follow();
-    return outbound.close(conv, content);
+    return outbound.close(conversationId(conv), content);
   }
 
   /** @param {Events["message"]} message */
@@ -300,9 +282,13 @@ class Encryption {
   async recover(seed) {
     const { backup, device, spares } = await this.#withKeys();
     const secret = await spares.secretOf(seed);
-    await spares.approveThisDevice(secret);
-    await backup.unlock(secret);
+    // An approved device never asks for the spare key again, so it must have the key of the backup before.
+    let isOpen = false;
+    await spares.approveThisDevice(secret, async () => (isOpen = await backup.unlock(secret).catch(() => false)));
+    // This attempt reports a failure, or finds a first version that another device has written meanwhile.
+    if (!isOpen) await backup.unlock(secret);
     await device.lookAgain();
+    await backup.show();
     await spares.announce();
   }
 
@@ -365,11 +351,11 @@ class Encryption {
       .catch(({ message, reasonCode }) => ({ reason: message, reasonCode, isOpen: true, newKeys: [], leftOut: [] }));
     if (device.isOver) return;
     const wasEncrypted = await conversations.has(conv);
+    const isClear = isOpen && (await outbound.allowsClearText(conv));
     /** @type {seal.ConversationState} */
-    const next =
-      isOpen && !wasEncrypted
-        ? { state: "open", reason, reasonCode, newKeys, leftOut: [] }
-        : { state: "encrypted", ...(leftOut.length ? withoutKeys(leftOut) : { reason, reasonCode }), newKeys, leftOut };
+    const next = isClear
+      ? { state: "open", reason, reasonCode, newKeys, leftOut: [] }
+      : { state: "encrypted", ...(leftOut.length ? withoutKeys(leftOut) : { reason, reasonCode }), newKeys, leftOut };
     // A user who has seen the lock relies on it. A browser without keys cannot tell whether the contacts have some.
     if (!isOpen && !wasEncrypted && device.keys) await marks.begin(conv);
     const state = this.#states.get(conv);

@@ -53,7 +53,7 @@ class CollectionSheet extends LiveElement {
     const chat = /** @type {Client} */ (this.chat);
     this.watch({ subscribe: (listener) => chat.on("changed", listener) }, (/** @type {Change[]} */ changes) => {
       const isRelevant = changes.some(
-        ({ table, row }) => table === "purges" || row?.erased || KINDS.includes(row?.kind),
+        ({ table, row }) => (table === "purges" && row && !row.cause) || row?.erased || KINDS.includes(row?.kind),
       );
       // Changes are announced before their write begins.
       if (isRelevant) queueMicrotask(() => this.#refresh());

@@ -78,7 +78,7 @@ export class SearchSheet extends LiveElement {
   #followDeletions() {
     const chat = /** @type {import("../../client/chat.js").Client} */ (this.chat);
     this.watch({ subscribe: (listener) => chat.on("changed", listener) }, (/** @type {Change[]} */ changes) => {
-      const isPurged = changes.some(({ table }) => table === "purges");
+      const isPurged = changes.some(({ table, row }) => table === "purges" && row && !row.cause);
       const mids = changes.flatMap(({ row }) => (row?.erased ? row.mid : row?.kind === ".edit" ? row.reply_to : []));
       if (isPurged || mids.length) this.#older = new OlderMessages(chat, this.detail.conv);
       if (isPurged || mids.some((mid) => this.#hits.has(mid))) this.#search();

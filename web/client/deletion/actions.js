@@ -58,7 +58,7 @@ export async function clear(talk, remove) {
   ]);
 }
 
-/** Changes settings without waiting for a connection. @param {Talk} talk @param {object} changes */
+/** Changes settings without waiting for a connection. @param {Talk} talk @param {Record<string, unknown>} changes */
 function changeState(talk, changes) {
   setState(talk, changes).catch((error) => console.warn("rookery: cannot remove the stars of messages:", error));
 }

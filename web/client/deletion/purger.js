@@ -1,10 +1,11 @@
-// Purger: removes deleted messages from the storage of this device, with their files and the copies of the encryption.
+// Purger: removes all that belongs to deleted, erased and disappeared messages from the storage of this device: their silent
+// messages, the files of removed rows, and the copies of the encryption. Also removes refused changes from the outbox.
 // Runs in the tab with the socket. A purge stays in the table `purges` until it is complete, so it survives the page.
 
-import { isBefore, isSilent, timeOf } from "../kinds.js";
+import { isBefore, isChange, isSilent, stripped, timeOf } from "../kinds.js";
 import { fileOf } from "../media/file.js";
 import { KEYS, indexChanges } from "../storage/kind-index.js";
-import { Deletions } from "./rules.js";
+import { Deletions, purgeRow } from "./rules.js";
 
 /** @import { Conv } from "../rookery.js" */
 /** @import { Client } from "../chat.js" */
@@ -14,6 +15,8 @@ import { Deletions } from "./rules.js";
 
 /** Number of rows that are read at once. */
 const PAGE = 200;
+/** Key in the table `self`: marks a store whose older edits were compared with the erasures. */
+const EDITS_CHECKED = "editsChecked";
 /** End of the range of all texts. */
 const LAST = "\uffff";
 
@@ -22,6 +25,7 @@ export class Purger {
   #data;
   #signal;
   #running = Promise.resolve();
+  #erasing = Promise.resolve();
 
   /** @param {Client} chat @param {AbortSignal} signal Aborted when this tab loses the socket. */
   constructor(chat, signal) {
@@ -30,15 +34,64 @@ export class Purger {
     this.#signal = signal;
   }
 
-  /** Carries out the pending purges. The next call repeats a failed one. */
+  /** Carries out the pending purges, and resolves after those of deletions. The next call repeats a failed one. */
   run() {
+    const pending = (/** @type {boolean} */ areErased) =>
+      [...this.#data.tables.purges].filter(([, { cause }]) => !!cause === areErased);
+    const warn = (/** @type {unknown} */ error) => {
+      if (!this.#signal.aborted) console.warn("rookery: cannot remove deleted messages:", error);
+    };
+    // Erasures wait for a full store, in which a deletion must make room.
+    this.#erasing = this.#erasing.then(() => this.#purgeErased(pending(true))).catch(warn);
     return (this.#running = this.#running.then(async () => {
-      for (const [key, purge] of [...this.#data.tables.purges]) {
-        await this.#purge(key, purge).catch((error) => {
-          if (!this.#signal.aborted) console.warn("rookery: cannot remove deleted messages:", error);
-        });
-      }
+      if (!this.#signal.aborted) this.#dropRefused();
+      for (const [key, purge] of pending(false)) await this.#purge(key, purge).catch(warn);
     }));
+  }
+
+  /** Asks once for the removal of the edits that earlier releases have kept after an erasure. */
+  checkEdits() {
+    const { self, talks } = this.#data.tables;
+    if (self.has(EDITS_CHECKED)) return;
+    const purges = [...talks.values()].map(({ conv }) => purgeRow(conv, undefined, "edited"));
+    const lasts = [...talks].flatMap(([key, row]) =>
+      row.last?.erased ? { table: "talks", key, row: { ...row, last: stripped(row.last) } } : [],
+    );
+    void this.#data.commit([...purges, ...lasts, { table: "self", key: EDITS_CHECKED, row: true }], this.#signal);
+  }
+
+  /** A refused change has no place in the conversation from which the user could send it again. */
+  #dropRefused() {
+    const refused = [...this.#data.tables.outbox.values()].filter((row) => row.refusal && isChange(row));
+    for (const { cid, conv, sealed } of refused) {
+      if (sealed) this.#chat.emit("discarded", sealed.body);
+      void this.#data.commit([{ table: "outbox", key: cid, conv }], this.#signal);
+    }
+  }
+
+  /** Removes the silent messages about erased ones. One write ends many purges. @param {[string, Purge][]} purges */
+  async #purgeErased(purges) {
+    const data = this.#data;
+    if (!purges.length) return;
+    await data.idle;
+    for (const [, { conv, mid, cause }] of purges) {
+      for await (const notes of this.#pages("notes", [conv, mid ?? ""])) {
+        const edited = new Set(notes.flatMap(({ kind, reply_to }) => (kind === ".edit" && reply_to) || []));
+        const targets = cause === "erased" ? [] : [...edited].map((each) => this.#chat.talk(conv).storedRow(each));
+        const erased = (await Promise.all(targets)).flatMap((row) => (row?.erased ? row.mid : []));
+        await this.#remove(
+          "notes",
+          notes.filter(({ reply_to }) => cause === "erased" || erased.includes(reply_to)),
+        );
+      }
+    }
+    await this.#forgetCopies(purges.flatMap(([, { mid, cause }]) => (cause === "erased" ? { mid } : [])));
+    this.#signal.throwIfAborted();
+    const done = purges.filter(([key, purge]) => data.tables.purges.get(key) === purge);
+    void data.commit(
+      done.map(([key]) => ({ table: "purges", key })),
+      this.#signal,
+    );
   }
 
   /** @param {string} key @param {Purge} purge */
@@ -141,9 +194,10 @@ export class Purger {
     await this.#data.store?.write([...changes, ...entries.map(({ row, ...entry }) => entry)]);
   }
 
-  /** @param {Row[]} rows */
+  /** @param {Partial<Row>[]} rows */
   async #forgetCopies(rows) {
     const chat = this.#chat;
+    if (!rows.length) return;
     for (const { kind = "", body = "" } of rows) {
       // An edit can name another file.
       const id = fileOf({ kind: kind === ".edit" ? "media" : kind, body })?.id;

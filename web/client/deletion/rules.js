@@ -19,7 +19,12 @@ import { DIGITS } from "../kinds.js";
  * @typedef {{ conv: Conv, epoch: string, n: number, at: number, seq: number, remove: boolean }} Cut
  */
 /** @typedef {Cut | { conv: Conv, mid: string }} Deletion */
-/** Pending removal from the storage: of one message, or of all deleted ones. @typedef {{ conv: Conv, mid?: string }} Purge */
+/**
+ * Pending removal from the storage: of one message, or of all that fit. Without a `cause`, the user has deleted them. `erased`: the
+ * message is erased or has disappeared. `edited`: the message has an edit, and may be erased.
+ *
+ * @typedef {{ conv: Conv, mid?: string, cause?: "erased" | "edited" }} Purge
+ */
 /** @typedef {Pick<Row, "mid" | "n" | "era" | "at" | "kind" | "reply_to"> & { conv: string }} Header */
 
 /** Kind of a message with deletions. */
@@ -133,15 +138,20 @@ export function deletionsIn(row, present) {
   }
 }
 
-/** Returns the row that asks for a purge. @param {Conv} conv @param {string} [mid] @returns {Change} */
-export const purgeRow = (conv, mid) => ({ table: "purges", key: `${conv} ${mid ?? ""}`, row: { conv, mid } });
+/** Returns the row that asks for a purge. @param {Conv} conv @param {string} [mid] @param {Purge["cause"]} [cause] @returns {Change} */
+export const purgeRow = (conv, mid, cause) => ({
+  table: "purges",
+  key: `${conv} ${mid ?? ""}${cause ?? ""}`,
+  row: { conv, mid, cause },
+});
 
-/** Returns the purges for deleted messages that are written again, by whichever path. @param {Data} data @param {Change[]} changes */
+/** Returns the purges for erased or deleted messages that are written, by whichever path. @param {Data} data @param {Change[]} changes */
 export function purgesAfter(data, changes) {
   const deletions = new Deletions(data, { withHints: true });
   return changes.flatMap(({ table, row }) => {
     if (table === "messages" && row && deletions.has(row)) return purgeRow(row.conv, row.mid);
     if (table === "notes" && row && deletions.mayHave(row.reply_to, row.conv)) return purgeRow(row.conv, row.reply_to);
-    return [];
+    if (table === "messages" && row?.erased) return purgeRow(row.conv, row.mid, "erased");
+    return table === "notes" && row?.kind === ".edit" ? purgeRow(row.conv, row.reply_to, "edited") : [];
   });
 }

@@ -40,7 +40,7 @@ export class Pins {
   changed(changes) {
     const { conv } = this.#talk;
     for (const { table, key, row } of changes) {
-      const isAll = table === "purges" || key === "blocked" || key === "clockAhead";
+      const isAll = (table === "purges" && !!row && !row.cause) || key === "blocked" || key === "clockAhead";
       if (isAll) this.#found.clear();
       const isTarget = row?.conv === conv && this.#found.delete(isSilent(row) ? row.reply_to : row.mid);
       const isSetting = key === conv && (table === "people" || table === "requests");

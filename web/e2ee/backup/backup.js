@@ -4,6 +4,8 @@
 // them, and `keys.js` has its key. This file decides when `sync.js` runs. There, `reader.js` stores unknown segments and notes
 // them in `inventory.js`. Then `writer.js` adds the lines that `local-rows.js` and `records.js` miss in the inventory.
 
+import { DELETE } from "../../client/deletion/rules.js";
+import { isSilent } from "../../client/kinds.js";
 import { live } from "../../client/live.js";
 import { queue } from "../concurrency-limit.js";
 import { isSpare } from "../device-chain.js";
@@ -34,6 +36,8 @@ import { Sync } from "./sync.js";
 
 /** Time from a change to its write, unless the page is hidden before. All times are in milliseconds. */
 const WRITE_AFTER = 300_000;
+/** The same for a message of this device. No other user can send it again after the loss of the device. */
+const OWN_AFTER = 7_000;
 /** Time between two runs without new messages. Such a run finds changed settings. */
 const RUN_EVERY = 600_000;
 /** Pause after the first failure. Each further one is twice as long. */
@@ -56,6 +60,15 @@ function reasonFor(cause) {
   return new SealError("backup_unreachable", `the backup was not stored: ${cause?.message ?? cause}`, { cause });
 }
 
+/** Returns the time from a change of the chat to its write. @param {Change} change @param {string} user */
+function waitAfter({ table, row, sent, isLocal, isOld }, user) {
+  // A backup has no disappearing message.
+  const isOwnErasure = table === "messages" && row?.erased && row.from === user && !row.ttl_s && !isOld;
+  if (isOwnErasure || (table === "outbox" && row?.kind === DELETE && !row.sealed && !row.refusal)) return 0;
+  if (isLocal && sent && !sent.ttl_s && (!isSilent(sent) || sent.reply_to)) return OWN_AFTER;
+  return row && ["messages", "notes", "purges"].includes(table) ? WRITE_AFTER : Infinity;
+}
+
 export class Backup {
   state = live(/** @type {BackupState} */ ({ state: "unknown" }));
   #parts;
@@ -70,6 +83,8 @@ export class Backup {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   #dueAt = Infinity;
+  /** Whether a run waits for its turn. It covers all changes until then. */
+  #isQueued = false;
   #failures = 0;
   #subscriptions;
 
@@ -119,6 +134,8 @@ export class Backup {
     if (entry !== this.#entry) this.#schedule();
     this.#entry = entry;
     const { shown, noticeAt = 0 } = await this.#status.read();
+    // A spare key opens the backup before the approval, which can fail.
+    if (shown.state === "loading" && device.state.peek().state !== "active") return;
     const state = noticeAt > Date.now() - NOTICE_FOR ? shown : { ...shown, notice: undefined };
     if (JSON.stringify(state) !== JSON.stringify(this.state.peek())) this.state.set(state);
   }
@@ -131,10 +148,10 @@ export class Backup {
 
   /** @param {Change[]} changes */
   #noteChanges(changes) {
-    for (const { table, row } of changes) {
-      if (!row || !["messages", "notes", "purges"].includes(table)) continue;
-      this.#changed?.add(row.conv);
-      if (!this.#failures) this.#schedule(WRITE_AFTER);
+    for (const change of changes) {
+      const { table, row } = change;
+      if (row && ["messages", "notes", "purges"].includes(table)) this.#changed?.add(row.conv);
+      if (!this.#failures) this.#schedule(waitAfter(change, this.#parts.device.user));
     }
   }
 
@@ -146,7 +163,7 @@ export class Backup {
     this.#timer = setTimeout(() => {
       this.#dueAt = Infinity;
       // The approval and the next connection plan another run.
-      if (this.#isReady) this.#run({}, true).catch((error) => this.#log(error));
+      if (this.#isReady && !this.#isQueued) this.#run({}, true).catch((error) => this.#log(error));
     }, wait);
   }
 
@@ -178,8 +195,10 @@ export class Backup {
   /** @param {Options} options @param {boolean} [isAutomatic] Whether to compare only the changed conversations. */
   async #run(options, isAutomatic) {
     const { signal } = this.#end;
+    this.#isQueued = true;
     try {
       await this.#exclusive("sync", async () => {
+        this.#isQueued = false;
         const convs = isAutomatic ? this.#changed : undefined;
         this.#changed = new Set();
         await this.#synchronise({ ...options, convs }).catch((error) => this.#fail(reasonFor(error)));

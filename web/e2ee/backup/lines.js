@@ -35,9 +35,6 @@ export const isRecord = (/** @type {Line} */ line) => RECORD_KINDS.some((name) =
 
 export const erasureKey = (/** @type {string} */ mid) => `erased ${mid}`;
 
-/** Whether a row waits for its content. @param {Row} row */
-export const isUnreadable = ({ kind }) => kind === "mls" || kind === ".mls";
-
 /** Returns the line for a row. Undefined if the backup leaves the row out. @param {Row} row @param {Log} log @returns {Line | undefined} */
 export function lineOf(row, log) {
   const { mid, kind, body, conv, from, at, seq, n, era = 0, reply_to, client, change } = row;

@@ -3,11 +3,10 @@
 
 import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
-import { isSilent, placeOf, timeOf } from "../../client/kinds.js";
-import { opened, show, storedChange, storedRow, unmarked } from "../chat-rows.js";
-import { forgetContent } from "../content-copies.js";
+import { isSilent, isUnreadable, placeOf, timeOf } from "../../client/kinds.js";
+import { erase, opened, show, storedChange, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
 import { SEGMENT_LENGTH } from "./layout.js";
-import { deletionOf, isUnreadable, keyOf, lineOf, rowOf } from "./lines.js";
+import { deletionOf, keyOf, lineOf, rowOf } from "./lines.js";
 
 /** @import { Conv, Store } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/chat.js" */
@@ -105,7 +104,7 @@ export class LocalRows {
     const { deletions } = this;
     const kept = [];
     for (const row of rows) {
-      if (!row.erased && this.#inventory.isErased(row.mid ?? "")) await this.#erase(row);
+      if (!row.erased && this.#inventory.isErased(row.mid ?? "")) await erase(this.#chat, this.#vault, row);
       else if (!deletions.has(row)) kept.push(row);
     }
     // An edit has the text of its message, so it stays out whenever that message does.
@@ -133,15 +132,6 @@ export class LocalRows {
     });
   }
 
-  /** Carries out an erasure whose event this device has missed. @param {Row} row */
-  async #erase(row) {
-    const { conv, mid = "" } = row;
-    await forgetContent(this.#vault, mid);
-    const inbox = this.#chat.inbox();
-    inbox.add({ ev: "erased", d: { conv, mid } }, row);
-    await this.#chat.data.commit(inbox.changes);
-  }
-
   /** Stores the messages, erasures and deletions of a segment. @param {readonly Line[]} lines */
   async restore(lines) {
     const inbox = this.#chat.inbox();
@@ -160,7 +150,7 @@ export class LocalRows {
       convs.get(row.conv)?.push(row);
     }
     if (inbox.changes.length) await this.#chat.data.commit(inbox.changes);
-    for (const [conv, rows] of convs) await this.#restoreRows(conv, rows);
+    for (const [conv, rows] of convs) await withRecentRows(this.#chat, () => this.#restoreRows(conv, rows));
   }
 
   /** @param {Conv} conv @param {Row[]} rows */
@@ -171,7 +161,7 @@ export class LocalRows {
       const old = stored[i];
       const message = /** @type {Earlier} */ (row);
       if (!old) found.push(row);
-      else if (row.erased && !old.erased) await this.#erase(old);
+      else if (row.erased && !old.erased) await erase(this.#chat, this.#vault, old);
       else if (!row.erased && !row.change) found.push(opened(old, message) ?? unmarked(old, message) ?? []);
     }
     const added = found.flat();

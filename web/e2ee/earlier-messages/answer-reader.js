@@ -3,7 +3,7 @@
 import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
 import { previewIn } from "../../client/kinds.js";
-import { loadAll, opened, rowOf, show, storedRow, unmarked } from "../chat-rows.js";
+import { erase, loadAll, opened, rowOf, show, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
 import { endRow } from "../content-copies.js";
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 import { linesOf } from "./answer-files.js";
@@ -52,7 +52,7 @@ export class AnswerReader {
     /** @type {Map<string, Wanted>} */
     const wanted = new Map((await this.#vault.all("wanted")).map((row) => [row.mid, row]));
     for await (const part of file ? earlierIn(linesOf(this.#chat, file, longest)) : [messages]) {
-      await this.#take(part.slice(0, left), from, wanted, wantsAll);
+      await withRecentRows(this.#chat, () => this.#take(part.slice(0, left), from, wanted, wantsAll));
       if (from === this.#me) for (const { extra } of part) if (extra) await this.#takeExtra(extra);
       yield part.map(({ mid }) => mid);
       left -= part.length;
@@ -61,7 +61,9 @@ export class AnswerReader {
   }
 
   /** @param {NonNullable<Earlier["extra"]>} extra */
-  async #takeExtra({ group, story }) {
+  async #takeExtra({ group, story, erased }) {
+    const stored = erased && (await storedRow(this.#chat, { conv: erased.conv, mid: `${erased.mid}` }));
+    if (stored && !stored.erased) await erase(this.#chat, this.#vault, stored);
     if (story) await reportStory(this.#chat, story);
     const conv = group && (await storeGroupChange(this.#chat, group));
     if (conv) this.#grown.add(conv);

@@ -1,4 +1,4 @@
-// Extras: changes of groups and running stories, which a new device gets with the earlier messages of its user.
+// Extras: changes of groups, erasures and running stories, which a new device gets with the earlier messages of its user.
 //
 // An extra has an empty body and an id that no message has. A program that does not know it thus keeps no text of a story.
 
@@ -21,7 +21,11 @@ const entryOf = ({ mid, conv }, extra) => ({ mid: `${mid} ${conv}`, kind: EXTRA,
 
 /** Returns all readable messages and all extras, page by page. @param {Client} chat @param {number} now */
 export async function* readableWithExtras(chat, now) {
-  yield* readable(chat, now, (row) => row.change && entryOf(row, { group: lineOf(row, logOf(chat)) }));
+  yield* readable(chat, now, (row) => {
+    // A device that returns after a long absence can still have the text.
+    if (row.erased) return entryOf(row, { erased: { conv: row.conv, mid: row.mid } });
+    return row.change && entryOf(row, { group: lineOf(row, logOf(chat)) });
+  });
   const stories = /** @type {Row[]} */ ((await chat.data.store?.read("stories", { from: "", to: "\uffff" })) ?? []);
   yield stories.filter(({ at, ttl_s = 0 }) => at + ttl_s * 1_000 > now).map((story) => entryOf(story, { story }));
 }

@@ -1,7 +1,7 @@
 // History receiver: stores the earlier messages that an admin has sent. It never changes a message that came another way.
 
 import { sharedBy } from "../../client/kinds.js";
-import { loadAll, readable, show, storedRow } from "../chat-rows.js";
+import { erase, loadAll, readable, show, storedRow } from "../chat-rows.js";
 import { linesOf } from "../earlier-messages/answer-files.js";
 import { IDS } from "../earlier-messages/rules.js";
 import { HISTORY_MAX, PART_LENGTH, fieldsOf, readSetting, rowsOf } from "./rules.js";
@@ -139,10 +139,7 @@ export class Receiver {
       const row = await talk.storedRow(mid);
       if (!row || sharedBy(row) !== from) continue;
       await this.#newcomers.erase(row);
-      const inbox = this.#chat.inbox();
-      inbox.add({ ev: "erased", d: { conv, mid } }, row);
-      for (const note of talk.notesOf(row)) inbox.put("notes", [conv, mid, note.mid ?? ""]);
-      await this.#chat.data.commit(inbox.changes);
+      await erase(this.#chat, this.#vault, row);
     }
   }
 }

@@ -104,9 +104,14 @@ export class Spares {
     throw changedMeanwhile();
   }
 
-  /** Adds this device to the chain. The spare key's own entry proves that no node has invented the chain. @param {SpareSecret} secret */
-  async approveThisDevice({ name, keys }) {
+  /**
+   * Adds this device to the chain. The spare key's own entry proves that no node has invented the chain.
+   *
+   * @param {SpareSecret} secret @param {() => Promise<unknown>} prepare Runs once after this proof, and before the addition.
+   */
+  async approveThisDevice({ name, keys }, prepare) {
     const { user } = this.#device;
+    let prepared;
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const own = await this.#directory.devices(user, 0);
       if (own?.active.get(name) !== keys.publicKey) {
@@ -114,12 +119,14 @@ export class Spares {
           ? new SealError("seal_spare_removed", "this spare key was removed. Use another one")
           : new SealError("seal_spare_unknown", `the device chain of ${user} does not have this spare key`);
       }
-      if (this.#device.isIn(own)) return;
+      const isIn = this.#device.isIn(own);
       // The earlier chain may be invented, and have these keys. A node could serve it again, and get the restored messages.
       if (own.isNew) {
         await this.#device.renewKeys();
         await this.#directory.agree(own);
       }
+      await (prepared ??= prepare());
+      if (isIn) return;
       // After its removal, a device gets other keys with its next look.
       if (own.all.has(this.#device.keys.publicKey)) await this.#device.lookAgain();
       else await this.#device.append(await sign(await this.#nextEntry(own), name, keys));

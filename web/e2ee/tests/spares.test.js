@@ -105,7 +105,8 @@ test("a fifth spare key is refused, and a repeated one changes nothing", { skip 
 });
 
 test("no backup is written for a swapped key, and no device joins an invented chain", { skip }, async () => {
-  const { code, name, chain } = await enterWithCode("emil");
+  const { code, name, chain, encryption: first } = await enterWithCode("emil");
+  await first.backUp();
   const foreign = await deriveSpare("emil", await seedOf(await createCode()));
   const record = await recordOf("emil", "code", { ...foreign, name });
   const calls = [];

@@ -451,14 +451,48 @@ test("the shared history of a group returns with its mark and its setting", { sk
   await until(next.encryption.history(group.conv), ({ on }) => on);
 });
 
-test("a new message is written without any action", { skip }, async (t) => {
+test("a received message is written without any action", { skip }, async (t) => {
   const realTimeout = setTimeout;
   t.mock.method(globalThis, "setTimeout", (run, ms, ...rest) => realTimeout(run, ms === 300_000 ? 0 : ms, ...rest));
   const bob = await withBackup();
+  const ann = await new Device(bob.url, `ann-${crypto.randomUUID()}`).start();
   for (const text of ["first", "second", "third"]) {
-    await bob.chat.talk(bob.conv).send(text);
+    await ann.chat.talk(bob.conv).send(text);
     await eventually(async () => (await bob.inspect()).text.includes(text));
   }
+});
+
+test("own messages, their deletion and their erasure do not wait for the next regular write", { skip }, async () => {
+  const bob = await withBackup();
+  const talk = bob.chat.talk(bob.conv);
+  const has = async (text) => (await bob.inspect()).text.includes(text);
+  const [deleted, erased] = [await talk.send("to delete"), await talk.send("to erase")];
+  await eventually(() => has("to erase"));
+  await talk.deleteForMe(deleted);
+  await eventually(async () => !(await has("to delete")));
+  await talk.erase(erased);
+  await eventually(async () => !(await has("to erase")));
+});
+
+test("a recovery that ends with the approval goes on at the next start", { skip }, async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const bob = await withBackup();
+  await bob.chat.talk(bob.conv).send("kept");
+  await settled(bob);
+  await bob.save();
+  await bob.stop();
+  const next = await bob.another();
+  const { session } = next.chat;
+  const call = session.call.bind(session);
+  t.mock.method(session, "call", async (name, given) => {
+    const answer = await call(name, given);
+    if (name === "POST /v1/devices") await next.stop();
+    return answer;
+  });
+  await assert.rejects(next.encryption.recover({ code: bob.code }));
+  await next.start();
+  assert.equal((await next.reaches("saved", "locked")).state, "saved");
+  await next.sees(bob, "kept");
 });
 
 test("a device gives a restored cluster the messages that its backup has lost", { skip }, async () => {

@@ -1,0 +1,62 @@
+// Recent rows: the messages that have changed during running reads and writes.
+//
+// The result of a read or a request can be older than an event that arrives meanwhile. So each such task runs in `during`.
+// A view then repeats the recent changes after its result, and no write replaces a row by an older form of it.
+
+import { isErasable, isUnreadable, placeOf, stripped } from "../kinds.js";
+
+/** @import { Change } from "../data.js" */
+/** @import { Row } from "../kinds.js" */
+
+export class RecentRows {
+  /** Last change of each message and each silent one, by table and key. @type {Map<string, Change>} */
+  #changes = new Map();
+  /** Conversation and id of each erased message, also of one that this device has not stored. @type {Set<string>} */
+  #erased = new Set();
+  #tasks = 0;
+
+  get changes() {
+    return [...this.#changes.values()];
+  }
+
+  /** Keeps all changes until a task has ended. @template T @param {() => Promise<T>} task */
+  async during(task) {
+    this.#tasks++;
+    try {
+      return await task();
+    } finally {
+      if (!--this.#tasks) for (const kept of [this.#changes, this.#erased]) kept.clear();
+    }
+  }
+
+  /** Records changes of any tab. @param {Change[]} changes */
+  add(changes) {
+    for (const change of this.#tasks ? changes : []) {
+      const { table, key, row } = change;
+      if (table === "purges" && row?.cause === "erased") this.#erased.add(`${row.conv} ${row.mid}`);
+      if (table !== "messages" && table !== "notes") continue;
+      // A page that repeats a message must not keep it from a view.
+      const { isOld = false, isMissed } = this.#changes.get(`${table} ${key}`) ?? change;
+      this.#changes.set(
+        `${table} ${key}`,
+        change.isOld ? { ...change, isOld, isMissed: isMissed || change.isMissed } : change,
+      );
+    }
+  }
+
+  /** Returns a change that neither undoes an erasure, nor makes a message unreadable again. @param {Change} change @returns {Change} */
+  merged(change) {
+    const { table, key, row } = change;
+    if (row && (table === "messages" || table === "notes"))
+      return { ...change, row: this.#newest(`${table} ${key}`, row) };
+    if (table !== "talks" || !row?.last) return change;
+    return { ...change, row: { ...row, last: this.#newest(`messages ${[row.conv, placeOf(row.last)]}`, row.last) } };
+  }
+
+  /** @param {string} key @param {Row} row @returns {Row} */
+  #newest(key, row) {
+    if (this.#erased.has(`${row.conv} ${row.mid}`) && isErasable(row)) return stripped(row);
+    const recent = this.#changes.get(key)?.row;
+    return isUnreadable(row) && recent && recent.mid === row.mid && !isUnreadable(recent) ? recent : row;
+  }
+}

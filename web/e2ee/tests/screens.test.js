@@ -1,0 +1,231 @@
+// Tests of what a device shows and stores after an unlucky order of loads, events and failures.
+
+import assert from "node:assert/strict";
+import { after, afterEach, before, test } from "node:test";
+import { Data } from "../../client/data.js";
+import { placeOf } from "../../client/kinds.js";
+import { skip, start, until } from "../../client/tests/cluster.js";
+import { eventually } from "../../tests/support/eventually.js";
+import { Device } from "./backup/devices.js";
+
+let cluster;
+
+before(async () => {
+  if (!skip) cluster = await start(1, "", { url: "" });
+});
+afterEach(() => Promise.all(Device.running.splice(0).map((device) => device.stop())));
+after(() => cluster?.stop());
+
+const pair = () =>
+  Promise.all(["ann", "bob"].map((name) => new Device(cluster.urls[0], `${name}-${crypto.randomUUID()}`).start()));
+const talkOf = (device, { conv }) => device.chat.talk(conv);
+const textOf = ({ erased, body }) => (erased ? "(erased)" : body);
+const textsOf = (messages) => messages.filter(({ change }) => !change).map(textOf);
+const shows = (device, peer, ...texts) =>
+  until(talkOf(device, peer).messages, (all) => `${textsOf(all)}` === `${texts}`);
+const lists = (device, text) => until(device.chat.conversations, (all) => all[0]?.last && textOf(all[0].last) === text);
+const flush = (device) => eventually(() => !device.chat.tables.outbox.size);
+
+async function stores({ store, vault }, text) {
+  const tables = ["messages", "notes", "talks", "outbox", "contents", "tasks"];
+  const read = (each) => tables.map((table) => each.read(table, { from: "", to: "\uffff" }));
+  return JSON.stringify(await Promise.all([store, vault].flatMap(read))).includes(text);
+}
+const forgets = (device, text) => eventually(async () => !(await stores(device, text)));
+
+async function approve(old, next) {
+  await until(old.encryption.requests, (requests) => requests.some(({ device }) => device === next.name));
+  await old.encryption.approve(next.name, next.encryption.device.value.digits);
+  await until(next.encryption.earlier, ({ state }) => state === "done");
+  return next;
+}
+
+/** Holds back the next fitting result of a method. Resolves then with the function that lets it go. */
+function delay(object, method, isFitting) {
+  const real = object[method].bind(object);
+  return new Promise((held) => {
+    object[method] = async (...given) => {
+      const result = await real(...given);
+      if (!isFitting(...given)) return result;
+      object[method] = real;
+      await new Promise(held);
+      return result;
+    };
+  });
+}
+
+test("a conversation whose history cannot be loaded shows later messages", { skip }, async (t) => {
+  const [ann, bob] = await pair();
+  await talkOf(bob, ann).send("one");
+  await lists(ann, "one");
+  const talk = talkOf(ann, bob);
+  t.mock.method(talk, "fetch", () => Promise.reject(new Error("no network")));
+  talk.messages.subscribe(() => {});
+  await talk.loading;
+  await talkOf(bob, ann).send("two");
+  await shows(ann, bob, "one", "two");
+});
+
+test("a message that is erased while the store reads it is shown as erased", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const sent = await talkOf(bob, ann).send("secret");
+  await lists(ann, "secret");
+  await ann.chat.data.idle;
+  const held = delay(ann.store, "read", (table, { newestFirst }) => table === "messages" && newestFirst);
+  talkOf(ann, bob).messages.subscribe(() => {});
+  const release = await held;
+  await talkOf(bob, ann).erase(sent);
+  await lists(ann, "(erased)");
+  release();
+  await talkOf(ann, bob).loading;
+  assert.deepEqual(textsOf(talkOf(ann, bob).messages.value), ["(erased)"]);
+});
+
+test("a late page of the history brings no erased text back", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const sent = await talkOf(bob, ann).send("secret");
+  await lists(ann, "secret");
+  const held = delay(ann.chat, "unseal", (_, areEvents) => !areEvents);
+  const page = talkOf(ann, bob).fetch({ limit: 50 });
+  const release = await held;
+  await talkOf(bob, ann).erase(sent);
+  await lists(ann, "(erased)");
+  release();
+  await page;
+  assert.equal(await stores(ann, "secret"), false);
+});
+
+test("a late page of the history hides no message that another device has sent again", { skip }, async () => {
+  const [ann, bob] = await pair();
+  for (const text of ["one", "two"]) await talkOf(bob, ann).send(text);
+  await shows(ann, bob, "one", "two");
+  const laptop = await ann.another();
+  const held = delay(laptop.chat, "unseal", ([row]) => row?.conv === bob.conv);
+  talkOf(laptop, bob).messages.subscribe(() => {});
+  const release = await held;
+  await approve(ann, laptop);
+  release();
+  await talkOf(laptop, bob).loading;
+  assert.deepEqual(textsOf(talkOf(laptop, bob).messages.value), ["one", "two"]);
+  assert.deepEqual(await laptop.texts(bob), ["one", "two"]);
+});
+
+test("a message that waits for space is shown when its conversation opens", { skip }, async (t) => {
+  const [ann, bob] = await pair();
+  await talkOf(bob, ann).send("one");
+  await lists(ann, "one");
+  await ann.chat.data.idle;
+  t.mock.method(console, "warn", () => {});
+  t.mock.method(ann.store, "write", () => Promise.reject(new Error("full")));
+  await talkOf(bob, ann).send("two");
+  await lists(ann, "two");
+  await shows(ann, bob, "one", "two");
+});
+
+test("edits leave all devices with their message, also late ones, and no new device gets them", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const talk = talkOf(ann, bob);
+  const sent = await talk.send("secret");
+  await talk.edit(sent, "secret, edited");
+  await shows(bob, ann, "secret, edited");
+  await talk.erase(sent);
+  await shows(bob, ann, "(erased)");
+  await talk.edit(sent, "secret, late");
+  // Bob gets all events in one order, so he has the late edit by then.
+  const group = await ann.chat.createGroup("Choir", [bob.user]);
+  await until(bob.chat.conversations, (all) => all.some(({ conv }) => conv === group.conv));
+  for (const device of [ann, bob]) await forgets(device, "secret");
+  const laptop = await approve(bob, await bob.another());
+  await shows(laptop, ann, "(erased)");
+  await forgets(laptop, "secret");
+});
+
+test("a device that has missed an erasure carries it out at its approval", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const sent = await talkOf(bob, ann).send("secret");
+  await lists(ann, "secret");
+  const row = await eventually(() => talkOf(ann, bob).storedRow(sent.mid));
+  await talkOf(bob, ann).erase(sent);
+  await lists(ann, "(erased)");
+  const laptop = await ann.another();
+  await laptop.chat.data.commit([{ table: "messages", key: [bob.conv, placeOf(row)], row }]);
+  // After a long absence, the nodes have nothing of this conversation.
+  await laptop.chat.data.commit([{ table: "floors", key: bob.conv, row: 0 }]);
+  await approve(ann, laptop);
+  await forgets(laptop, "secret");
+});
+
+test("edits of erased messages that an earlier release has left are removed at the start", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const talk = talkOf(ann, bob);
+  const [kept, erased] = [await talk.send("first"), await talk.send("second")];
+  await talk.edit(kept, "kept");
+  await talk.erase(erased);
+  await shows(ann, bob, "kept", "(erased)");
+  await flush(ann);
+  await eventually(() => !ann.chat.tables.purges.size);
+  await ann.stop();
+  const row = { conv: bob.conv, mid: "E", kind: ".edit", reply_to: erased.mid, body: "secret" };
+  await ann.store.write([
+    { table: "notes", key: [bob.conv, erased.mid, "E"], row },
+    { table: "self", key: "editsChecked" },
+  ]);
+  await ann.start();
+  await forgets(ann, "secret");
+  assert.equal(await stores(ann, "kept"), true);
+});
+
+test("a refused edit is undone, and the user is told also after a restart", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const group = await bob.chat.createGroup("Choir", [ann.user]);
+  const sent = await talkOf(ann, group).send("at six");
+  await flush(ann);
+  await ann.stop();
+  const edit = { conv: group.conv, cid: "edit", from: ann.user, at: Date.now(), seq: 1e15, kind: ".edit" };
+  const row = { ...edit, reply_to: sent.mid, body: "at seven" };
+  await new Data(ann.store).commit([{ table: "outbox", key: row.cid, row }]);
+  await group.remove(ann.user);
+  const started = ann.start();
+  assert.equal(await new Promise((resolve) => ann.chat.on("undone", resolve)), group.conv);
+  await started;
+  await shows(ann, group, "at six");
+  await forgets(ann, "at seven");
+  await group.add(ann.user);
+  await talkOf(ann, group).edit(sent, "at eight");
+  await shows(ann, group, "at eight");
+});
+
+test("a setting that was changed without a connection leaves the other settings alone", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const [one, two] = [await talkOf(bob, ann).send("one"), await talkOf(bob, ann).send("two")];
+  const laptop = await ann.another();
+  await talkOf(ann, bob).set({ archived: true });
+  await eventually(() => talkOf(laptop, bob).state.archived);
+  await ann.chat.lead(false);
+  void talkOf(ann, bob).star(two, true);
+  await talkOf(laptop, bob).set({ pinned: true, archived: false });
+  await talkOf(laptop, bob).star(one, true);
+  ann.chat.link.set({ state: "connecting" });
+  await ann.chat.lead(true);
+
+  const isMerged = ({ pinned, archived, starred }) =>
+    pinned && !archived && `${starred?.toSorted()}` === `${[one.mid, two.mid].sort()}`;
+  for (const device of [ann, laptop]) await eventually(() => isMerged(device.chat.data.talk(bob.conv).state));
+  // Earlier releases take the newest message whole.
+  await eventually(async () => {
+    const { messages } = await ann.chat.call("GET /v1/conversations/{conv}/messages", { conv: ann.conv });
+    const states = messages.filter(({ kind }) => kind === ".state").sort((a, b) => a.seq - b.seq);
+    return isMerged(JSON.parse(states.at(-1).body));
+  });
+});
+
+test("the line about the history of a group stays a line on a new device", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const group = await ann.chat.createGroup("Choir", [bob.user]);
+  await ann.encryption.setHistory(group.conv, true);
+  await group.send("hello");
+  await flush(ann);
+  const laptop = await approve(ann, await ann.another());
+  await talkOf(laptop, group).fetch({ limit: 50 });
+  assert.deepEqual(textsOf(await laptop.messages(group)), ["hello"]);
+});

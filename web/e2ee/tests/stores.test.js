@@ -1,0 +1,86 @@
+// Tests of programs with a missing, unreadable or shared store: none sends clear text, and none loses its keys.
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { memoryStore } from "../../client/rookery.js";
+import { open, skip, start, until } from "../../client/tests/cluster.js";
+import { openSeal } from "../seal.js";
+
+let cluster;
+
+before(async () => {
+  if (!skip) cluster = await start(1, "", { url: "" });
+});
+after(() => cluster?.stop());
+
+const unique = (name) => `${name}-${crypto.randomUUID()}`;
+
+function enter(t, user, store, keys, options) {
+  t.mock.method(console, "warn", () => {});
+  const seal = { close: (...given) => encryption.close(...given), open: (message) => encryption.open(message) };
+  const chat = open(cluster.urls[0], user, { store, seal });
+  t.after(() => chat.close());
+  const encryption = openSeal(chat, keys, options);
+  const stop = () => (encryption.stop(), chat.close());
+  t.after(stop);
+  return { chat, stop, is: (wanted) => until(encryption.device, ({ state }) => state === wanted) };
+}
+
+async function withKeys(t, user = unique("ann"), store = memoryStore(), keys = memoryStore(), options = {}) {
+  const device = enter(t, user, store, keys, options);
+  await device.is("active");
+  return { ...device, user, conv: `u:${user}`, store, keys };
+}
+
+test("a program without a store for its keys is refused, and the error names the store", { skip }, async (t) => {
+  const ann = await withKeys(t);
+  const { chat } = enter(t, unique("bot"));
+  await assert.rejects(chat.talk(ann.conv).send("secret"), /give `openSeal` a store/);
+});
+
+test("a program whose first keys cannot be read sends no clear text", { skip }, async (t) => {
+  const ann = await withKeys(t);
+  const keys = memoryStore();
+  const read = (table, range) => (table === "self" ? Promise.reject(new Error("damaged")) : keys.read(table, range));
+  const { chat } = enter(t, unique("bot"), memoryStore(), { ...keys, read });
+  await assert.rejects(chat.talk(ann.conv).send("secret"), /damaged/);
+});
+
+test("one store for the chat and its keys is refused, also behind two objects", { skip }, async (t) => {
+  const [one, other] = [memoryStore(), memoryStore()];
+  assert.throws(() => enter(t, unique("bot"), one, one), /store of its own/);
+  const bot = enter(t, unique("bot"), other, { ...other });
+  assert.match((await bot.is("failed")).reason, /store of its own/);
+  assert.deepEqual(await other.read("self", { from: "keys", to: "keys" }), []);
+});
+
+test("a missing or unreadable store of the chat costs no keys", { skip }, async (t) => {
+  const { user, store, keys, stop } = await withKeys(t);
+  await stop();
+  const damaged = enter(t, user, { ...store, read: () => Promise.reject(new Error("damaged")) }, keys);
+  assert.match((await until(damaged.chat.link, ({ refusal }) => refusal)).refusal.message, /damaged/);
+  const missing = enter(t, user, undefined, keys);
+  assert.match((await missing.is("failed")).reason, /`store`/);
+  await Promise.all([damaged.stop(), missing.stop()]);
+  await withKeys(t, user, store, keys);
+});
+
+test("a group is encrypted also if its id lacks the prefix", { skip }, async (t) => {
+  const [ann, bob] = await Promise.all([withKeys(t), withKeys(t)]);
+  const { conv } = await ann.chat.createGroup("Choir", [bob.user]);
+  const { mid } = await ann.chat.talk(conv.slice(2)).send("secret");
+  assert.equal((await ann.chat.call("GET /v1/messages/{mid}", { mid })).kind, "mls");
+  await until(bob.chat.talk(conv).messages, (all) => all.at(-1)?.body === "secret");
+});
+
+test("a user without keys gets clear text, unless the program has forbidden it", { skip }, async (t) => {
+  const script = open(cluster.urls[0], unique("script"));
+  t.after(() => script.close());
+  await until(script.link, ({ state }) => state === "live");
+  const conv = `u:${script.user}`;
+  const strict = await withKeys(t, undefined, undefined, undefined, { neverClearText: true });
+  await assert.rejects(strict.chat.talk(conv).send("secret"), { reasonCode: "seal_users_without_keys" });
+  const { chat } = await withKeys(t);
+  const { mid } = await chat.talk(conv).send("hello");
+  assert.equal((await chat.call("GET /v1/messages/{mid}", { mid })).body, "hello");
+});
