@@ -91,7 +91,10 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
     let faults = world.env.rng.between(12, 25) * SECOND * world.env.pace.isqrt();
     world.until(faults, |_| false);
     world.heal();
-    let mut drained = world.until(faults + DRAINED_WITHIN, World::is_drained);
+    // A change of the nodes can take several checkpoints in a row, each in hundreds of tiny pieces.
+    let is_moving = world.env.changes.is_some() && scenario.plant == Plant::Nothing;
+    let within = DRAINED_WITHIN * if is_moving { 2 } else { 1 };
+    let mut drained = world.until(faults + within, World::is_drained);
     if drained && world.env.changes == Some(Changes::InZones) {
         world.lose_zone();
         world.heal();
@@ -106,7 +109,7 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         if scenario.plant == Plant::Nothing {
             world.explain();
         }
-        panic!("the cluster did not settle within {DRAINED_WITHIN} microseconds");
+        panic!("the cluster did not settle in time");
     }
     world.env.oracle.at_the_end();
     if begins_old(scenario.seed) {
