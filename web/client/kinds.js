@@ -91,6 +91,9 @@ export const isSameEra = (a, b) => (a.era ?? 0) === (b.era ?? 0);
 /** Compares messages of one sender, or of one group. @param {Row} a @param {Row} b */
 const bySeq = (a, b) => (isSameEra(a, b) || a.seq === UNSENT || b.seq === UNSENT ? 0 : a.at - b.at) || a.seq - b.seq;
 
+/** Whether a text has the form of the id of a message. @param {string} text */
+export const isMid = (text) => /^[\dA-Z]{26}$/.test(text);
+
 /** Returns the time in the id of a message. @param {string} [mid] */
 export const timeOf = (mid = "") => mid.slice(0, 10);
 

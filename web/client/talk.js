@@ -3,7 +3,7 @@
 // The view is the result of its reads, followed by all changes since their start. Both reach it through `insert`.
 
 import { clear, deleteMessage } from "./deletion/actions.js";
-import { Deletions } from "./deletion/rules.js";
+import { Deletions, isDeletion } from "./deletion/rules.js";
 import { TIMER, isTtl, replaces, timerIn } from "./disappearing/timer.js";
 import { History } from "./history.js";
 import { Refusal } from "./http.js";
@@ -284,7 +284,7 @@ export class Talk extends History {
     this.#pins.changed(changes);
     if (this.timer.isWatched) this.#showTimer();
     if (!this.#isOpen) return;
-    if (changes.some(({ table, row }) => table === "purges" && row && !row.cause)) this.#dropDeleted();
+    if (changes.some(isDeletion)) this.#dropDeleted();
     const { context } = this;
     const isAllNew = changes.some(({ key }) => key === "clockAhead" || key === "blocked");
     for (const entry of this.entries) {

@@ -350,14 +350,13 @@ class Encryption {
       // Messages cannot be sent, for example because a chain is forged.
       .catch(({ message, reasonCode }) => ({ reason: message, reasonCode, isOpen: true, newKeys: [], leftOut: [] }));
     if (device.isOver) return;
-    const wasEncrypted = await conversations.has(conv);
     const isClear = isOpen && (await outbound.allowsClearText(conv));
     /** @type {seal.ConversationState} */
     const next = isClear
       ? { state: "open", reason, reasonCode, newKeys, leftOut: [] }
       : { state: "encrypted", ...(leftOut.length ? withoutKeys(leftOut) : { reason, reasonCode }), newKeys, leftOut };
     // A user who has seen the lock relies on it. A browser without keys cannot tell whether the contacts have some.
-    if (!isOpen && !wasEncrypted && device.keys) await marks.begin(conv);
+    if (!isOpen && !(await conversations.has(conv)) && device.keys) await marks.begin(conv);
     const state = this.#states.get(conv);
     if (JSON.stringify(next) !== JSON.stringify(state?.peek())) state?.set(next);
   }

@@ -1,5 +1,6 @@
 // Sheets that collect messages of all conversations: the starred ones, and the calls.
 
+import { isDeletion } from "../../client/deletion/rules.js";
 import { recentCalls, starredMessages } from "../../client/lists/queries.js";
 import { t } from "../i18n/translation.js";
 import { asWritten } from "../messages/imported-messages.js";
@@ -52,9 +53,8 @@ class CollectionSheet extends LiveElement {
     this.replaceChildren(sheetBar(this.#collection.title), this.#body);
     const chat = /** @type {Client} */ (this.chat);
     this.watch({ subscribe: (listener) => chat.on("changed", listener) }, (/** @type {Change[]} */ changes) => {
-      const isRelevant = changes.some(
-        ({ table, row }) => (table === "purges" && row && !row.cause) || row?.erased || KINDS.includes(row?.kind),
-      );
+      const isRelevant =
+        changes.some(isDeletion) || changes.some(({ row }) => row?.erased || KINDS.includes(row?.kind));
       // Changes are announced before their write begins.
       if (isRelevant) queueMicrotask(() => this.#refresh());
     });

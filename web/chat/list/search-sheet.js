@@ -1,5 +1,6 @@
 // Sheet that searches conversations, people and messages. Without a connection, it finds those stored on this device.
 
+import { isDeletion } from "../../client/deletion/rules.js";
 import { hasAll, wordsOf } from "../../client/search.js";
 import { t } from "../i18n/translation.js";
 import { avatar, talkAvatar } from "../ui/avatar.js";
@@ -78,7 +79,7 @@ export class SearchSheet extends LiveElement {
   #followDeletions() {
     const chat = /** @type {import("../../client/chat.js").Client} */ (this.chat);
     this.watch({ subscribe: (listener) => chat.on("changed", listener) }, (/** @type {Change[]} */ changes) => {
-      const isPurged = changes.some(({ table, row }) => table === "purges" && row && !row.cause);
+      const isPurged = changes.some(isDeletion);
       const mids = changes.flatMap(({ row }) => (row?.erased ? row.mid : row?.kind === ".edit" ? row.reply_to : []));
       if (isPurged || mids.length) this.#older = new OlderMessages(chat, this.detail.conv);
       if (isPurged || mids.some((mid) => this.#hits.has(mid))) this.#search();

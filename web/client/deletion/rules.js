@@ -145,6 +145,9 @@ export const purgeRow = (conv, mid, cause) => ({
   row: { conv, mid, cause },
 });
 
+/** Whether a change begins the purge of messages that the user has deleted. @param {Change} change */
+export const isDeletion = ({ table, row }) => table === "purges" && !!row && !row.cause;
+
 /** Returns the purges for erased or deleted messages that are written, by whichever path. @param {Data} data @param {Change[]} changes */
 export function purgesAfter(data, changes) {
   const deletions = new Deletions(data, { withHints: true });

@@ -1,5 +1,6 @@
 // Pins: messages that a participant has pinned for everyone. A pin is a silent message about its target, like a reaction.
 
+import { isDeletion } from "../deletion/rules.js";
 import { PIN, isBefore, isBlocked, isSilent, isUnencrypted } from "../kinds.js";
 import { live } from "../live.js";
 import { keysOfKind, rowsOfKind } from "../storage/kind-index.js";
@@ -39,8 +40,9 @@ export class Pins {
   /** Follows changed rows. @param {Change[]} changes */
   changed(changes) {
     const { conv } = this.#talk;
-    for (const { table, key, row } of changes) {
-      const isAll = (table === "purges" && !!row && !row.cause) || key === "blocked" || key === "clockAhead";
+    for (const change of changes) {
+      const { table, key, row } = change;
+      const isAll = isDeletion(change) || key === "blocked" || key === "clockAhead";
       if (isAll) this.#found.clear();
       const isTarget = row?.conv === conv && this.#found.delete(isSilent(row) ? row.reply_to : row.mid);
       const isSetting = key === conv && (table === "people" || table === "requests");

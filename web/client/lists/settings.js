@@ -3,12 +3,12 @@
 // A message `.state` has all settings, because earlier releases take it whole. Its `client.changed` names the changed fields, and
 // the ids of the messages whose stars have changed.
 
+import { isMid } from "../kinds.js";
+
 /** @typedef {Record<string, any>} State */
 
 /** Number of single stars that a message names. With more, the whole list counts as changed. */
 const STARS_MAX = 20;
-
-const isMid = (/** @type {string} */ name) => /^[\dA-Z]{26}$/.test(name);
 
 /** @param {State} state @returns {string[]} */
 const starsOf = ({ starred }) => (Array.isArray(starred) ? starred : []);

@@ -60,13 +60,17 @@ function reasonFor(cause) {
   return new SealError("backup_unreachable", `the backup was not stored: ${cause?.message ?? cause}`, { cause });
 }
 
+/** Whether a change can give the backup another line of its conversation. @param {Change} change */
+const isAboutLines = ({ table, row }) => !!row && ["messages", "notes", "purges"].includes(table);
+
 /** Returns the time from a change of the chat to its write. @param {Change} change @param {string} user */
-function waitAfter({ table, row, sent, isLocal, isOld }, user) {
+function waitAfter(change, user) {
+  const { table, row, sent, isLocal, isOld } = change;
   // A backup has no disappearing message.
   const isOwnErasure = table === "messages" && row?.erased && row.from === user && !row.ttl_s && !isOld;
   if (isOwnErasure || (table === "outbox" && row?.kind === DELETE && !row.sealed && !row.refusal)) return 0;
   if (isLocal && sent && !sent.ttl_s && (!isSilent(sent) || sent.reply_to)) return OWN_AFTER;
-  return row && ["messages", "notes", "purges"].includes(table) ? WRITE_AFTER : Infinity;
+  return isAboutLines(change) ? WRITE_AFTER : Infinity;
 }
 
 export class Backup {
@@ -149,8 +153,7 @@ export class Backup {
   /** @param {Change[]} changes */
   #noteChanges(changes) {
     for (const change of changes) {
-      const { table, row } = change;
-      if (row && ["messages", "notes", "purges"].includes(table)) this.#changed?.add(row.conv);
+      if (isAboutLines(change)) this.#changed?.add(change.row.conv);
       if (!this.#failures) this.#schedule(waitAfter(change, this.#parts.device.user));
     }
   }

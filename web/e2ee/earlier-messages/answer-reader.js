@@ -2,7 +2,7 @@
 
 import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
-import { previewIn } from "../../client/kinds.js";
+import { isUnreadable, previewIn } from "../../client/kinds.js";
 import { erase, loadAll, opened, rowOf, show, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
 import { endRow } from "../content-copies.js";
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
@@ -144,7 +144,7 @@ export class AnswerReader {
     const content = await this.content({ ...wanted, ...stored });
     const row = stored && content && opened(stored, content);
     if (row) await show(this.#chat, [{ row, isNew: false }]);
-    return !!content || (!!stored && !/^\.?mls$/.test(stored.kind ?? ""));
+    return !!content || (!!stored && !isUnreadable(stored));
   }
 }
 

@@ -1,6 +1,6 @@
 // Rules for the history of a group: which messages an admin passes on, and which ones a new member accepts. No storage and no network.
 
-import { isSilent, isValidEdit, timeOf, timeText } from "../../client/kinds.js";
+import { isMid, isSilent, isValidEdit, timeOf, timeText } from "../../client/kinds.js";
 import { earlierOf, rowOf } from "../chat-rows.js";
 import { readEarlier } from "../earlier-messages/rules.js";
 
@@ -82,7 +82,7 @@ export function rowsOf(value, { conv, admin, start, era }) {
     const message = readEarlier({ ...Object(given), conv, n: 0 });
     if (!message?.conv || !message.kind || message.ttl_s) return;
     const row = rowOf({ ...message, client: { ...message.client, shared_by: admin } }, era);
-    const isValid = /^[0-9A-Z]{26}$/.test(message.mid) && /^[\w.-]+$/.test(row.from) && row.at > 0 && row.seq > 0;
+    const isValid = isMid(message.mid) && /^[\w.-]+$/.test(row.from) && row.at > 0 && row.seq > 0;
     const isOld = row.at <= start.at && timeOf(row.mid) <= timeText(start.at);
     // Numbers from before a restore cannot be compared.
     return isValid && isOld && (message.restores || row.seq < start.seq) ? row : undefined;
