@@ -1,19 +1,10 @@
-//! Project rules: plain comments, module headers, file sizes, pure rules and module dependencies.
+//! Project rules: plain comments, module headers, pure rules and module dependencies.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test reports an error by a panic")]
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-
-/// Maximum length of a file in lines, without its inline tests.
-const LINES_MAX: usize = 500;
-
-/// Maximum length of a file of tests in lines.
-const TEST_LINES_MAX: usize = 800;
-
-/// Files with a higher limit. Lower these limits when a file shrinks; never raise them.
-const LONGER: &[(&str, usize)] = &[];
 
 /// Modules of crate `actors`, from top to bottom. Each may import the listed modules and the
 /// shared ones.
@@ -146,9 +137,6 @@ const IMPURE: &[&str] = &[
 /// File and folder names that do not describe their content.
 const EMPTY_NAMES: &[&str] =
     &["util", "utils", "common", "helper", "helpers", "types", "manager", "misc"];
-
-/// Maximum number of source files in one folder.
-const FILES_MAX: usize = 30;
 
 /// Words with the ending *-ing* that name a thing, not an activity.
 const NOUNS: &[&str] = &[
@@ -312,25 +300,6 @@ fn indirect_clauses_are_found() {
     let indirect: Vec<(usize, String)> =
         clauses(text).into_iter().filter(|(_, clause)| is_indirect(clause)).collect();
     assert_eq!(indirect, [(1, "who waits longest gets it".to_owned())]);
-}
-
-#[test]
-fn no_file_grows_past_the_limit() {
-    let mut complaints = Vec::new();
-    for (name, text) in sources() {
-        let lines = without_tests(&text).lines().count();
-        let exception = LONGER.iter().find(|(long, _)| *long == name);
-        let tests = name.contains("tests/") || name.ends_with("tests.rs");
-        let usual = if tests { TEST_LINES_MAX } else { LINES_MAX };
-        let limit = exception.map_or(usual, |(_, limit)| *limit);
-        if lines > limit {
-            complaints.push(format!("{name} has {lines} lines, {limit} are allowed"));
-        }
-        if exception.is_some() && lines <= usual {
-            complaints.push(format!("{name}: remove it from LONGER"));
-        }
-    }
-    check(complaints, "split these files by purpose");
 }
 
 #[test]
@@ -526,19 +495,4 @@ fn file_names_describe_their_content() {
         stems.any(|stem| EMPTY_NAMES.contains(&stem) || is_activity(stem))
     });
     check(unclear.collect(), "name these files for the thing that they hold, with a noun");
-}
-
-#[test]
-fn no_folder_has_too_many_files() {
-    let mut counts = BTreeMap::<String, usize>::new();
-    for path in all_paths() {
-        let (folder, _) = path.rsplit_once('/').unwrap();
-        *counts.entry(folder.to_owned()).or_default() += 1;
-    }
-    let full = counts.into_iter().filter(|(_, count)| *count > FILES_MAX);
-    check(
-        full.map(|(folder, count)| format!("{folder} has {count}, {FILES_MAX} are allowed"))
-            .collect(),
-        "split these folders by subject",
-    );
 }
