@@ -80,6 +80,10 @@
 //! Key directories store spare keys and backups (`mailbox/key_directory/recovery/mod.rs`).
 //! Checkpoints store when each mailbox is due (`shard/state/schedule.rs`).
 //!
+//! **Level 4** lets groups record their first encrypted message (`group/encryption.rs`).
+//! Key directories keep each head of a backup that a spare key loses
+//! (`mailbox/key_directory/recovery/mod.rs`).
+//!
 //! # Adding a level
 //!
 //! - Raise [`NEWEST`], and describe the level above.
@@ -113,7 +117,7 @@ use crate::mutant::{Mutant, is_planted};
 /// Oldest level that this program reads and follows.
 pub const OLDEST: u8 = 1;
 /// Newest level that this program knows.
-pub const NEWEST: u8 = 3;
+pub const NEWEST: u8 = 4;
 
 /// Environment variable of debug builds: newest level that the program knows. With it, a program
 /// acts like an older one in tests.

@@ -87,7 +87,9 @@ impl Connection {
             return self.renewed(request, *renewal, answer, now, actions);
         }
         match answer {
-            Ok(answer @ (Answer::Group(..) | Answer::GroupAccess(..))) => {
+            Ok(
+                answer @ (Answer::Group(..) | Answer::GroupAccess(..) | Answer::EncryptedGroup(..)),
+            ) => {
                 let Some((group, info, access)) = answer.into_group() else { return };
                 let users = info.members.iter().map(|(user, _)| user.clone()).collect();
                 self.lookups.push((request, Lookup::Names(group, info, access)));

@@ -145,9 +145,19 @@ pub(super) async fn info(
         Posters::All => "all",
         Posters::Admins => "admins",
     };
-    let link = access.has_link;
-    let details =
-        GroupDetails { group, title, icon, status, post, link, members, created_at, count };
+    let (link, encrypted) = (access.has_link, access.is_encrypted.then_some(true));
+    let details = GroupDetails {
+        group,
+        title,
+        icon,
+        status,
+        post,
+        link,
+        encrypted,
+        members,
+        created_at,
+        count,
+    };
     Ok(Json(details).into_response())
 }
 

@@ -286,6 +286,8 @@ export type GroupDetails = {
   count: number;
   /** Creation time of the group, in milliseconds since the Unix epoch. */
   created_at: number;
+  /** `true` if the group has had an end-to-end encrypted message. Missing otherwise. */
+  encrypted?: boolean;
   /** Id of the group. */
   group: GroupId;
   /** Icon of the group, for example the address of a picture. Missing if the group has none. */

@@ -51,7 +51,8 @@ impl Group {
     /// Returns the access to the group as its members see it.
     #[must_use]
     pub const fn access(&self) -> Access {
-        Access { posters: self.access.posters, has_link: self.access.link.is_some() }
+        let (posters, has_link) = (self.access.posters, self.access.link.is_some());
+        Access { posters, has_link, is_encrypted: self.is_encrypted }
     }
 
     /// Returns whether a member can send messages that are not silent.

@@ -39,6 +39,7 @@ impl Group {
             access: AccessRules::default(),
             removals: VecDeque::new(),
             blocks: BTreeMap::new(),
+            is_encrypted: false,
             index: Index::default(),
         };
         Ok((group, News::Created { title: title.into(), users }))

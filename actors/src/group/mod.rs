@@ -22,6 +22,7 @@
 mod access;
 mod blocks;
 mod commands;
+mod encryption;
 mod former_members;
 mod receipts;
 mod removals;
@@ -33,6 +34,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::access::AccessRules;
 pub use self::blocks::Blocks;
+pub use self::encryption::ENCRYPTION_LEVEL;
 pub use self::former_members::FormerMembers;
 use self::receipts::Index;
 pub use self::receipts::SenderLookup;
@@ -110,6 +112,9 @@ pub struct Group {
     /// Block lists of the members. Also stored separately.
     #[serde(skip)]
     blocks: Blocks,
+    /// Whether the group has had an encrypted message. Also stored separately.
+    #[serde(skip)]
+    is_encrypted: bool,
     #[serde(skip)]
     index: Index,
 }

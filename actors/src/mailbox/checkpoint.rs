@@ -50,7 +50,7 @@ use super::rules::Mailbox;
 use super::shares::Shares;
 use super::time_index::TimeIndex;
 use crate::codec::{self, BadBytes};
-use crate::group::{AccessRules, Group};
+use crate::group::{AccessRules, ENCRYPTION_LEVEL, Group};
 use crate::ids::{Epoch, Number, Seq, Timestamp, UserId};
 use crate::level;
 use crate::message::access::Access;
@@ -270,7 +270,7 @@ fn save_head(
         codec::append(&mut bytes, &ErasurePart::of(mailbox, erasures));
         if level >= LISTS_LEVEL {
             if let Some(group) = &mailbox.group {
-                codec::append(&mut bytes, &(group.removals(), group.blocks()));
+                append_group_part(&mut bytes, group, level);
             }
             codec::append(&mut bytes, &lists);
             codec::append(&mut bytes, &mailbox.user_settings.options);
@@ -286,6 +286,14 @@ fn save_head(
         changes.deletes.push(chunk_key(&mailbox.owner, at));
     }
     stored.chunks = count;
+}
+
+/// Appends the part that only the head of a group has, from level 3 on.
+fn append_group_part(bytes: &mut Vec<u8>, group: &Group, level: u8) {
+    codec::append(bytes, &(group.removals(), group.blocks()));
+    if level >= ENCRYPTION_LEVEL {
+        codec::append(bytes, &group.is_encrypted());
+    }
 }
 
 /// Appends the optional parts, up to the last one that is needed: push subscriptions, key directory,

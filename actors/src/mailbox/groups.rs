@@ -129,6 +129,7 @@ impl Mailbox {
         };
         let key = Ledger::key(&send.from, &send.cid);
         held.admit(&send.from, key, send.content.kind.is_silent())?;
+        held.record_kind(&send.content.kind, now.level);
         let at = now.time_after(self.log.newest_at());
         let n = self.log.head().next();
         let seq = Seq(n.0);

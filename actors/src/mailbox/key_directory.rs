@@ -188,7 +188,7 @@ impl KeyDirectory {
             // The user has lost all devices, and begins anew.
             let replaced = std::mem::take(&mut self.chain);
             if knows_spares {
-                self.recovery.replace_chain(user, replaced, now.wall);
+                self.recovery.replace_chain(user, replaced, now);
             }
             self.packages.retain(|device, _| *device == read.device);
         }

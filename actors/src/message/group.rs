@@ -230,6 +230,9 @@ pub struct Access {
     pub posters: Posters,
     /// Whether users can join by a link.
     pub has_link: bool,
+    /// Whether the group has had an encrypted message. Between nodes, the type of the answer tells it.
+    #[serde(skip)]
+    pub is_encrypted: bool,
 }
 
 /// Progress of a member in a group.

@@ -326,6 +326,8 @@ pub enum Answer {
     Contacts(Vec<UserId>),
     /// Spare keys or backup of a user. Since level 3.
     Recovery(Box<recovery::Reply>),
+    /// Like `GroupAccess`, for a group that has had an encrypted message. Since level 4.
+    EncryptedGroup(GroupId, Box<group::Info>, group::Access),
 }
 
 impl Answer {
@@ -335,6 +337,9 @@ impl Answer {
         match self {
             Self::Group(group, info) => Some((group, info, group::Access::default())),
             Self::GroupAccess(group, info, access) => Some((group, info, access)),
+            Self::EncryptedGroup(group, info, access) => {
+                Some((group, info, group::Access { is_encrypted: true, ..access }))
+            }
             _ => None,
         }
     }

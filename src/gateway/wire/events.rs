@@ -132,6 +132,7 @@ impl From<Answer> for Body {
             Answer::Done
             | Answer::Group(..)
             | Answer::GroupAccess(..)
+            | Answer::EncryptedGroup(..)
             | Answer::Credentials(_)
             | Answer::DeviceChain(_)
             | Answer::KeysLeft(_)

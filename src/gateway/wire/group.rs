@@ -239,7 +239,7 @@ pub(super) fn write_body(frame: &mut Writer, body: &GroupBody) {
         GroupBody::Info(group, info, access, names) => {
             let more = [("icon", &info.icon), ("status", &info.status)];
             let there = more.iter().filter(|(_, text)| text.is_some()).count();
-            frame.map(7 + there);
+            frame.map(7 + there + usize::from(access.is_encrypted));
             frame.key("group").text(group.as_str());
             frame.key("title").text(&info.title);
             for (key, text) in more {
@@ -249,6 +249,9 @@ pub(super) fn write_body(frame: &mut Writer, body: &GroupBody) {
             }
             frame.key("post").text(post_of(access.posters));
             frame.key("link").flag(access.has_link);
+            if access.is_encrypted {
+                frame.key("encrypted").flag(true);
+            }
             frame.key("members").list(info.members.len());
             for (user, admin) in &info.members {
                 let name = names.get(user);

@@ -582,11 +582,11 @@ fn group_events_and_replies_match_the_protocol() {
         created_at: at,
     };
     let names = [(by.clone(), "Al".into())].into();
-    let access = Access { posters: Posters::Admins, has_link: true };
+    let access = Access { posters: Posters::Admins, has_link: true, is_encrypted: true };
     assert_eq!(
         ok(GroupBody::Info(group.clone(), Box::new(info), access, names))["ok"],
         json!({"group": "G1", "title": "Club", "status": "s", "created_at": 70, "count": 2,
-            "post": "admins", "link": true,
+            "post": "admins", "link": true, "encrypted": true,
             "members": [{"user": "al", "role": "admin", "name": "Al"},
                 {"user": "bob", "role": "member"}]})
     );

@@ -124,6 +124,9 @@ fn read_group_part<'a>(
     if let Some(group) = groups.group.as_mut().filter(|_| level >= LISTS_LEVEL) {
         group.restore_removals(take_optional(&mut bytes)?);
         group.restore_blocks(take_optional(&mut bytes)?);
+        if level >= crate::group::ENCRYPTION_LEVEL {
+            group.restore_encryption(take_optional(&mut bytes)?);
+        }
     }
     Ok(bytes)
 }

@@ -362,6 +362,7 @@ fn group_info(
     let info = Box::new(group.info(by)?);
     Ok(match level {
         ..2 => Answer::Group(id, info),
+        2.. if group.is_encrypted() => Answer::EncryptedGroup(id, info, group.access()),
         2.. => Answer::GroupAccess(id, info, group.access()),
     })
 }

@@ -131,6 +131,9 @@ pub(super) struct GroupDetails {
     pub(super) post: Posters,
     /// Whether users can join by a link.
     pub(super) link: bool,
+    /// `true` if the group has had an end-to-end encrypted message. Missing otherwise.
+    #[schema(nullable = false)]
+    pub(super) encrypted: Option<bool>,
     /// Members of the group, longest-standing member first.
     pub(super) members: Vec<GroupMember>,
     /// Creation time of the group, in milliseconds since the Unix epoch.

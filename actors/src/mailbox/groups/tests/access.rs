@@ -12,8 +12,12 @@ fn posters(posters: Posters) -> Call {
 
 impl Bench {
     fn react(&mut self, from: &str, cid: &str) -> Result<Accepted, Refusal> {
+        self.send_kind(from, cid, ".reaction")
+    }
+
+    fn send_kind(&mut self, from: &str, cid: &str, kind: &str) -> Result<Accepted, Refusal> {
         let mut send = post(from, cid);
-        let kind = Kind::parse(".reaction").unwrap();
+        let kind = Kind::parse(kind).unwrap();
         send.content = Arc::new(Content { kind, ..(*send.content).clone() });
         let mut effects = Vec::new();
         let done = self.group.append(send, MessageId(77), AT, &mut effects);
@@ -67,7 +71,7 @@ fn one_request_changes_the_title_and_the_posters() {
     assert_eq!(club.places("bob"), [1, 2]);
     assert_eq!(club.people[&user("bob")].groups(), [(id(), "News".into(), false)]);
     assert_eq!(club.group.group().unwrap().info(&user("bob")).unwrap().title, "News".into());
-    assert_eq!(club.access(), Access { posters: Posters::Admins, has_link: false });
+    assert_eq!(club.access(), Access { posters: Posters::Admins, ..Access::default() });
 }
 
 #[test]
@@ -175,4 +179,17 @@ fn an_operator_appoints_expels_and_closes_and_can_repeat_each() {
     }
     assert!(club.people.values().all(|mailbox| mailbox.groups().is_empty()));
     assert!(!club.access().has_link);
+}
+
+#[test]
+fn a_group_stays_encrypted_from_the_first_encrypted_message_of_a_member_on() {
+    let mut club = Bench::new();
+    club.create("ann", &["bob"]).unwrap();
+    club.write("ann", "a1").unwrap();
+    assert_eq!(club.send_kind("cat", "c1", "mls"), Err(Refusal::NotAMember));
+    assert!(!club.access().is_encrypted);
+    club.send_kind("bob", "b1", ".mls").unwrap();
+    club.write("ann", "a2").unwrap();
+    club.reopen();
+    assert!(club.access().is_encrypted);
 }

@@ -23,6 +23,8 @@ use crate::message::recovery::{
 
 /// Maximum number of replaced heads: two a day, also while the expiry clock lags by a month.
 const HEADS_MAX: usize = 128;
+/// First level that keeps further heads of a day if a spare key loses them.
+const LOST_HEADS_LEVEL: u8 = 4;
 /// Maximum number of replaced chains, of up to 100 KiB each.
 const CHAINS_MAX: usize = 4;
 const DAY_MS: u64 = 86_400_000;
@@ -56,13 +58,13 @@ impl Recovery {
     }
 
     /// Ends the spare keys and the backup of a chain that a new one has replaced.
-    pub(super) fn replace_chain(&mut self, user: &UserId, entries: Vec<Box<str>>, at: Timestamp) {
+    pub(super) fn replace_chain(&mut self, user: &UserId, entries: Vec<Box<str>>, now: Now) {
         self.spares.clear();
-        self.replace_head(None, at);
+        self.replace_head(None, now);
         let mut parsed = entries.iter().filter_map(|entry| ChainEntry::parse(user, entry).ok());
         let had_spare = parsed.any(|entry| is_spare(entry.device.as_str()));
         if had_spare && self.replaced.chains.len() < CHAINS_MAX {
-            self.replaced.chains.push(ReplacedChain { entries, at });
+            self.replaced.chains.push(ReplacedChain { entries, at: now.wall });
         }
     }
 
@@ -96,8 +98,9 @@ impl Recovery {
         self.spares.insert(name, Spare { record, revocations, added_at, used });
     }
 
-    /// Keeps the first replaced head of each day, and the first that a spare key loses.
-    fn replace_head(&mut self, next: Option<Head>, at: Timestamp) {
+    /// Keeps the first replaced head of each day, and the first that a spare key loses. Further
+    /// lost ones may fill half of the list, so that those of later days still fit.
+    fn replace_head(&mut self, next: Option<Head>, Now { wall: at, level, .. }: Now) {
         let Some(head) = std::mem::replace(&mut self.backup.head, next.map(Box::new)) else {
             return;
         };
@@ -106,7 +109,8 @@ impl Recovery {
         let heads = &mut self.replaced.heads;
         let mut today = heads.iter().filter(|old| old.at.0 / DAY_MS == at.0 / DAY_MS);
         let is_first = !today.any(|old| old.is_last_of_spare == is_last_of_spare);
-        if is_first && heads.len() < HEADS_MAX {
+        let is_further = is_last_of_spare && level >= LOST_HEADS_LEVEL;
+        if is_first && heads.len() < HEADS_MAX || is_further && heads.len() < HEADS_MAX / 2 {
             heads.push(ReplacedHead { head: *head, at, is_last_of_spare });
         }
     }
@@ -172,10 +176,10 @@ impl KeyDirectory {
                 }
                 self.check_newest(&chain)?;
                 (self.recovery.backup.n, self.recovery.backup.refilled_at) = (head.n, refilled_at);
-                self.recovery.replace_head(Some(head), now.wall);
+                self.recovery.replace_head(Some(head), now);
             }
             Call::Delete(n) if n != self.recovery.backup.n => return Err(Refusal::Conflict),
-            Call::Delete(_) => self.recovery.replace_head(None, now.wall),
+            Call::Delete(_) => self.recovery.replace_head(None, now),
             Call::Renewed { n, next } => self.recovery.record_renewal(n, next),
         }
         Ok(())

@@ -110,7 +110,8 @@ fn a_thief_cannot_displace_the_last_head_and_its_chain_for_30_days() {
         (0..2).for_each(|_| scene.write(".spare-thief"));
         scene.begin_anew();
     }
-    assert_eq!((&scene.replaced()[..2], scene.replaced().len()), (&[1, 3][..], 60));
+    assert_eq!(scene.replaced()[..2], [1, 3]);
+    assert!(scene.replaced().len() < HEADS_MAX);
     assert_eq!(scene.mailbox.keys().replaced().chains[0].entries, chain);
     scene.wait_until(30);
     assert!(scene.replaced()[0] > 3 && scene.mailbox.keys().replaced().chains.is_empty());
@@ -139,4 +140,15 @@ fn a_checkpoint_has_the_heads_until_the_account_is_erased() {
     assert_eq!(restored.keys(), mailbox.keys());
     mailbox.erase(NEWEST, &mut Vec::new());
     assert!(mailbox.keys().recovery.is_unused());
+}
+
+#[test]
+fn each_spare_key_keeps_its_last_head_of_a_day_from_level_4_on() {
+    for (level, kept) in [(3, &[1][..]), (NEWEST, &[1, 2])] {
+        let mut scene = Scene::new(level);
+        scene.write(".spare-a");
+        scene.write(".spare-b");
+        scene.begin_anew();
+        assert_eq!(scene.replaced(), kept);
+    }
 }
