@@ -107,6 +107,11 @@ impl Store {
         &self.rules
     }
 
+    /// Lets the rules refuse messages that they cannot encrypt. This setting is not stored.
+    pub const fn forbid_clear_text(&mut self) {
+        self.rules.never_clear_text = true;
+    }
+
     /// Changes the rules. Returns the result after the change is on disk.
     ///
     /// The file can still contain keys and texts that the change has deleted. [`Store::erase`] removes

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use rookery_client::media::{Attachment, KIND};
-use rookery_client::{Accepted, Client, Event, Fault, Letter, http};
+use rookery_client::{Accepted, Client, Event, Fault, http};
 use rookery_client_encryption::{Approval, Encryption, Next, Notice, Protection, Readable};
 use tokio::sync::mpsc;
 
@@ -127,14 +127,6 @@ pub(super) fn marked(kind: &str, body: &str) -> String {
             file.body()
         }
         _ => format!("{MARK} {body}"),
-    }
-}
-
-/// Sends a message, encrypted if possible.
-pub(super) fn post(client: &Client, encryption: Option<Encryption>, letter: Letter) -> SendFuture {
-    match encryption {
-        Some(encryption) => Box::pin(async move { encryption.send(letter).await }),
-        None => Box::pin(client.send_letter(letter)),
     }
 }
 

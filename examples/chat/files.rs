@@ -12,7 +12,6 @@ use tokio::task::JoinSet;
 use super::commands::Outcome;
 use super::conversation::{Conversation, Fate, Item};
 use super::deleted_messages::DELETED;
-use super::encryption::post;
 use super::paths::{Place, typed};
 use super::{Chat, Moment, clean, one_line};
 
@@ -151,13 +150,13 @@ impl Chat {
         let path = typed(path);
         let name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
         let (line, shown) = self.line_for(&name, "sending", moments);
-        let (client, encryption) = (client.clone(), self.encryption.clone());
+        let client = client.clone();
         let ttl_s = self.timers.ttl_s(&line.conv);
         self.transfer(line.clone(), async move |cancel: watch::Receiver<()>| {
             let upload = client.media().upload(path);
             let file = line.follow(upload, cancel).await?;
             let letter = Letter { ttl_s, ..client.letter(&line.conv, KIND, &file.body()) };
-            let accepted = post(&client, encryption, letter).await;
+            let accepted = client.send_letter(letter).await;
             Ok(TransferResult::Sent(
                 Box::new(file),
                 accepted.map_err(|fault: Fault| fault.to_string())?,

@@ -223,7 +223,7 @@ impl Chat {
         let conv = self.conversation.conv.clone();
         let ttl_s = ttl_s.or(self.timers.ttl_s(&conv));
         let letter = Letter { ttl_s, ..client.letter(&conv, "text", body) };
-        let accepted = encryption::post(client, self.encryption.clone(), letter);
+        let accepted = Box::pin(client.send_letter(letter));
         let at = crate::clock::wall_ms();
         let index =
             self.conversation.say(Item::Mine { body: body.to_owned(), fate: Fate::Waiting, at });

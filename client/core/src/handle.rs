@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 
 use serde::Deserialize;
@@ -48,6 +48,14 @@ pub struct Client {
     commands: mpsc::Sender<Command>,
     cids: Arc<CidGenerator>,
     silent: SilentNodes,
+    gate: Arc<Mutex<Option<Arc<dyn Gate>>>>,
+}
+
+/// Receiver of all messages of a client, in the order of their calls. The encryption is one.
+#[doc(hidden)]
+pub trait Gate: std::fmt::Debug + Send + Sync {
+    /// Takes a message, and sends it with [`Client::send_past_gate`] or refuses it.
+    fn pass(&self, letter: Letter, reply: oneshot::Sender<Result<Accepted, Fault>>);
 }
 
 /// Future with the result of a sent message. The client sends the message even if this is dropped.
@@ -86,7 +94,7 @@ impl Client {
         let connection = Connection::new(options);
         let silent = connection.nodes.silent.clone();
         tokio::spawn(run(connection, queue, events));
-        (Self { commands, cids: Arc::new(CidGenerator::default()), silent }, for_application)
+        (Self { commands, cids: Arc::default(), silent, gate: Arc::default() }, for_application)
     }
 
     /// Sends a text message to `u:<user>` or `g:<group>`.
@@ -115,9 +123,28 @@ impl Client {
         self.send_with(to, &self.cids.next(), media::KIND, &file.body())
     }
 
-    /// Sends a message with all its fields.
+    /// Sends a message with all its fields. After the start of an `Encryption`, this and all other
+    /// methods for messages encrypt.
     #[must_use]
     pub fn send_letter(&self, letter: Letter) -> SendTicket {
+        let gate = self.gate().clone();
+        let Some(gate) = gate else { return self.send_past_gate(letter) };
+        let (sender, reply) = oneshot::channel();
+        let cid = letter.cid.clone();
+        gate.pass(letter, sender);
+        SendTicket { cid, reply }
+    }
+
+    /// Returns the place of the gate.
+    #[doc(hidden)]
+    pub fn gate(&self) -> MutexGuard<'_, Option<Arc<dyn Gate>>> {
+        self.gate.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Sends a message as it is.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn send_past_gate(&self, letter: Letter) -> SendTicket {
         let (sender, reply) = oneshot::channel();
         let cid = letter.cid.clone();
         self.command(Command::Send { letter, reply: sender });
@@ -213,7 +240,7 @@ impl Client {
 
     /// Sends any request of the protocol, as soon as the client is connected. Returns its `ok`.
     ///
-    /// The client does not repeat the request.
+    /// The client does not repeat the request, and does not encrypt it.
     ///
     /// # Errors
     /// The error of the node, or `unavailable` if the connection was lost.

@@ -63,6 +63,8 @@ pub use dial::Credential;
 pub use events::{Event, Why};
 pub use frames::Format;
 pub use groups::GroupRefused;
+#[doc(hidden)]
+pub use handle::Gate;
 pub use handle::{Client, SendTicket};
 pub use options::{Keeper, Observer, Options, Seen};
 pub use protocol::{Accepted, Device, Fault, Letter, Presence, Resume};

@@ -87,7 +87,7 @@ impl EncryptionState {
             let request = self.lock().rules().request_approval();
             if let Some(request) = request.filter(|request| requested.as_ref() != Some(request)) {
                 let letter = self.client.letter(&format!("u:{user}"), REQUEST, &request);
-                self.client.send_letter(letter).await?;
+                self.client.send_past_gate(letter).await?;
                 *requested = Some(request);
             }
             return Ok(approval);

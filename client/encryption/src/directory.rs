@@ -114,17 +114,20 @@ impl Directory {
         Ok(devices.devices.into_iter().map(|device| device.device).collect())
     }
 
-    pub(super) async fn members(&self, group: &str) -> Result<Vec<String>, Fault> {
+    /// Returns the members of a group, and whether it has had an encrypted message.
+    pub(super) async fn group(&self, group: &str) -> Result<(Vec<String>, bool), Fault> {
         #[derive(Deserialize)]
         struct Group {
             members: Vec<Member>,
+            #[serde(default)]
+            encrypted: bool,
         }
         #[derive(Deserialize)]
         struct Member {
             user: String,
         }
         let group: Group = self.call(Method::GET, &format!("/v1/groups/{group}"), None).await?;
-        Ok(group.members.into_iter().map(|member| member.user).collect())
+        Ok((group.members.into_iter().map(|member| member.user).collect(), group.encrypted))
     }
 
     /// Makes a call. Repeats it with all nodes until one answers, or the client stops.

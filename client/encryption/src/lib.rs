@@ -11,6 +11,7 @@
 //! | module | job |
 //! |---|---|
 //! | `devices` | registration and approval of devices |
+//! | `gate`, `turns` | entry and order of the messages to send |
 //! | `outbound`, `inbound` | encryption and decryption of messages |
 //! | `earlier_messages` | requests for unreadable messages, and the answers |
 //! | `backup` | recovery codes, and the backup on the nodes |
@@ -24,13 +25,15 @@ mod cluster_clock;
 mod devices;
 mod directory;
 mod earlier_messages;
+mod gate;
 mod inbound;
 mod key_supply;
 mod outbound;
+mod turns;
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use rookery_client_core::protocol::conversation_id;
@@ -43,6 +46,8 @@ pub use rookery_e2ee::{Approval, Contact, Readable, StoreError};
 pub use rookery_e2ee::{CodeError, RecoveryCode, SavedMessage, SpareChange};
 
 use directory::Directory;
+use gate::Gate;
+use turns::Turns;
 
 /// Maximum number of notices that wait for the application. Further ones are dropped.
 const NOTICES_MAX: usize = 64;
@@ -93,7 +98,10 @@ pub enum Next {
 
 /// Encryption of a client's messages. Clones share the keys.
 ///
-/// Read all events through [`Encryption::open`], and send all messages with [`Encryption::send`].
+/// From its start on, all methods of the client that send messages encrypt, as [`Encryption::send`]
+/// does. They refuse messages after a failed start, and after the last clone is dropped.
+///
+/// Read all events through [`Encryption::open`].
 /// Use [`Acks::Manual`](rookery_client_core::Acks::Manual), and acknowledge an event after `open` has
 /// returned it. Otherwise, a crash can lose a message.
 ///
@@ -131,8 +139,7 @@ struct EncryptionState {
     client: Client,
     directory: Directory,
     store: Mutex<Store>,
-    /// Held while a message of this conversation is encrypted, so that messages keep their order.
-    turns: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
+    turns: Turns,
     /// Members of groups, until the next change of the group.
     members: Mutex<BTreeMap<String, Vec<String>>>,
     /// Held during an upload of key packages.
@@ -162,12 +169,13 @@ impl Encryption {
         user: &str,
         device: &str,
     ) -> Result<(Self, mpsc::Receiver<Notice>), StoreError> {
+        client.gate().get_or_insert_with(|| Gate::new(Weak::new()));
         let (notices, for_application) = mpsc::channel(NOTICES_MAX);
         let shared = Arc::new(EncryptionState {
             client: client.clone(),
             directory: Directory::new(client.clone()),
             store: Mutex::new(Store::open(path, user, device)?),
-            turns: Mutex::default(),
+            turns: Turns::default(),
             members: Mutex::default(),
             uploads: tokio::sync::Mutex::default(),
             epoch: Mutex::default(),
@@ -177,6 +185,7 @@ impl Encryption {
             work: Arc::default(),
             registered: watch::Sender::new(false),
         });
+        *client.gate() = Some(Gate::new(Arc::downgrade(&shared)));
         tokio::spawn(devices::keep(Arc::downgrade(&shared)));
         let registered = shared.registered.subscribe();
         tokio::spawn(earlier_messages::keep(Arc::downgrade(&shared), registered));

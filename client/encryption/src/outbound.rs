@@ -1,6 +1,6 @@
 //! Outbound: encrypts messages, and invites devices before them.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::PoisonError;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,6 +10,7 @@ use rookery_e2ee::{Outgoing, Refusal, SavedMessage, Sealed};
 
 use super::{Encryption, EncryptionState, refused};
 use crate::clock;
+use crate::turns::Turn;
 
 /// Attempts to get a key package of a user who has just begun to use encryption.
 const PACKAGE_ATTEMPTS: usize = 4;
@@ -28,26 +29,29 @@ impl Encryption {
     pub async fn send(&self, letter: Letter) -> Result<Accepted, Fault> {
         self.0.send(letter).await
     }
+
+    /// Refuses all messages that cannot be encrypted, until the program ends. Groups leave out their
+    /// members without keys. Only `.state`, `.device` and `.spare` to the own user stay clear text.
+    pub fn never_clear_text(&self) {
+        self.0.lock().forbid_clear_text();
+    }
 }
 
 impl EncryptionState {
     pub(super) async fn send(&self, letter: Letter) -> Result<Accepted, Fault> {
+        self.send_in(self.turns.next(&conversation_id(&letter.to)), letter).await
+    }
+
+    /// Encrypts and sends a message in its turn. All messages with content pass here.
+    pub(super) async fn send_in(&self, mut turn: Turn, letter: Letter) -> Result<Accepted, Fault> {
         let letter = Letter { to: conversation_id(&letter.to), ..letter };
         let cid = letter.cid.clone();
-        let ticket = {
-            let turn = self.turn_of(&letter.to);
-            let _turn = turn.lock().await;
-            let letter = self.sealed(letter).await?;
-            self.client.send_letter(letter)
-        };
+        turn.begin().await;
+        let ticket = self.client.send_past_gate(self.sealed(letter).await?);
+        drop(turn);
         let accepted = ticket.await?;
         self.change(|rules| rules.accepted(&cid, &accepted.mid))?;
         Ok(accepted)
-    }
-
-    fn turn_of(&self, conv: &str) -> Arc<tokio::sync::Mutex<()>> {
-        let mut turns = self.turns.lock().unwrap_or_else(PoisonError::into_inner);
-        turns.entry(conv.to_owned()).or_default().clone()
     }
 
     /// Encrypts a message, if possible.
@@ -93,7 +97,7 @@ impl EncryptionState {
                 Sealed::Invitation { cid, body } => {
                     let invitation = Letter::text(&letter.to, cid.clone(), &body);
                     let invitation = Letter { kind: ".mls".to_owned(), ..invitation };
-                    let accepted = self.client.send_letter(invitation).await?;
+                    let accepted = self.client.send_past_gate(invitation).await?;
                     self.change(|rules| rules.accepted(&cid, &accepted.mid))?;
                 }
             }
@@ -114,7 +118,10 @@ impl EncryptionState {
         if let Some(members) = known {
             return Ok(members);
         }
-        let members = self.directory.members(group).await?;
+        let (members, is_encrypted) = self.directory.group(group).await?;
+        if is_encrypted {
+            self.change(|rules| rules.learn_encrypted(conv))?;
+        }
         let mut known = self.members.lock().unwrap_or_else(PoisonError::into_inner);
         known.insert(conv.to_owned(), members.clone());
         Ok(members)

@@ -186,21 +186,24 @@ impl Rules {
         for kept in self.messages.values().filter(|kept| now <= kept.until) {
             let Some(mid) = kept.mid.as_deref().filter(|mid| is_wanted(mid)) else { continue };
             if !is_about_keys(&kept.kind) && self.may_read(request, kept) {
-                found.insert(mid, (&kept.kind, &kept.body));
+                found.insert(mid, (&kept.kind, &kept.body, &kept.unknown));
             }
         }
         if request.user == self.user {
             let contents = self.earlier.contents.iter();
             let contents =
                 contents.filter(|(mid, one)| is_wanted(mid) && one.arrived && now <= one.until);
-            found.extend(contents.map(|(mid, one)| (mid.as_str(), (&one.kind, &one.body))));
+            found.extend(
+                contents.map(|(mid, one)| (mid.as_str(), (&one.kind, &one.body, &one.unknown))),
+            );
         }
-        let handed = |(mid, (kind, body)): (&str, (&String, &String))| AnswerMessage {
+        let handed = found.into_iter().map(|(mid, (kind, body, unknown))| AnswerMessage {
             mid: mid.to_owned(),
             kind: kind.clone(),
             body: body.clone(),
-        };
-        found.into_iter().map(handed).collect()
+            unknown: unknown.clone(),
+        });
+        handed.collect()
     }
 
     /// Returns whether the asking user may read a message: one of their own devices, or a participant

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::backup::BACKUP;
 use super::earlier_answers::Request;
-use super::{Approval, Incoming, KEPT, Kept, Opened, Rules, Unreadable};
+use super::{Approval, Incoming, KEPT, Kept, Opened, Rules, UnknownFields, Unreadable};
 use crate::chain::{Change, Entry};
 use crate::streams::stream;
 
@@ -118,6 +118,8 @@ pub(super) struct Content {
     pub(super) from: String,
     pub(super) kind: String,
     pub(super) body: String,
+    #[serde(default, skip_serializing_if = "UnknownFields::is_empty")]
+    pub(super) unknown: UnknownFields,
     /// Whether the message itself has arrived here, so that the time of its end is known.
     pub(super) arrived: bool,
     /// Conversation of the message, if it has arrived.
@@ -141,6 +143,8 @@ pub(super) struct AnswerMessage {
     pub(super) mid: String,
     pub(super) kind: String,
     pub(super) body: String,
+    #[serde(flatten)]
+    pub(super) unknown: UnknownFields,
 }
 
 /// Content of an answer. It has one of the fields.
@@ -251,12 +255,22 @@ impl Rules {
         let is_trusted =
             |content: &&Arc<Content>| content.from == incoming.from || content.from == self.user;
         let content = self.earlier.contents.get(incoming.mid).filter(is_trusted);
-        if let Some(Content { kind, body, .. }) = content.map(|content| Content::clone(content)) {
+        if let Some(Content { kind, body, unknown, .. }) = content.map(|it| Content::clone(it)) {
             self.earlier.contents.remove(incoming.mid);
             let mid = Some(incoming.mid.to_owned());
             let (sent, device, members) = (None, String::new(), None);
-            let kept =
-                Kept { stream, mid, sent, device, kind, body, members, awaits_place: false, until };
+            let kept = Kept {
+                stream,
+                mid,
+                sent,
+                device,
+                kind,
+                body,
+                unknown,
+                members,
+                awaits_place: false,
+                until,
+            };
             let opened = super::inbound::content_of(&kept);
             self.messages.insert(digest, Arc::new(kept));
             return opened;
@@ -319,7 +333,7 @@ impl Rules {
         let known: BTreeSet<&str> = known.collect();
         let earlier = &mut self.earlier;
         let oldest = first_id(now.saturating_sub(KEPT));
-        for AnswerMessage { mid, kind, body } in messages {
+        for AnswerMessage { mid, kind, body, unknown } in messages {
             let missing = earlier.missing.get(&mid);
             let is_trusted =
                 from == self.user || missing.is_some_and(|missing| missing.from == from);
@@ -335,7 +349,8 @@ impl Rules {
             let until = missing.as_ref().map_or(now + KEPT, |missing| missing.until);
             let arrived = missing.is_some();
             let conv = missing.as_ref().map(|missing| missing.conv.clone());
-            let content = Content { from: from.to_owned(), kind, body, arrived, conv, until };
+            let content =
+                Content { from: from.to_owned(), kind, body, unknown, arrived, conv, until };
             if let Some(MissingMessage { conv, from, .. }) = missing {
                 let Content { kind, body, .. } = content.clone();
                 earlier.readable.push(Readable { mid: mid.clone(), conv, from, kind, body });

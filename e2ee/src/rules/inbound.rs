@@ -9,7 +9,7 @@ use super::backup::BACKUP;
 use super::earlier_messages::{EARLIER, MISSING, is_about_keys};
 use super::groups::user_of;
 use super::outbound::{INVITATION, digest};
-use super::{Approval, Group, KEPT, Kept, Need, Rules, name_of};
+use super::{Approval, Group, KEPT, Kept, Need, Rules, UnknownFields, name_of};
 use crate::body::Body;
 use crate::chain::is_spare;
 use crate::keys::PublicKey;
@@ -203,7 +203,7 @@ impl Rules {
         if let Some(group) = self.groups.get_mut(&id) {
             group.secrets = decrypted.secrets;
         }
-        let Ok(Content { kind, body }) = serde_json::from_slice(&decrypted.content) else {
+        let Ok(Content { kind, body, unknown }) = serde_json::from_slice(&decrypted.content) else {
             return Opened::Unreadable(Unreadable::Malformed);
         };
         let (kind, body) = match body.split_once(' ') {
@@ -229,6 +229,7 @@ impl Rules {
             device: device.clone(),
             kind: kind.clone(),
             body: if is_about_keys(&kind) { String::new() } else { body.clone() },
+            unknown,
             awaits_place: members.is_some(),
             members,
             until: incoming.ttl.map_or(latest, |ttl| latest.min(incoming.at + ttl)),
@@ -268,6 +269,8 @@ impl Rules {
 struct Content {
     kind: String,
     body: String,
+    #[serde(flatten)]
+    unknown: UnknownFields,
 }
 
 fn users_of(members: &Members) -> Vec<String> {

@@ -22,6 +22,7 @@ mod outbound;
 mod own_chain;
 mod readers;
 mod state_diff;
+mod unknown_fields;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,6 +36,7 @@ use crate::mls::{Identity, Members, Secrets, Unusable, ValidPackage};
 use backup::Backup;
 use earlier_messages::Earlier;
 use memberships::Membership;
+use unknown_fields::UnknownFields;
 
 pub use backup::{BACKUP, Batch, OpenBackup, SavedMessage, SpareChange};
 pub use devices::{Approval, ApproveError, Contact, Keys};
@@ -114,6 +116,9 @@ pub struct Rules {
     /// Contents of files with a Welcome, by the id of the file. Missing contents are unavailable.
     #[serde(skip)]
     welcomes: BTreeMap<String, Option<Vec<u8>>>,
+    /// Whether the application forbids clear text in all conversations.
+    #[serde(skip)]
+    pub(crate) never_clear_text: bool,
 }
 
 /// Device chain that is expected from a user.
@@ -187,6 +192,8 @@ struct Kept {
     kind: String,
     /// Content. Empty if it is only about keys.
     body: String,
+    #[serde(default, skip_serializing_if = "UnknownFields::is_empty")]
+    unknown: UnknownFields,
     /// Key in [`Rules::members`] of the group's members at that time. Only for the user's own messages
     /// to groups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -222,6 +229,7 @@ impl Rules {
             chains: BTreeMap::new(),
             fetched: BTreeMap::new(),
             welcomes: BTreeMap::new(),
+            never_clear_text: false,
         }
     }
 
@@ -243,6 +251,11 @@ impl Rules {
     #[must_use]
     pub fn was_encrypted(&self, conv: &str) -> bool {
         self.encrypted.contains(conv)
+    }
+
+    /// Records that a group has had an encrypted message, as the nodes report it.
+    pub fn learn_encrypted(&mut self, conv: &str) {
+        self.encrypted.insert(conv.to_owned());
     }
 
     /// Deletes the content of a message that was erased for everyone.

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::backup::BACKUP;
 use super::earlier_messages::is_about_keys;
 use super::groups::long_welcome;
-use super::{Group, KEPT, Kept, Need, Readers, Rules, Unencrypted, identity};
+use super::{Group, KEPT, Kept, Need, Readers, Rules, Unencrypted, UnknownFields, identity};
 use crate::chain::ChainError;
 use crate::keys::sha256;
 use crate::mls::{self, MlsError, Secrets};
@@ -89,6 +89,9 @@ pub enum Refusal {
     /// The conversation was encrypted before, and must stay so.
     #[error("the message would not be encrypted, as earlier ones were ({0})")]
     Downgrade(Unencrypted),
+    /// The application forbids clear text.
+    #[error("the message is not sent, because this program sends no clear text ({0})")]
+    ClearText(Unencrypted),
     /// No device of the other users has a valid key package.
     #[error("{0} has no valid keys at the moment: try again later")]
     NoPackages(String),
@@ -160,6 +163,7 @@ impl Rules {
             device: self.device.clone(),
             kind: outgoing.kind.to_owned(),
             body: outgoing.body.to_owned(),
+            unknown: UnknownFields::default(),
             awaits_place: members.is_some(),
             members,
             until: now + outgoing.ttl.unwrap_or(KEPT).min(KEPT),

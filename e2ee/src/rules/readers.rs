@@ -61,8 +61,10 @@ impl Rules {
         self.refuse_invalid_chains(&users, has_others)?;
         let was_encrypted = self.was_encrypted(conv);
         // A new member without keys must not end the encryption of a group for the others.
-        let is_for_some =
-            conv.starts_with("g:") && was_encrypted && !without.contains(&self.user) && has_others;
+        let is_for_some = conv.starts_with("g:")
+            && (was_encrypted || self.never_clear_text)
+            && !without.contains(&self.user)
+            && has_others;
         let reason = match without.first() {
             _ if devices.len() > DEVICES_MAX => Some(Unencrypted::TooManyDevices),
             Some(user) if !is_for_some => Some(Unencrypted::NoKeys(user.clone())),
@@ -70,6 +72,7 @@ impl Rules {
         };
         match reason {
             Some(reason) if was_encrypted => Err(Refusal::Downgrade(reason)),
+            Some(reason) if self.never_clear_text => Err(Refusal::ClearText(reason)),
             Some(reason) => Ok(Readers::Unencrypted(reason)),
             None if self.has_new_own_keys()
                 || devices.get(&self.identity_name()) != Some(&self.key.public()) =>

@@ -166,3 +166,20 @@ fn the_backup_restores_compared_contacts_and_reveals_swapped_keys() {
         assert_eq!(rules.contact("ann").unwrap().unwrap().verified, is_verified);
     }
 }
+
+#[test]
+fn unknown_fields_of_a_content_reach_the_backup_but_change_no_other_field() {
+    let mut world = World::new();
+    let [mut phone, mut laptop] = world.devices(["bob/phone", "bob/laptop"]);
+    let (mid, preview) = ("7".repeat(26), json!({"url": "https://example.org", "title": "News"}));
+    let handed = json!({"mid": mid, "kind": "text", "body": "look", "preview": preview,
+        "erased": "another", "from": "eve"});
+    let answer = json!({"messages": [handed]}).to_string();
+    let letter = world.post(&mut phone, "u:bob", &[], ".earlier", &answer);
+    world.open(&mut laptop, &letter);
+    let message = message(&mid, "text", None);
+    laptop.keep_message(message.clone(), world.now);
+    let mut expected = json!(message);
+    expected["preview"] = preview;
+    assert_eq!(laptop.restarted().unsaved(&[], world.now).lines[0], expected);
+}

@@ -172,7 +172,7 @@ async fn only_an_own_encrypted_deletion_removes_a_text_from_the_file_of_keys() {
 
     let body = json!([{"conv": bob.conv(), "n": 99, "at": sent.at}]).to_string();
     let deletion = |from: &Device| from.client.letter(&ann.conv(), ".delete", &body);
-    a.client.send_letter(deletion(&a)).await.unwrap();
+    a.client.send_past_gate(deletion(&a)).await.unwrap();
     b.encryption.send(deletion(&b)).await.unwrap();
     assert_eq!(a.message().await.1, Protection::Encrypted, "the clear deletion is dropped");
     assert!(contains(a.keys.path(), &secret));
@@ -373,4 +373,69 @@ async fn a_blocked_member_uses_up_no_package_and_the_group_goes_on() {
         assert_eq!(supply.body["single"], left);
         assert_eq!(device.message().await, ("hello".to_owned(), Protection::Encrypted));
     }
+}
+
+#[tokio::test]
+async fn each_method_of_the_client_encrypts_in_the_order_of_its_calls() {
+    let cluster = shared().await;
+    let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
+    let mut a = Device::start(&cluster, &ann, "laptop");
+    let mut b = Device::start(&cluster, &bob, "phone");
+    assert_eq!((a.approval().await, b.approval().await), (Approval::Active, Approval::Active));
+    let (client, to) = (&a.client, &bob.conv());
+    let file = client.media().upload(b"photo".to_vec()).finish().await.unwrap();
+    drop(client.send(to, "one"));
+    drop(client.send_disappearing(to, "two", 600));
+    drop(client.send_with(to, "own-id", "note", "three"));
+    drop(client.send_attachment(to, &file));
+    a.send(&bob, "five").await;
+    for body in ["one", "two", "three", &file.body(), "five"] {
+        assert_eq!(b.message().await, (body.to_owned(), Protection::Encrypted));
+    }
+}
+
+#[tokio::test]
+async fn a_client_whose_keys_cannot_be_opened_sends_nothing() {
+    let cluster = shared().await;
+    let (ann, folder) = (cluster.user("ann").await, ROOKERY.scratch());
+    let options = Options::new(&cluster.urls(), &ann.name, Credential::Token(ann.token.clone()));
+    let (client, _events) = Client::connect(options);
+    assert!(Encryption::start(&client, &folder.path().join("no/keys"), &ann.name, "main").is_err());
+    assert_eq!(client.send(&ann.conv(), "secret").await.unwrap_err().code, "encryption");
+}
+
+#[tokio::test]
+async fn a_program_can_forbid_clear_text() {
+    let cluster = shared().await;
+    let (ann, script) = (cluster.user("ann").await, cluster.user("script").await);
+    let a = Device::start(&cluster, &ann, "laptop");
+    a.encryption.never_clear_text();
+    let refusal = a.client.send(&script.conv(), "secret").await.unwrap_err();
+    assert!(refusal.message.contains("sends no clear text"), "{refusal}");
+    let state = a.client.send_with(&ann.conv(), "own-id", ".state", "{}").await.unwrap();
+    let (url, path) = (&cluster.urls()[0], format!("/v1/messages/{}", state.mid));
+    let stored: serde_json::Value =
+        rookery::client::http::call(url, Method::GET, &path, Some(&ann.token), None).await.unwrap();
+    assert_eq!(stored["kind"], ".state");
+}
+
+#[tokio::test]
+async fn a_newcomer_encrypts_in_an_encrypted_group_with_a_member_without_keys() {
+    let cluster = shared().await;
+    let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
+    let (cem, script) = (cluster.user("cem").await, cluster.user("script").await);
+    let mut a = Device::start(&cluster, &ann, "laptop");
+    let mut b = Device::start(&cluster, &bob, "phone");
+    let mut c = Device::start(&cluster, &cem, "phone");
+    for device in [&mut a, &mut b, &mut c] {
+        assert_eq!(device.approval().await, Approval::Active);
+    }
+    let encrypted = a.client.create_group("Family", &[&bob.name]).await.unwrap();
+    a.send_to(&encrypted, "hello").await;
+    a.client.add_to_group(&encrypted, &[&script.name, &cem.name]).await.unwrap();
+    let clear = a.client.create_group("Alerts", &[&script.name]).await.unwrap();
+    a.send_to(&clear, "hello").await;
+    a.client.add_to_group(&clear, &[&cem.name]).await.unwrap();
+    assert_eq!(c.encryption.next(&encrypted).await, Ok(Next::EncryptedExcept(vec![script.name])));
+    assert!(matches!(c.encryption.next(&clear).await, Ok(Next::Unencrypted(_))));
 }

@@ -189,7 +189,7 @@ impl EncryptionState {
     /// Lets the user's other devices load the device chain now, and not within the next hour.
     pub(crate) fn send_hint(&self) {
         let letter = self.client.letter(&format!("u:{}", self.user()), HINT, "");
-        drop(self.client.send_letter(letter));
+        drop(self.client.send_past_gate(letter));
     }
 
     /// Opens all heads that a code can open.

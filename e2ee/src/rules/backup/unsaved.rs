@@ -14,7 +14,7 @@ use super::contacts::Comparison;
 use crate::chain::Chain;
 use crate::rules::earlier_messages::{AnswerMessage, is_about_keys};
 use crate::rules::outbound::digest;
-use crate::rules::{KEPT, Rules};
+use crate::rules::{KEPT, Rules, UnknownFields};
 
 /// Maximum number of waiting lines. Beyond it, the oldest message is dropped.
 const UNSAVED_MAX: usize = 100_000;
@@ -86,6 +86,12 @@ impl SavedMessage {
     #[must_use]
     pub fn is_unencrypted(&self) -> bool {
         self.client.as_ref().is_some_and(|client| client["unencrypted"] == true)
+    }
+
+    fn line(&self, unknown: Option<&UnknownFields>) -> Value {
+        let mut line = json!(self);
+        unknown.into_iter().for_each(|fields| fields.add_to(&mut line));
+        line
     }
 
     fn is_history(&self) -> bool {
@@ -175,9 +181,10 @@ impl Rules {
     #[must_use]
     pub fn unsaved(&self, records: &[Value], now: Duration) -> Batch {
         let mut batch = Batch { rescued: self.backup.rescued.clone(), ..Batch::default() };
+        let unknown = self.unknown_fields();
         for (key, unsaved) in &self.backup.unsaved {
             batch.lines.push(match &unsaved.state {
-                State::Ready(message) => json!(message),
+                State::Ready(message) => message.line(unknown.get(key.as_str()).copied()),
                 State::Erasure(line) => line.clone(),
                 State::Sending(_) | State::Unreadable(_) | State::Disappearing => continue,
             });
@@ -208,7 +215,12 @@ impl Rules {
     pub fn learn_saved(&mut self, mut messages: Vec<SavedMessage>, now: Duration) {
         // A node can write clear text under the id of an encrypted message.
         messages.retain(|message| !message.is_unencrypted());
-        let content = |SavedMessage { mid, kind, body, .. }| AnswerMessage { mid, kind, body };
+        let content = |SavedMessage { mid, kind, body, .. }| AnswerMessage {
+            mid,
+            kind,
+            body,
+            unknown: UnknownFields::default(),
+        };
         self.keep_contents(&self.user.clone(), messages.into_iter().map(content).collect(), now);
     }
 

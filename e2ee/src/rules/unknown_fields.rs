@@ -1,0 +1,49 @@
+//! Unknown fields: parts of a message's content that only other clients understand, such as the
+//! preview of a link. They stay with the content, for other devices and for the backup.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
+
+use super::Rules;
+
+/// Names with a meaning in answers or in lines of the backup. With these, a sender could change
+/// the place of a message, or erase another one.
+const RESERVED: [&str; 21] = [
+    "mid", "kind", "body", "conv", "from", "at", "seq", "n", "epoch", "restores", "reply_to",
+    "client", "ttl_s", "extra", "erased", "deleted", "change", "id", "contact", "talk", "setting",
+];
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub(super) struct UnknownFields(BTreeMap<String, Value>);
+
+impl<'de> Deserialize<'de> for UnknownFields {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let mut fields = BTreeMap::<String, Value>::deserialize(from)?;
+        fields.retain(|name, _| !RESERVED.contains(&name.as_str()));
+        Ok(Self(fields))
+    }
+}
+
+impl UnknownFields {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Adds the fields to a JSON object.
+    pub(super) fn add_to(&self, line: &mut Value) {
+        for (name, value) in &self.0 {
+            line[name] = value.clone();
+        }
+    }
+}
+
+impl Rules {
+    /// Returns the unknown fields of the recent messages that have any, by the id of the message.
+    pub(super) fn unknown_fields(&self) -> BTreeMap<&str, &UnknownFields> {
+        let kept = self.messages.values().filter_map(|it| Some((it.mid.as_deref()?, &it.unknown)));
+        let handed = self.earlier.contents.iter().map(|(mid, it)| (mid.as_str(), &it.unknown));
+        kept.chain(handed).filter(|(_, fields)| !fields.is_empty()).collect()
+    }
+}
