@@ -22,6 +22,13 @@ const ROWS = [
   ["i18n"],
 ];
 
+/** Inner modules of the library, apart from the declared one. */
+const INSIDE = {
+  regex: String.raw`\.\x2fclient\x2f(?!(rookery|internal)\.js$)`,
+  message: "Import the inside of the library from client/internal.js, and declare the name there.",
+};
+const LAZY_INSIDE = { selector: `ImportExpression[source.value=/${INSIDE.regex}/]`, message: INSIDE.message };
+
 /** Rules for static imports. `import()` may name any module, because it only loads a screen with its first use. */
 const folderOrder = ROWS.flatMap((row, index) =>
   row.map((folder) => {
@@ -30,7 +37,10 @@ const folderOrder = ROWS.flatMap((row, index) =>
       regex: `^\\.\\./(?!\\.\\./|${allowed.join("|")})`,
       message: `chat/${folder} may import only lower folders. Move the shared part down, or pass it in.`,
     };
-    return { files: [`chat/${folder}/*.js`], rules: { "no-restricted-imports": ["error", { patterns: [pattern] }] } };
+    return {
+      files: [`chat/${folder}/*.js`],
+      rules: { "no-restricted-imports": ["error", { patterns: [pattern, INSIDE] }] },
+    };
   }),
 );
 
@@ -89,7 +99,10 @@ export default [
   {
     files: ["chat/**"],
     ignores: ["chat/tests/**"],
-    rules: { "no-restricted-syntax": ["error", ...TRAPS, ...UNTRANSLATED] },
+    rules: {
+      "no-restricted-syntax": ["error", ...TRAPS, ...UNTRANSLATED, LAZY_INSIDE],
+      "no-restricted-imports": ["error", { patterns: [INSIDE] }],
+    },
   },
   ...folderOrder,
   { files: ["chat/sw.js"], languageOptions: { globals: globals.serviceworker } },

@@ -10,6 +10,7 @@ import { build } from "esbuild";
 import { catalogueFiles, readCatalogues } from "./catalogues.js";
 import { APP, Groups } from "./chunk-groups.js";
 import { EMOJI_SOURCES, emojiFiles } from "./emoji-lists.js";
+import { directImports } from "./internal-imports.js";
 import { licencesOf } from "./licences.js";
 import { RELOAD_OFFERS } from "./unbundled-tabs.js";
 
@@ -129,7 +130,14 @@ function addEmojiLists(bundle) {
 
 /** Bundles the modules of the app. @param {Bundle} bundle */
 async function addApp(bundle) {
-  const groups = await Groups.find(OPTIONS);
+  const direct = directImports();
+  /** @type {Plugin} */
+  const onlyDirect = {
+    name: "direct",
+    setup: ({ onLoad }) =>
+      onLoad({ filter: /chat[\\/].*\.js$/ }, async ({ path }) => ({ contents: direct(await readFile(path, "utf8")) })),
+  };
+  const groups = await Groups.find({ ...OPTIONS, plugins: [onlyDirect] });
   const generated = groups.modules();
   /** @type {Plugin} */
   const plugin = {
@@ -140,7 +148,7 @@ async function addApp(bundle) {
       onLoad({ filter: /\.m?js$/, namespace: "file" }, async ({ path }) => {
         const added = groups.importFor(pathOf(path));
         if (pathOf(path).includes("node_modules/")) return { contents: (await readFile(path, "utf8")) + added };
-        const text = (await withReferences(bundle, path)).replace(
+        const text = direct(await withReferences(bundle, path)).replace(
           LAZY_IMPORT,
           (written, name) => groups.loaderOf(pathOf(resolve(dirname(path), name))) ?? written,
         );

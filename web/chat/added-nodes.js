@@ -2,7 +2,7 @@
 
 import { reloadWhenIdle } from "./ui/busy-tabs.js";
 
-/** @import { Client } from "../client/chat.js" */
+/** @import { Client } from "../client/internal.js" */
 
 /**
  * Keeps the policy of the stored page current. Changes to that page when this one is kept from a node that it needs.

@@ -1,6 +1,6 @@
 // Start of the chat: opens the library, shows the sign-in or the conversations, and handles addresses and keys.
 
-import { openChat } from "../client/chat.js";
+import { loadFiles, openChat } from "../client/internal.js";
 import { t } from "./i18n/translation.js";
 import { forgetSmallAvatars } from "./ui/avatar.js";
 import { demoLogin } from "./demo/demo.js";
@@ -87,7 +87,7 @@ const chat = openChat({
   },
   signedOut: isBackFromProvider,
   seal: {
-    close: async (conv, content) => (await encryption()).close(conv, content),
+    close: async (...given) => (await encryption()).close(...given),
     open: async (message) => (await encryption()).open(message),
     get ready() {
       return encryption().then((seal) => seal.ready);
@@ -328,7 +328,7 @@ async function loadModules() {
     stories,
     import("./list/first-steps.js"),
     // Deletes the opened files of erased messages, even if the user opens no other file.
-    import("../client/media/files.js").then(({ filesOf }) =>
+    loadFiles().then(({ filesOf }) =>
       chat.me.subscribe((me) => {
         if (me) filesOf(chat);
       }),

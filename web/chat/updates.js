@@ -7,7 +7,7 @@ import { beginBusy, isAnyBusy, reloadWhenIdle } from "./ui/busy-tabs.js";
 import { toast } from "./ui/toast.js";
 
 /** @import { Chat } from "../client/rookery.js" */
-/** @import { Client } from "../client/chat.js" */
+/** @import { Client } from "../client/internal.js" */
 
 const SCRIPT = "sw.js";
 const HOUR = 3_600_000;

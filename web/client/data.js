@@ -2,6 +2,7 @@
 
 import { purgesAfter } from "./deletion/rules.js";
 import { indexChanges } from "./storage/kind-index.js";
+import { lastsAfter } from "./storage/last-messages.js";
 import { RecentRows } from "./storage/recent-rows.js";
 import { SideStore, isWritten } from "./storage/side-store.js";
 import { WriteQueue } from "./storage/write-queue.js";
@@ -191,7 +192,8 @@ export class Data {
    */
   commit(given, signal) {
     const merged = given.map((change) => this.recent.merged(change));
-    return this.recent.during(() => this.#write([...merged, ...purgesAfter(this, merged)], signal));
+    const all = [...merged, ...lastsAfter(this, merged), ...purgesAfter(this, merged)];
+    return this.recent.during(() => this.#write(all, signal));
   }
 
   /** @param {Change[]} changes @param {AbortSignal} [signal] */

@@ -154,7 +154,7 @@ export class Inbox {
   #renumber(stored, { n, seq, era, erased }) {
     const { conv, mid = "", from, cid, reply_to: target = "" } = stored;
     const row = { ...(erased && !isSilent(stored) ? stripped(stored) : stored), n, seq, era };
-    if (isSilent(row) && row.kind !== TIMER) this.put("notes", [conv, target, mid], row);
+    if (isSilent(row) && target && row.kind !== TIMER) this.put("notes", [conv, target, mid], row);
     else {
       this.put("messages", [conv, placeOf(stored)]);
       this.put("messages", [conv, placeOf(row)], row);

@@ -648,10 +648,12 @@ export interface Seal {
    * Returns the content for the nodes. Called once for each message, in the order in which they are sent. The result is
    * stored first, so that a message is sent twice with the same content. After an error, the message is `refused`.
    * Content that was returned unchanged is given again at the next start, if no node has confirmed it.
+   * `cid` names a message of the outbox. It comes twice if the program has ended before the result was stored.
    */
   close(
     conv: Conv,
     content: { kind: string; body: string; preview?: LinkPreview },
+    cid?: string,
   ): Promise<{ kind: string; body: string }>;
   /**
    * Returns the content for the user, or `undefined` for a message of the encryption itself, which is not shown. Called

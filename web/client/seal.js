@@ -68,7 +68,7 @@ async function encrypt(chat, cid) {
   let result;
   try {
     const { conv, kind = "", body = "" } = wanted;
-    const { preview, ...sealed } = Object(await seal.close(conv, { kind, body, ...previewIn(wanted) }));
+    const { preview, ...sealed } = Object(await seal.close(conv, { kind, body, ...previewIn(wanted) }, cid));
     // A message that stays clear text goes without its preview.
     result = { sealed, ...(preview && { preview: undefined }) };
   } catch (error) {

@@ -51,12 +51,16 @@ export function hasAll(text, words) {
   return words.every((word) => folded.includes(word));
 }
 
-/** Finds messages that contain all words, newest first. @param {Client} chat @param {string} text @param {Conv} [within] */
-export async function* search(chat, text, within) {
+/**
+ * Finds messages that contain all words, newest first.
+ *
+ * @param {Client} chat @param {string} text @param {Conv} [within] @param {typeof searchedText} [textOf] For an application's own kinds.
+ */
+export async function* search(chat, text, within, textOf = searchedText) {
   await chat.ready;
   const words = wordsOf(text);
   const convs = words.length ? (within ? [within] : [...chat.tables.talks.keys()]) : [];
-  const finds = convs.map((conv) => searchOne(chat.talk(conv), words));
+  const finds = convs.map((conv) => searchOne(chat.talk(conv), (message) => hasAll(textOf(message), words)));
   // Merges the findings of all conversations.
   const next = await Promise.all(finds.map((find) => find.next()));
   for (;;) {
@@ -68,14 +72,14 @@ export async function* search(chat, text, within) {
   }
 }
 
-/** @param {History} talk @param {string[]} words @returns {AsyncGenerator<Message, undefined>} */
-async function* searchOne(talk, words) {
+/** @param {History} talk @param {(message: Message) => boolean} isFound @returns {AsyncGenerator<Message, undefined>} */
+async function* searchOne(talk, isFound) {
   /** @type {Row[]} */
   let rows = [];
   while ((rows = await talk.storedBefore(rows.at(-1), PAGE)).length) {
     for (const row of rows) {
       const message = talk.project(row);
-      if (hasAll(searchedText(message), words)) yield message;
+      if (isFound(message)) yield message;
     }
   }
 }

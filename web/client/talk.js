@@ -167,7 +167,9 @@ export class Talk extends History {
       if (table === "notes") this.note(row);
       this.#refresh(row.reply_to);
       if (table !== "messages") continue;
-      const isInside = isOld ? isMissed && first && isBefore(first, row) : !first || !isOlder(row, first);
+      // A shared message has no number, but can lie between the user's own ones.
+      const isBetween = first && isBefore(first, row);
+      const isInside = isOld ? isMissed && isBetween : !first || !isOlder(row, first) || isBetween;
       if (isInside || this.known.has(row.mid)) rows.push(row);
     }
     this.#place(rows);

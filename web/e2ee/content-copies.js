@@ -21,6 +21,9 @@ export const EARLIER = ".earlier";
 /** Kind of a part of the history for a new member of a group. It has no copy either. */
 export const SHARED = ".shared";
 
+/** First part of the keys in the table `mids` that name the copies of messages in the outbox. */
+const OUTBOX = "outbox";
+
 /**
  * Returns the rows to write for a content.
  *
@@ -69,6 +72,29 @@ export function forgetContent(vault, ...mids) {
 /** Deletes the content of a message that is not sent. @param {Vault} vault @param {string} body Encrypted body. */
 export async function forgetUnsent(vault, body) {
   await vault.write([{ table: "contents", key: await hashOf(body) }]);
+}
+
+/** Row for `forgetUnconfirmed`. @param {string} cid @param {string} body Encrypted body. @returns {Promise<Change>} */
+export async function outboxRow(cid, body) {
+  const key = await hashOf(body);
+  return { table: "mids", key: [OUTBOX, key], row: { cid, key } };
+}
+
+/**
+ * Deletes the copies that got no id before their messages left the outbox, so that no erasure could find them. A crash
+ * between the writes of the two stores leaves such a copy.
+ *
+ * @param {Vault} vault @param {ReadonlyMap<string, unknown>} outbox
+ */
+export function forgetUnconfirmed(vault, outbox) {
+  const changesOf = async (/** @type {{ key: string }} */ { key }) => [
+    { table: "mids", key: [OUTBOX, key] },
+    ...((await vault.get("contents", key))?.mid ? [] : [{ table: "contents", key }]),
+  ];
+  return vault.locked(async () => {
+    const ended = (await vault.all("mids", OUTBOX)).filter(({ cid }) => !outbox.has(cid));
+    if (ended.length) await vault.write((await Promise.all(ended.map(changesOf))).flat());
+  });
 }
 
 /**

@@ -1,5 +1,6 @@
 // Expiry: deletes keys and contents whose time is over.
 
+import { forgetUnconfirmed } from "./content-copies.js";
 import { HOUR } from "./earlier-messages/rules.js";
 import { KEEP_FOR, senderKey } from "./streams.js";
 
@@ -51,6 +52,7 @@ export class Expiry {
         () => false,
       );
       await expireContents(this.#vault, this.#clock.now());
+      if (isLive) await forgetUnconfirmed(this.#vault, this.#chat.data.tables.outbox);
       if (isLive && hasTime) await expireKeys(this.#vault, this.#clock.now());
     } catch (error) {
       if (!this.#device.isOver) console.warn("rookery: cannot delete old keys:", error);

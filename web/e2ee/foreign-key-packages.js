@@ -38,16 +38,16 @@ export class Packages {
   }
 
   /**
-   * Returns a package of each other device. Fails if no other user has one.
+   * Returns a package of each other device. Fails if other users have keys, but none has a package.
    *
    * @param {string} stream @param {Audience} audience @param {number} [wait] Time until the next attempt.
    * @returns {Promise<ForeignPackage[]>}
    */
   async of(stream, audience, wait = 500) {
-    const { users, devices } = audience;
+    const { users, devices, keyless } = audience;
     const { user: me } = this.#device;
     const packages = await this.ofDevices(stream, devices);
-    const others = users.filter((user) => user !== me);
+    const others = users.filter((user) => user !== me && !keyless?.includes(user));
     if (!others.length || packages.some(({ id }) => !id.startsWith(`${me}/`))) return packages;
     if (wait > WAIT)
       throw new SealError(

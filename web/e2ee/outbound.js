@@ -1,6 +1,6 @@
 // Outbound messages: encrypts them. The new state of the keys is stored before the message leaves.
 
-import { INVITATION, contentRows } from "./content-copies.js";
+import { INVITATION, contentRows, outboxRow } from "./content-copies.js";
 import { withRetry } from "./device-directory.js";
 import { random, toHex } from "./encoding.js";
 import { SealError } from "./error.js";
@@ -68,20 +68,20 @@ export class Outbound {
   /**
    * Returns the content for the nodes. Without a connection, waits for one, as the message itself does.
    *
-   * @param {Conv} conv @param {Content} content @returns {Promise<Content>}
+   * @param {Conv} conv @param {Content} content @param {string} [cid] Of a message in the outbox. @returns {Promise<Content>}
    */
-  async close(conv, content) {
+  async close(conv, content, cid) {
     for (;;) {
       try {
-        return await this.#close(conv, content);
+        return await this.#close(conv, content, cid);
       } catch (error) {
         if (!(/** @type {Refusal} */ (error).retry) || this.#device.isOver) throw error;
       }
     }
   }
 
-  /** @param {Conv} conv @param {Content} content @returns {Promise<Content>} */
-  async #close(conv, content) {
+  /** @param {Conv} conv @param {Content} content @param {string} [cid] @returns {Promise<Content>} */
+  async #close(conv, content, cid) {
     const stream = streamOf(this.#device.user, conv, this.#device.user);
     const start = Date.now();
     let audience = await this.#check(conv);
@@ -100,13 +100,19 @@ export class Outbound {
       const own = await this.#vault.get("senders", senderKey(group.id, group.leaf));
       const { sender, message } = await encrypt(group, own, this.#device.keys, packed);
       const copy = await contentRows(message, { ...content, stream, users }, this.#directory.clock.now());
+      if (cid) copy.push(await outboxRow(cid, message));
       await this.#vault.write([...senderRows(group.id, [sender]), ...copy]);
       return { kind: content.kind[0] === "." ? ".mls" : "mls", body: message };
     });
   }
 
-  /** Whether a conversation stays clear text while it cannot be encrypted. All messages pass this gate. @param {Conv} conv */
-  async allowsClearText(conv) {
+  /**
+   * Whether the messages of a conversation are sent as they are. All messages pass this gate.
+   *
+   * @param {Conv} conv @param {Pick<Audience, "isOpen" | "isEncrypted">} audience
+   */
+  async allowsClearText(conv, { isOpen, isEncrypted }) {
+    if (!isOpen || isEncrypted) return false;
     const { state, reasonCode } = this.#device.state.peek();
     const hasFailed = state === "failed" && !this.#device.isUnsupported && reasonCode !== "seal_cluster_too_old";
     return !this.#neverClearText && !hasFailed && !(await this.#conversations.has(conv));
@@ -116,7 +122,7 @@ export class Outbound {
   async #check(conv, maxAge) {
     const audience = await this.#readers.of(conv, maxAge, !!maxAge);
     const { reason, reasonCode, isOpen, isForSome, held } = audience;
-    if (isOpen && (await this.allowsClearText(conv))) return;
+    if (await this.allowsClearText(conv, audience)) return;
     if (reason && !isForSome)
       throw Object.assign(new SealError(reasonCode, reason), { isDowngrade: isOpen && !this.#neverClearText });
     await this.#conversations.add(conv);

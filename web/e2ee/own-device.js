@@ -1,6 +1,7 @@
 // Own device: its keys, its place in the device chain, and the approval of other devices.
 
 import { live } from "../client/live.js";
+import { offerOf } from "./backup/key-handover.js";
 import { createKeys, devicesOf, digitsOf, isSpare, nextEntry, readEntry, sign } from "./device-chain.js";
 import { withRetry } from "./device-directory.js";
 import { hashOf } from "./encoding.js";
@@ -14,7 +15,7 @@ import { awaitedDevices, oncePerRestore } from "./restores.js";
 /** @import { Devices, Directory } from "./device-directory.js" */
 /** @import { DeviceState } from "./seal.js" */
 /** @import { Vault } from "./vault.js" */
-/** Request of a device to be approved. @typedef {{ device: string, key: string, text: string, at: number }} RequestRow */
+/** Request of a device to be approved. @typedef {{ device: string, key: string, text: string, at: number, offer?: string }} RequestRow */
 
 /** Kind of the message by which a device asks the others for approval. Its body is an entry of the device chain. */
 export const REQUEST = ".device";
@@ -227,9 +228,10 @@ export class OwnDevice {
     await this.#show({ state: "waiting", digits: await digitsOf(user, device, keys.publicKey) });
     if (this.#requested !== signed) {
       const body = await sign(signed, device, keys);
+      const offer = await offerOf(this);
       // One message a day at most, also after restarts.
-      const cid = `device-${new Date().toISOString().slice(0, 10)}-${(await hashOf(body)).slice(0, 32)}`;
-      await this.#directory.call("POST /v1/messages", { to: `u:${user}`, kind: REQUEST, body, cid });
+      const cid = `device-${new Date().toISOString().slice(0, 10)}-${(await hashOf(body + offer)).slice(0, 32)}`;
+      await this.#directory.call("POST /v1/messages", { to: `u:${user}`, kind: REQUEST, body, cid, client: { offer } });
       this.#requested = signed;
     }
     return false;
@@ -319,7 +321,7 @@ export class OwnDevice {
   // Other devices
 
   /** Another device of the user, or an earlier one, asks for approval. @param {Events["message"]} message */
-  async requested({ from, conv, body = "", at }) {
+  async requested({ from, conv, body = "", at, client }) {
     const entry = readEntry(body);
     const { user, verb, device, key } = entry;
     const isOwn = from === this.user && conv === `u:${from}` && user === from && verb === "add";
@@ -330,7 +332,8 @@ export class OwnDevice {
     if (isOld()) return;
     const old = await this.#vault.get("requests", device);
     if (old?.at > at) return;
-    await this.#vault.write([{ table: "requests", key: device, row: { device, key, text: body, at } }]);
+    const row = { device, key, text: body, at, offer: Object(client).offer };
+    await this.#vault.write([{ table: "requests", key: device, row }]);
     this.#wake();
   }
 
@@ -350,8 +353,11 @@ export class OwnDevice {
     if (JSON.stringify(waiting) !== JSON.stringify(this.requests.peek())) this.requests.set(waiting);
   }
 
-  /** @param {string} device @param {string} digits */
-  async approve(device, digits) {
+  /**
+   * @param {string} device @param {string} digits
+   * @param {(request: RequestRow) => Promise<void>} prepare Runs before the approval, after which this device can close at once.
+   */
+  async approve(device, digits, prepare) {
     const { user, keys } = this;
     /** @type {RequestRow | undefined} */
     let request = await this.#vault.get("requests", device);
@@ -373,6 +379,7 @@ export class OwnDevice {
         const entry = await sign(request.text, this.device, keys);
         // A wrong entry would spoil the whole chain.
         await devicesOf(user, [...own.chain, entry]);
+        await prepare(request);
         await this.append(entry);
       } else if (own.active.has(device)) await this.remove(device);
       else

@@ -23,7 +23,11 @@ import { isShared } from "./public-account.js";
  * @property {boolean} [isOpen] Whether messages are then sent as they are, if the conversation was never encrypted.
  * @property {boolean} [isForSome] Whether some members of a group have no keys. If the group was encrypted before, messages
  *   are encrypted for the others.
+ * @property {boolean} [isEncrypted] Whether a group is encrypted, even if this device has seen no encrypted message in it.
+ * @property {string[]} [keyless] Members without keys.
  */
+
+/** @typedef {Pick<Audience, "users" | "isEncrypted">} Group */
 
 /** Devices in one group. */
 const DEVICES = 500;
@@ -58,10 +62,13 @@ export class Readers {
   #device;
   #directory;
   #versionOf;
+  #startsEncrypted;
+  /** Groups whose encryption the user has just begun. @type {Set<Conv>} */
+  begun = new Set();
   /**
-   * Members of groups, with the number of changes at that time.
+   * Descriptions of groups, with the number of changes at that time.
    *
-   * @type {Map<Conv, { version: number, users: Promise<string[]> }>}
+   * @type {Map<Conv, { version: number, group: Promise<Group> }>}
    */
   #members = new Map();
   /** Users whose chains were refused at the last look. @type {Map<string, { error: unknown, at: number }>} */
@@ -70,8 +77,10 @@ export class Readers {
   /**
    * @param {OwnDevice} device @param {Directory} directory
    * @param {(conv: Conv) => number} versionOf Returns another number after each change of a group.
+   * @param {(members: readonly string[]) => boolean} [startsEncrypted]
    */
-  constructor(device, directory, versionOf) {
+  constructor(device, directory, versionOf, startsEncrypted) {
+    this.#startsEncrypted = startsEncrypted;
     this.#device = device;
     this.#directory = directory;
     this.#versionOf = versionOf;
@@ -82,22 +91,23 @@ export class Readers {
     this.#members.clear();
   }
 
-  /** @param {Conv} conv @returns {Promise<string[]>} */
-  async #users(conv) {
+  /** @param {Conv} conv @returns {Promise<Group>} */
+  async groupOf(conv) {
     const { user } = this.#device;
-    if (conv[0] !== "g") return [...new Set([user, conv.slice(2)])];
+    if (conv[0] !== "g") return { users: [...new Set([user, conv.slice(2)])] };
     const version = this.#versionOf(conv);
     let members = this.#members.get(conv);
     if (members?.version !== version) {
-      const users = withRetry(() => this.#directory.call("GET /v1/groups/{group}", { group: conv.slice(2) })).then(
-        (group) => group.members.map((member) => member.user),
+      const group = withRetry(() => this.#directory.call("GET /v1/groups/{group}", { group: conv.slice(2) })).then(
+        (answer) => ({ users: answer.members.map((member) => member.user), isEncrypted: answer.encrypted }),
       );
       // The caller gets the error, and the next call makes another attempt.
-      users.catch(() => this.#members.delete(conv));
-      members = { version, users };
+      group.catch(() => this.#members.delete(conv));
+      members = { version, group };
       this.#members.set(conv, members);
     }
-    return members.users;
+    const { users, isEncrypted } = await members.group;
+    return { users, isEncrypted: isEncrypted || this.begun.has(conv) || this.#startsEncrypted?.(users) };
   }
 
   /**
@@ -130,7 +140,7 @@ export class Readers {
     const { reason, reasonCode } = state.peek();
     const failure = reason === undefined ? undefined : { reason, reasonCode };
     /** @type {Audience} */
-    const audience = { users: await this.#users(conv), devices: new Map(), newKeys: [], held: [] };
+    const audience = { ...(await this.groupOf(conv)), devices: new Map(), newKeys: [], held: [] };
     // Without keys, this browser cannot check any chain. Other devices of the user may still encrypt.
     if (!keys) return { ...audience, ...failure, isOpen: !(await this.#directory.served(me)).length };
     let isActive = false;
@@ -163,8 +173,8 @@ export class Readers {
     const hasOthers = others.length + errors.length < audience.users.length - 1;
     if (errors.length && !hasOthers) throw errors[0];
     if (others.length) {
-      const isForSome = isActive && hasOthers && audience.devices.size <= DEVICES;
-      return { ...open(withoutKeys(others)), isForSome };
+      const isForSome = isActive && (hasOthers || audience.isEncrypted) && audience.devices.size <= DEVICES;
+      return { ...open(withoutKeys(others)), isForSome, keyless: others };
     }
     if (without.length) return open(failure ?? NO_KEYS);
     if (audience.devices.size > DEVICES) return open(TOO_MANY);

@@ -61,6 +61,8 @@ export interface SealOptions {
    * members with keys, if it has others than the user. Requests for approval (`.device`) and hints about spare keys (`.spare`) stay clear text.
    */
   neverClearText?: boolean;
+  /** Whether a group of these members is encrypted from its start, without those who have no keys. */
+  startsEncrypted?(members: readonly string[]): boolean;
   /** Settings of the application for the backup, as JSON values. `get` returns undefined for the default. Only then `set` is called. */
   settings?: Record<string, { get(): unknown; set(value: any): unknown }>;
 }
@@ -106,6 +108,8 @@ export interface Encryption extends Seal {
   beginAnew(): Promise<void>;
   /** State of a conversation. The same object each time. */
   state(conv: Conv): Live<ConversationState>;
+  /** Encrypts a group without its members who have no keys. This cannot be undone. */
+  encryptGroup(conv: Conv): Promise<void>;
   /** History for the new members of a group. The same object each time. */
   history(conv: Conv): Live<HistoryState>;
   /** Changes the setting. Only for admins of an encrypted group. While it is on, the user's `talk.add` sends the history. */

@@ -14,12 +14,12 @@
 // `encrypted-conversations.js` forbids a return to clear text, and `clear-text-marks.js` marks clear text that arrives anyway.
 
 import { DELETE } from "../client/deletion/rules.js";
-import { conversationId } from "../client/kinds.js";
+import { conversationId, timeText } from "../client/kinds.js";
 import { live } from "../client/live.js";
 import { Backup } from "./backup/backup.js";
 import { BACKUP } from "./backup/keys.js";
 import { Marks } from "./clear-text-marks.js";
-import { forgetContent, forgetUnsent, newestMid } from "./content-copies.js";
+import { INVITATION, forgetContent, forgetUnconfirmed, forgetUnsent, newestMid } from "./content-copies.js";
 import { isSpare, safetyNumber } from "./device-chain.js";
 import { Directory } from "./device-directory.js";
 import { EarlierMessages } from "./earlier-messages/exchange.js";
@@ -43,6 +43,7 @@ import { Vault } from "./vault.js";
 /** @import { Chat, Conv, Events, Store } from "../client/rookery.js" */
 /** @import { Client } from "../client/chat.js" */
 /** @import { Live } from "../client/live.js" */
+/** @import { Audience } from "./readers.js" */
 /** @import * as seal from "./seal.js" */
 
 export { codeLogin } from "./recovery/code-login.js";
@@ -60,7 +61,7 @@ class Session {
    * @param {Client} chat @param {{ user: string, device: string }} me @param {Store | undefined} given
    * @param {() => void} changed @param {seal.SealOptions} options
    */
-  constructor(chat, { user, device }, given, changed, { isPublic, neverClearText, settings }) {
+  constructor(chat, { user, device }, given, changed, { isPublic, neverClearText, settings, startsEncrypted }) {
     const name = `${chat.name} ${user} seal`;
     const { store, sharedAs } = keyStoreOf(chat, name, given);
     this.vault = new Vault(
@@ -80,7 +81,7 @@ class Session {
     );
     this.device = new OwnDevice(user, device, this.vault, this.directory, isPublic?.(user));
     this.spares = new Spares(this.device, this.vault, this.directory);
-    this.readers = new Readers(this.device, this.directory, (conv) => chat.talk(conv).changes);
+    this.readers = new Readers(this.device, this.directory, (conv) => chat.talk(conv).changes, startsEncrypted);
     this.invitations = new Invitations(chat, this.vault);
     this.outbound = new Outbound(
       this.device,
@@ -112,6 +113,15 @@ class Session {
         if (!this.device.isOver) console.warn("rookery: cannot renew the keys after a restore:", error);
       },
     );
+  }
+
+  /** Lets the nodes record that a group is encrypted, for its new members. Its lock can be older than any such message. @param {Conv} conv */
+  async markGroup(conv) {
+    if (!(await this.conversations.has(conv)) || this.device.state.peek().state !== "active") return;
+    const { users, isEncrypted } = await this.readers.groupOf(conv);
+    // A group of one shows its lock only because nobody lacks keys.
+    const hasBegun = users.length > 1 || (await this.vault.all("groups", conv)).length;
+    if (!isEncrypted && hasBegun) await this.earlier.post(conv, INVITATION);
   }
 
   stop() {
@@ -172,11 +182,17 @@ class Encryption {
         else this.#session.peek()?.readers.disconnected();
         if (state === "signed-out") this.#signedOut(isErased);
       }),
-      on("adding", ({ earlier }, request) => earlier.history.adding(request)),
+      on("adding", (session, request) =>
+        Promise.all([session.earlier.history.adding(request), session.markGroup(request.conv)]),
+      ),
       // Only one tab gets these events.
       on("confirmed", (_, message) => this.open(message)),
       on("erased", ({ vault }, mid) => forgetContent(vault, mid)),
-      on("deleted", ({ vault }, mids) => forgetContent(vault, ...mids)),
+      on("deleted", async ({ earlier, vault }, mids) => {
+        earlier.schedule();
+        await forgetContent(vault, ...mids);
+        await forgetUnconfirmed(vault, chat.data.tables.outbox);
+      }),
       on("regrouped", ({ earlier, readers }, change) => {
         readers.disconnected();
         return earlier.memberships.changed(change).then(() => earlier.history.regrouped(change));
@@ -232,12 +248,12 @@ class Encryption {
     throw new Error("the encryption has ended");
   }
 
-  /** @param {Conv} conv @param {import("./content-copies.js").Content} content */
-  async close(conv, content) {
+  /** @param {Conv} conv @param {import("./content-copies.js").Content} content @param {string} [cid] */
+  async close(conv, content, cid) {
     const { device, restores, outbound } = await this.#ready();
     await device.ready();
     await restores.follow();
-    return outbound.close(conversationId(conv), content);
+    return outbound.close(conversationId(conv), content, cid);
   }
 
   /** @param {Events["message"]} message */
@@ -246,7 +262,9 @@ class Encryption {
     const { backup, conversations, device, earlier, marks, inbound, proofs } = await this.#ready();
     if (kind === REQUEST) return void (await device.requested(message));
     if (kind === SPARE_HINT) {
-      if (message.from === device.user) void (await this.#ready()).spares.check();
+      if (message.from !== device.user) return;
+      if (message.client) await backup.takeOver(message);
+      else void (await this.#ready()).spares.check();
       return;
     }
     // A node, or somebody with the password, can write clear text in the name of the user.
@@ -263,7 +281,8 @@ class Encryption {
 
   /** @param {string} device @param {string} digits */
   async approve(device, digits) {
-    await (await this.#ready()).device.approve(device, digits);
+    const session = await this.#ready();
+    await session.device.approve(device, digits, (request) => session.backup.handOver(request));
   }
 
   /** @param {string} device */
@@ -271,6 +290,8 @@ class Encryption {
     const session = await this.#ready();
     await session.device.remove(device);
     if (isSpare(device)) await session.spares.announce();
+    // Questions to the senders may have waited for that device.
+    session.earlier.schedule();
   }
 
   /** @param {seal.Seed} seed */
@@ -339,24 +360,35 @@ class Encryption {
     return state;
   }
 
+  /** @param {Conv} id */
+  async encryptGroup(id) {
+    const conv = conversationId(id);
+    const { readers } = await this.#withKeys();
+    readers.begun.add(conv);
+    await this.#check(conv);
+    await this.#chat.talk(conv).send(INVITATION);
+  }
+
   /** Finds out whether a conversation is encrypted. @param {Conv} conv @param {number} [maxAge] */
   async #check(conv, maxAge) {
     this.#checked.add(conv);
     const { conversations, device, marks, outbound, readers } = await this.#ready();
     await device.ready();
-    const { reason, reasonCode, isOpen, newKeys, leftOut } = await readers
+    /** @type {Partial<Audience> & { newKeys: string[], leftOut: string[] }} */
+    const found = await readers
       .of(conv, maxAge)
       .then(async (audience) => ({ ...audience, leftOut: await outbound.leftOut(conv, audience) }))
       // Messages cannot be sent, for example because a chain is forged.
       .catch(({ message, reasonCode }) => ({ reason: message, reasonCode, isOpen: true, newKeys: [], leftOut: [] }));
     if (device.isOver) return;
-    const isClear = isOpen && (await outbound.allowsClearText(conv));
+    const { reason, reasonCode, isOpen, isEncrypted, newKeys, leftOut } = found;
+    const isClear = await outbound.allowsClearText(conv, found);
     /** @type {seal.ConversationState} */
     const next = isClear
       ? { state: "open", reason, reasonCode, newKeys, leftOut: [] }
       : { state: "encrypted", ...(leftOut.length ? withoutKeys(leftOut) : { reason, reasonCode }), newKeys, leftOut };
     // A user who has seen the lock relies on it. A browser without keys cannot tell whether the contacts have some.
-    if (!isOpen && !(await conversations.has(conv)) && device.keys) await marks.begin(conv);
+    if ((!isOpen || isEncrypted) && !(await conversations.has(conv)) && device.keys) await marks.begin(conv);
     const state = this.#states.get(conv);
     if (JSON.stringify(next) !== JSON.stringify(state?.peek())) state?.set(next);
   }
@@ -427,7 +459,9 @@ class Encryption {
   /** @param {string} user @param {boolean} [on] @param {{ resend?: boolean }} [options] */
   async verify(user, on = true, { resend = true } = {}) {
     const { directory, earlier, vault } = await this.#ready();
-    const withheld = resend ? {} : { withheldUpTo: await newestMid(vault) };
+    // The stored chat can have later messages than the copies.
+    const newest = async () => [await newestMid(vault), `${timeText(directory.clock.now())}~`].sort()[1];
+    const withheld = resend ? {} : { withheldUpTo: await newest() };
     await directory.change(user, () => ({ compared: on, isNew: false, isHeld: false, ...withheld }));
     // A question of this user may have waited for the agreement.
     earlier.schedule();

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { listZip, unzip } from "../chat/archive/zip-reader.js";
+import { exportChat, importChat, startImport } from "./support/archives.js";
 import { AXE, checkAccessibility } from "./support/axe.js";
 import { browserTest, messages, say } from "./support/browser.js";
 import { eventually } from "./support/eventually.js";
@@ -13,28 +14,6 @@ import { eventually } from "./support/eventually.js";
 /** @import { Page } from "playwright-core" */
 
 const PHOTO = fileURLToPath(new URL("../chat/icon-192.png", import.meta.url));
-
-/** Chooses a file in the import sheet, and the person who is the user. @param {Page} page @param {Parameters<import("playwright-core").Locator["setInputFiles"]>[0]} files @param {string | RegExp} me */
-async function startImport(page, files, me) {
-  await page.getByRole("button", { name: "New conversation" }).click();
-  await page.getByRole("button", { name: "Import a chat" }).click();
-  await page.getByLabel("Choose the file").setInputFiles(files);
-  await page.getByRole("radio", { name: me }).check();
-  await page.getByRole("button", { name: "Import", exact: true }).click();
-}
-
-/** Imports a chat, and opens it. @param {Parameters<typeof startImport>} given */
-async function importChat(...given) {
-  await startImport(...given);
-  await given[0].getByRole("button", { name: "Open the chat" }).click();
-}
-
-/** Exports the open conversation with its files. @param {Page} page */
-async function exportChat(page) {
-  await page.getByRole("button", { name: "Actions", exact: true }).click();
-  await page.getByRole("menuitem", { name: "Export chat" }).click();
-  await page.getByRole("button", { name: "Export", exact: true }).click();
-}
 
 /** Content of the open conversation: side, author, text and reactions of each message. @param {Page} page */
 const contentOf = (page) =>

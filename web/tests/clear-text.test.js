@@ -169,3 +169,31 @@ browserTest("a browser that cannot encrypt shows one notice before the sign-in",
   await insecure.close();
   visit.faults = visit.faults.filter((fault) => !fault.includes(named));
 });
+
+browserTest(
+  "the creator of a group decides whether it is encrypted without members who have no keys",
+  async (visit) => {
+    const [ann, script] = await Promise.all([visit.join("Ann"), visit.plainClient("Script")]);
+    for (const [answer, kind] of [
+      ["Do not encrypt", "text"],
+      ["Encrypt", "mls"],
+    ]) {
+      await ann.getByRole("button", { name: "New conversation" }).click();
+      await ann.getByRole("button", { name: "New group" }).click();
+      await ann.getByLabel("Group name").fill(`Group ${kind}`);
+      await ann.getByRole("searchbox", { name: "Find people" }).fill(script.user);
+      await ann.getByRole("checkbox", { name: "Script" }).check();
+      await ann.getByRole("button", { name: "Create group" }).click();
+      await ann.getByText(`No keys yet: @${script.user}`).waitFor();
+      await ann.getByRole("button", { name: answer, exact: true }).click();
+      await ann
+        .getByRole("button", { name: `Group ${kind}` })
+        .first()
+        .waitFor();
+      await say(ann, "Hello");
+      await eventually(() =>
+        script.conversations.value.some(({ title, last }) => title === `Group ${kind}` && last?.kind === kind),
+      );
+    }
+  },
+);

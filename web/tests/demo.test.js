@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Nodes } from "../client/http.js";
 import { skip, start } from "../client/tests/cluster.js";
-import { approval, browserTest, messages, ready, say } from "./support/browser.js";
+import { approval, browserTest, messages, ready, say, TICK } from "./support/browser.js";
 import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
@@ -40,7 +40,7 @@ const storyOfAna = (page) =>
   page.getByRole("list", { name: "Stories" }).getByRole("button", { name: /^Ana.*new story/ });
 
 browserTest(
-  "a visitor finds a photo, a voice message and a story",
+  "a visitor finds a photo, a voice message and a story, and encrypts in the group",
   async (visit) => {
     const mia = await lookAround(visit, "Mia");
     await mia.getByRole("link", { name: /^Ana Ruiz/ }).waitFor();
@@ -60,6 +60,12 @@ browserTest(
       await widthOf(mia.getByRole("dialog", { name: /^Ana/ }).getByRole("img", { name: /Six in the morning/ })),
       540,
     );
+    await mia.keyboard.press("Escape");
+    await say(mia, "Who brings the boat?");
+    const { token } = await new Nodes(visit.url).call("POST /v1/login", { user: "mia-keller", password: PASSWORD });
+    await messages(mia).filter({ hasText: "Who brings the boat?" }).getByRole("img", { name: TICK }).waitFor();
+    const { messages: stored } = await new Nodes(visit.url).call("GET /v1/messages", {}, token);
+    assert.doesNotMatch(JSON.stringify(stored), /Who brings/);
   },
   { settings },
 );

@@ -79,6 +79,8 @@ async function chooseMembers(ann) {
   await searchField(ann).fill("Hidden Two");
   await ann.getByText("Nobody was found.").waitFor();
   await button(ann, "Create group").click();
+  await ann.getByText("@hidden.one").last().waitFor();
+  await button(ann, "Do not encrypt").click();
   for (const name of ["Zoë", "Hidden", "Łukasz"]) await button(ann, new RegExp(`^Lake.*${name}`)).waitFor();
 }
 

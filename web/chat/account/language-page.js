@@ -18,7 +18,7 @@ import { toast, toastError } from "../ui/toast.js";
 
 /** @param {import("./settings-sheet.js").SettingsSheet} sheet */
 export function openLanguagePage(sheet) {
-  const chat = /** @type {import("../../client/chat.js").Client} */ (sheet.chat);
+  const chat = /** @type {import("../../client/internal.js").Client} */ (sheet.chat);
   const reload = async () => {
     if (await isAnyBusy()) toast(t("Rookery reloads when your call, recording or upload is over."));
     await reloadWhenIdle(chat);

@@ -1,6 +1,6 @@
 // Passkey list: the part of the account page that shows, adds and removes passkeys.
 
-import { withLabel } from "../../client/sign-in.js";
+import { withLabel } from "../../client/internal.js";
 import { encryption } from "../encryption/encryption.js";
 import { t } from "../i18n/translation.js";
 import { fullDate } from "../ui/dates.js";

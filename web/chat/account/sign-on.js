@@ -1,6 +1,6 @@
 // Single sign-on: the button that leads to the identity provider, and the return from there.
 
-import { Nodes, Refusal } from "../../client/http.js";
+import { Nodes, Refusal } from "../../client/internal.js";
 import { t, tNodes } from "../i18n/translation.js";
 import { bdi, el } from "../ui/element.js";
 import { errorOf } from "./sign-in-errors.js";

@@ -12,7 +12,14 @@ export interface ArchivedMessage {
   /** Path of its file in `files`. */
   readonly file?: string;
   /** Data of the file that the export knows. */
-  readonly about?: { readonly name?: string; readonly type?: string; readonly voice?: { ms: number; wave: string } };
+  readonly about?: {
+    readonly name?: string;
+    readonly type?: string;
+    readonly voice?: { ms: number; wave: string };
+    readonly sticker?: boolean;
+  };
+  /** Kind and body to send in the place of `text`. */
+  readonly content?: { readonly kind: string; readonly body: string };
   /** `id` of the answered message. */
   readonly replyTo?: string;
   readonly edited?: boolean;

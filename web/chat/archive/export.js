@@ -1,20 +1,17 @@
 // Export: writes a conversation with its files into a ZIP file.
 
-import { allMessages } from "../../client/archive.js";
-import { fileOf } from "../../client/media/file.js";
+import { allMessages, fileOf } from "../../client/internal.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { changeText } from "../messages/change-text.js";
-import { callOf, isUnreadable } from "../messages/message-text.js";
-import { requestLines } from "../payments/rules.js";
+import { kindOf } from "../messages/kinds/table.js";
 import { SafeNames } from "./file-names.js";
 import { FORMAT } from "./own-format.js";
 import { pageOf } from "./page.js";
 import { ZipWriter } from "./zip-writer.js";
-import { t } from "../i18n/translation.js";
 import { Namesakes, withUserName } from "../ui/namesakes.js";
 
 /** @import { Chat, Conv, MediaFile, Message } from "../../client/rookery.js" */
-/** @import { ExportedFile, ExportedMessage } from "./page.js" */
+/** @import { ExportedMessage } from "./page.js" */
 /** @import { Sink } from "./zip-writer.js" */
 
 /** Version of `messages.json`. */
@@ -51,8 +48,9 @@ export async function exportChat(chat, conv, sink, { title, withFiles, signal, o
   for (const message of found) {
     const media = fileOf(message);
     if (media && withFiles) onProgress({ step: "files", done: done++, total });
-    const file = media && { ...about(media), ...(withFiles && (await files.add(message, media))) };
-    messages.push(exported(message, nameOf, file));
+    const entry = await exported(message, nameOf);
+    if (entry.file && media && withFiles) Object.assign(entry.file, await files.add(message, media));
+    messages.push(entry);
   }
   onProgress({ step: "page", done: total, total });
   const at = Date.now();
@@ -125,59 +123,23 @@ async function namesOf(chat, conv, messages) {
   return names;
 }
 
-/** @param {Message} message @param {(user: string) => string} nameOf @param {ExportedFile | undefined} file @returns {ExportedMessage} */
-function exported(message, nameOf, file) {
-  const {
-    key,
-    mid = key,
-    from,
-    at,
-    kind,
-    body,
-    change,
-    replyTo,
-    edited,
-    expiresAt,
-    reactions,
-    mentions,
-    poll,
-    client,
-  } = message;
+/** @param {Message} message @param {(user: string) => string} nameOf @returns {Promise<ExportedMessage>} */
+async function exported(message, nameOf) {
+  const { key, mid = key, from, at, kind, change, replyTo, edited, expiresAt, reactions, mentions, client } = message;
   // Nobody is `You` for the readers of an export.
   if (change) return { id: mid, from, at, kind: "note", text: changeText(change, nameOf, "") };
-  if (isUnreadable(message))
-    return {
-      id: mid,
-      from,
-      at,
-      kind: "note",
-      text: t("Not readable on this device: a message from {name}", { name: nameOf(from) }),
-    };
+  const entry = { id: mid, from, at, kind, ...(await kindOf(message).export(message, nameOf)) };
+  if (entry.kind === "note") return entry;
   const isForwarded = /** @type {{ forwarded?: boolean } | undefined} */ (client)?.forwarded === true;
   return {
-    id: mid,
-    from,
-    at,
-    kind,
-    text: file
-      ? fileOf(message)?.text
-      : poll
-        ? undefined
-        : (callOf(message)?.text ?? (kind === "payment-request" ? requestLines(body) : undefined) ?? body),
+    ...entry,
     ...(mentions.length && { mentions }),
     ...(replyTo && { reply_to: replyTo }),
     ...(edited && { edited }),
     ...((isForwarded || message.sharedBy) && { forwarded: true }),
     ...(expiresAt && { expires_at: expiresAt }),
     ...(reactions.length && { reactions }),
-    ...(poll && { poll }),
-    ...(file && { file }),
   };
-}
-
-/** @param {MediaFile} media @returns {ExportedFile} */
-function about({ name = "", type, size, w, h, ms, wave }) {
-  return { name, type, size, w, h, ms, wave };
 }
 
 /** Files of an export. A forwarded one is written once. */

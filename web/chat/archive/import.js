@@ -3,7 +3,7 @@
 // The group is the record of the progress. Each message has its id of the archive, so an import that begins again sends
 // only the missing ones.
 
-import { allMessages, sendOnce } from "../../client/archive.js";
+import { allMessages, sendOnce } from "../../client/internal.js";
 import { shareWithNewMembers } from "../encryption/group-history.js";
 import { busyWith } from "../ui/busy-tabs.js";
 import { importOf } from "../messages/imported-messages.js";
@@ -244,6 +244,7 @@ export class Import extends EventTarget {
         ...preview,
         quality: "original",
         ...voiceOf(about),
+        sticker: about.sticker,
         signal,
       });
     } catch (error) {

@@ -92,7 +92,7 @@ export function draftFor(message, { people, me, file, replyTo, now }) {
             many: poll.many,
           }),
         }
-      : { body: text };
+      : (message.content ?? { body: text });
   return {
     ...content,
     client: { import: data, ...(forwarded && { forwarded }) },

@@ -1,9 +1,11 @@
 // Exports of this chat: reads `messages.json`. `docs/export.md` describes the format.
 
+import { kindNamed } from "../messages/kinds/table.js";
 import { list, parse, text, texts } from "./json-values.js";
 import { Tally } from "./tally.js";
 import { nameFor } from "./text-file.js";
 
+/** @import { Imported } from "../messages/kinds/table.js" */
 /** @import { Archive, ArchivedMessage, Source } from "./archive.js" */
 
 /** Value of `format` in the file. */
@@ -23,9 +25,10 @@ export function readOwnFormat(json, { files = new Map(), now = Date.now() } = {}
   const names = new Map(list(people).map(({ user, name }) => [text(user), text(name)]));
   const tally = new Tally();
   for (const each of messages) {
-    const message = messageOf(Object(each));
+    const content = each?.kind === "note" ? "note" : kindNamed(each?.kind).import(Object(each));
+    const message = typeof content === "object" && messageOf(each, content);
     if (!message || Number(message.expiresAt) <= now) {
-      if (message || ["note", "call"].includes(each?.kind)) tally.notes++;
+      if (message || content === "note") tally.notes++;
       else tally.warn("unread", JSON.stringify(each));
       continue;
     }
@@ -45,36 +48,29 @@ export function readOwnFormat(json, { files = new Map(), now = Date.now() } = {}
   return tally.archive({ source: "Rookery", id: nameFor(`Rookery\n${sides}`), title: text(title) });
 }
 
-/** @param {Record<string, any>} given @returns {ArchivedMessage | undefined} */
-function messageOf(given) {
-  const { id, from, at, kind, poll, reactions, reply_to: replyTo, edited, forwarded, expires_at: expiresAt } = given;
-  const isKnown = ["text", "poll", "media"].includes(kind);
-  if (!isKnown || typeof id !== "string" || !text(from) || !(at > 0) || !(at < 8e15)) return undefined;
-  const body = text(given.text);
-  const options = list(Object(poll).options).map((option) => ({
-    text: text(option.text),
-    people: texts(option.users),
-  }));
-  if (!body && !given.file && !options.length) return undefined;
+/** @param {Record<string, any>} given @param {Imported} content @returns {ArchivedMessage | undefined} */
+function messageOf(given, content) {
+  const { id, from, at, reactions, reply_to: replyTo, edited, forwarded, expires_at: expiresAt } = given;
+  if (typeof id !== "string" || !text(from) || !(at > 0) || !(at < 8e15)) return undefined;
   return {
     id: /^[\w-]{1,26}$/.test(id) ? id : nameFor(id),
     from: text(from),
     at,
-    text: body,
+    ...content,
     ...(typeof replyTo === "string" && { replyTo }),
     ...(edited === true && { edited }),
     ...(forwarded === true && { forwarded }),
     ...(expiresAt > 0 && { expiresAt }),
     reactions: list(reactions).map(({ emoji, users }) => ({ emoji: text(emoji), people: texts(users) })),
-    ...(options.length && { poll: { question: text(poll.question), many: poll.many === true, options } }),
   };
 }
 
 /** @param {any} file */
-function aboutOf({ name, type, ms, wave }) {
+function aboutOf({ name, type, ms, wave, sticker }) {
   return {
     ...(text(name) && { name: text(name) }),
     ...(/^[\w.+-]+\/[\w.+-]+$/.test(text(type)) && { type }),
     ...(ms > 0 && text(wave) && { voice: { ms, wave } }),
+    ...(sticker === true && { sticker }),
   };
 }

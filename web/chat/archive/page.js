@@ -9,7 +9,8 @@ import { formatList, language, t } from "../i18n/translation.js";
 /**
  * File of an exported message. Without `path`, it is not in the export.
  *
- * @typedef {{ path?: string, name: string, type: string, size: number, w?: number, h?: number, ms?: number, wave?: string }} ExportedFile
+ * @typedef {{ path?: string, name: string, type: string, size: number, w?: number, h?: number, ms?: number, wave?: string,
+ *   sticker?: boolean }} ExportedFile
  */
 
 /**
@@ -29,6 +30,7 @@ import { formatList, language, t } from "../i18n/translation.js";
  * @property {readonly { emoji: string, users: readonly string[] }[]} [reactions]
  * @property {{ question: string, many: boolean, options: readonly { text: string, users: readonly string[] }[] }} [poll]
  * @property {ExportedFile} [file]
+ * @property {object} [location]
  */
 
 /**

@@ -1,9 +1,7 @@
 // Call: state, media and signals of this device, for calls with one person and in groups.
 // `docs/protocol/message-kinds.md` describes the signals.
 
-import { sendOnce } from "../../client/archive.js";
-import { newCid } from "../../client/kinds.js";
-import { live } from "../../client/live.js";
+import { live, newCid, sendOnce } from "../../client/internal.js";
 import { PreparedLine } from "./prepared-line.js";
 import { CallKeys } from "./keys.js";
 import { CallMedia } from "./local-media.js";

@@ -22,7 +22,7 @@ export function receiveCalls(chat) {
     });
     return loading;
   };
-  const { requests } = /** @type {import("../../client/chat.js").Client} */ (chat);
+  const { requests } = /** @type {import("../../client/internal.js").Client} */ (chat);
   document.addEventListener("start-call", (event) => {
     const { conv, video } = /** @type {CustomEvent} */ (event).detail;
     // A call answers a message request.

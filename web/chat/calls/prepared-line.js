@@ -1,9 +1,9 @@
 // Prepared line: the message about a missed call, encrypted while the call rings. A closing page has no time to encrypt.
 
-import { notify } from "../../client/seal.js";
+import { notify } from "../../client/internal.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { Client } from "../../client/internal.js" */
 
 export class PreparedLine {
   isSent = false;

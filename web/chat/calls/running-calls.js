@@ -1,6 +1,6 @@
 // Calls that go on in groups, so that members can join them.
 
-import { live } from "../../client/live.js";
+import { live } from "../../client/internal.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { CallSignal } from "./call.js" */

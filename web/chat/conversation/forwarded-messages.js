@@ -1,16 +1,15 @@
 // Forwarded messages: copies of messages for other conversations.
 
-import { newCid } from "../../client/kinds.js";
-import { fileOf } from "../../client/media/file.js";
+import { fileOf, newCid } from "../../client/internal.js";
+import { kindOf } from "../messages/kinds/table.js";
 import { inOrder, placeOf } from "../messages/message-blocks.js";
 import { previewOf } from "../messages/preview-card.js";
 
 /** @import { Chat, Conv, Message } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { Client } from "../../client/internal.js" */
 
 /** @param {Message} message */
-export const isForwardable = (message) =>
-  !message.erased && (message.kind === "text" || message.kind === "location" || !!fileOf(message));
+export const isForwardable = (message) => !message.erased && kindOf(message).forward(message) !== undefined;
 
 /**
  * Puts copies into the outbox. Each copy shows its own refusal. The drafts of the conversations stay.
@@ -25,9 +24,8 @@ export function forwardMessages(given, messages, convs) {
     // With the old id, the copies would join the original album.
     const album = pictures.length > 1 && newCid();
     for (const [place, message] of pictures.entries()) {
-      const file = fileOf(message);
-      isQueued ||= !!file;
-      const body = file ? JSON.stringify(file) : message.body;
+      isQueued ||= !!fileOf(message);
+      const body = kindOf(message).forward(message);
       const client = { forwarded: true, ...(album && { album, place }) };
       const preview = previewOf(message);
       const more = { ...(preview && { preview }), ...(isQueued && { progress: 0 }) };

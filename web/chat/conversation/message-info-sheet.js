@@ -1,6 +1,6 @@
 // Sheet about one message: the people who have voted, reacted and read.
 
-import { recipientsOf } from "../../client/lists/queries.js";
+import { recipientsOf } from "../../client/internal.js";
 import { t, tNodes } from "../i18n/translation.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { previewNodes } from "../messages/message-nodes.js";
@@ -12,7 +12,7 @@ import { closeSheet, sheetBar } from "../ui/sheet.js";
 import { reasonOf, toastError } from "../ui/toast.js";
 
 /** @import { Chat, GroupTalk, Message } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { Client } from "../../client/internal.js" */
 
 /** Interval in which the readers are loaded, in milliseconds. No event tells of a single member of a group. */
 const READERS_EVERY = 10_000;

@@ -1,12 +1,13 @@
 // Actions on one message: reactions, reply, copy, forward, edit, star, pin, select, delete.
 
-import { mayPin } from "../../client/lists/pins.js";
+import { mayPin } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { exactTime } from "../ui/dates.js";
 import { el, emit } from "../ui/element.js";
 import { openMenu } from "../ui/menu.js";
 import { confirmDeleteMessage } from "../messages/deletion.js";
 import { TICKS } from "../messages/message-row.js";
+import { kindOf } from "../messages/kinds/table.js";
 import { isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
 import { ask } from "../ui/sheet.js";
 import { copy, toast, toastError } from "../ui/toast.js";
@@ -49,7 +50,8 @@ export function openMessageMenu(row, context, at) {
   }
   const own = message.from === me;
   const media = context.request ? undefined : mediaOf(message);
-  const isKnown = message.kind === "text" || media !== undefined;
+  const kind = kindOf(message);
+  const isShown = !(context.request && kind.isWithheld);
   const erasable = !message.sharedBy && (own ? Date.now() - message.at < ERASE_MS : groupOf(talk)?.myRole === "admin");
   const progress = message.state === "received" ? "" : ` · ${TICKS[message.state][1]}`;
   openAtRow(row, at, [
@@ -61,13 +63,15 @@ export function openMessageMenu(row, context, at) {
       run: () => void import("../media/media-files.js").then(({ saveFile }) => saveFile(context.chat, message)),
     },
     text !== "" && { label: media ? t("Copy caption") : t("Copy"), icon: "copy", run: () => void copy(text) },
-    (context.request ? isKnown : isForwardable(message)) && {
-      label: t("Forward"),
-      icon: "share",
-      run: () => emit(row, "open-sheet", { name: "forward", messages: row.album }),
-    },
+    isShown &&
+      isForwardable(message) && {
+        label: t("Forward"),
+        icon: "share",
+        run: () => emit(row, "open-sheet", { name: "forward", messages: row.album }),
+      },
     own &&
-      isKnown &&
+      isShown &&
+      kind.isEditable &&
       !media?.wave && {
         label: !media ? t("Edit") : text ? t("Edit caption") : t("Add a caption"),
         icon: "edit",

@@ -9,6 +9,8 @@ import { toast } from "../ui/toast.js";
 const WAIT_MS = 3_000;
 /** Public accounts: those that `rookery dev` offers. The list is part of the page, so that no answer of a node can extend it. */
 const PUBLIC = { users: ["mia-keller", "leo-brandt"], password: "look around" };
+/** Further invented people. No page offers their accounts, so they have no keys. */
+const OTHERS = ["ana-ruiz", "tom-berger"];
 
 /** Key in the storage of the browser. @param {string} user */
 const storageKeyOf = (user) => `public-account ${user}`;
@@ -23,6 +25,10 @@ export function recordLogin({ user, password }) {
 /** Whether this browser has signed in to the account as a visitor. Its device then needs no approval. @param {string} user */
 export const isPublicAccount = (user) =>
   PUBLIC.users.includes(user) && localStorage.getItem(storageKeyOf(user)) !== null;
+
+/** Whether a visitor sees a group of invented people only. @param {string} user @param {readonly string[]} members */
+export const isInventedGroup = (user, members) =>
+  isPublicAccount(user) && members.every((member) => PUBLIC.users.includes(member) || OTHERS.includes(member));
 
 /** @returns {Promise<readonly Account[]>} Empty where there is no demonstration. */
 export async function demoAccounts() {

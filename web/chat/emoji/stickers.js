@@ -1,8 +1,7 @@
 // Stickers: the user's collection. It consists of the stickers in the conversation with oneself, so it is encrypted,
 // reaches the other devices and is in the backup like all messages.
 
-import { allMessages } from "../../client/archive.js";
-import { keepFile } from "../../client/media/send.js";
+import { allMessages, keepFile } from "../../client/internal.js";
 import { isSticker, mediaOf } from "../messages/message-text.js";
 
 /** @import { Chat, FileOptions, Message, Talk } from "../../client/rookery.js" */

@@ -1,6 +1,6 @@
 // Approval form: approves a new device of the user by its QR code, or by its digits.
 
-import { asciiDigits } from "../../client/search.js";
+import { asciiDigits } from "../../client/internal.js";
 import { t, tNodes } from "../i18n/translation.js";
 import { bdi, el } from "../ui/element.js";
 import { isMissingModule, reasonOf, toast } from "../ui/toast.js";

@@ -1,7 +1,7 @@
 // Encryption: loads and starts the code that encrypts messages.
 
-import { live } from "../../client/live.js";
-import { isPublicAccount } from "../demo/demo.js";
+import { live } from "../../client/internal.js";
+import { isInventedGroup, isPublicAccount } from "../demo/demo.js";
 import { savedSettings } from "./saved-settings.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
@@ -46,7 +46,8 @@ export function startEncryption(chat) {
   const starting = start(chat);
   seal = {
     // Settings such as pinned conversations are for all devices of the user, also for those without approval.
-    close: async (conv, content) => (content.kind === ".state" ? content : (await starting).close(conv, content)),
+    close: async (conv, content, cid) =>
+      content.kind === ".state" ? content : (await starting).close(conv, content, cid),
     open: (message) => open(starting, message),
     ready: starting,
   };
@@ -56,8 +57,12 @@ export function startEncryption(chat) {
 /** @param {Chat} chat */
 async function start(chat) {
   const part = await load();
-  await /** @type {import("../../client/chat.js").Client} */ (chat).ready;
-  const running = part.openSeal(chat, undefined, { isPublic: isPublicAccount, settings: savedSettings(chat) });
+  await /** @type {import("../../client/internal.js").Client} */ (chat).ready;
+  const running = part.openSeal(chat, undefined, {
+    isPublic: isPublicAccount,
+    startsEncrypted: (members) => isInventedGroup(chat.me.value?.user ?? "", members),
+    settings: savedSettings(chat),
+  });
   encryption.set(running);
   running.requests.subscribe(() => void checkRequests(chat));
   running.device.subscribe(({ state }) => {

@@ -1,7 +1,7 @@
 // Tells the contacts of a device that was just approved. Their devices otherwise look for it once an hour, and encrypt
 // nothing for it until then.
 
-import { sendOnce } from "../../client/archive.js";
+import { sendOnce } from "../../client/internal.js";
 
 /** Conversations that get such a message, the newest ones. */
 const CONVERSATIONS = 20;

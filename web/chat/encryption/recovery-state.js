@@ -1,6 +1,6 @@
 // Recovery state: facts about spare keys that several screens need.
 
-import { live } from "../../client/live.js";
+import { live } from "../../client/internal.js";
 
 const UNSAVED = "unsaved-codes";
 /** Names that are remembered: the spare keys of several accounts. */

@@ -3,7 +3,7 @@
 import { ENGLISH } from "./language.js";
 import { language, t } from "./translation.js";
 
-/** @type {Record<import("../../client/protocol.js").ErrorCode, string>} */
+/** @type {Record<import("../../client/internal.js").ErrorCode, string>} */
 const TEXTS = {
   bad_request: t("The input is not valid."),
   unknown_op: t("The server does not support this."),

@@ -1,11 +1,10 @@
 // Sheets that collect messages of all conversations: the starred ones, and the calls.
 
-import { isDeletion } from "../../client/deletion/rules.js";
-import { recentCalls, starredMessages } from "../../client/lists/queries.js";
+import { isDeletion, recentCalls, starredMessages } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
-import { callOf } from "../messages/message-text.js";
+import { callOf } from "../messages/kinds/call.js";
 import { talkAvatar } from "../ui/avatar.js";
 import { exactTime, shortTime } from "../ui/dates.js";
 import { el, emit, LiveElement } from "../ui/element.js";
@@ -16,8 +15,7 @@ import { toastError } from "../ui/toast.js";
 import { emptyState, skeleton } from "../ui/placeholders.js";
 
 /** @import { Chat, Message } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
-/** @import { Change } from "../../client/data.js" */
+/** @import { Change, Client } from "../../client/internal.js" */
 
 /**
  * @typedef {object} Collection

@@ -1,11 +1,11 @@
 // Search in messages that only the cluster has: a device stores those that its user has seen there.
 
-import { Deletions } from "../../client/deletion/rules.js";
-import { fileOf } from "../../client/media/file.js";
-import { hasAll, wordsOf } from "../../client/search.js";
+import { Deletions, hasAll, isSilent, project, wordsOf } from "../../client/internal.js";
 import { importOf } from "../messages/imported-messages.js";
+import { searchText } from "../messages/kinds/table.js";
 import { authorOf } from "../messages/message-text.js";
 
+/** @import { Row } from "../../client/internal.js" */
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 /** @typedef {{ mid: string, conv: Conv, from: string, at: number, body: string }} Found */
@@ -54,13 +54,13 @@ export class OlderMessages {
       const page = await (this.#conv
         ? this.#chat.call("GET /v1/conversations/{conv}/messages", { conv: this.#conv, ...range })
         : this.#chat.call("GET /v1/messages", range));
-      const { data } = /** @type {import("../../client/chat.js").Client} */ (this.#chat);
+      const { data } = /** @type {import("../../client/internal.js").Client} */ (this.#chat);
       const deletions = new Deletions(data, { withHints: true });
-      for (const { mid, n, conv: name, from, at, body = "", kind, client } of page.messages.reverse()) {
-        if (deletions.has({ mid, n, conv: name, at, era: data.era })) continue;
-        const place = { conv: /** @type {Conv} */ (name), from, at, client: client ?? undefined };
-        const file = fileOf({ kind: kind ?? "", body });
-        const text = kind === "text" ? body : (file?.text ?? file?.name);
+      for (const row of /** @type {Row[]} */ (page.messages).reverse()) {
+        const { mid = "", n, conv: name, from, at, client } = row;
+        if (isSilent(row) || deletions.has({ mid, n, conv: name, at, era: data.era })) continue;
+        const place = { conv: name, from, at, client: client ?? undefined };
+        const text = searchText(project(row, [], { me: "", delivered: 0, read: 0, starred: [] }));
         if (text) {
           this.#read.push({ mid, conv: place.conv, from: authorOf(place), at: importOf(place)?.at ?? at, body: text });
         }

@@ -1,6 +1,6 @@
 // Search excerpts: the part of a found text around the searched words. Pure rules, without elements.
 
-import { fold, wordsOf } from "../../client/search.js";
+import { fold, wordsOf } from "../../client/internal.js";
 
 /** Characters before the first found word, and in a whole excerpt. */
 const LEAD = 20;

@@ -1,7 +1,6 @@
 // Sheet that searches conversations, people and messages. Without a connection, it finds those stored on this device.
 
-import { isDeletion } from "../../client/deletion/rules.js";
-import { hasAll, wordsOf } from "../../client/search.js";
+import { hasAll, isDeletion, search, wordsOf } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { avatar, talkAvatar } from "../ui/avatar.js";
 import { shortTime } from "../ui/dates.js";
@@ -9,7 +8,7 @@ import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { authorPrefix } from "../messages/message-nodes.js";
-import { preview, writtenText } from "../messages/message-text.js";
+import { preview, searchText } from "../messages/kinds/table.js";
 import { OlderMessages } from "./older-messages.js";
 import { knownPeople } from "../people/people-picker.js";
 import { hasWords, isNamed, searchWords } from "../people/search-words.js";
@@ -23,7 +22,8 @@ import { HitStepper } from "./hit-stepper.js";
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {{ conv: Conv, from: string, at: number, mid?: string, text: string, expiresAt?: number }} Hit */
-/** @typedef {import("../../client/data.js").Change} Change */
+/** @import { Client } from "../../client/internal.js" */
+/** @typedef {import("../../client/internal.js").Change} Change */
 
 /** Found messages that are shown at once. */
 const PAGE = 50;
@@ -77,7 +77,7 @@ export class SearchSheet extends LiveElement {
 
   /** The results stay open beside a chat, so they must lose the texts that are deleted, edited or disappear. */
   #followDeletions() {
-    const chat = /** @type {import("../../client/chat.js").Client} */ (this.chat);
+    const chat = /** @type {Client} */ (this.chat);
     this.watch({ subscribe: (listener) => chat.on("changed", listener) }, (/** @type {Change[]} */ changes) => {
       const isPurged = changes.some(isDeletion);
       const mids = changes.flatMap(({ row }) => (row?.erased ? row.mid : row?.kind === ".edit" ? row.reply_to : []));
@@ -182,11 +182,11 @@ export class SearchSheet extends LiveElement {
     const me = chat.me.value?.user ?? "";
     const isOver = () => turn !== this.#turn;
     const hits = this.#hits;
-    for await (const message of chat.search(text, this.detail.conv)) {
+    for await (const message of search(/** @type {Client} */ (chat), text, this.detail.conv, searchText)) {
       if (isOver()) return;
       const { conv, from, at, mid } = asWritten(message);
       const beginning = preview(message, (user) => this.#nameOf(user), me);
-      const shown = hasAll(beginning, wordsOf(text)) ? beginning : writtenText(message) || beginning;
+      const shown = hasAll(beginning, wordsOf(text)) ? beginning : searchText(message);
       hits.set(mid, { conv, from, at, mid, text: shown, expiresAt: message.expiresAt });
       if (hits.size === PAGE) break;
     }

@@ -6,7 +6,7 @@ import { el, LiveElement } from "../ui/element.js";
 import { isInstalled, isIos } from "../ui/platform.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { Client } from "../../client/internal.js" */
 
 /** Set when the user has read the advice to install the app. */
 const ADVISED = "install-advised";

@@ -1,8 +1,6 @@
 // Imported file: keeps its quality, but loses its location, because later members of the group receive it.
 
-import { withoutMetadata } from "../../client/media/metadata/removal.js";
-import { prepareFile } from "../../client/media/prepare.js";
-import { visualTypeOf } from "../../client/media/visual-type.js";
+import { prepareFile, visualTypeOf, withoutMetadata } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { ask } from "../ui/sheet.js";
 

@@ -1,7 +1,8 @@
 // One picture or video in a conversation: its thumbnail, the picture itself, and the progress of its file.
 
 import { el } from "../ui/element.js";
-import { formOf, isSticker, lengthOf, mediaOf, preview } from "../messages/message-text.js";
+import { preview } from "../messages/kinds/table.js";
+import { formOf, isSticker, lengthOf, mediaOf } from "../messages/message-text.js";
 import { icon } from "../ui/icon.js";
 import {
   extensionOf,

@@ -1,6 +1,6 @@
 // Thumbnail of a PDF file. Only the sender's device parses the file, in a worker with a deadline.
 
-import { startWorker } from "../../client/media/workers.js";
+import { startWorker } from "../../client/internal.js";
 
 /** Largest file that is read for a thumbnail, in bytes. */
 const SIZE_MAX = 50_000_000;

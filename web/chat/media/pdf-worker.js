@@ -1,7 +1,7 @@
 // Worker that draws the top of a PDF file's first page. It answers with `{ thumb }`, which is undefined for a blank page.
 
 import { getDocument, VerbosityLevel } from "unpdf/pdfjs";
-import { thumbOf } from "../../client/media/prepare.js";
+import { thumbOf } from "../../client/internal.js";
 
 /** Size of the picture, in pixels. */
 const WIDTH = 512;

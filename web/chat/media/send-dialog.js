@@ -1,6 +1,6 @@
 // Dialog before files are sent: a large preview, captions, the quality of pictures, and the removal of single files.
 
-import { visualTypeOf } from "../../client/media/visual-type.js";
+import { visualTypeOf } from "../../client/internal.js";
 import { allowsLocation } from "./location-question.js";
 import { filesOf, chooseFiles } from "./file-input.js";
 import { filePage, fileTile } from "./file-tile.js";

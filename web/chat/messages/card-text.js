@@ -1,6 +1,6 @@
 // Card texts: locations and contacts are texts of a fixed form, so every client can show, forward and export them.
 
-import { asciiDigits } from "../../client/search.js";
+import { asciiDigits } from "../../client/internal.js";
 
 /** Degrees, and the accuracy in metres. @typedef {{ lat: number, lon: number, accuracy?: number }} Place */
 /** @typedef {{ user: string, name: string }} Contact */

@@ -1,8 +1,7 @@
 // The time after which the messages of a conversation disappear, also where an older version of the page has chosen it.
 
 /** @import { Chat, Conv, Talk } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
-/** @import { Talk as Loaded } from "../../client/talk.js" */
+/** @import { Client, Talk as Loaded } from "../../client/internal.js" */
 
 /** Begin of the keys under which such a page has stored its choices. */
 const CHOICE = "disappearing ";

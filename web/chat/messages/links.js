@@ -1,6 +1,6 @@
 // Links in texts: web addresses, mail addresses and phone numbers, without the sentence around them.
 
-import { asciiDigits } from "../../client/search.js";
+import { asciiDigits } from "../../client/internal.js";
 
 /** Letters of the scripts that have no space after a link. */
 const UNSPACED = String.raw`\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}`;

@@ -1,6 +1,6 @@
 // Completion of `@` and the beginning of a name, above the input of a group.
 
-import { fold } from "../../client/search.js";
+import { fold } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { bdi, el } from "../ui/element.js";

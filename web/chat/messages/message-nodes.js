@@ -1,22 +1,11 @@
 // Elements for the texts of messages: links, mentions and marks, and previews with icons.
 
-import { isUnencrypted } from "../../client/kinds.js";
+import { isUnencrypted } from "../../client/internal.js";
 import { t, tNodes } from "../i18n/translation.js";
 import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import {
-  atMarks,
-  callOf,
-  ELEMENTS,
-  formOf,
-  isSticker,
-  FORMS,
-  isUnreadable,
-  lengthOf,
-  mediaOf,
-  partsOf,
-  preview,
-} from "./message-text.js";
+import { kindOf, preview } from "./kinds/table.js";
+import { atMarks, ELEMENTS, formOf, lengthOf, mediaOf, partsOf } from "./message-text.js";
 import { paragraphsOf } from "./paragraphs.js";
 
 /** @import { Message } from "../../client/rookery.js" */
@@ -86,15 +75,11 @@ export function previewNodes(message, nameOf, me) {
 /** @param {Message} message @param {NameOf} nameOf @param {string} me @returns {(Node | string)[]} */
 function contentNodes(message, nameOf, me) {
   if (message.blocked) return [icon("block"), preview(message, nameOf, me)];
-  const call = callOf(message);
-  if (call) return [icon(call.isVideo ? "video" : "phone"), call.text];
-  if (isUnreadable(message)) return [icon("lock"), t("Not readable on this device")];
+  const name = !message.erased && kindOf(message).sign(message).icon;
+  const sign = name ? [icon(name)] : [];
   const media = mediaOf(message);
-  if (!media) return [preview(message, nameOf, me)];
-  const form = formOf(media);
-  const svg = icon(isSticker(message) ? "smile" : FORMS[form][0]);
-  if (form !== "voice" || !media.ms) return [svg, preview(message, nameOf, me)];
-  return [svg, el("span", { class: "unseen" }, t("Voice message"), ", "), lengthOf(media.ms)];
+  if (!media?.ms || formOf(media) !== "voice") return [...sign, preview(message, nameOf, me)];
+  return [...sign, el("span", { class: "unseen" }, t("Voice message"), ", "), lengthOf(media.ms)];
 }
 
 /** Returns the author's name as it stands before a message. @param {string} name */

@@ -1,17 +1,16 @@
 // One message: its bubble, quote, reactions and check marks. Changes of a group are shown as a line.
 
-import { isUnencrypted } from "../../client/kinds.js";
+import { isUnencrypted } from "../../client/internal.js";
 import { formatList, formatNumber, t, tNodes } from "../i18n/translation.js";
 import { avatar, tintOf } from "../ui/avatar.js";
 import { clockTime, dayName, exactTime } from "../ui/dates.js";
 import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { cardNode } from "./card-node.js";
 import { changeNodes } from "./change-text.js";
 import { authorPrefix, previewNodes, textNodes } from "./message-nodes.js";
-import { authorOf, callOf, formOf, isFewEmoji, isSticker, isUnreadable, mediaOf, preview } from "./message-text.js";
-import { pollNode } from "./poll.js";
-import { previewCard, previewOf } from "./preview-card.js";
+import { authorOf, formOf, isFewEmoji, isSticker, isUnreadable, mediaOf } from "./message-text.js";
+import { kindOf, preview } from "./kinds/table.js";
+import { viewOf } from "./kinds/views.js";
 import { reasonOf, toastError } from "../ui/toast.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -53,6 +52,11 @@ export const TICKS = /** @type {const} */ ({
 
 /** The progress of a message, from its beginning to its end. */
 const ORDER = ["refused", "waiting", "sent", "delivered", "read", "received"];
+
+/** Time in which senders send an unreadable message again, in milliseconds. */
+const SENT_AGAIN_FOR = 30 * 86_400_000;
+/** Senders that the line about unreadable messages names. */
+const NAMES_MAX = 3;
 
 export class MessageRow extends HTMLElement {
   /** @type {Shown | undefined} */
@@ -163,7 +167,7 @@ export class MessageRow extends HTMLElement {
     if (isLine) {
       const nodes = message.change
         ? changeNodes(message.change, (user) => bdi(context.nameOf(user)), context.me)
-        : [icon("lock"), unreadableText(all.length)];
+        : [icon("lock"), unreadableText(all, context)];
       this.append(el("div", { class: "change-line" }, el("span", { title: exactTime(message.at) }, ...nodes)));
       return;
     }
@@ -253,56 +257,17 @@ export class MessageRow extends HTMLElement {
    * @param {boolean} timed
    */
   #content(message, context, timed) {
-    const { me, talk, nameOf, request } = context;
+    const { me, nameOf, request } = context;
     const meta = metaNode(message, timed);
     if (message.erased) {
       const text = message.from === me ? t("You deleted this message") : t("This message was deleted");
       return el("div", { class: "text erased" }, icon("block"), text, meta);
     }
-    if (message.poll) {
-      const vote = (/** @type {number[]} */ options) => void talk.vote(message, options).catch(toastError);
-      const poll = pollNode(message.poll, context, vote, () => this.#openInfo(message));
-      return el("div", { class: "text" }, poll, meta);
-    }
-    const call = callOf(message);
-    if (call) return el("div", { class: "text" }, this.#call(call), meta);
-    if (request && message.from !== me && (mediaOf(message) || message.kind === "payment-request")) {
+    if (request && message.from !== me && kindOf(message).isWithheld) {
       const lines = this.album.map((each) => el("div", { dir: "auto" }, ...previewNodes(each, nameOf, me)));
       return el("div", { class: "text withheld" }, ...lines, el("small", { text: t("Shown after you accept") }), meta);
     }
-    if (message.kind === "payment-request") {
-      const card = document.createElement("payment-card");
-      card.dataset.body = message.body;
-      return el("div", { class: "text" }, card, meta);
-    }
-    const shared = cardNode(message, request);
-    if (shared) return el("div", { class: "text" }, shared, meta);
-    if (message.kind !== "text") {
-      return el("div", { class: "text erased" }, icon("info"), t("This kind of message cannot be shown here"), meta);
-    }
-    const linked = !request && previewOf(message);
-    return el(
-      "div",
-      { class: "text", dir: "auto" },
-      linked ? previewCard(linked) : null,
-      ...textNodes(message.body, message.mentions, nameOf, request),
-      meta,
-    );
-  }
-
-  /** Line about a call, with a button that calls again. @param {NonNullable<ReturnType<typeof callOf>>} call */
-  #call({ text, isVideo, isMissed }) {
-    return el(
-      "button",
-      {
-        type: "button",
-        class: `call-line${isMissed ? " missed" : ""}`,
-        "data-for": "call",
-        onclick: () => emit(this, "start-call", { conv: this.message.conv, video: isVideo }),
-      },
-      icon(isVideo ? "video" : "phone"),
-      el("span", {}, el("b", { text }), el("small", { text: isMissed ? t("Call back") : t("Call again") })),
-    );
+    return viewOf(message, { row: this, context, meta });
   }
 
   /**
@@ -422,8 +387,16 @@ function sharedNode(name) {
   );
 }
 
-/** Text in place of messages that this device cannot decrypt. @param {number} count */
-function unreadableText(count) {
+/** Text in place of messages that this device cannot decrypt. @param {readonly Message[]} messages @param {Context} context */
+function unreadableText(messages, { me, nameOf }) {
+  const count = messages.length;
+  const awaited = messages.filter(({ from, at }) => from !== me && at > Date.now() - SENT_AGAIN_FOR);
+  const names = formatList([...new Set(awaited.map(({ from }) => from))].slice(0, NAMES_MAX).map(nameOf));
+  if (names)
+    return t(
+      "{count, plural, =1 {Not readable on this device.} other {{count, number, ::group-off} messages are not readable on this device.}} Waiting for {names}.",
+      { count, names },
+    );
   return t(
     "{count, plural, =1 {Not readable on this device. It appears only if your backup or another device still has it.} other {{count, number, ::group-off} messages are not readable on this device. They appear only if your backup or another device still has them.}}",
     { count },

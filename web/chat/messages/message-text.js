@@ -1,10 +1,8 @@
-// Texts of messages: links, mentions, marks such as *bold*, large emoji, files and previews.
+// Texts of messages: links, mentions, marks such as *bold*, large emoji and files.
 // Creates no elements, and translates only inside functions, so that the service worker can use it.
 
-import { fileOf } from "../../client/media/file.js";
+import { fileOf } from "../../client/internal.js";
 import { formatNumber, t } from "../i18n/translation.js";
-import { locationOf } from "./card-text.js";
-import { changeText } from "./change-text.js";
 import { LINK, linkOf } from "./links.js";
 
 /** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */
@@ -231,54 +229,12 @@ export function lengthOf(ms) {
 }
 
 /**
- * Returns a call of which a message tells. Other programs may have written it.
- *
- * @param {Message} message
- * @returns {{ text: string, isVideo: boolean, isMissed: boolean } | undefined}
- */
-export function callOf({ kind, body, erased, state }) {
-  if (kind !== "call" || erased) return undefined;
-  /** @type {{ outcome?: unknown, video?: unknown, ms?: unknown }} */
-  let call = {};
-  try {
-    call = Object(JSON.parse(body));
-  } catch {
-    // It stays a voice call.
-  }
-  const { outcome, ms } = call;
-  const video = call.video === true;
-  const result = (/** @type {string} */ text, isMissed = false) => ({ text, isVideo: video, isMissed });
-  if (typeof ms === "number" && ms > 0)
-    return result(
-      t("{video, select, true {Video call, {length}} other {Voice call, {length}}}", { video, length: lengthOf(ms) }),
-    );
-  // The call of a group. Its members can have joined it.
-  if (outcome === "started") return result(video ? t("Video call") : t("Voice call"));
-  if (outcome === "declined") return result(video ? t("Video call, declined") : t("Voice call, declined"));
-  if (state === "received") return result(video ? t("Missed video call") : t("Missed voice call"), true);
-  if (outcome === "busy") return result(video ? t("Video call, busy") : t("Voice call, busy"));
-  if (outcome === "lost") return result(video ? t("Video call, not connected") : t("Voice call, not connected"));
-  return result(video ? t("Video call, no answer") : t("Voice call, no answer"));
-}
-
-/**
  * Whether a message is still encrypted, because it was sent to other devices. They are asked for it.
  *
  * @param {Pick<Message, "kind" | "erased">} message
  */
 export function isUnreadable({ kind, erased }) {
   return kind === "mls" && !erased;
-}
-
-/**
- * Emoji for a message with a file or about a call, for notifications. They show no icons.
- *
- * @param {Message} message
- */
-export function mediaEmoji(message) {
-  if (message.kind === "call") return "📞 ";
-  const media = mediaOf(message);
-  return media && !isSticker(message) ? `${FORMS[formOf(media)][1]} ` : "";
 }
 
 /**
@@ -289,49 +245,4 @@ export function mediaEmoji(message) {
 export function authorOf({ conv, from, client }) {
   const name = /** @type {{ import?: { from?: unknown } } | undefined} */ (client)?.import?.from;
   return conv.startsWith("g:") && typeof name === "string" && name ? `~${name.slice(0, 100)}` : from;
-}
-
-/**
- * One line that stands for a message in the list, in a quote and in the input.
- *
- * @param {Message} message
- * @param {NameOf} nameOf
- * @param {string} me
- */
-export function preview(message, nameOf, me) {
-  if (message.change) return changeText(message.change, nameOf, me);
-  if (message.erased) return t("Message deleted");
-  if (message.blocked) return t("Message from a blocked person");
-  if (message.poll) return t("Poll: {question}", { question: message.poll.question });
-  if (isSticker(message)) return t("Sticker");
-  if (locationOf(message)) return `📍 ${t("Location")}`;
-  const media = mediaOf(message);
-  if (media) {
-    const form = formOf(media);
-    const name = form === "file" || form === "audio" ? media.name : undefined;
-    const label =
-      form === "voice" && media.ms ? t("Voice message, {length}", { length: lengthOf(media.ms) }) : FORMS[form][2]();
-    const text = media.text === undefined ? undefined : withoutMarks(media.text, message.mentions).replace(/\s+/g, " ");
-    return (text ?? name ?? label).slice(0, 200);
-  }
-  const call = callOf(message);
-  if (call) return call.text;
-  if (isUnreadable(message)) return t("Not readable on this device");
-  if (message.kind === "payment-request") return requestText(message.body);
-  if (message.kind !== "text") return t("Message of the type {kind}", { kind: message.kind });
-  let text = withoutMarks(message.body, message.mentions);
-  for (const user of message.mentions) text = text.replaceAll(`@${user}`, `@${nameOf(user)}`);
-  return text.replace(/\s+/g, " ").slice(0, 200);
-}
-
-/** Payment request with its amount. Other programs may have written it. @param {string} body */
-function requestText(body) {
-  try {
-    const { amount, currency } = JSON.parse(body);
-    const format = new Intl.NumberFormat(undefined, { style: "currency", currency });
-    return t("Payment request: {amount}", { amount: format.format(Number(amount)) });
-  } catch {
-    // The body or its currency is invalid, so no amount is shown.
-    return t("Payment request");
-  }
 }

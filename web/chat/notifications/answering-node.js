@@ -1,9 +1,8 @@
 // Answering node: finds a node for the service worker, which has no socket that would tell it.
 
-import { Nodes } from "../../client/http.js";
-import { race } from "../../client/dial/race.js";
+import { Nodes, race } from "../../client/internal.js";
 
-/** @import { SessionRow } from "../../client/data.js" */
+/** @import { SessionRow } from "../../client/internal.js" */
 
 /** Returns the stored addresses of a session, and that of this page. @param {SessionRow} session */
 export const urlsOf = ({ urls }) => [...new Set([...urls, location.origin])];

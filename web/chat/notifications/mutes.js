@@ -1,6 +1,6 @@
 // Mutes: tells the nodes which conversations are muted or archived, so that no browser of the user gets a push about them.
 
-/** @import { Client } from "../../client/chat.js" */
+/** @import { Client } from "../../client/internal.js" */
 /** @import { Conv } from "../../client/rookery.js" */
 
 /** Number of conversations in a request. */

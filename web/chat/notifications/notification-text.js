@@ -1,8 +1,9 @@
 // Text of a notification about a message. Tabs and the service worker show the same one.
 
-import { isUnencrypted } from "../../client/kinds.js";
+import { isUnencrypted } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
-import { isUnreadable, mediaEmoji, preview } from "../messages/message-text.js";
+import { signEmoji, preview } from "../messages/kinds/table.js";
+import { isUnreadable } from "../messages/message-text.js";
 
 /** @import { Message } from "../../client/rookery.js" */
 /** @import { NameOf } from "../messages/message-text.js" */
@@ -30,7 +31,7 @@ export const countText = (unread) =>
 export function notificationText(message, nameOf, me) {
   if (message.erased || isUnreadable(message)) return undefined;
   // A notification can stay longer than its message.
-  const content = message.expiresAt ? t("Disappearing message") : mediaEmoji(message) + preview(message, nameOf, me);
+  const content = message.expiresAt ? t("Disappearing message") : signEmoji(message) + preview(message, nameOf, me);
   const text = isUnencrypted(message) ? t("(not encrypted) {text}", { text: content }) : content;
   return message.conv.startsWith("g:") && !message.change
     ? t("{name}: {text}", { name: nameOf(message.from), text })

@@ -3,7 +3,7 @@
 import { languageSetting } from "../i18n/language.js";
 import { t } from "../i18n/translation.js";
 import { emit } from "../ui/element.js";
-import { callOf } from "../messages/message-text.js";
+import { callOf } from "../messages/kinds/call.js";
 import { reportMutes } from "./mutes.js";
 import { closeInTray, ICONS, showInTray } from "./tray.js";
 import { countText, LANGUAGE_SETTING, notificationText, SOUND_OFF, TEXT_HIDDEN } from "./notification-text.js";
@@ -12,7 +12,7 @@ import { toast, toastError } from "../ui/toast.js";
 import { fullName, fullTitle, isRequest } from "../ui/names.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
-/** @typedef {import("../../client/chat.js").Client} Client */
+/** @typedef {import("../../client/internal.js").Client} Client */
 /** @typedef {import("../../client/rookery.js").Message} Message */
 
 /** Settings of this browser, `off` or missing. */

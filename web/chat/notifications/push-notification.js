@@ -1,7 +1,7 @@
 // Push notification: the service worker's notification for a message or a call that arrived while no tab was open. The push
 // service knows no text and no names: they come from the node, or else from this device.
 
-import { isSilent, project } from "../../client/kinds.js";
+import { isSilent, project } from "../../client/internal.js";
 import { Preview } from "../../e2ee/notification-preview.js";
 import { readSnapshot } from "../../e2ee/row-snapshot.js";
 import { chooseLanguage } from "../i18n/language.js";
@@ -13,10 +13,7 @@ import { callTag, closeInTray, showInTray } from "./tray.js";
 import { cleanName, Namesakes, peopleIn, withUserName } from "../ui/namesakes.js";
 
 /** @import { Conv, Message } from "../../client/rookery.js" */
-/** @import { SessionRow } from "../../client/data.js" */
-/** @import { Nodes } from "../../client/http.js" */
-/** @import { Cut } from "../../client/deletion/rules.js" */
-/** @import { Row } from "../../client/kinds.js" */
+/** @import { Cut, Nodes, Row, SessionRow } from "../../client/internal.js" */
 
 /** Time for the conversation from the node, and then for the text, in milliseconds. */
 const LOAD_WITHIN = 5_000;

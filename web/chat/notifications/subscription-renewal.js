@@ -1,6 +1,6 @@
 // Subscription renewal: the service worker subscribes again after the browser has ended or replaced the subscription.
 
-import { openConnection } from "../../client/connection.js";
+import { openConnection } from "../../client/internal.js";
 import { urlsOf } from "./answering-node.js";
 import { databaseOf, optional, readRows } from "./push-notification.js";
 
@@ -23,7 +23,7 @@ export async function renewSubscription({ pushManager }, tab) {
   await connection.close();
 }
 
-/** Returns the session of the account that is signed in. @returns {Promise<import("../../client/data.js").SessionRow | undefined>} */
+/** Returns the session of the account that is signed in. @returns {Promise<import("../../client/internal.js").SessionRow | undefined>} */
 async function storedSession() {
   for (const { name = "" } of await indexedDB.databases()) {
     const user = name.split(" ").at(-1) ?? "";

@@ -1,6 +1,6 @@
 // Pure rules of payment requests: amounts, account numbers, and the text of the QR codes of banks (EPC069-12).
 
-import { asciiDigits } from "../../client/search.js";
+import { asciiDigits } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 
 /** Request for a payment. `link` opens the payer's own app, and `epc` is the text of a QR code. @typedef {{ amount: string, currency: string, note?: string, link?: URL, transfer?: Transfer }} Payment */

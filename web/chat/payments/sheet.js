@@ -1,7 +1,6 @@
 // Sheet for a payment request: an amount, and the way to pay it.
 
-import { sendOnce } from "../../client/archive.js";
-import { newCid } from "../../client/kinds.js";
+import { newCid, sendOnce } from "../../client/internal.js";
 import { disappearing } from "../messages/disappearing.js";
 import { el, emit } from "../ui/element.js";
 import { amountText, digitsOf, epcOf, ibanOf, ibanText, linkOf, LONGEST, paymentOf, readAmount } from "./rules.js";

@@ -1,6 +1,6 @@
 // Link preview: asks a node who invites to what, and gives the answer or the refusal in words. It uses nothing up.
 
-import { Nodes } from "../../client/http.js";
+import { Nodes } from "../../client/internal.js";
 import { listNodes, t, tNodes } from "../i18n/translation.js";
 import { bdi } from "../ui/element.js";
 

@@ -1,10 +1,9 @@
 // Sheet that reports a person or a group to the operator, with the messages that the user chooses to reveal.
 
-import { allMessages } from "../../client/archive.js";
-import { newCid } from "../../client/kinds.js";
-import { sendReport } from "../../client/report.js";
+import { allMessages, newCid, sendReport } from "../../client/internal.js";
 import { t, tNodes } from "../i18n/translation.js";
-import { isUnreadable, mediaEmoji, preview } from "../messages/message-text.js";
+import { signEmoji, preview } from "../messages/kinds/table.js";
+import { isUnreadable } from "../messages/message-text.js";
 import { exactTime } from "../ui/dates.js";
 import { bdi, el } from "../ui/element.js";
 import { closeSheet, sheetBar } from "../ui/sheet.js";
@@ -134,7 +133,7 @@ export class ReportSheet extends HTMLElement {
         el(
           "span",
           { class: "item-text wrap" },
-          el("b", {}, mediaEmoji(message), bdi(text)),
+          el("b", {}, signEmoji(message), bdi(text)),
           el("small", {}, bdi(`@${from}`), ` · ${exactTime(at)}`),
         ),
       ),

@@ -1,6 +1,6 @@
 // Search words: compares names by the rules of `actors/src/directory/words.rs`.
 
-import { fold, hasAll } from "../../client/search.js";
+import { fold, hasAll } from "../../client/internal.js";
 
 /** Splits a text at white space and commas. An `@` before a word is ignored. @param {string} text */
 export function searchWords(text) {

@@ -1,6 +1,6 @@
 // Preview request: gets the preview of a link from the user's node, and shrinks its picture.
 
-import { PREVIEW_PICTURE_MAX } from "../../client/kinds.js";
+import { PREVIEW_PICTURE_MAX } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { el } from "../ui/element.js";
 import { ask } from "../ui/sheet.js";
@@ -12,7 +12,7 @@ const SIDE = 160;
 
 /** Before the first preview of an account in this browser, asks whether the node may learn links. @param {Chat} chat */
 export async function hasConsent(chat) {
-  const { data, tables } = /** @type {import("../../client/chat.js").Client} */ (chat);
+  const { data, tables } = /** @type {import("../../client/internal.js").Client} */ (chat);
   const key = "previews-explained";
   if (tables.self.get(key)) return true;
   const answer = await ask({

@@ -1,12 +1,11 @@
 // Actions on stories: send, answer, delete, mute, and report as seen.
 
-import { sendOnce } from "../../client/archive.js";
-import { newCid } from "../../client/kinds.js";
+import { loadSend, newCid, sendOnce } from "../../client/internal.js";
 import { clusterTime, stories, STORY_S } from "./inbox.js";
 import { audienceOf, cidsOf, ownOf, peopleOf, receivers } from "./rules.js";
 
 /** @import { Chat, Conv, Message, PreparedFile } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { Client } from "../../client/internal.js" */
 /** @import { Story } from "./inbox.js" */
 /** @import { Audience, OwnStory, Person } from "./rules.js" */
 
@@ -103,7 +102,7 @@ export async function sendStory(chat, content) {
       prepared: { file, ...about },
       caption,
     } = content;
-    const { sendToAll } = await import("../../client/media/send.js");
+    const { sendToAll } = await loadSend();
     await sendToAll(chat, file, { ...about, caption, kind: ".story", ttl: STORY_S }, cids);
   }
   return cids.size;

@@ -3,7 +3,7 @@
 import { STORY_S } from "./inbox.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { Client } from "../../client/internal.js" */
 
 /** Hands the stories of the last day to the story inbox. @param {Chat} given */
 export async function loadStories(given) {

@@ -1,6 +1,6 @@
 // Editor of a story: a text on a coloured background, or a photo or video with a caption, and who gets it.
 
-import { visualTypeOf } from "../../client/media/visual-type.js";
+import { visualTypeOf } from "../../client/internal.js";
 import { chooseFiles, filesOf } from "../media/file-input.js";
 import { allowsLocation } from "../media/location-question.js";
 import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";

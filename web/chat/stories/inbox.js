@@ -1,12 +1,10 @@
 // Story inbox: keeps stories on this device until their time is over. A story is a silent message without a target. The
 // library reports such messages as `other`, and does not store them.
 
-import { live } from "../../client/live.js";
-import { fileOf } from "../../client/media/file.js";
+import { fileOf, live, loadFiles } from "../../client/internal.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
-/** @import { Change } from "../../client/data.js" */
+/** @import { Change, Client } from "../../client/internal.js" */
 
 /**
  * Story of another user, or the copy of an own story for one contact. `seen` has the times at which users have seen it.
@@ -28,7 +26,7 @@ export const STORY_S = 86_400;
 /** Event by which the tab with the socket tells all tabs of an erased message. */
 const GONE = "story-gone";
 
-/** Stories on this device, by `mid`. @type {import("../../client/live.js").Live<ReadonlyMap<string, Story>>} */
+/** Stories on this device, by `mid`. @type {import("../../client/internal.js").Live<ReadonlyMap<string, Story>>} */
 export const stories = live(/** @type {ReadonlyMap<string, Story>} */ (new Map()));
 
 /** People with stories that the user has not seen, for the rings around their pictures. */
@@ -81,7 +79,7 @@ export function keepStories(given) {
     await chat.data.commit(mids.map((mid) => ({ table: "stories", key: mid })));
     const files = new Set(gone.flatMap(({ body }) => fileOf({ kind: "media", body })?.id ?? []));
     if (files.size) {
-      const { filesOf } = await import("../../client/media/files.js");
+      const { filesOf } = await loadFiles();
       for (const id of files) await filesOf(chat).forget(id);
     }
     const { encryption } = await import("../encryption/encryption.js");

@@ -1,6 +1,6 @@
 // Pure rules of stories: their audience, their order, and what they contain.
 
-import { fileOf } from "../../client/media/file.js";
+import { fileOf } from "../../client/internal.js";
 import { endOf } from "./inbox.js";
 
 /** @import { Conversation, MediaFile } from "../../client/rookery.js" */

@@ -1,6 +1,6 @@
 // Story viewer: the stories of one person after the other, with answers, and with the readers of own stories.
 
-import { isUnencrypted } from "../../client/kinds.js";
+import { isUnencrypted } from "../../client/internal.js";
 import { avatar } from "../ui/avatar.js";
 import { exactTime } from "../ui/dates.js";
 import { el, emit, isRightToLeft } from "../ui/element.js";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { contactOf, contactText, locationOf, locationText, parseCoordinates } from "../messages/card-text.js";
-import { preview } from "../messages/message-text.js";
+import { preview } from "../messages/kinds/table.js";
 
 const text = (body) => ({ kind: "text", body });
 

@@ -6,7 +6,8 @@ import { test } from "node:test";
 // The modules also create elements and ask for the language, as only browsers can.
 Object.assign(globalThis, { HTMLElement: class {}, navigator: { languages: ["en-GB"] } });
 const { linesOf, rowsOf } = await import("../messages/message-blocks.js");
-const { bodyWith, formOf, lengthOf, preview, writtenText } = await import("../messages/message-text.js");
+const { bodyWith, formOf, lengthOf, writtenText } = await import("../messages/message-text.js");
+const { preview } = await import("../messages/kinds/table.js");
 const { inside, readableScale, WHOLE, zoomAt } = await import("../media/zoom.js");
 
 /** @import { Message } from "../../client/rookery.js" */

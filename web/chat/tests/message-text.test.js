@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { changeText } from "../messages/change-text.js";
-import { isFewEmoji, partsOf, preview, withoutMarks } from "../messages/message-text.js";
+import { preview } from "../messages/kinds/table.js";
+import { isFewEmoji, partsOf, withoutMarks } from "../messages/message-text.js";
 import { paragraphsOf } from "../messages/paragraphs.js";
 
 /** @param {string} body @param {string[]} mentions */

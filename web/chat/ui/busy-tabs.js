@@ -1,6 +1,6 @@
 // Busy tabs: calls, recordings and other work that a reload would destroy. An update of the page waits for their end.
 
-import { live } from "../../client/live.js";
+import { live } from "../../client/internal.js";
 
 /** Lock that all busy tabs share. The browser releases it when a tab closes or crashes. */
 const LOCK = "rookery busy";
@@ -39,7 +39,7 @@ export async function idle() {
   for await (const count of tasks) if (!count) return;
 }
 
-/** Reloads the page as soon as that destroys no work. @param {import("../../client/chat.js").Client} chat */
+/** Reloads the page as soon as that destroys no work. @param {import("../../client/internal.js").Client} chat */
 export async function reloadWhenIdle(chat) {
   for (await idle(); chat.data.hasUnsaved; await idle())
     await new Promise((resolve) => setTimeout(resolve, UNSAVED_POLL_MS));

@@ -1,7 +1,7 @@
 // Emoji choices: the user's skin tone and recent emoji. They are in the account's store, so a logout deletes them.
 
 /** @import { Chat } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { Client } from "../../client/internal.js" */
 /** `recent` has emoji without a tone, the last one first. @typedef {{ tone?: number, recent?: string[] }} Choices */
 
 const KEY = "emoji";

@@ -3,7 +3,7 @@
 import { cleanName, firstName, Namesakes, peopleIn, withUserName } from "./namesakes.js";
 
 /** @import { Chat, Conversation } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { Client } from "../../client/internal.js" */
 
 /** Index, with the list and the stored profiles from which it was built. */
 let cached = { list: {}, rows: new Set(), index: new Namesakes([]) };

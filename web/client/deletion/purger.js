@@ -85,7 +85,7 @@ export class Purger {
         );
       }
     }
-    await this.#forgetCopies(purges.flatMap(([, { mid, cause }]) => (cause === "erased" ? { mid } : [])));
+    await this.#forgetCopies(purges.flatMap(([, { mid, cause }]) => (cause === "erased" ? { mid, erased: true } : [])));
     this.#signal.throwIfAborted();
     const done = purges.filter(([key, purge]) => data.tables.purges.get(key) === purge);
     void data.commit(
@@ -198,13 +198,19 @@ export class Purger {
   async #forgetCopies(rows) {
     const chat = this.#chat;
     if (!rows.length) return;
+    const mids = rows.map(({ mid }) => mid);
+    if (rows.some(({ erased }) => erased)) await (await this.#files()).forgetErased(mids);
     for (const { kind = "", body = "" } of rows) {
       // An edit can name another file.
       const id = fileOf({ kind: kind === ".edit" ? "media" : kind, body })?.id;
-      this.#signal.throwIfAborted();
-      if (id) await (await import("../media/files.js")).filesOf(chat).forget(id);
+      if (id) await (await this.#files()).forget(id);
     }
-    const mids = rows.map(({ mid }) => mid);
     if (chat.options.seal) await (await import("../seal.js")).deliver(chat, "deleted", mids);
+  }
+
+  async #files() {
+    const { filesOf } = await import("../media/files.js");
+    this.#signal.throwIfAborted();
+    return filesOf(this.#chat);
   }
 }

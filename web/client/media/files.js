@@ -6,7 +6,6 @@ import { Deletions } from "../deletion/rules.js";
 
 /** @import { Chat, Conv, MediaFile, Message, Store } from "../rookery.js" */
 /** @import { Client } from "../chat.js" */
-/** @import { Change } from "../data.js" */
 
 /**
  * Opened file on this device, with the message from which it was opened last. `until`: time at which the message
@@ -69,14 +68,6 @@ class Files {
       this.#channel.addEventListener("message", ({ data: { wanted } }) => {
         const content = this.#written.get(wanted);
         if (content) this.#channel?.postMessage({ key: wanted, content });
-      });
-      // The tab that receives an event tells all others of the changed messages here.
-      new BroadcastChannel(`${chat.name} ${chat.user}`).addEventListener("message", ({ data }) => {
-        const { changes = [] } = /** @type {{ changes?: Change[] }} */ (data);
-        const erased = changes
-          .filter(({ table, row }) => table === "messages" && row?.erased)
-          .map(({ row }) => row.mid);
-        if (erased.length) void this.#clean(erased);
       });
       void this.#findErased();
     }
@@ -251,7 +242,12 @@ class Files {
     await this.#forget(id);
   }
 
-  /** Deletes the files of messages that were erased while no page was open. */
+  /** Deletes the opened files of erased messages, whose rows no longer name them. @param {readonly (string | undefined)[]} mids */
+  forgetErased(mids) {
+    return this.#clean(mids);
+  }
+
+  /** Deletes the files of erased messages that an earlier release has left. */
   async #findErased() {
     const erased = [];
     for (const { conv, mid } of /** @type {OpenedFile[]} */ (await this.#read("used"))) {

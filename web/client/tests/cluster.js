@@ -29,9 +29,15 @@ export const skip = existsSync(program)
  * Writes the configuration that `rookery dev` would write, with the pages of this working tree and further settings.
  *
  * @param {string} data Directory of the cluster. @param {number} nodes @param {number} port @param {string} settings
- * @param {{ pages?: string, auth?: string, hasRelay?: boolean, secrets?: Recorded["secrets"] }} how
+ * @param {{ pages?: string, auth?: string, hasRelay?: boolean, secrets?: Recorded["secrets"], shards?: number }} how
  */
-async function configure(data, nodes, port, settings, { pages, auth = "open_registration = true", hasRelay, secrets }) {
+async function configure(
+  data,
+  nodes,
+  port,
+  settings,
+  { pages, auth = "open_registration = true", hasRelay, secrets, shards },
+) {
   const secret = () => randomBytes(32).toString("hex");
   const tables = [..."abcde".slice(0, nodes)].map(
     (name, index) => `[[node]]
@@ -49,6 +55,7 @@ ${hasRelay && index === 0 ? `turn_listen = "127.0.0.1:${port + 4}"` : ""}
     `[cluster]
 name = "dev"
 cookie = "${secrets?.cookie ?? secret()}"
+${shards ? `shards = ${shards}` : ""}
 
 [auth]
 token_secret = "${secrets?.token ?? secret()}"
@@ -69,7 +76,7 @@ ${settings}`,
  * @param {number} nodes 1 to 5.
  * @param {string} [settings] Further tables of `cluster.toml`.
  * @param {{ isDefault?: boolean, previous?: string, pages?: string, auth?: string, hasRelay?: boolean, url?: string,
- *   recorded?: Recorded }} [how]
+ *   recorded?: Recorded, shards?: number }} [how]
  *   `isDefault`: `dev` writes its own configuration, and
  *   serves the pages of its program. `previous`: program that runs until `upgrade`. `pages`: directory with other pages.
  *   `auth`: settings of `[auth]` in the place of the open registration.
@@ -79,7 +86,7 @@ ${settings}`,
 export async function start(
   nodes,
   settings = "",
-  { isDefault, previous, pages, auth, hasRelay, recorded, url: known = process.env.ROOKERY_URL } = {},
+  { isDefault, previous, pages, auth, hasRelay, recorded, shards, url: known = process.env.ROOKERY_URL } = {},
 ) {
   const nothing = async () => {};
   if (known) {
@@ -141,7 +148,8 @@ export async function start(
   };
 
   if (recorded) await cp(recorded.data, data, { recursive: true });
-  if (!isDefault) await configure(data, nodes, port, settings, { pages, auth, hasRelay, secrets: recorded?.secrets });
+  if (!isDefault)
+    await configure(data, nodes, port, settings, { pages, auth, hasRelay, secrets: recorded?.secrets, shards });
   await run();
   /** Returns the process ids of the nodes, in the order of `urls`. `asked` is the index of the node that answers. @returns {Promise<number[]>} */
   const processes = async (asked = 0) => {

@@ -131,6 +131,17 @@ export class Backup {
     this.#schedule();
   }
 
+  /** @param {Parameters<BackupKeys["handOver"]>[0]} request Request of a device that is about to be approved. */
+  handOver(request) {
+    return this.#keys.handOver(request);
+  }
+
+  /** @param {Parameters<BackupKeys["takeOver"]>[0]} message Message that `handOver` has sent. */
+  async takeOver(message) {
+    await this.#keys.takeOver(message);
+    this.#schedule();
+  }
+
   /** Shows the stored state. A changed device chain can need another head. */
   async show() {
     const { device, directory } = this.#parts;

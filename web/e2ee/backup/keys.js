@@ -1,9 +1,12 @@
-// Backup keys of this device: they come from a spare key, or in encrypted messages of the user's other devices.
+// Backup keys of this device: they come from a spare key, with the approval, or in encrypted messages of the user's other devices.
 
 import { devicesOf, isSpare, readEntry } from "../device-chain.js";
 import { withRetry } from "../device-directory.js";
+import { random, toHex } from "../encoding.js";
 import { SealError } from "../error.js";
+import { SPARE_HINT } from "../recovery/spares.js";
 import { checkHead, createKey, openRoot, unwrapKey } from "./head.js";
+import { openKey, sealKey } from "./key-handover.js";
 
 /** @import { SpareSecret } from "../recovery/spare-key.js" */
 /** @import { Parts } from "./backup.js" */
@@ -60,6 +63,26 @@ export class BackupKeys {
     const { key } = Object(JSON.parse(body));
     if (typeof key === "string") await this.#add(key, at);
     else await this.#status.update(({ questionAt = 0 }) => ({ questionAt: Math.max(questionAt, at) }));
+  }
+
+  /** Gives the present key to a device that is about to be approved. @param {Parameters<typeof sealKey>[1]} request */
+  async handOver(request) {
+    const { device, directory } = this.#parts;
+    const { key, keys = [] } = await this.#status.read();
+    // The newest key can belong to a head that this device has not opened yet.
+    const known = [...new Set([key, keys[0]?.key])].flatMap((each) => each ?? []);
+    const sealed = (await Promise.all(known.map((each) => sealKey(each, request)))).filter(Boolean);
+    if (!sealed.length) return;
+    const letter = { to: `u:${device.user}`, kind: SPARE_HINT, body: "", cid: `keys-${toHex(random(16))}` };
+    await withRetry(() => directory.call("POST /v1/messages", { ...letter, client: { keys: sealed } }));
+  }
+
+  /** Takes the keys of such a message, if they are for this device. @param {{ client?: any, at: number }} message */
+  async takeOver({ client, at }) {
+    for (const sealed of [client.keys].flat().slice(0, 2)) {
+      const key = await openKey(sealed, this.#parts.device);
+      if (key) await this.#add(key, at);
+    }
   }
 
   /** @param {string} key @param {number} at */

@@ -4,7 +4,8 @@ import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
 import { isUnreadable, previewIn } from "../../client/kinds.js";
 import { erase, loadAll, opened, rowOf, show, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
-import { endRow } from "../content-copies.js";
+import { restoreContact } from "../contact-lines.js";
+import { endRow, forgetContent } from "../content-copies.js";
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 import { linesOf } from "./answer-files.js";
 import { reportStory, storeGroupChange } from "./extras.js";
@@ -61,7 +62,8 @@ export class AnswerReader {
   }
 
   /** @param {NonNullable<Earlier["extra"]>} extra */
-  async #takeExtra({ group, story, erased }) {
+  async #takeExtra({ contact, group, story, erased }) {
+    if (contact) await restoreContact(this.#vault, this.#me, contact);
     const stored = erased && (await storedRow(this.#chat, { conv: erased.conv, mid: `${erased.mid}` }));
     if (stored && !stored.erased) await erase(this.#chat, this.#vault, stored);
     if (story) await reportStory(this.#chat, story);
@@ -97,8 +99,8 @@ export class AnswerReader {
         } else if (wanted && kind === ".story") {
           await reportStory(this.#chat, { mid, body, conv: wanted.conv, from: wanted.from });
         } else {
-          // Such an answer names no conversation. If the chat loads its message after all, this device asks again.
-          if (deletions.hasId(mid) || (!wanted && !wantsAll && deletions.mayHave(mid))) return;
+          // An answer for another device can be about an erased message. If the chat loads it after all, this device asks again.
+          if (deletions.hasId(mid) || !(wanted || wantsAll)) return;
           // The chat asks for the content when it loads the message.
           const until = this.#clock.now() + (isOwn ? EARLIER_FOR : KEEP_FOR);
           changes.push(
@@ -138,13 +140,26 @@ export class AnswerReader {
     return answer && { kind: answer.kind, body: answer.body, ...previewIn(answer) };
   }
 
-  /** Shows an answer that was there before its message. Returns whether the message is readable. @param {Wanted} wanted */
+  /**
+   * Shows an answer that was there before its message. It stays `answered` until the chat has stored that message.
+   *
+   * @param {Wanted} wanted @returns {Promise<"missing" | "answered" | "done">}
+   */
   async showLate(wanted) {
-    const stored = await storedRow(this.#chat, { conv: wanted.conv, mid: wanted.mid, reply_to: wanted.target });
+    const { conv, mid, target } = wanted;
+    const { data } = this.#chat;
+    const { last } = data.talk(conv);
+    const stored =
+      (await storedRow(this.#chat, { conv, mid, reply_to: target })) ?? (last?.mid === mid ? last : undefined);
+    if (!stored && new Deletions(data).mayHave(target ?? mid, conv)) {
+      await forgetContent(this.#vault, mid);
+      return "done";
+    }
     const content = await this.content({ ...wanted, ...stored });
-    const row = stored && content && opened(stored, content);
+    if (!stored) return content ? "answered" : "missing";
+    const row = content && opened(stored, content);
     if (row) await show(this.#chat, [{ row, isNew: false }]);
-    return !!content || (!!stored && !isUnreadable(stored));
+    return content || !isUnreadable(stored) ? "done" : "missing";
   }
 }
 

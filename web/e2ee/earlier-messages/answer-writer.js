@@ -1,10 +1,11 @@
 // Answer writer: sends messages to devices that cannot read them.
 
-import { previewIn } from "../../client/kinds.js";
+import { isUnencrypted, previewIn } from "../../client/kinds.js";
 import { DELETE, Deletions } from "../../client/deletion/rules.js";
-import { readable } from "../chat-rows.js";
+import { earlierOf, readable, storedSince } from "../chat-rows.js";
+import { isVouchedFor } from "../contact-lines.js";
 import { isSpare } from "../device-chain.js";
-import { CONTENT_MAX, expiredGroupRows, streamOf } from "../streams.js";
+import { CONTENT_MAX, KEEP_FOR, expiredGroupRows, streamOf } from "../streams.js";
 import { storeText } from "./answer-files.js";
 import { readableWithExtras } from "./extras.js";
 import { AGAIN, EARLIER, isFor, isShort, readQuestion, shortAnswers, turnOf } from "./rules.js";
@@ -12,7 +13,7 @@ import { AGAIN, EARLIER, isFor, isShort, readQuestion, shortAnswers, turnOf } fr
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/chat.js" */
 /** @import { Content, ContentRow } from "../content-copies.js" */
-/** @import { Directory } from "../device-directory.js" */
+/** @import { ChainRow, Directory } from "../device-directory.js" */
 /** @import { OwnDevice } from "../own-device.js" */
 /** @import { Change, Vault } from "../vault.js" */
 /** @import { Task } from "./exchange.js" */
@@ -65,7 +66,9 @@ export class AnswerWriter {
     if (due > Date.now()) return due;
     if (question.all) return from === me ? this.#answerAll(device, at) : undefined;
     // Somebody else may have begun anew in the name of this user. The user of this device decides first.
-    const { isNew, withheldUpTo = "" } = (from === me ? undefined : await this.#directory.devices(from)) ?? {};
+    /** @type {Partial<ChainRow>} */
+    const trust = (from === me ? undefined : await this.#directory.devices(from)) ?? {};
+    const { isNew, withheldUpTo = "" } = trust;
     if (isNew) return Infinity;
     const now = Date.now();
     const recent = new Set(
@@ -79,6 +82,8 @@ export class AnswerWriter {
       (found) => found ?? [],
     );
     if (from === me) await this.#addStored(messages, mids);
+    // Keys that this device has only taken from the nodes may be newer than the messages.
+    else if (isVouchedFor(trust)) await this.#addSentTo(from, messages, mids);
     if (!messages.length) return;
     await this.#renewSoon(streams);
     // A group can have newer members, so the answer is for the asking user alone.
@@ -125,6 +130,16 @@ export class AnswerWriter {
     }
   }
 
+  /** Adds messages that an earlier device of the user has sent to a contact. @param {string} user @param {Earlier[]} messages @param {readonly string[]} mids */
+  async #addSentTo(user, messages, mids) {
+    const now = this.#directory.clock.now();
+    const missing = mids.filter((mid) => !messages.some((found) => found.mid === mid));
+    for (const row of await storedSince(this.#chat, `u:${user}`, missing, now - KEEP_FOR)) {
+      const found = row.from === this.#device.user && !isUnencrypted(row) && earlierOf(row, now);
+      if (found) messages.push({ mid: found.mid, kind: found.kind, body: found.body, ...previewIn(found) });
+    }
+  }
+
   /** Whether another device has sent a message since a question. @param {string} mid @param {number} since */
   #isSent(mid, since) {
     return (this.#sent.get(mid) ?? 0) >= since;
@@ -141,7 +156,7 @@ export class AnswerWriter {
       await this.#post(`u:${me}`, { kind: DELETE, body: JSON.stringify(deletions.splice(0, DELETIONS)) });
     const pages = [];
     let isAnswered = false;
-    for await (const page of readableWithExtras(this.#chat, this.#directory.clock.now())) {
+    for await (const page of readableWithExtras(this.#chat, this.#directory)) {
       const rest = page.filter(({ mid }) => !this.#isSent(mid, asked));
       isAnswered ||= rest.length < page.length;
       pages.push(new Blob(rest.map(lineOf)));

@@ -6,7 +6,7 @@
 import { DELETE } from "../../client/deletion/rules.js";
 import { live } from "../../client/live.js";
 import { readableContent } from "../chat-rows.js";
-import { readEntry } from "../device-chain.js";
+import { isSpare, readEntry } from "../device-chain.js";
 import { withRetry } from "../device-directory.js";
 import { random, toHex } from "../encoding.js";
 import { GroupHistory } from "../group-history/history.js";
@@ -35,9 +35,10 @@ import { EARLIER, HOUR, MISSING, isWanted, questionsOf, readAnswer, readQuestion
  */
 
 /**
- * Question of a new device for all messages, with the device's key.
+ * Question of a new device for all messages, with the device's key. `isRecovered`: a spare key has approved the device, so the
+ * others may be lost.
  *
- * @typedef {{ key: string, state: "asked" | "loading" | "done", at: number }} Question
+ * @typedef {{ key: string, state: "asked" | "loading" | "done", at: number, isRecovered?: boolean }} Question
  */
 
 /** Time in which unreadable messages are collected for one question. All times are in milliseconds. */
@@ -248,29 +249,56 @@ export class EarlierMessages {
     const entry = own?.chain.map(readEntry).find((each) => each.key === key);
     if (entry?.signatures.length === 2 && countDevices(own) > 1) {
       await this.post(`u:${user}`, { kind: MISSING, body: JSON.stringify({ all: true }) });
-      await this.#setQuestion({ key, state: "asked", at: Date.now() });
+      const isRecovered = isSpare(entry.signatures[1].device);
+      await this.#setQuestion({ key, state: "asked", at: Date.now(), isRecovered });
     }
     return Infinity;
+  }
+
+  /** Returns a test whether a question in a group would miss a user, because that user or this one has left. @param {Conv[]} convs */
+  async #separation(convs) {
+    /** @type {Map<Conv, string[]>} */
+    const groups = new Map();
+    for (const conv of new Set(convs.filter((each) => each[0] === "g"))) {
+      const { members } = await this.#directory.call("GET /v1/groups/{group}", { group: conv.slice(2) }).catch(
+        // The nodes describe a group only to its members.
+        (/** @type {Refusal} */ error) => (error.retry ? Promise.reject(error) : { members: [] }),
+      );
+      groups.set(
+        conv,
+        members.map(({ user }) => user),
+      );
+    }
+    return (/** @type {Conv} */ conv, /** @type {string} */ user) => groups.get(conv)?.includes(user) === false;
   }
 
   /** Asks for messages that are missing. Returns the time of the next question. */
   async #requestMissing() {
     const { user } = this.#device;
     const question = await this.#question();
+    const hasOthers = countDevices(await this.#directory.known(user)) > 1;
+    const isAwaited =
+      hasOthers && (question?.state === "loading" || (question?.state === "asked" && !question.isRecovered));
     const given = {
       now: Date.now(),
-      hasOthers: countDevices(await this.#directory.known(user)) > 1,
-      allSince: question && question.state !== "done" ? question.at : undefined,
-      isApart: await this.memberships.separation(),
+      hasOthers,
+      allSince: isAwaited ? question.at : undefined,
     };
     /** @type {Wanted[]} */
     const rows = [];
+    let nextLook = Infinity;
     for (const row of /** @type {Wanted[]} */ (await this.#vault.all("wanted"))) {
-      if (await this.#answerReader.showLate(row)) await this.#vault.write([{ table: "wanted", key: row.mid }]);
-      else rows.push(row);
+      const state = await this.#answerReader.showLate(row);
+      if (state === "done") await this.#vault.write([{ table: "wanted", key: row.mid }]);
+      else if (state === "missing") rows.push(row);
+      // The pauses double.
+      else nextLook = Math.min(nextLook, given.now + Math.max(COLLECT, given.now - row.since));
     }
-    const { questions, next } = questionsOf(rows, user, given);
-    if (!questions.length) return next;
+    const due = questionsOf(rows, user, given);
+    const next = Math.min(due.next, nextLook);
+    if (!due.questions.length) return next;
+    const isApart = await this.#separation(due.questions.map(({ conv }) => conv));
+    const { questions } = questionsOf(rows, user, { ...given, isApart });
     const asked = new Set();
     for (const { conv, mids } of questions) {
       // The attempts must last until the user accepts a message request.

@@ -5,7 +5,7 @@
 
 import { expiredGroupRows } from "../streams.js";
 
-/** @import { Conv, Events } from "../../client/rookery.js" */
+/** @import { Events } from "../../client/rookery.js" */
 /** @import { ContentRow } from "../content-copies.js" */
 /** @import { Change, Vault } from "../vault.js" */
 /** Last change of a user's membership. @typedef {{ conv: string, user: string, isMember: boolean, at: number }} MembershipRow */
@@ -56,15 +56,6 @@ export class Memberships {
       const users = [...new Set([...row.users, ...joined])];
       await this.#vault.write([{ table: "contents", key, row: { ...row, users, awaitsPlace: false } }]);
     });
-  }
-
-  /** Returns a test whether a message to a group cannot reach a user, because that user or this one has left. */
-  async separation() {
-    /** @type {MembershipRow[]} */
-    const rows = await this.#vault.all("memberships");
-    const gone = new Set(rows.filter(({ isMember }) => !isMember).map(({ conv, user }) => `${conv} ${user}`));
-    return (/** @type {Conv} */ conv, /** @type {string} */ user) =>
-      gone.has(`${conv} ${user}`) || gone.has(`${conv} ${this.#me}`);
   }
 
   /** @param {string} conv @returns {Promise<MembershipRow[]>} */

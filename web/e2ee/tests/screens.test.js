@@ -229,3 +229,78 @@ test("the line about the history of a group stays a line on a new device", { ski
   await talkOf(laptop, group).fetch({ limit: 50 });
   assert.deepEqual(textsOf(await laptop.messages(group)), ["hello"]);
 });
+
+test("the line about the history of a group keeps its place after a restore of the cluster", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const group = await ann.chat.createGroup("Choir", [bob.user]);
+  await group.send("before");
+  await ann.encryption.setHistory(group.conv, true);
+  await flush(ann);
+  await cluster.restore(await cluster.backup());
+  await group.send("after");
+  await eventually(async () => `${textsOf(await bob.messages(group))}` === "before,after");
+  await bob.chat.data.idle;
+  assert.equal(await stores(bob, "after"), true);
+  assert.ok((await bob.store.read("notes", { from: "", to: "\uffff" })).every(({ reply_to }) => reply_to));
+});
+
+test("a device keeps nothing of an answer that was meant for another one", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const sent = await talkOf(bob, ann).send("secret");
+  await talkOf(bob, ann).erase(sent);
+  await lists(ann, "(erased)");
+  const body = JSON.stringify({ messages: [{ mid: sent.mid, kind: "text", body: "secret" }] });
+  await talkOf(bob, ann).send({ kind: ".earlier", body });
+  await talkOf(bob, ann).send("later");
+  await lists(ann, "later");
+  await forgets(ann, "secret");
+});
+
+test("a text that was encrypted twice because of a crash leaves with its message", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const held = delay(ann.encryption, "close", () => true);
+  talkOf(ann, bob).send("secret").catch(String);
+  await held;
+  await ann.stop();
+  await ann.start();
+  await talkOf(ann, bob).erase(await ann.sees(bob, "secret"));
+  await forgets(ann, "secret");
+});
+
+test("the list shows a last message that a page of the history has made readable", { skip }, async () => {
+  const [ann, bob] = await pair();
+  await talkOf(bob, ann).send("one");
+  await lists(ann, "one");
+  const talk = ann.chat.data.talk(bob.conv);
+  const last = { ...talk.last, kind: "mls", body: "" };
+  ann.chat.data.apply([{ table: "talks", key: bob.conv, row: { ...talk, last } }]);
+  await talkOf(ann, bob).fetch({ limit: 50 });
+  assert.equal(ann.chat.data.talk(bob.conv).last.body, "one");
+});
+
+/** Lets the new device of a user get the answer about one text, while a page of the history with its message is on its way. */
+async function answerBeforePage() {
+  const [ann, bob] = await pair();
+  await ann.protect();
+  await ann.stop();
+  for (const text of ["secret", "last"]) await talkOf(bob, ann).send(text);
+  const next = await ann.recovered();
+  await lists(next, "last");
+  const held = delay(next.chat, "unseal", ([row]) => row?.conv === bob.conv);
+  const page = talkOf(next, bob).fetch({ limit: 50 });
+  const release = await held;
+  await eventually(() => stores(next, "secret"));
+  return { next, bob, store: () => (release(), page) };
+}
+
+test("an answer that is faster than its page of the history is shown", { skip }, async () => {
+  const { next, bob, store } = await answerBeforePage();
+  await store();
+  await shows(next, bob, "secret", "last");
+});
+
+test("an answer leaves with its cleared chat, also if its message was never stored", { skip }, async () => {
+  const { next, bob } = await answerBeforePage();
+  await talkOf(next, bob).clear();
+  await forgets(next, "secret");
+});

@@ -1,4 +1,4 @@
-// Tests of programs with a missing, unreadable or shared store: none sends clear text, and none loses its keys.
+// Tests of programs with a bad store or with contacts without keys: none sends clear text by accident, and none loses its keys.
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -23,13 +23,26 @@ function enter(t, user, store, keys, options) {
   const encryption = openSeal(chat, keys, options);
   const stop = () => (encryption.stop(), chat.close());
   t.after(stop);
-  return { chat, stop, is: (wanted) => until(encryption.device, ({ state }) => state === wanted) };
+  return { chat, encryption, stop, is: (wanted) => until(encryption.device, ({ state }) => state === wanted) };
 }
 
 async function withKeys(t, user = unique("ann"), store = memoryStore(), keys = memoryStore(), options = {}) {
   const device = enter(t, user, store, keys, options);
   await device.is("active");
   return { ...device, user, conv: `u:${user}`, store, keys };
+}
+
+/** Returns a user of the library without encryption. */
+async function withoutKeys(t) {
+  const script = open(cluster.urls[0], unique("script"));
+  t.after(() => script.close());
+  await until(script.link, ({ state }) => state === "live");
+  return script;
+}
+
+async function kindOnNode({ chat }, conv, text) {
+  const { mid } = await chat.talk(conv).send(text);
+  return (await chat.call("GET /v1/messages/{mid}", { mid })).kind;
 }
 
 test("a program without a store for its keys is refused, and the error names the store", { skip }, async (t) => {
@@ -74,13 +87,30 @@ test("a group is encrypted also if its id lacks the prefix", { skip }, async (t)
 });
 
 test("a user without keys gets clear text, unless the program has forbidden it", { skip }, async (t) => {
-  const script = open(cluster.urls[0], unique("script"));
-  t.after(() => script.close());
-  await until(script.link, ({ state }) => state === "live");
-  const conv = `u:${script.user}`;
+  const conv = `u:${(await withoutKeys(t)).user}`;
   const strict = await withKeys(t, undefined, undefined, undefined, { neverClearText: true });
   await assert.rejects(strict.chat.talk(conv).send("secret"), { reasonCode: "seal_users_without_keys" });
   const { chat } = await withKeys(t);
   const { mid } = await chat.talk(conv).send("hello");
   assert.equal((await chat.call("GET /v1/messages/{mid}", { mid })).body, "hello");
+});
+
+test("a newcomer encrypts from the first message, also beside a member without keys", { skip }, async (t) => {
+  const [ann, bob, cy, script] = await Promise.all([withKeys(t), withKeys(t), withKeys(t), withoutKeys(t)]);
+  const group = await ann.chat.createGroup("Choir", [bob.user]);
+  await group.send("secret");
+  for (const { user } of [script, cy]) await group.add(user);
+  await ann.stop();
+  assert.equal(await kindOnNode(cy, group.conv, "hello"), "mls");
+  await until(bob.chat.talk(group.conv).messages, (all) => all.at(-1)?.body === "hello");
+});
+
+test("a group with a member without keys stays clear, until a member encrypts it", { skip }, async (t) => {
+  const [ann, bob, script] = await Promise.all([withKeys(t), withKeys(t), withoutKeys(t)]);
+  const { conv } = await ann.chat.createGroup("Choir", [bob.user, script.user]);
+  for (const member of [ann, bob]) assert.equal(await kindOnNode(member, conv, "hello"), "text");
+  await ann.encryption.encryptGroup(conv);
+  assert.equal(await kindOnNode(ann, conv, "secret"), "mls");
+  await until(bob.chat.talk(conv).messages, (all) => all.at(-1)?.body === "secret");
+  assert.equal(await kindOnNode(bob, conv, "secret"), "mls");
 });

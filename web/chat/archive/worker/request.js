@@ -1,6 +1,6 @@
 // Request to the worker that reads the text of an export.
 
-import { startWorker } from "../../../client/media/workers.js";
+import { startWorker } from "../../../client/internal.js";
 import { language } from "../../i18n/translation.js";
 import { readChatFile } from "./chat-file.js";
 

@@ -7,6 +7,7 @@ import { placeOf } from "../../../client/kinds.js";
 import { skip, start, until } from "../../../client/tests/cluster.js";
 import { filesWith } from "../../../tests/support/disk-search.js";
 import { eventually } from "../../../tests/support/eventually.js";
+import { Backup } from "../../backup/backup.js";
 import { openRoot } from "../../backup/head.js";
 import { Device } from "./devices.js";
 import { oldMessages, randomText } from "./history.js";
@@ -194,8 +195,21 @@ test("two devices that write at once lose nothing, and then write no more", { sk
   assert.deepEqual([phone.theme, laptop.theme], ["dark", "light"]);
 });
 
-test("an approved device writes nothing without the key, and reads no head after its removal", { skip }, async () => {
+test("a device that was just approved backs up, although the other one has closed at once", { skip }, async () => {
   const phone = await withBackup();
+  const laptop = await phone.another();
+  await until(phone.encryption.requests, (all) => all.length);
+  await phone.encryption.approve(laptop.name, laptop.encryption.device.value.digits);
+  await phone.stop();
+  await until(laptop.encryption.device, ({ state }) => state === "active");
+  await laptop.chat.talk(laptop.conv).send("from the laptop");
+  await eventually(async () => (await laptop.inspect()).text.includes("from the laptop"));
+});
+
+test("an approved device writes nothing without the key, and reads no head after its removal", { skip }, async (t) => {
+  const phone = await withBackup();
+  // Earlier releases approve without a handover of the key.
+  t.mock.method(Backup.prototype, "handOver", () => {});
   await addOld(phone, "old");
   await phone.save();
   const laptop = await phone.another();
@@ -513,3 +527,49 @@ test("a device gives a restored cluster the messages that its backup has lost", 
   assert.equal(bob.encryption.backup.value.notice, "older");
   assert.deepEqual(await (await bob.recovered()).texts(bob), ["before", "lost", "after"]);
 });
+
+test("a message comes again from its sender, although both users have lost their devices", { skip }, async () => {
+  const { bob, ann, his, hers } = await pair();
+  await ann.protect();
+  await his.send("hello");
+  await ann.sees(bob, "hello");
+  await bob.save();
+  await bob.stop();
+  await hers.send("while you were away");
+  await settled(ann);
+  await ann.save();
+  await ann.stop();
+  await ann.recovered();
+  // A recovered device does not wait for the lost one.
+  const next = await bob.recovered();
+  await next.encryption.remove(bob.name);
+  await next.sees(ann, "while you were away");
+});
+
+test("shared messages from a backup appear in the open view, also between the user's own", { skip }, async () => {
+  const bob = await join();
+  const talk = bob.chat.talk(OLD.conv);
+  const [first, shared, last] = oldMessages(OLD.conv, ["first", "shared", "last"]).filter(({ row }) => row.body);
+  await bob.chat.data.commit([first, last]);
+  await bob.sees(OLD, "first");
+  const row = { ...shared.row, n: 0 };
+  await bob.chat.data.commit([{ table: "messages", key: [OLD.conv, placeOf(row)], row }]);
+  assert.deepEqual(
+    talk.messages.value.map(({ body }) => body),
+    ["first", "shared", "last"],
+  );
+});
+
+test(
+  "a recovered device asks the sender directly for the messages of a group that its user has left",
+  { skip },
+  async () => {
+    const { bob, ann } = await pair();
+    const group = await ann.chat.createGroup("Family", [bob.user]);
+    await bob.stop();
+    await group.send("before the removal");
+    await group.remove(bob.user);
+    const next = await bob.recovered();
+    await next.sees(group, "before the removal");
+  },
+);

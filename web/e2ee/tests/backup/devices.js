@@ -23,7 +23,8 @@ export class Device {
 
   async start() {
     const seal = {
-      close: async (conv, content) => (content.kind === ".state" ? content : this.encryption.close(conv, content)),
+      close: async (conv, content, cid) =>
+        content.kind === ".state" ? content : this.encryption.close(conv, content, cid),
       open: (message) => this.encryption.open(message).catch(() => ({ kind: message.kind, body: "" })),
     };
     const settings = { theme: { get: () => this.theme, set: (value) => (this.theme = value) } };

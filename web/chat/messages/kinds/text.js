@@ -1,0 +1,31 @@
+// Kind `text`. Cards of locations and contacts are texts of a fixed form.
+
+import { locationOf } from "../card-text.js";
+import { withoutMarks } from "../message-text.js";
+import { location } from "./location.js";
+
+/** @import { Kind } from "./table.js" */
+
+/** Longest preview, in characters. */
+export const PREVIEW_MAX = 200;
+
+/** Returns the text of an exported message. @param {Record<string, any>} fields */
+export const exportedText = (fields) => (typeof fields.text === "string" ? fields.text : "");
+
+/** @type {Kind} */
+export const text = {
+  accepts: () => true,
+  preview(message, nameOf) {
+    if (locationOf(message)) return location.preview(message, nameOf);
+    let line = withoutMarks(message.body, message.mentions);
+    for (const user of message.mentions) line = line.replaceAll(`@${user}`, `@${nameOf(user)}`);
+    return line.replace(/\s+/g, " ").slice(0, PREVIEW_MAX);
+  },
+  sign: () => ({}),
+  searchText: ({ body }) => body,
+  forward: ({ body }) => body,
+  isEditable: true,
+  isWithheld: false,
+  export: ({ body }) => ({ text: body }),
+  import: (fields) => (exportedText(fields) ? { text: exportedText(fields) } : undefined),
+};

@@ -1,0 +1,68 @@
+// Views of the message kinds: the content of a bubble, for each entry of `table.js`.
+
+import { t } from "../../i18n/translation.js";
+import { el, emit } from "../../ui/element.js";
+import { icon } from "../../ui/icon.js";
+import { toastError } from "../../ui/toast.js";
+import { cardNode } from "../card-node.js";
+import { textNodes } from "../message-nodes.js";
+import { pollNode } from "../poll.js";
+import { previewCard, previewOf } from "../preview-card.js";
+import { callOf } from "./call.js";
+import { kindOf } from "./table.js";
+import { unknown } from "./unknown.js";
+
+/** @import { Message } from "../../../client/rookery.js" */
+/** @import { Context, MessageRow } from "../message-row.js" */
+/** @import { KINDS } from "./table.js" */
+/** `meta` has time and check marks. @typedef {(message: Message, place: { row: MessageRow, context: Context, meta: Element }) => Element} View */
+
+/** @param {(Node | undefined)[]} nodes */
+const block = (...nodes) => el("div", { class: "text" }, ...nodes);
+
+/**
+ * The row itself shows files and unreadable messages, because it joins several of them.
+ *
+ * @type {Record<Exclude<keyof typeof KINDS, "media" | "mls">, View>}
+ */
+const VIEWS = {
+  text(message, { context: { nameOf, request }, meta }) {
+    const card = cardNode(message, request);
+    if (card) return block(card, meta);
+    const linked = !request && previewOf(message);
+    const nodes = textNodes(message.body, message.mentions, nameOf, request);
+    return el("div", { class: "text", dir: "auto" }, linked ? previewCard(linked) : null, ...nodes, meta);
+  },
+  poll(message, { row, context, meta }) {
+    const vote = (/** @type {number[]} */ options) => void context.talk.vote(message, options).catch(toastError);
+    const showVotes = () => emit(row, "open-sheet", { name: "message-info", message });
+    return block(message.poll && pollNode(message.poll, context, vote, showVotes), meta);
+  },
+  location: (message, { context, meta }) => block(cardNode(message, context.request), meta),
+  call(message, { row, meta }) {
+    const { text, isVideo, isMissed } = callOf(message) ?? {};
+    const button = el(
+      "button",
+      {
+        type: "button",
+        class: `call-line${isMissed ? " missed" : ""}`,
+        "data-for": "call",
+        onclick: () => emit(row, "start-call", { conv: message.conv, video: isVideo }),
+      },
+      icon(isVideo ? "video" : "phone"),
+      el("span", {}, el("b", { text }), el("small", { text: isMissed ? t("Call back") : t("Call again") })),
+    );
+    return block(button, meta);
+  },
+  "payment-request"({ body }, { meta }) {
+    const card = document.createElement("payment-card");
+    card.dataset.body = body;
+    return block(card, meta);
+  },
+};
+
+/** @type {View} */
+export function viewOf(message, place) {
+  if (kindOf(message) !== unknown) return VIEWS[/** @type {keyof typeof VIEWS} */ (message.kind)](message, place);
+  return el("div", { class: "text erased" }, icon("info"), t("This kind of message cannot be shown here"), place.meta);
+}
