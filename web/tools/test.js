@@ -15,8 +15,9 @@ const web = fileURLToPath(new URL("../", import.meta.url));
 
 /** Folders with tests, also in their subfolders. Those with a browser come first, because they take longest. */
 const FOLDERS = ["tests", "e2ee/tests", "client/tests", "chat/tests", "operator/tests", "tools/tests"];
-/** Files that take longest, in this order. They start first, so that both processes end at about the same time. */
+/** Files that take longest, in this order. They start first, so that all processes end at about the same time. */
 const LONGEST = [
+  "walk/walk",
   "encryption",
   "language",
   "accounts/invitations",
@@ -34,8 +35,8 @@ const LONGEST = [
 ].map((name) => `tests/${name}.test.js`);
 /** Files that run alone: calls encode video in real time, and uploads measure the memory of nodes. */
 const ALONE = /(^|[/-])(calls?|uploads)[.-][^/]*$/;
-/** Number of other files that run at the same time. */
-const CONCURRENCY = 2;
+/** Number of other files that run at the same time. Each one waits for a third of its time. */
+const CONCURRENCY = 3;
 /** Time after which the process of a file is stopped, in milliseconds. Longer than the timeout of any test. */
 const FILE_TIMEOUT = 25 * 60_000;
 

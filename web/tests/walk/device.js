@@ -1,0 +1,162 @@
+// Device in a walk: a browser profile with tabs, each of which runs the library as the web chat does.
+
+import { Disk } from "./disk.js";
+import { Locks } from "./locks.js";
+import { globalsOf } from "./page.js";
+
+export const PASSWORD = "correct horse";
+
+const never = () => new Promise(() => {});
+
+export class Device {
+  disk = new Disk();
+  locks = new Locks();
+  channels = new Set();
+  tabs = [];
+  isOffline = false;
+  isLost = false;
+
+  constructor(world, user, library) {
+    Object.assign(this, { world, user, library });
+    this.name = `${user}${world.devices.filter((other) => other.user === user).length + 1}`;
+    world.devices.push(this);
+  }
+
+  /** Opens another tab. Returns it when it knows the state of its keys, or has had time to. */
+  async open() {
+    const tab = new Tab(this);
+    this.tabs.push(tab);
+    await this.world.clock.until(() => !tab.isOpen || (tab.chat.me.value && tab.keys !== "starting"), 4);
+    this.id ??= tab.chat.me.value?.device;
+    return tab;
+  }
+
+  close() {
+    for (const tab of [...this.tabs]) tab.close();
+  }
+
+  lose() {
+    this.isLost = true;
+    this.close();
+  }
+
+  setOffline(isOffline) {
+    this.isOffline = isOffline;
+    for (const { sockets, chat } of this.tabs) {
+      if (isOffline) for (const socket of sockets) socket.terminate();
+      else chat.reconnect();
+    }
+  }
+
+  /** Ends all troubles of this device, and returns a tab that has had time to connect. */
+  async repair() {
+    Object.assign(this.disk, { delay: 0, isFull: false });
+    for (const tab of this.tabs) tab.writesLeft = Infinity;
+    this.setOffline(false);
+    const tab = this.tabs[0] ?? (await this.open());
+    await this.world.clock.until(() => tab.isLive && tab.chat.storage.value === "ok");
+    return tab;
+  }
+}
+
+export class Tab {
+  isOpen = true;
+  /** Number of writes after which this tab crashes. */
+  writesLeft = Infinity;
+  sockets = new Set();
+  #watched = new Set();
+
+  constructor(device) {
+    const { world, user } = device;
+    Object.assign(this, { device, world });
+    this.library = device.library(globalsOf(this));
+    const seal = {
+      close: async (conv, content, cid) => {
+        const sealed = content.kind === ".state" ? content : await this.seal.close(conv, content, cid);
+        world.model.sealed(sealed.body, content, device);
+        return sealed;
+      },
+      open: (message) => this.seal.open(message).catch(() => ({ kind: message.kind, body: "" })),
+    };
+    this.chat = this.library.openChat({ url: world.url, login: { user, password: PASSWORD }, seal });
+    this.seal = this.library.openSeal(this.chat);
+    this.seal.device.subscribe(({ state }) => {
+      if (state !== "active" || device.isAnnounced) return;
+      device.isAnnounced = true;
+      void this.library.announce(this.chat, this.seal);
+    });
+  }
+
+  get keys() {
+    return this.seal.device.value.state;
+  }
+
+  get isLive() {
+    return this.isOpen && this.chat.link.value.state === "live";
+  }
+
+  get isActive() {
+    return this.isOpen && this.keys === "active";
+  }
+
+  /** Returns a promise that counts as running work, and never ends in a closed tab. */
+  async work(promise) {
+    const end = this.isOpen && this.world.clock.begin(this);
+    const [{ value, reason, status }] = await Promise.allSettled([promise]);
+    if (!this.isOpen) return never();
+    end();
+    if (status === "rejected") throw reason;
+    return value;
+  }
+
+  mayWrite() {
+    if (this.isOpen && this.writesLeft-- <= 0) {
+      this.world.log(`${this.device.name} crashes`);
+      this.close();
+    }
+    return this.isOpen;
+  }
+
+  /** Ends the tab at once, as a crash does. */
+  close() {
+    if (!this.isOpen) return;
+    const { device } = this;
+    this.isOpen = false;
+    device.tabs = device.tabs.filter((tab) => tab !== this);
+    this.world.clock.forget(this);
+    for (const socket of this.sockets) socket.terminate();
+    for (const channel of device.channels) if (channel.tab === this) channel.close();
+    device.locks.release(this);
+  }
+
+  /** Runs an action while time passes. Returns whether it has succeeded. */
+  async tries(action, jumps) {
+    let hasSucceeded;
+    void (async () => this.isOpen && action())().then(
+      () => (hasSucceeded = this.isOpen),
+      (error) => {
+        hasSucceeded = false;
+        this.world.log(`${this.device.name} fails: ${error.message}`);
+      },
+    );
+    await this.world.clock.until(() => hasSucceeded !== undefined || !this.isOpen, jumps);
+    return !!hasSucceeded;
+  }
+
+  /** Opens a conversation for the life of this tab, and returns the messages on the screen. */
+  screen(conv) {
+    const { messages } = this.chat.talk(conv);
+    if (!this.#watched.has(conv)) messages.subscribe(() => {});
+    this.#watched.add(conv);
+    return messages.value.filter(({ change }) => !change);
+  }
+
+  /** Opens conversations, and scrolls each to its start. */
+  scroll(convs, jumps) {
+    const toStart = async (conv) => {
+      this.screen(conv);
+      while (await this.chat.talk(conv).earlier());
+    };
+    return this.tries(() => Promise.all(convs.map(toStart)), jumps);
+  }
+}

@@ -1,0 +1,58 @@
+// Library for a walk: client and encryption as a function of a page's globals. Each call gives a tab its own copy.
+
+import { execFileSync } from "node:child_process";
+import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { build } from "esbuild";
+import { WEB } from "../../bundler/bundle.js";
+
+const ENTRY = `
+  export { openChat } from "./client/rookery.js";
+  export { createCode, openSeal } from "./e2ee/seal.js";
+  export { announce } from "./chat/encryption/new-device-announcement.js";`;
+
+const GLOBALS = `BroadcastChannel, Date, IDBKeyRange, WebSocket, clearInterval, clearTimeout, console, crypto, fetch, indexedDB,
+  localStorage, navigator, performance, sessionStorage, setInterval, setTimeout`;
+
+/** Bundles the sources of a folder. A `bug` replaces one text in one file. */
+export async function libraryOf(folder = WEB, bug = undefined) {
+  const plant = ({ onLoad }) =>
+    onLoad({ filter: new RegExp(`${bug.file}$`) }, async ({ path }) => {
+      const text = await readFile(path, "utf8");
+      if (!text.includes(bug.from)) throw new Error(`${bug.file} lacks the place of the planted bug: ${bug.from}`);
+      return { contents: text.replace(bug.from, bug.to) };
+    });
+  const { outputFiles } = await build({
+    stdin: { contents: ENTRY, resolveDir: folder },
+    nodePaths: [join(WEB, "node_modules")],
+    plugins: bug ? [{ name: "bug", setup: plant }] : [],
+    bundle: true,
+    write: false,
+    format: "iife",
+    globalName: "library",
+    external: ["@noble/*"],
+    define: { "import.meta.url": '"file:///"' },
+    logLevel: "error",
+  });
+  return new Function("globalThis", `const { ${GLOBALS} } = globalThis;\n${outputFiles[0].text}\nreturn library;`);
+}
+
+/** Returns the library of the last release. Undefined in a clone without that commit. */
+export async function releasedLibrary() {
+  const commit = (await readFile(join(WEB, "../.ci/previous"), "utf8")).trim();
+  let archive;
+  try {
+    const options = { cwd: WEB, maxBuffer: 2 ** 26, stdio: ["ignore", "pipe", "ignore"] };
+    archive = execFileSync("git", ["archive", commit, "client", "e2ee", "chat/encryption"], options);
+  } catch {
+    return undefined;
+  }
+  const folder = await mkdtemp(join(tmpdir(), "rookery-release-"));
+  try {
+    execFileSync("tar", ["-x", "-C", folder], { input: archive });
+    return await libraryOf(folder);
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+}

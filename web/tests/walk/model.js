@@ -1,0 +1,116 @@
+// Model of a walk: the screen that a user should have, from the logs of the node and the contents of their encrypted bodies.
+//
+// Each written text has a *word* that occurs nowhere else, so that a search finds its copies.
+
+export const WORDS = /word~\d+~/g;
+
+export const wordIn = (text = "") => text.match(WORDS)?.[0];
+
+export class Model {
+  /** Content and sending device, by encrypted body. */
+  #contents = new Map();
+  /** Present log of each user: `epoch` and `rows`. */
+  #logs = new Map();
+  /** The same before the restore. */
+  #lostLogs = new Map();
+  /** Id of the message to which a word belongs, also as an edit. */
+  owners = new Map();
+  /** Deletions that users have begun: `user`, and `mid` or `conv` with `before`. A lost device can take one with it. */
+  attempts = [];
+  /** Texts that a device has stored for sending: `device`, `conv` and `word`. */
+  written = [];
+  /** Readable messages that a device, or any device of a user, must keep: `holder`, `conv`, `mid` and `why`. */
+  kept = [];
+  /** Whether the admin has turned on the history for new members. */
+  isHistoryOn = false;
+
+  sealed(body, content, device) {
+    this.#contents.set(body, { ...content, device });
+  }
+
+  accepted(body, mid) {
+    const { kind, body: text } = this.#contents.get(body) ?? {};
+    if (kind === "text" || kind === "media") this.owners.set(wordIn(text), mid);
+  }
+
+  learn(user, epoch, rows) {
+    for (const row of rows) {
+      row.content = this.#contents.get(row.body);
+      this.accepted(row.body, row.mid);
+    }
+    this.#logs.set(user, { epoch, rows });
+  }
+
+  /** The node goes back to a backup. */
+  restored() {
+    this.#lostLogs = new Map(this.#logs);
+  }
+
+  get isRestored() {
+    return this.#lostLogs.size > 0;
+  }
+
+  rowsOf(user, conv) {
+    return this.#logs.get(user).rows.filter((row) => !conv || row.conv === conv);
+  }
+
+  /** Returns the ids of the messages that the restore has undone or changed. Devices may show either state. */
+  get undone() {
+    const mids = new Set();
+    for (const [user, { rows }] of this.#lostLogs) {
+      const present = new Map(this.rowsOf(user).map((row) => [row.mid, row]));
+      for (const { mid, erased, reply_to: target } of rows)
+        if (!present.has(mid) || (erased && !present.get(mid).erased)) mids.add(mid).add(target);
+    }
+    return mids;
+  }
+
+  /** Returns the messages of a conversation in the order of the log, each with its newest edit and reactions. */
+  messagesOf(user, conv) {
+    const rows = this.rowsOf(user, conv);
+    const notesAbout = (mid, kind) => rows.filter((row) => row.reply_to === mid && row.content?.kind === kind);
+    return rows
+      .filter(({ kind = "" }) => kind[0] !== ".")
+      .map((row) => ({
+        ...row,
+        edit: notesAbout(row.mid, ".edit").at(-1),
+        reactions: [...new Map(notesAbout(row.mid, ".reaction").map((note) => [note.from, note])).values()],
+      }));
+  }
+
+  /** Returns the ids of the messages whose deletion by a user has reached the node. */
+  deletedBy(user) {
+    const logs = [this.#logs.get(user), this.#lostLogs.get(user)];
+    const sent = this.rowsOf(user, `u:${user}`).filter(({ content }) => content?.kind === ".delete");
+    const covered = ({ mid, conv, epoch, n }) =>
+      mid ??
+      (logs.find((log) => log?.epoch === epoch)?.rows ?? [])
+        .filter((row) => row.conv === conv && row.n <= n)
+        .map((row) => row.mid);
+    return new Set(sent.flatMap(({ content }) => JSON.parse(content.body)).flatMap(covered));
+  }
+
+  /** Whether a user has begun to delete a message. */
+  mayBeDeleted(user, { mid, conv, at }) {
+    return this.attempts.some(
+      (each) => each.user === user && (each.mid === mid || (each.conv === conv && at <= each.before)),
+    );
+  }
+
+  /** Returns each setting of a conversation as its newest change has left it. */
+  settingsOf(user, conv) {
+    const settings = {};
+    for (const { kind, body, client } of this.rowsOf(user, `u:${user}`)) {
+      const state = kind === ".state" && JSON.parse(body);
+      if (state?.conv === conv) for (const name of client.changed) settings[name] = state[name];
+    }
+    return settings;
+  }
+
+  /** Returns the newest timer that a participant has chosen. */
+  timerOf(user, conv) {
+    const timers = this.rowsOf(user, conv).filter(({ content }) => content?.kind === ".timer");
+    const changes = timers.map((row) => ({ ...row, ...JSON.parse(row.content.body) })).filter(({ by }) => !by);
+    return changes.sort((a, b) => a.at - b.at).at(-1);
+  }
+}

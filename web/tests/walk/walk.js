@@ -1,0 +1,106 @@
+// Walk: takes steps with real devices against a real node, lets everything settle, and asks the judge.
+// A seed fixes the steps, but not the timing, so a fault can need several runs to show again.
+
+import { setMaxListeners } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ACTIONS, approve } from "./actions.js";
+import { Judge } from "./judge.js";
+import { libraryOf, releasedLibrary } from "./library.js";
+import { hasTerminal } from "./terminal.js";
+import { PEOPLE, World } from "./world.js";
+
+// Browsers have no such limit.
+setMaxListeners(0);
+
+/** Seconds between the looks of the judge. They cover all repeated questions for missing messages. */
+const REPAIR_TIMES = [10, 70, 70, 610, 3_700, 3_700];
+
+/** Returns all clients that this clone has. */
+export const allClients = async () => ({ present: await libraryOf(), released: await releasedLibrary(), hasTerminal });
+
+/** Returns the `faults`, the number of `compared` messages, and the `story`. */
+export async function walk(clients, steps) {
+  const world = new World();
+  const record = (error) => world.errors.push(error);
+  process.on("unhandledRejection", record);
+  try {
+    await world.start(clients);
+    for (const step of steps) await take(world, step);
+    const { faults, compared } = await settle(world);
+    return { faults, compared, story: world.story };
+  } catch (error) {
+    return { faults: [{ kind: "broken walk", text: error.stack }], compared: 0, story: world.story };
+  } finally {
+    await world.stop();
+    process.off("unhandledRejection", record);
+  }
+}
+
+async function take(world, step) {
+  const { needs, isForAdmin, run } = ACTIONS[step.action];
+  const user = PEOPLE[isForAdmin ? 0 : [0, 0, 1, 1, 2][step.user]];
+  const devices = world.devicesOf(user);
+  const device = devices[step.device % devices.length];
+  // Most messages go to the group and to the judged users.
+  const convs = world.convsOf(user);
+  const conv = convs[[0, 0, 1, 1, 2, 3, 4][step.conv] % convs.length];
+  const line = world.story.push(`${step.id} ${device.name} skips ${step.action}`) - 1;
+  let tab = device.tabs[step.tab % device.tabs.length];
+  if (needs === "repaired") tab = await device.repair();
+  else if (needs) tab ??= await device.open();
+  const isPossible = !needs || (needs === "tab" ? tab.isOpen && tab.chat.me.value : tab.isActive);
+  const done = isPossible && (await run({ ...step, world, user, device, tab, conv, word: `word~${step.id}~` }));
+  if (done) world.story[line] = `${step.id} ${device.name} ${done}${step.pauses ? "" : ", without a pause"}`;
+  if (step.pauses) await world.clock.calm();
+}
+
+/** Repairs all devices, and returns the first judge without a fault, or the last one. */
+async function settle(world) {
+  const { clock, model } = world;
+  world.story.push("all devices are repaired");
+  const devices = world.devices.filter(({ isLost }) => !isLost);
+  for (const device of devices) await device.repair();
+  for (const { user, tabs } of devices.filter((device) => !device.tabs[0].isActive)) {
+    const [tab] = tabs;
+    const helper = world.devicesOf(user).find((other) => other.tabs[0].isActive);
+    if (await clock.until(() => tab.isActive, 5)) continue;
+    if (helper) await approve(helper.tabs[0], tab);
+    else await tab.tries(() => tab.seal.recover({ code: world.codes[user] }));
+  }
+  let judge;
+  for (const seconds of REPAIR_TIMES) {
+    await clock.pass(seconds * 1_000, 3_100, 3_100);
+    await clock.until(() => devices.every(({ tabs }) => tabs[0].isLive));
+    // The node erases disappearing messages in real time.
+    const isRunning = ({ ttl_s: ttl, erased }) => ttl === 5 && !erased;
+    for (let tries = 0; tries < 50; tries++) {
+      await world.readLogs();
+      if (!PEOPLE.some((user) => model.rowsOf(user).some(isRunning))) break;
+      await sleep(500);
+    }
+    judge = await new Judge(world).run();
+    if (!judge.faults.length) break;
+    // The Rust client and the limits of the node follow real time.
+    await sleep(500);
+  }
+  return judge;
+}
+
+/** Leaves out steps as long as a fault of this kind stays. Returns the remaining steps with their result. */
+export async function shrink(clients, steps, kind, seconds) {
+  const end = Date.now() + seconds * 1_000;
+  let best = { steps };
+  for (let size = Math.ceil(steps.length / 2); size; size = size > 1 ? Math.ceil(size / 2) : 0) {
+    for (let from = 0; from < best.steps.length && Date.now() < end;) {
+      const fewer = best.steps.toSpliced(from, size);
+      const result = await walk(clients, fewer);
+      if (result.faults.some((fault) => fault.kind === kind)) best = { steps: fewer, ...result };
+      else from += size;
+    }
+  }
+  return best;
+}
+
+/** Returns a result as text. */
+export const reportOf = ({ faults, story }) =>
+  [...story, ...faults.map(({ kind, text }) => `FAULT ${kind}: ${text}`)].join("\n");
