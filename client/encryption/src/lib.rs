@@ -99,7 +99,8 @@ pub enum Next {
 /// Encryption of a client's messages. Clones share the keys.
 ///
 /// From its start on, all methods of the client that send messages encrypt, as [`Encryption::send`]
-/// does. They refuse messages after a failed start, and after the last clone is dropped.
+/// does. Only `.state`, `.device` and `.spare` to the own user stay clear text there.
+/// They refuse messages after a failed start, and after the last clone is dropped.
 ///
 /// Read all events through [`Encryption::open`].
 /// Use [`Acks::Manual`](rookery_client_core::Acks::Manual), and acknowledge an event after `open` has

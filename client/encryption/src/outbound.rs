@@ -31,7 +31,7 @@ impl Encryption {
     }
 
     /// Refuses all messages that cannot be encrypted, until the program ends. Groups leave out their
-    /// members without keys. Only `.state`, `.device` and `.spare` to the own user stay clear text.
+    /// members without keys. The exempt kinds of [`Encryption`] stay clear text.
     pub fn never_clear_text(&self) {
         self.0.lock().forbid_clear_text();
     }

@@ -175,6 +175,10 @@ impl Earlier {
         self.erased.insert(mid.to_owned(), now);
     }
 
+    pub(super) fn is_erased(&self, mid: &str) -> bool {
+        self.erased.contains_key(mid)
+    }
+
     pub(super) fn delete_old(&mut self, now: Duration) {
         let is_recent = |at: &Duration| now.saturating_sub(*at) <= KEPT;
         self.missing.retain(|_, missing| now <= missing.until);
@@ -268,6 +272,7 @@ impl Rules {
                 body,
                 unknown,
                 members,
+                edits: None,
                 awaits_place: false,
                 until,
             };
@@ -276,8 +281,7 @@ impl Rules {
             return opened;
         }
         // Silent messages can be such requests themselves, and asking for them would never end.
-        if incoming.kind == "mls" && now <= until && !self.earlier.erased.contains_key(incoming.mid)
-        {
+        if incoming.kind == "mls" && now <= until && !self.earlier.is_erased(incoming.mid) {
             let all_arrive = self.earlier.asked_all.unwrap_or_default() + ALL_ARRIVE;
             let missing = MissingMessage {
                 conv: incoming.conv.to_owned(),

@@ -230,6 +230,7 @@ impl Rules {
             kind: kind.clone(),
             body: if is_about_keys(&kind) { String::new() } else { body.clone() },
             unknown,
+            edits: None,
             awaits_place: members.is_some(),
             members,
             until: incoming.ttl.map_or(latest, |ttl| latest.min(incoming.at + ttl)),

@@ -194,6 +194,9 @@ struct Kept {
     body: String,
     #[serde(default, skip_serializing_if = "UnknownFields::is_empty")]
     unknown: UnknownFields,
+    /// Id of the message that this one edits. Its erasure deletes this content, too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    edits: Option<String>,
     /// Key in [`Rules::members`] of the group's members at that time. Only for the user's own messages
     /// to groups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -258,11 +261,19 @@ impl Rules {
         self.encrypted.insert(conv.to_owned());
     }
 
-    /// Deletes the content of a message that was erased for everyone.
+    /// Deletes the content of a message that was erased for everyone, with its edits.
     pub fn forget(&mut self, mid: &str, now: Duration) {
-        self.messages.retain(|_, kept| kept.mid.as_deref() != Some(mid));
+        self.messages
+            .retain(|_, kept| ![kept.mid.as_deref(), kept.edits.as_deref()].contains(&Some(mid)));
         self.earlier.forget(mid, now);
         self.backup.forget(mid);
+    }
+
+    /// Records the message that an edit belongs to.
+    fn tie_edit(&mut self, mid: &str, target: &str) {
+        if let Some(kept) = self.messages.values_mut().find(|it| it.mid.as_deref() == Some(mid)) {
+            Arc::make_mut(kept).edits = Some(target.to_owned());
+        }
     }
 
     /// Deletes groups, key packages and contents that are too old. Call it regularly.

@@ -164,6 +164,7 @@ impl Rules {
             kind: outgoing.kind.to_owned(),
             body: outgoing.body.to_owned(),
             unknown: UnknownFields::default(),
+            edits: None,
             awaits_place: members.is_some(),
             members,
             until: now + outgoing.ttl.unwrap_or(KEPT).min(KEPT),

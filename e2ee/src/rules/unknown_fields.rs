@@ -15,13 +15,26 @@ const RESERVED: [&str; 21] = [
     "client", "ttl_s", "extra", "erased", "deleted", "change", "id", "contact", "talk", "setting",
 ];
 
+/// Deepest nesting of a field. The file of keys adds some levels, and its parser has a limit.
+const DEPTH_MAX: usize = 16;
+
+fn depth_of(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => 1 + items.iter().map(depth_of).max().unwrap_or(0),
+        Value::Object(fields) => 1 + fields.values().map(depth_of).max().unwrap_or(0),
+        _ => 0,
+    }
+}
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(super) struct UnknownFields(BTreeMap<String, Value>);
 
 impl<'de> Deserialize<'de> for UnknownFields {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let mut fields = BTreeMap::<String, Value>::deserialize(from)?;
-        fields.retain(|name, _| !RESERVED.contains(&name.as_str()));
+        fields.retain(|name, value| {
+            !RESERVED.contains(&name.as_str()) && depth_of(value) <= DEPTH_MAX
+        });
         Ok(Self(fields))
     }
 }

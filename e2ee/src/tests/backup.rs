@@ -173,7 +173,7 @@ fn unknown_fields_of_a_content_reach_the_backup_but_change_no_other_field() {
     let [mut phone, mut laptop] = world.devices(["bob/phone", "bob/laptop"]);
     let (mid, preview) = ("7".repeat(26), json!({"url": "https://example.org", "title": "News"}));
     let handed = json!({"mid": mid, "kind": "text", "body": "look", "preview": preview,
-        "erased": "another", "from": "eve"});
+        "erased": "another", "from": "eve", "deep": (0..124).fold(json!(1), |it, _| json!([it]))});
     let answer = json!({"messages": [handed]}).to_string();
     let letter = world.post(&mut phone, "u:bob", &[], ".earlier", &answer);
     world.open(&mut laptop, &letter);
@@ -182,4 +182,24 @@ fn unknown_fields_of_a_content_reach_the_backup_but_change_no_other_field() {
     let mut expected = json!(message);
     expected["preview"] = preview;
     assert_eq!(laptop.restarted().unsaved(&[], world.now).lines[0], expected);
+}
+
+#[test]
+fn edits_leave_with_their_erased_message_also_late_ones() {
+    let mut world = World::new();
+    let [mut ann, mut bob] = world.devices(["ann/phone", "bob/phone"]);
+    let target = "7".repeat(26);
+    let mut edit = |bob: &mut Rules| {
+        let letter = world.post(&mut ann, "u:bob", &[], ".edit", "secret");
+        world.open(bob, &letter);
+        bob.keep_message(message(&letter.mid, ".edit", Some(&target)), world.now);
+        world.now
+    };
+    let has_text = |rules: &Rules| json!(rules).to_string().contains("secret");
+    let now = edit(&mut bob);
+    assert!(has_text(&bob));
+    bob.keep_erasure(&target, now);
+    assert!(!has_text(&bob));
+    edit(&mut bob);
+    assert!(!has_text(&bob));
 }

@@ -1,11 +1,10 @@
 // Answer writer: sends messages to devices that cannot read them.
 
-import { isUnencrypted, previewIn } from "../../client/kinds.js";
+import { previewIn } from "../../client/kinds.js";
 import { DELETE, Deletions } from "../../client/deletion/rules.js";
-import { earlierOf, readable, storedSince } from "../chat-rows.js";
-import { isVouchedFor } from "../contact-lines.js";
+import { readable } from "../chat-rows.js";
 import { isSpare } from "../device-chain.js";
-import { CONTENT_MAX, KEEP_FOR, expiredGroupRows, streamOf } from "../streams.js";
+import { CONTENT_MAX, expiredGroupRows, streamOf } from "../streams.js";
 import { storeText } from "./answer-files.js";
 import { readableWithExtras } from "./extras.js";
 import { AGAIN, EARLIER, isFor, isShort, readQuestion, shortAnswers, turnOf } from "./rules.js";
@@ -13,7 +12,7 @@ import { AGAIN, EARLIER, isFor, isShort, readQuestion, shortAnswers, turnOf } fr
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/chat.js" */
 /** @import { Content, ContentRow } from "../content-copies.js" */
-/** @import { ChainRow, Directory } from "../device-directory.js" */
+/** @import { Directory } from "../device-directory.js" */
 /** @import { OwnDevice } from "../own-device.js" */
 /** @import { Change, Vault } from "../vault.js" */
 /** @import { Task } from "./exchange.js" */
@@ -66,9 +65,7 @@ export class AnswerWriter {
     if (due > Date.now()) return due;
     if (question.all) return from === me ? this.#answerAll(device, at) : undefined;
     // Somebody else may have begun anew in the name of this user. The user of this device decides first.
-    /** @type {Partial<ChainRow>} */
-    const trust = (from === me ? undefined : await this.#directory.devices(from)) ?? {};
-    const { isNew, withheldUpTo = "" } = trust;
+    const { isNew, withheldUpTo = "" } = (from === me ? undefined : await this.#directory.devices(from)) ?? {};
     if (isNew) return Infinity;
     const now = Date.now();
     const recent = new Set(
@@ -82,8 +79,6 @@ export class AnswerWriter {
       (found) => found ?? [],
     );
     if (from === me) await this.#addStored(messages, mids);
-    // Keys that this device has only taken from the nodes may be newer than the messages.
-    else if (isVouchedFor(trust)) await this.#addSentTo(from, messages, mids);
     if (!messages.length) return;
     await this.#renewSoon(streams);
     // A group can have newer members, so the answer is for the asking user alone.
@@ -130,16 +125,6 @@ export class AnswerWriter {
     }
   }
 
-  /** Adds messages that an earlier device of the user has sent to a contact. @param {string} user @param {Earlier[]} messages @param {readonly string[]} mids */
-  async #addSentTo(user, messages, mids) {
-    const now = this.#directory.clock.now();
-    const missing = mids.filter((mid) => !messages.some((found) => found.mid === mid));
-    for (const row of await storedSince(this.#chat, `u:${user}`, missing, now - KEEP_FOR)) {
-      const found = row.from === this.#device.user && !isUnencrypted(row) && earlierOf(row, now);
-      if (found) messages.push({ mid: found.mid, kind: found.kind, body: found.body, ...previewIn(found) });
-    }
-  }
-
   /** Whether another device has sent a message since a question. @param {string} mid @param {number} since */
   #isSent(mid, since) {
     return (this.#sent.get(mid) ?? 0) >= since;
@@ -156,7 +141,7 @@ export class AnswerWriter {
       await this.#post(`u:${me}`, { kind: DELETE, body: JSON.stringify(deletions.splice(0, DELETIONS)) });
     const pages = [];
     let isAnswered = false;
-    for await (const page of readableWithExtras(this.#chat, this.#directory)) {
+    for await (const page of readableWithExtras(this.#chat, this.#directory.clock.now())) {
       const rest = page.filter(({ mid }) => !this.#isSent(mid, asked));
       isAnswered ||= rest.length < page.length;
       pages.push(new Blob(rest.map(lineOf)));

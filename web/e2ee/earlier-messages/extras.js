@@ -1,4 +1,4 @@
-// Extras: keys of contacts, changes of groups, erasures and running stories, which a new device gets with the earlier messages of its user.
+// Extras: changes of groups, erasures and running stories, which a new device gets with the earlier messages of its user.
 //
 // An extra has an empty body and an id that no message has. A program that does not know it thus keeps no text of a story.
 
@@ -6,26 +6,21 @@ import { Deletions } from "../../client/deletion/rules.js";
 import { placeOf } from "../../client/kinds.js";
 import { lineOf, rowOf } from "../backup/lines.js";
 import { readable, storedChange } from "../chat-rows.js";
-import { contactLine } from "../contact-lines.js";
 import { EXTRA } from "./rules.js";
 
 /** @import { Client } from "../../client/chat.js" */
 /** @import { Row } from "../../client/kinds.js" */
 /** @import { Line } from "../backup/lines.js" */
-/** @import { Directory } from "../device-directory.js" */
 /** @import { Earlier } from "./rules.js" */
 
 /** @param {Client} chat */
 const logOf = ({ data }) => ({ epoch: data.position?.epoch, era: data.era });
 
-/** @param {Pick<Row, "mid" | "conv">} row @param {Earlier["extra"]} extra @returns {Earlier} */
+/** @param {Row} row @param {Earlier["extra"]} extra @returns {Earlier} */
 const entryOf = ({ mid, conv }, extra) => ({ mid: `${mid} ${conv}`, kind: EXTRA, body: "", extra });
 
-/** Returns all readable messages and all extras, page by page. @param {Client} chat @param {Directory} directory */
-export async function* readableWithExtras(chat, directory) {
-  const now = directory.clock.now();
-  const contacts = [...(await directory.rows()).values()].filter(({ user }) => chat.data.tables.talks.has(`u:${user}`));
-  yield contacts.map((row) => entryOf({ mid: "keys", conv: `u:${row.user}` }, { contact: contactLine(row) }));
+/** Returns all readable messages and all extras, page by page. @param {Client} chat @param {number} now */
+export async function* readableWithExtras(chat, now) {
   yield* readable(chat, now, (row) => {
     // A device that returns after a long absence can still have the text.
     if (row.erased) return entryOf(row, { erased: { conv: row.conv, mid: row.mid } });

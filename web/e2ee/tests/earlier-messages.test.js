@@ -96,7 +96,7 @@ test("a story is passed on only until it ends or is erased, and never as a body"
     call: async (_, { mid }) => ({ erased: mid === "erased" }),
     share: (notice) => shown.push(notice.story.mid),
   };
-  for await (const page of readableWithExtras(chat, { clock: { now: () => 60_000 }, rows: () => new Map() })) {
+  for await (const page of readableWithExtras(chat, 60_000)) {
     for (const { body, extra } of page) {
       assert.equal(body, "");
       await reportStory(chat, extra.story);

@@ -111,6 +111,12 @@ impl Rules {
     /// waits for its content.
     pub fn keep_message(&mut self, message: SavedMessage, now: Duration) {
         let key = message.mid.clone();
+        if let Some(target) = message.reply_to.as_ref().filter(|_| message.kind == ".edit") {
+            if self.earlier.is_erased(target) {
+                return self.forget(&key, now);
+            }
+            self.tie_edit(&key, target);
+        }
         let state = if message.kind == "mls" { State::Unreadable } else { State::Ready };
         self.keep(key, message, state, now);
     }
