@@ -10,7 +10,6 @@ import {
   placeOf,
   sharedBy,
   timeOf,
-  timeText,
   previewIn,
 } from "../client/kinds.js";
 import { forgetContent } from "./content-copies.js";
@@ -153,23 +152,6 @@ export async function storedRow({ data }, { conv, mid, kind, reply_to }) {
   const note = noteIn({ conv, mid, reply_to });
   const message = kind?.[0] === "." ? undefined : await read("messages", [conv, time], [conv, `${time}~`]);
   return message ?? (reply_to && (!kind || kind[0] === ".") ? read("notes", note, note) : undefined);
-}
-
-/**
- * Returns those of some messages that are stored, not deleted, and from a time on. Silent ones must be about a message of that time.
- *
- * @param {Client} chat @param {Conv} conv @param {readonly string[]} mids @param {number} since
- */
-export async function storedSince(chat, conv, mids, since) {
-  const { data } = chat;
-  if (!mids.length) return [];
-  const range = { from: [conv, timeText(since)], to: [conv, "\uffff"] };
-  const notes = /** @type {Row[]} */ ((await data.store?.read("notes", range)) ?? []);
-  const rows = await Promise.all(
-    mids.map((mid) => notes.find((note) => note.mid === mid) ?? storedRow(chat, { conv, mid })),
-  );
-  const deletions = new Deletions(data);
-  return rows.flatMap((row) => (row && row.at >= since && !deletions.has(row) ? row : []));
 }
 
 /** Finds the change of a group, which each device stores after the last message that it had. @param {Client} chat @param {Row} row */

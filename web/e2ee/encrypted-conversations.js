@@ -33,6 +33,16 @@ export class EncryptedConversations {
     if (!isStored) await this.#vault.write([{ table: "conversations", key: conv, row: { conv, since: Date.now() } }]);
   }
 
+  /** Records that the user wants a group encrypted, even if no other member has keys. @param {string} conv */
+  begin(conv) {
+    return this.#vault.write([{ table: "self", key: ["begun", conv], row: { conv } }]);
+  }
+
+  /** @param {string} conv */
+  async isBegun(conv) {
+    return !!(await this.#vault.get("self", ["begun", conv]));
+  }
+
   /** Deletes the second record. The first one is deleted with the vault. */
   eraseCopy() {
     this.#withCopy((storage, prefix) => {

@@ -62,9 +62,7 @@ export class Readers {
   #device;
   #directory;
   #versionOf;
-  #startsEncrypted;
-  /** Groups whose encryption the user has just begun. @type {Set<Conv>} */
-  begun = new Set();
+  #isBegun;
   /**
    * Descriptions of groups, with the number of changes at that time.
    *
@@ -77,10 +75,11 @@ export class Readers {
   /**
    * @param {OwnDevice} device @param {Directory} directory
    * @param {(conv: Conv) => number} versionOf Returns another number after each change of a group.
-   * @param {(members: readonly string[]) => boolean} [startsEncrypted]
+   * @param {(conv: Conv, members: readonly string[]) => Promise<boolean>} [isBegun] Whether the user or the program has chosen
+   *   the encryption of a group.
    */
-  constructor(device, directory, versionOf, startsEncrypted) {
-    this.#startsEncrypted = startsEncrypted;
+  constructor(device, directory, versionOf, isBegun) {
+    this.#isBegun = isBegun;
     this.#device = device;
     this.#directory = directory;
     this.#versionOf = versionOf;
@@ -107,7 +106,7 @@ export class Readers {
       this.#members.set(conv, members);
     }
     const { users, isEncrypted } = await members.group;
-    return { users, isEncrypted: isEncrypted || this.begun.has(conv) || this.#startsEncrypted?.(users) };
+    return { users, isEncrypted: isEncrypted || (await this.#isBegun?.(conv, users)) };
   }
 
   /**

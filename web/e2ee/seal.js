@@ -14,7 +14,7 @@
 // `encrypted-conversations.js` forbids a return to clear text, and `clear-text-marks.js` marks clear text that arrives anyway.
 
 import { DELETE } from "../client/deletion/rules.js";
-import { conversationId, timeText } from "../client/kinds.js";
+import { conversationId } from "../client/kinds.js";
 import { live } from "../client/live.js";
 import { Backup } from "./backup/backup.js";
 import { BACKUP } from "./backup/keys.js";
@@ -81,7 +81,12 @@ class Session {
     );
     this.device = new OwnDevice(user, device, this.vault, this.directory, isPublic?.(user));
     this.spares = new Spares(this.device, this.vault, this.directory);
-    this.readers = new Readers(this.device, this.directory, (conv) => chat.talk(conv).changes, startsEncrypted);
+    this.readers = new Readers(
+      this.device,
+      this.directory,
+      (conv) => chat.talk(conv).changes,
+      async (conv, users) => startsEncrypted?.(users) || this.conversations.isBegun(conv),
+    );
     this.invitations = new Invitations(chat, this.vault);
     this.outbound = new Outbound(
       this.device,
@@ -363,8 +368,7 @@ class Encryption {
   /** @param {Conv} id */
   async encryptGroup(id) {
     const conv = conversationId(id);
-    const { readers } = await this.#withKeys();
-    readers.begun.add(conv);
+    await (await this.#withKeys()).conversations.begin(conv);
     await this.#check(conv);
     await this.#chat.talk(conv).send(INVITATION);
   }
@@ -459,9 +463,7 @@ class Encryption {
   /** @param {string} user @param {boolean} [on] @param {{ resend?: boolean }} [options] */
   async verify(user, on = true, { resend = true } = {}) {
     const { directory, earlier, vault } = await this.#ready();
-    // The stored chat can have later messages than the copies.
-    const newest = async () => [await newestMid(vault), `${timeText(directory.clock.now())}~`].sort()[1];
-    const withheld = resend ? {} : { withheldUpTo: await newest() };
+    const withheld = resend ? {} : { withheldUpTo: await newestMid(vault) };
     await directory.change(user, () => ({ compared: on, isNew: false, isHeld: false, ...withheld }));
     // A question of this user may have waited for the agreement.
     earlier.schedule();

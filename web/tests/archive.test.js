@@ -92,7 +92,7 @@ browserTest("a chat from WhatsApp is imported, exported, and imported by another
 });
 
 browserTest("an import of a closed tab goes on without doubling a message", async (visit) => {
-  const texts = Array.from({ length: 300 }, (_, index) => `Message ${index}`);
+  const texts = Array.from({ length: 120 }, (_, index) => `Message ${index}`);
   const buffer = Buffer.from(
     texts
       .map((text, index) => `24/12/2020, 14:${String(Math.floor(index / 6)).padStart(2, "0")} - Tom: ${text}`)

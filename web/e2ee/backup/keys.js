@@ -35,8 +35,8 @@ export class BackupKeys {
 
   /** Opens a head, and answers waiting questions. Without the key, asks for it. @param {Head} head */
   async open(head) {
-    const { key = "", keys = [], asked, questionAt, answeredAt } = await this.#status.read();
-    const opened = await openRoot(head, [key, ...keys.map((each) => each.key)]);
+    const { key = "", keys = [], handed = [], asked, questionAt, answeredAt } = await this.#status.read();
+    const opened = await openRoot(head, [key, ...keys.map((each) => each.key), ...handed]);
     if (opened) {
       if (questionAt !== answeredAt) await this.#send({ key: opened.key });
       await this.#status.update(() => ({ key: opened.key, answeredAt: questionAt }));
@@ -68,7 +68,7 @@ export class BackupKeys {
   /** Gives the present key to a device that is about to be approved. @param {Parameters<typeof sealKey>[1]} request */
   async handOver(request) {
     const { device, directory } = this.#parts;
-    const { key, keys = [] } = await this.#status.read();
+    const { handed = [], key = handed[0], keys = [] } = await this.#status.read();
     // The newest key can belong to a head that this device has not opened yet.
     const known = [...new Set([key, keys[0]?.key])].flatMap((each) => each ?? []);
     const sealed = (await Promise.all(known.map((each) => sealKey(each, request)))).filter(Boolean);
@@ -77,12 +77,16 @@ export class BackupKeys {
     await withRetry(() => directory.call("POST /v1/messages", { ...letter, client: { keys: sealed } }));
   }
 
-  /** Takes the keys of such a message, if they are for this device. @param {{ client?: any, at: number }} message */
-  async takeOver({ client, at }) {
-    for (const sealed of [client.keys].flat().slice(0, 2)) {
-      const key = await openKey(sealed, this.#parts.device);
-      if (key) await this.#add(key, at);
-    }
+  /** Takes the keys of such a message, if they are for this device. A node can forge it, so they displace no others. @param {{ client?: any }} message */
+  async takeOver({ client }) {
+    const opened = await Promise.all(
+      [client.keys]
+        .flat()
+        .slice(0, 2)
+        .map((each) => openKey(each, this.#parts.device)),
+    );
+    const handed = opened.flatMap((key) => key ?? []);
+    if (handed.length) await this.#status.update(() => ({ handed }));
   }
 
   /** @param {string} key @param {number} at */

@@ -11,6 +11,7 @@
  * @property {string} [index] Id of the index of that head.
  * @property {string} [key] Backup key of the last opened head.
  * @property {{ key: string, at: number }[]} [keys] Other backup keys, newest first.
+ * @property {string[]} [handed] Backup keys that came with the approval.
  * @property {{ n: number, at: number }} [asked] Last question for the key of a head.
  * @property {number} [questionAt] Time of the newest question of another device.
  * @property {number} [answeredAt] Value of `questionAt` at the last answer.

@@ -4,7 +4,6 @@ import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
 import { isUnreadable, previewIn } from "../../client/kinds.js";
 import { erase, loadAll, opened, rowOf, show, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
-import { restoreContact } from "../contact-lines.js";
 import { endRow, forgetContent } from "../content-copies.js";
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 import { linesOf } from "./answer-files.js";
@@ -62,8 +61,7 @@ export class AnswerReader {
   }
 
   /** @param {NonNullable<Earlier["extra"]>} extra */
-  async #takeExtra({ contact, group, story, erased }) {
-    if (contact) await restoreContact(this.#vault, this.#me, contact);
+  async #takeExtra({ group, story, erased }) {
     const stored = erased && (await storedRow(this.#chat, { conv: erased.conv, mid: `${erased.mid}` }));
     if (stored && !stored.erased) await erase(this.#chat, this.#vault, stored);
     if (story) await reportStory(this.#chat, story);

@@ -82,8 +82,7 @@ export class Judge {
     if (row.from === RUST) return !world.devices.some((each) => each.user === user && each.isLost) && "Rust has it";
     // After a restore, the released client can stop for good.
     if (row.from === RELEASED && this.#model.isRestored) return;
-    if (!sender.isLost) return "its sender has it";
-    return conv[0] === "u" && shows(row.from, conv) && "a new device of its sender has it";
+    return !sender.isLost && "its sender has it";
   }
 
   #compare(device, conv) {
@@ -194,7 +193,11 @@ export class Judge {
     const model = this.#model;
     for (const row of users.flatMap((user) => model.rowsOf(user)))
       if (wordIn(row.body) && !/mls$/.test(row.kind)) this.#fault("clear text", { name: row.from }, row.conv, row.body);
-    for (const user of terminal ? [...PEOPLE, RELEASED] : []) {
+    if (!terminal) return;
+    const erased = new Set(model.rowsOf(RUST).flatMap((row) => (row.erased ? row.mid : [])));
+    for (const word of new Set(terminal.stored().match(WORDS)))
+      if (erased.has(model.owners.get(word))) this.#fault("erased text stored", terminal, "keys", word);
+    for (const user of [...PEOPLE, RELEASED]) {
       terminal.open(`u:${user}`);
       for (const { from, content, mid, ttl_s } of model.messagesOf(RUST, `u:${user}`)) {
         const isDue = from === user && content && !ttl_s && !content.device.isLost && !model.isRestored;

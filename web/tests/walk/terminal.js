@@ -2,7 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { program } from "../../client/tests/cluster.js";
 import { eventually } from "../support/eventually.js";
@@ -15,9 +15,11 @@ export const hasTerminal = existsSync(CHAT);
 export class Terminal {
   output = "";
   #process;
+  #keys;
 
   constructor(url, user, keys) {
     this.user = this.name = user;
+    this.#keys = keys;
     const options = { url, user, password: PASSWORD, keys, with: user };
     this.#process = spawn(
       CHAT,
@@ -38,6 +40,12 @@ export class Terminal {
     this.#process.stdin.write(`${text}\n`);
     const result = new RegExp(`(✓ \\d+ |not sent: ")${text}`);
     return (await eventually(() => result.exec(this.output)))[1].startsWith("✓");
+  }
+
+  /** Returns the content of the file of keys. */
+  stored() {
+    const files = readdirSync(this.#keys, { recursive: true }).filter((name) => name.endsWith(".keys"));
+    return files.map((name) => readFileSync(join(this.#keys, name), "utf8")).join();
   }
 
   async stop() {

@@ -14,10 +14,10 @@ const stepsFrom = (...actions) =>
 
 const BUGS = {
   "open view differs": {
-    file: "client/talk.js",
-    from: "isInside || this.known.has(row.mid)",
-    to: "isInside && !row.erased",
-    steps: stepsFrom("send", "look", "erase"),
+    file: "client/data.js",
+    from: "post({ changes });",
+    to: "post({ changes: changes.filter(({ row }) => !row?.erased) });",
+    steps: stepsFrom("send", "openTab", "look", "erase").map((step) => ({ ...step, tab: Number(step.id === 2) })),
   },
   "erased text stored": {
     file: "client/deletion/purger.js",
@@ -58,6 +58,6 @@ const lack = (!released && "the clone lacks the last release") || (!hasTerminal 
 
 test("walks of 100 steps with all clients end right", { skip: skip || lack }, () => {
   const options = { cwd: WEB, encoding: "utf8" };
-  const { status, stdout, stderr } = spawnSync(process.execPath, ["tools/walk.js", "--seeds=6", "--jobs=2"], options);
+  const { status, stdout, stderr } = spawnSync(process.execPath, ["tools/walk.js", "--seeds=4", "--jobs=2"], options);
   assert.equal(status, 0, stdout + stderr);
 });

@@ -528,24 +528,6 @@ test("a device gives a restored cluster the messages that its backup has lost", 
   assert.deepEqual(await (await bob.recovered()).texts(bob), ["before", "lost", "after"]);
 });
 
-test("a message comes again from its sender, although both users have lost their devices", { skip }, async () => {
-  const { bob, ann, his, hers } = await pair();
-  await ann.protect();
-  await his.send("hello");
-  await ann.sees(bob, "hello");
-  await bob.save();
-  await bob.stop();
-  await hers.send("while you were away");
-  await settled(ann);
-  await ann.save();
-  await ann.stop();
-  await ann.recovered();
-  // A recovered device does not wait for the lost one.
-  const next = await bob.recovered();
-  await next.encryption.remove(bob.name);
-  await next.sees(ann, "while you were away");
-});
-
 test("shared messages from a backup appear in the open view, also between the user's own", { skip }, async () => {
   const bob = await join();
   const talk = bob.chat.talk(OLD.conv);
