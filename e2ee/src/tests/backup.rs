@@ -190,12 +190,12 @@ fn edits_leave_with_their_erased_message_also_late_ones() {
     let [mut ann, mut bob] = world.devices(["ann/phone", "bob/phone"]);
     let target = "7".repeat(26);
     let mut edit = |bob: &mut Rules| {
-        let letter = world.post(&mut ann, "u:bob", &[], ".edit", "secret");
+        let letter = world.post(&mut ann, "u:bob", &[], ".edit", "at seven");
         world.open(bob, &letter);
         bob.keep_message(message(&letter.mid, ".edit", Some(&target)), world.now);
         world.now
     };
-    let has_text = |rules: &Rules| json!(rules).to_string().contains("secret");
+    let has_text = |rules: &Rules| json!(rules).to_string().contains("at seven");
     let now = edit(&mut bob);
     assert!(has_text(&bob));
     bob.keep_erasure(&target, now);

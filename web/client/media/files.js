@@ -18,7 +18,7 @@ const DAY = 86_400_000;
 /** Time for which an uploaded file is sent again without another upload. All times are in milliseconds. */
 const REMEMBERED = 30 * DAY;
 /** Time after which a written file without a message is deleted. Its message may not be stored yet. */
-const ORPHANED = 3_600_000;
+const ORPHANED = 10_000;
 /** Pause before another attempt to store a written file. */
 const STORE_AGAIN = 5_000;
 /** Time for another tab to hand over a file. */
@@ -71,19 +71,24 @@ class Files {
       });
       void this.#findErased();
     }
-    this.ready = this.#load(chat);
+    this.ready = this.#load();
   }
 
-  /** @param {Client} chat */
-  async #load(chat) {
+  async #load() {
     const now = Date.now();
     for (const { print, ...row } of await this.#read("uploaded")) {
       if (row.at > now - REMEMBERED) this.#uploaded.set(print, row);
       else await this.#write("uploaded", print);
     }
-    const wanted = new Set([...chat.tables.outbox.values()].map(({ key, cid }) => key ?? cid));
-    for (const { key, at } of await this.#read("written")) {
-      if (!wanted.has(key) && at < now - ORPHANED) await this.#write("written", key);
+    await this.#dropOrphans();
+  }
+
+  /** Deletes the written files that a crash has left after their upload. */
+  async #dropOrphans() {
+    const rows = await this.#read("written");
+    const wanted = new Set([...this.#chat.tables.outbox.values()].map(({ key, cid }) => key ?? cid));
+    for (const { key, at } of rows) {
+      if (!wanted.has(key) && at < Date.now() - ORPHANED) await this.#write("written", key);
     }
   }
 
@@ -240,11 +245,13 @@ class Files {
     await this.ready;
     for (const [print, { file }] of this.#uploaded) if (file.id === id) this.remember(print);
     await this.#forget(id);
+    await this.#dropOrphans();
   }
 
   /** Deletes the opened files of erased messages, whose rows no longer name them. @param {readonly (string | undefined)[]} mids */
-  forgetErased(mids) {
-    return this.#clean(mids);
+  async forgetErased(mids) {
+    await this.#clean(mids);
+    await this.#dropOrphans();
   }
 
   /** Deletes the files of erased messages that an earlier release has left. */

@@ -53,6 +53,18 @@ test("the shrinker keeps only the steps that a fault needs", { skip }, async () 
   );
 });
 
+test("the file of an erased message leaves a device that has crashed right after its upload", { skip }, async () => {
+  const steps = [3, 4, 5].flatMap((pick) =>
+    stepsFrom("crash", "sendFile", "repair", "wait", "erase").map((step) => ({
+      ...step,
+      id: pick * 10 + step.id,
+      pick: { crash: pick, wait: 1 }[step.action] ?? 0,
+    })),
+  );
+  const result = await walk({ present: await libraryOf() }, steps);
+  assert.deepEqual(result.faults, [], reportOf(result));
+});
+
 const { released, hasTerminal } = await allClients();
 const lack = (!released && "the clone lacks the last release") || (!hasTerminal && "the example `chat` is not built");
 
