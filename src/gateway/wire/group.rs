@@ -281,20 +281,22 @@ pub(super) fn write_body(frame: &mut Writer, body: &GroupBody) {
             }
             frame.end_list();
         }
-        GroupBody::Receipts(members) => {
-            frame.map(1);
-            frame.key("receipts").list(members.len());
-            for Progress { user, delivered, read } in members {
-                frame.item();
-                frame.map(3);
-                frame.key("user").text(user.as_str());
-                frame.key("delivered").number(delivered.0);
-                frame.key("read").number(read.0);
-                frame.end_map();
-            }
-            frame.end_list();
-        }
+        GroupBody::Receipts(members) => write_receipts(frame, members),
     }
+}
+
+fn write_receipts(frame: &mut Writer, members: &[Progress]) {
+    frame.map(1);
+    frame.key("receipts").list(members.len());
+    for Progress { user, delivered, read } in members {
+        frame.item();
+        frame.map(3);
+        frame.key("user").text(user.as_str());
+        frame.key("delivered").number(delivered.0);
+        frame.key("read").number(read.0);
+        frame.end_map();
+    }
+    frame.end_list();
 }
 
 /// Returns the number of fields that only this kind of change has.
