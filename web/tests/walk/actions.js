@@ -227,6 +227,8 @@ export const ACTIONS = {
       const { world, tab, pick } = step;
       const { group, model, clock } = world;
       const user = choose(["cy", "bob"], pick);
+      // An earlier step can still be adding this user.
+      await clock.calm();
       const { members } = await world.call(step.user, "GET /v1/groups/{group}", { group: group.slice(2) });
       if (members.some((member) => member.user === user)) return;
       model.isHistoryOn = true;
