@@ -182,6 +182,8 @@ export class Data {
     // All tables change at once, so that no action misses an unsent message in between.
     Object.assign(this.tables, Object.fromEntries(loaded));
     for (const changes of [this.side?.changes ?? [], ...this.#unstored]) this.#set(changes);
+    // Ids begin with their time. A message that has waited for space can be older than a stored one.
+    this.tables.outbox = new Map([...this.tables.outbox].sort(([a], [b]) => (a < b ? -1 : 1)));
   }
 
   /**
