@@ -205,8 +205,15 @@ export const ACTIONS = {
     async run(step) {
       const { world, tab, pick } = step;
       const user = choose(["cy", "bob", "cy", ...(world.marksGroups ? [SCRIPT] : [])], pick);
-      if (tab.isLive) start(tab.chat.talk(world.group).add(user));
-      return tab.isLive && `adds ${user}`;
+      if (!tab.isLive) return;
+      world.adding.add(user);
+      start(
+        tab.chat
+          .talk(world.group)
+          .add(user)
+          .finally(() => world.adding.delete(user)),
+      );
+      return `adds ${user}`;
     },
   },
   remove: {
@@ -227,8 +234,8 @@ export const ACTIONS = {
       const { world, tab, pick } = step;
       const { group, model, clock } = world;
       const user = choose(["cy", "bob"], pick);
-      // An earlier step can still be adding this user.
-      await clock.calm();
+      // Such an addition can arrive first, and has no history.
+      if (world.adding.has(user)) return;
       const { members } = await world.call(step.user, "GET /v1/groups/{group}", { group: group.slice(2) });
       if (members.some((member) => member.user === user)) return;
       model.isHistoryOn = true;

@@ -30,6 +30,8 @@ export class World {
   story = [];
   /** Recovery codes by user. */
   codes = {};
+  /** Users whose addition to the group has no answer yet. */
+  adding = new Set();
   #tokens = {};
 
   /** `libraries.released` and `hasTerminal` add the other clients. */
