@@ -4,6 +4,7 @@
 
 import { isBefore, isChange, isSilent, stripped, timeOf } from "../kinds.js";
 import { fileOf } from "../media/file.js";
+import { loadFiles } from "../media/loaders.js";
 import { KEYS, indexChanges } from "../storage/kind-index.js";
 import { Deletions, purgeRow } from "./rules.js";
 
@@ -209,7 +210,7 @@ export class Purger {
   }
 
   async #files() {
-    const { filesOf } = await import("../media/files.js");
+    const { filesOf } = await loadFiles();
     this.#signal.throwIfAborted();
     return filesOf(this.#chat);
   }
