@@ -43,7 +43,7 @@ async function write({ world, device, tab, conv, word, pauses }, sending) {
 
 /** Signs in on another device, which may crash on its way. */
 async function signIn({ world, user, pick }) {
-  const tab = await new Device(world, user, world.library).open();
+  const tab = await new Device(world, user, world.loadPresent).open();
   await world.clock.until(() => tab.isLive && tab.keys !== "starting");
   if (pick % 4 === 0) tab.writesLeft = pick;
   return tab;
@@ -309,7 +309,7 @@ export const ACTIONS = {
     needs: "repaired",
     async run(step) {
       const { world, user, tab } = step;
-      const code = !world.codes[user] && (await tab.library.createCode());
+      const code = !world.codes[user] && (await tab.modules.createCode());
       if (code && (await tab.tries(() => tab.seal.addSpare({ code })))) world.codes[user] = code;
       if (!world.codes[user] || !(await tab.scroll(world.convsOf(user)))) return "fails to prepare a backup";
       const before = world.model.kept.length;

@@ -16,8 +16,8 @@ export class Device {
   isOffline = false;
   isLost = false;
 
-  constructor(world, user, library) {
-    Object.assign(this, { world, user, library });
+  constructor(world, user, load) {
+    Object.assign(this, { world, user, load });
     this.name = `${user}${world.devices.filter((other) => other.user === user).length + 1}`;
     world.devices.push(this);
   }
@@ -69,7 +69,7 @@ export class Tab {
   constructor(device) {
     const { world, user } = device;
     Object.assign(this, { device, world });
-    this.library = device.library(globalsOf(this));
+    this.modules = device.load(globalsOf(this));
     const seal = {
       close: async (conv, content, cid) => {
         const sealed = content.kind === ".state" ? content : await this.seal.close(conv, content, cid);
@@ -78,12 +78,12 @@ export class Tab {
       },
       open: (message) => this.seal.open(message).catch(() => ({ kind: message.kind, body: "" })),
     };
-    this.chat = this.library.openChat({ url: world.url, login: { user, password: PASSWORD }, seal });
-    this.seal = this.library.openSeal(this.chat);
+    this.chat = this.modules.openChat({ url: world.url, login: { user, password: PASSWORD }, seal });
+    this.seal = this.modules.openSeal(this.chat);
     this.seal.device.subscribe(({ state }) => {
       if (state !== "active" || device.isAnnounced) return;
       device.isAnnounced = true;
-      void this.library.announce(this.chat, this.seal);
+      void this.modules.announce(this.chat, this.seal);
     });
   }
 

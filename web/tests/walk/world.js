@@ -36,7 +36,7 @@ export class World {
 
   /** `libraries.released` and `hasTerminal` add the other clients. */
   async start({ present, released, hasTerminal }) {
-    this.library = present;
+    this.loadPresent = present;
     this.folder = await mkdtemp(join(tmpdir(), "rookery-walk-"));
     this.cluster = await start(1, "", { url: "", pages: this.folder, shards: 2 });
     [this.url] = this.cluster.urls;
