@@ -40,8 +40,9 @@ async function notifiedBy(scope) {
     const { prototype } = ServiceWorkerRegistration;
     const { showNotification } = prototype;
     const state = Object.assign(globalThis, { shownCount: 0 });
-    prototype.showNotification = async function (...given) {
-      await showNotification.apply(this, given);
+    prototype.showNotification = async function (title, options) {
+      // Chromium closes other notifications by itself after some seconds. Only the chat may close these.
+      await showNotification.call(this, title, { ...options, requireInteraction: true });
       state.shownCount++;
     };
   });
