@@ -108,9 +108,12 @@ export class History {
 
   /** Returns the messages of this device before another one, or its newest ones. Newest first. @param {Row | undefined} row @param {number} count */
   async storedBefore(row, count) {
-    const deletions = new Deletions(this.chat.data);
+    const { data } = this.chat;
+    const deletions = new Deletions(data);
     for (let end = row; ;) {
-      const page = await this.stored({ to: end && placeOf(end), newestFirst: true, limit: count + 1 });
+      const range = { to: end ? placeOf(end) : LAST, limit: count + 1 };
+      // The floor can move before the store has the messages above it.
+      const page = data.recent.completed(await this.stored({ ...range, newestFirst: true }), this.conv, range);
       // The range contains its end. Deleted messages are stored until their purge.
       const rows = page.filter((other) => other.mid !== row?.mid && !deletions.has(other));
       if (rows.length || page.length <= Math.max(count, 1)) return rows;

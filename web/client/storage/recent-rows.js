@@ -5,6 +5,7 @@
 
 import { isErasable, isUnreadable, placeOf, stripped } from "../kinds.js";
 
+/** @import { Conv } from "../rookery.js" */
 /** @import { Change } from "../data.js" */
 /** @import { Row } from "../kinds.js" */
 
@@ -42,6 +43,21 @@ export class RecentRows {
         change.isOld ? { ...change, isOld, isMissed: isMissed || change.isMissed } : change,
       );
     }
+  }
+
+  /**
+   * Returns the result of a read with the messages that have changed since, or that wait for their write. Newest first.
+   *
+   * @param {Row[]} read @param {Conv} conv @param {{ to: string, limit: number }} range `to` is the last place.
+   */
+  completed(read, conv, { to, limit }) {
+    const rows = new Map(read.map((row) => [placeOf(row), row]));
+    for (const { table, row } of this.#changes.values())
+      if (table === "messages" && row?.conv === conv && placeOf(row) <= to) rows.set(placeOf(row), row);
+    return [...rows]
+      .sort(([a], [b]) => (a < b ? 1 : -1))
+      .slice(0, limit)
+      .map(([, row]) => row);
   }
 
   /** Returns a change that neither undoes an erasure, nor makes a message unreadable again. @param {Change} change @returns {Change} */

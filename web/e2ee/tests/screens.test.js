@@ -122,6 +122,23 @@ test("a message that waits for space is shown when its conversation opens", { sk
   await shows(ann, bob, "one", "two");
 });
 
+test("a conversation opens whole while another task stores a page of its history", { skip }, async () => {
+  const [ann, bob] = await pair();
+  for (const text of ["one", "two"]) await talkOf(bob, ann).send(text);
+  await lists(ann, "two");
+  const laptop = await ann.another();
+  const talk = talkOf(laptop, bob);
+  const held = delay(laptop.store, "read", (table, { newestFirst }) => table === "messages" && newestFirst);
+  await talkOf(bob, ann).send("three");
+  await eventually(() => talk.floor < Infinity);
+  talk.messages.subscribe(() => {});
+  const release = await held;
+  await talk.fetch({ limit: 50 });
+  release();
+  await talk.loading;
+  assert.equal(talk.messages.value.length, 3);
+});
+
 test("edits leave all devices with their message, also late ones, and no new device gets them", { skip }, async () => {
   const [ann, bob] = await pair();
   const talk = talkOf(ann, bob);
