@@ -77,10 +77,10 @@ export function keepStories(given) {
     stories.set(new Map([...stories.value].filter(([mid]) => !mids.includes(mid))));
     expire();
     await chat.data.commit(mids.map((mid) => ({ table: "stories", key: mid })));
-    const files = new Set(gone.flatMap(({ body }) => fileOf({ kind: "media", body })?.id ?? []));
-    if (files.size) {
+    const files = gone.flatMap(({ body }) => fileOf({ kind: "media", body })?.id ?? []);
+    if (files.length) {
       const { filesOf } = await loadFiles();
-      for (const id of files) await filesOf(chat).forget(id);
+      await filesOf(chat).forget(files);
     }
     const { encryption } = await import("../encryption/encryption.js");
     for await (const running of encryption) if (running) break;

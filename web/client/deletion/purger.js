@@ -201,11 +201,11 @@ export class Purger {
     if (!rows.length) return;
     const mids = rows.map(({ mid }) => mid);
     if (rows.some(({ erased }) => erased)) await (await this.#files()).forgetErased(mids);
-    for (const { kind = "", body = "" } of rows) {
-      // An edit can name another file.
-      const id = fileOf({ kind: kind === ".edit" ? "media" : kind, body })?.id;
-      if (id) await (await this.#files()).forget(id);
-    }
+    // An edit can name another file.
+    const ids = rows.flatMap(
+      ({ kind = "", body = "" }) => fileOf({ kind: kind === ".edit" ? "media" : kind, body })?.id || [],
+    );
+    if (ids.length) await (await this.#files()).forget(ids);
     if (chat.options.seal) await (await import("../seal.js")).deliver(chat, "deleted", mids);
   }
 

@@ -240,11 +240,11 @@ class Files {
       .catch((error) => console.warn("rookery: cannot delete an opened file:", error));
   }
 
-  /** Deletes the content of a file, and the key with which it was uploaded. @param {string} id */
-  async forget(id) {
+  /** Deletes the contents of files, and the keys with which they were uploaded. @param {readonly string[]} ids */
+  async forget(ids) {
     await this.ready;
-    for (const [print, { file }] of this.#uploaded) if (file.id === id) this.remember(print);
-    await this.#forget(id);
+    for (const [print, { file }] of this.#uploaded) if (ids.includes(file.id)) this.remember(print);
+    for (const id of ids) await this.#forget(id);
     await this.#dropOrphans();
   }
 
