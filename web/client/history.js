@@ -95,10 +95,12 @@ export class History {
     const limit = Math.min(Math.max(count, PAGE), PAGE_MAX);
     let n = row?.n ?? Infinity;
     for (;;) {
-      if (n >= this.floor) {
-        const page = (await this.storedBefore(row, count)).filter((other) => (other.n ?? 0) >= this.floor);
-        if (page.length || !this.floor) return page;
-        n = this.floor;
+      // Another task can lower the floor during the read.
+      const { floor } = this;
+      if (n >= floor) {
+        const page = (await this.storedBefore(row, count)).filter((other) => (other.n ?? 0) >= floor);
+        if (page.length || !floor) return page;
+        n = floor;
       }
       const { rows, more, next = 0 } = await this.fetch({ ...(n < Infinity && { before: n }), limit });
       if (n < this.floor && (rows.length || !more)) return rows;
@@ -107,18 +109,22 @@ export class History {
   }
 
   /** Returns the messages of this device before another one, or its newest ones. Newest first. @param {Row | undefined} row @param {number} count */
-  async storedBefore(row, count) {
+  storedBefore(row, count) {
     const { data } = this.chat;
     const deletions = new Deletions(data);
-    for (let end = row; ;) {
-      const range = { to: end ? placeOf(end) : LAST, limit: count + 1 };
-      // The floor can move before the store has the messages above it.
-      const page = data.recent.completed(await this.stored({ ...range, newestFirst: true }), this.conv, range);
-      // The range contains its end. Deleted messages are stored until their purge.
-      const rows = page.filter((other) => other.mid !== row?.mid && !deletions.has(other));
-      if (rows.length || page.length <= Math.max(count, 1)) return rows;
-      end = page.at(-1);
-    }
+    // The range contains its end. Deleted messages are stored until their purge.
+    const isWanted = (/** @type {Row} */ other) =>
+      other.mid !== row?.mid && !deletions.has(other) && !data.recent.hasMoved(other);
+    return data.recent.during(async () => {
+      for (let end = row; ;) {
+        const range = { to: end ? placeOf(end) : LAST, limit: count + 1, newestFirst: true };
+        // The floor moves before the store has the messages above it.
+        const page = await this.#withNotes(data.recent.completed(await this.#read(range), this.conv, range));
+        const rows = page.filter(isWanted);
+        if (rows.length || page.length <= Math.max(count, 1)) return rows;
+        end = page.at(-1);
+      }
+    });
   }
 
   /** Whether the user has deleted all that the cluster has before a number. @param {number} n */
@@ -141,11 +147,19 @@ export class History {
    * @param {{ from?: string, to?: string, newestFirst?: boolean, limit?: number }} range Places, as `placeOf` returns
    *   them. The range contains its end.
    */
-  async stored({ from = "", to = LAST, ...options }) {
+  async stored(range) {
+    return this.#withNotes(await this.#read(range));
+  }
+
+  /** @param {Parameters<History["stored"]>[0]} range */
+  async #read({ from = "", to = LAST, ...options }) {
+    const range = { from: [this.conv, from], to: [this.conv, to], ...options };
+    return /** @type {Row[]} */ (await this.chat.data.store?.read("messages", range));
+  }
+
+  /** Loads the silent messages about some messages, and returns the latter. @param {Row[]} rows */
+  async #withNotes(rows) {
     const { store } = this.chat.data;
-    const rows = /** @type {Row[]} */ (
-      await store?.read("messages", { from: [this.conv, from], to: [this.conv, to], ...options })
-    );
     const mids = rows.map(({ mid = "" }) => mid).sort();
     if (mids.length) {
       const notes = await store?.read("notes", {

@@ -80,7 +80,7 @@ export function keepStories(given) {
     const files = gone.flatMap(({ body }) => fileOf({ kind: "media", body })?.id ?? []);
     if (files.length) {
       const { filesOf } = await loadFiles();
-      await filesOf(chat).forget(files);
+      await filesOf(chat).forget(...files);
     }
     const { encryption } = await import("../encryption/encryption.js");
     for await (const running of encryption) if (running) break;

@@ -205,7 +205,7 @@ export class Purger {
     const ids = rows.flatMap(
       ({ kind = "", body = "" }) => fileOf({ kind: kind === ".edit" ? "media" : kind, body })?.id || [],
     );
-    if (ids.length) await (await this.#files()).forget(ids);
+    if (ids.length) await (await this.#files()).forget(...ids);
     if (chat.options.seal) await (await import("../seal.js")).deliver(chat, "deleted", mids);
   }
 

@@ -240,8 +240,8 @@ class Files {
       .catch((error) => console.warn("rookery: cannot delete an opened file:", error));
   }
 
-  /** Deletes the contents of files, and the keys with which they were uploaded. @param {readonly string[]} ids */
-  async forget(ids) {
+  /** Deletes the contents of files, and the keys with which they were uploaded. @param {...string} ids */
+  async forget(...ids) {
     await this.ready;
     for (const [print, { file }] of this.#uploaded) if (ids.includes(file.id)) this.remember(print);
     for (const id of ids) await this.#forget(id);

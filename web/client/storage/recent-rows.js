@@ -57,7 +57,13 @@ export class RecentRows {
     return [...rows]
       .sort(([a], [b]) => (a < b ? 1 : -1))
       .slice(0, limit)
-      .map(([, row]) => row);
+      .map(([place, row]) => this.#newest(`messages ${[conv, place]}`, row));
+  }
+
+  /** Whether a message has left the place that a read has found. @param {Row} row */
+  hasMoved(row) {
+    const change = this.#changes.get(`messages ${[row.conv, placeOf(row)]}`);
+    return !!change && !change.row;
   }
 
   /** Returns a change that neither undoes an erasure, nor makes a message unreadable again. @param {Change} change @returns {Change} */

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, test } from "node:test";
 import { Data } from "../../client/data.js";
+import { History } from "../../client/history.js";
 import { placeOf } from "../../client/kinds.js";
 import { skip, start, until } from "../../client/tests/cluster.js";
 import { eventually } from "../../tests/support/eventually.js";
@@ -137,6 +138,26 @@ test("a conversation opens whole while another task stores a page of its history
   release();
   await talk.loading;
   assert.equal(talk.messages.value.length, 3);
+});
+
+test("a page of the history that waits for space is read with its edits", { skip }, async (t) => {
+  const [ann, bob] = await pair();
+  const first = await talkOf(bob, ann).send("one");
+  await talkOf(bob, ann).send("two");
+  await talkOf(bob, ann).edit(first, "first");
+  await shows(ann, bob, "first", "two");
+  const { data } = ann.chat;
+  await data.idle;
+  const talk = talkOf(ann, bob);
+  const rows = await talk.storedBefore(undefined, 50);
+  const changes = rows.map((row) => ({ table: "messages", key: [row.conv, placeOf(row)], row, isOld: true }));
+  await ann.store.write(changes.map(({ table, key }) => ({ table, key })));
+  t.mock.method(console, "warn", () => {});
+  t.mock.method(ann.store, "write", () => Promise.reject(new Error("full")));
+  void data.commit(changes);
+  const history = new History(ann.chat, bob.conv);
+  const read = await history.rowsBefore(undefined, 50);
+  assert.deepEqual(textsOf(read.map((row) => history.project(row))), ["two", "first"]);
 });
 
 test("edits leave all devices with their message, also late ones, and no new device gets them", { skip }, async () => {
