@@ -78,7 +78,9 @@ export const ACTIONS = {
     weight: 8,
     needs: "keys",
     async run(step) {
-      const { tab, conv, word } = step;
+      const { world, tab, conv, word } = step;
+      // A message and its file have separate stores, and a crash can come between both writes.
+      void world.clock.calm().then(() => tab.isOpen || world.model.interrupted.add(word));
       await write(step, tab.chat.talk(conv).sendFile(new Blob([word]), { caption: word, quality: "original" }));
       return `sends the file ${word} to ${conv}`;
     },

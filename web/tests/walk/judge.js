@@ -8,9 +8,10 @@ const textOf = ({ erased, kind, body }) =>
 const lineOf = (message) => [textOf(message), ...message.reactions.map(({ emoji }) => emoji).sort()].join("+");
 const isReadable = (message) => message && !message.erased && message.kind !== "mls";
 
-/** Whether the sender is no member, the recipient has no living device, or a full disk could not take the file. */
-const isFair = ({ message, reasonCode }, device) =>
-  /not a member|has keys for new messages/.test(message) || (reasonCode === "file_lost" && device.wasFull);
+/** Whether the sender is no member, the recipient has no living device, or the file has never reached the disk. */
+const isFair = ({ body, refusal: { message, reasonCode } }, { wasFull, world }) =>
+  /not a member|has keys for new messages/.test(message) ||
+  (reasonCode === "file_lost" && (wasFull || world.model.interrupted.has(wordIn(body))));
 
 /** One look at all devices, which must be repaired. `faults` has a `kind` and a `text` for each difference. */
 export class Judge {
@@ -95,7 +96,7 @@ export class Judge {
       const { mid, state, refusal } = message;
       if (deleted.has(mid)) fault("deleted message shown", textOf(message));
       else if (state === "waiting") fault("never sent", textOf(message));
-      else if (refusal && !isFair(refusal, device)) fault("refused", refusal.message);
+      else if (refusal && !isFair(message, device)) fault("refused", refusal.message);
       else if (mid && !undone.has(mid) && !expected.some((row) => row.mid === mid)) this.#checkShared(device, message);
       const twins = screen.filter((other) => isReadable(other) && other.body === message.body);
       if (twins.length > 1) fault("shown twice", textOf(message));

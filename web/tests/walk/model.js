@@ -19,6 +19,8 @@ export class Model {
   attempts = [];
   /** Texts that a device has stored for sending: `device`, `conv` and `word`. */
   written = [];
+  /** Words of the files whose tab has ended while it was storing them. */
+  interrupted = new Set();
   /** Readable messages that a device, or any device of a user, must keep: `holder`, `conv`, `mid` and `why`. */
   kept = [];
   /** Whether the admin has turned on the history for new members. */
