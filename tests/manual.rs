@@ -70,13 +70,31 @@ fn links(prose: &str) -> impl Iterator<Item = &str> {
     targets.filter(|target| !target.contains("://"))
 }
 
-/// Returns the anchors of the headings as GitHub forms them: lower case, hyphens for spaces, no
-/// punctuation.
+/// Returns the anchor of a title as on GitHub: lower case, hyphens for spaces, no punctuation.
+fn anchor(title: &str) -> String {
+    let title = title.trim().to_lowercase().replace(' ', "-");
+    title.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
+}
+
 fn anchors(prose: &str) -> impl Iterator<Item = String> {
-    prose.lines().filter(|line| line.starts_with('#')).map(|line| {
-        let title = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-        title.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
-    })
+    prose
+        .lines()
+        .filter(|line| line.starts_with('#'))
+        .map(|line| anchor(line.trim_start_matches('#')))
+}
+
+/// Returns a link for each title in quotes that is followed by `in` and a page, also within a
+/// string of several lines.
+fn named_sections(code: &str) -> Vec<String> {
+    let words: Vec<&str> = code.split(|c: char| c.is_whitespace() || c == '\\').collect();
+    let text = words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
+    // In one piece, the pattern would match this file.
+    let parts: Vec<&str> = text.split(concat!("\" in ", "docs/")).collect();
+    let link = |pair: &[&str]| {
+        let (title, (page, _)) = (pair[0].rsplit('"').next()?, pair[1].split_once(".md")?);
+        Some(format!("docs/{page}.md#{}", anchor(title)))
+    };
+    parts.windows(2).filter_map(link).collect()
 }
 
 /// Returns the path from the root for a path that starts at the folder of a page.
@@ -167,7 +185,7 @@ fn links_lead_from_the_readme_to_each_file_of_the_manual() {
 }
 
 #[test]
-fn each_page_that_the_code_names_exists() {
+fn each_page_and_section_that_the_code_names_exists() {
     let endings = [".rs", ".js", ".ts", ".html", ".toml", ".yaml"];
     let mut missing = Vec::new();
     for file in PATHS.iter().filter(|path| has_ending(path, &endings)) {
@@ -176,19 +194,23 @@ fn each_page_that_the_code_names_exists() {
         let pages = words.filter(|word| word.starts_with("docs/") && has_ending(word, &[".md"]));
         let unknown = pages.filter(|page| !PATHS.contains(*page));
         missing.extend(unknown.map(|page| format!("{file}: {page}")));
+        let unknown = named_sections(&text).into_iter().filter(|link| follow("", link).is_none());
+        missing.extend(unknown.map(|link| format!("{file}: {link}")));
     }
     check(missing.into_iter(), "correct the names of these pages");
 }
 
 #[test]
 fn wrong_links_and_paths_are_found() {
-    let page = "docs/operations/network.md";
+    let page = "docs/operate/network.md";
     for link in ["#tls", "install.md", "../protocol/groups.md#groupadd", "../../ops/"] {
         assert!(follow(page, link).is_some(), "{link}");
     }
-    for link in ["#install", "README.md", "install.md#tls", "../../../README.md"] {
+    for link in ["#install", "absent.md", "install.md#tls", "../../../README.md"] {
         assert!(follow(page, link).is_none(), "{link}");
     }
+    let code = "see \\\"Lost \\\n    majority\\\" \\\n    in docs/operate/repair.md\";";
+    assert_eq!(named_sections(code), ["docs/operate/repair.md#lost-majority"]);
     for path in ["src/absent", "absent.rs", "src/manual.rs", "ual.rs"] {
         assert!(is_path(path) && !path_exists(page, path), "{path}");
     }

@@ -4,7 +4,8 @@
 //! # The whole feature
 //!
 //! Only devices hold keys. Nodes keep a directory of public keys, and treat an encrypted message
-//! like any other. `docs/encryption.md` has the formats and the limits of the protection.
+//! like any other. `docs/clients/encryption-format.md` has the formats, and
+//! `docs/security.md` the limits of the protection.
 //!
 //! 1. **Devices.** Each user has a *device chain*: a signed list in which an active device approves
 //!    each new one. Nodes store the chain, and every client checks it, so a node cannot add a device

@@ -52,7 +52,7 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
 }
 
 /// Place in the manual for disks that are lost for ever.
-const LOST_MAJORITY: &str = "see \"Lost majority\" in docs/operations/recovery.md";
+const LOST_MAJORITY: &str = "see \"Lost majority\" in docs/operate/repair.md";
 
 /// Returns the description and the remedy if shards cannot have a majority, because too many of
 /// their nodes run with empty data directories.
@@ -136,7 +136,7 @@ fn full_disk(node: &NodeView) -> Option<MissingView> {
     let text =
         format!("the disk of node {} is nearly full: its shards refuse new messages", node.name);
     let action = "free more disk space than `storage.free_min_mib`; see \"A nearly full disk\" in \
-                  docs/operations/recovery.md";
+                  docs/operate/repair.md";
     Some(MissingView::new(Part::Settings, &[&node.name], text, action.to_owned()))
 }
 

@@ -100,7 +100,7 @@ fn repair_link(one: &str, other: &str) -> String {
 fn check_disk(name: &str) -> String {
     format!(
         "stop no other node, and check the disk and the system log of node {name}; see \"An unfit \
-         node\" in docs/operations/recovery.md"
+         node\" in docs/operate/repair.md"
     )
 }
 

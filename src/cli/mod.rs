@@ -138,7 +138,7 @@ enum Command {
     /// Replace the published secrets of the example in a configuration file by random ones.
     ///
     /// Run it once, and copy the file to all machines. Other secrets and comments stay. For a cluster
-    /// with data, first read docs/operations/upgrade.md.
+    /// with data, first read docs/operate/upgrade.md.
     #[command(after_help = "Example: rookery secrets cluster.toml")]
     Secrets {
         /// Configuration file.

@@ -48,7 +48,7 @@ pub(super) fn check(findings: &mut Findings, config: &Config) {
                     "is a published secret of the example, and {address} of node {:?} is not \
                      loopback, so everybody can use it\n  to do: {remedy}\n  `openssl rand -hex 32` \
                      makes a value, and `rookery secrets FILE` replaces all: see \
-                     docs/operations/upgrade.md",
+                     docs/operate/upgrade.md",
                     node.name
                 );
                 findings.wrong(key, what);

@@ -174,7 +174,7 @@ impl Build {
             format!("the web chat is missing in this build: {reason}."),
             format!(
                 "Install Node.js {NODE_MIN} or newer with npm, and build again with access to the \
-                 npm registry. Or set {BUNDLE_VARIABLE}: see docs/operations/install.md."
+                 npm registry. Or set {BUNDLE_VARIABLE}: see docs/operate/install.md."
             ),
         ];
         lines.extend(

@@ -12,7 +12,7 @@ use crate::level::UnknownLevel;
 
 /// Way to the configured number of shards.
 const OTHER_SHARDS: &str =
-    "restore this node from a backup; see \"Another number of shards\" in docs/backup.md";
+    "restore this node from a backup; see \"Another number of shards\" in docs/operate/backup.md";
 
 /// Reason why the store did not open, or why it stopped.
 #[derive(Debug, Clone, thiserror::Error)]

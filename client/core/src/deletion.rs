@@ -1,7 +1,7 @@
 //! Deletions: messages that a user has deleted for themselves on another device.
 //!
-//! The devices of a user tell each other by a silent message (`docs/deletion.md`). An application
-//! gives its decrypted events to [`Deletion::of`], and deletes its own copies.
+//! The devices of a user tell each other by a silent message (`docs/protocol/message-kinds.md`). An
+//! application gives its decrypted events to [`Deletion::of`], and deletes its own copies.
 
 use serde::Deserialize;
 use serde_json::Value;

@@ -6,7 +6,7 @@
 //! Promises  to repeat each message with the same `cid` until a node replies. The application gets
 //!           each numbered event once and in order. The client stores a position before it
 //!           acknowledges it. Watermarks never decrease.
-//! Never     uses code of the server. `docs/protocol.md` describes all that the client needs.
+//! Never     uses code of the server. `docs/protocol/` describes all that the client needs.
 //! Fails by  stopping with a last [`Event::Disconnected`] without `retry_in`. The outcome of
 //!           unanswered messages is then unknown. They can be sent again with the same `cid`.
 //!

@@ -1,7 +1,7 @@
 //! Protocol: requests, replies and events as plain values.
 //!
-//! `docs/protocol.md` in the repository describes them. The fields have the names of the protocol.
-//! [`frames`](crate::frames) encodes and decodes them.
+//! `docs/protocol/README.md` in the repository describes them. The fields have the names of the
+//! protocol. [`frames`](crate::frames) encodes and decodes them.
 
 mod events;
 mod groups;

@@ -102,7 +102,8 @@ fn zone_head(nodes: &[MemberView]) -> &'static str {
 
 fn spare_zones(zones: &[String]) -> String {
     match zones {
-        [] => "warning: the cluster then needs every zone; see docs/operations/zones.md".to_owned(),
+        [] => "warning: the cluster then needs every zone; see \"Zones\" in docs/operate/nodes.md"
+            .to_owned(),
         zones => format!("then the cluster can lose one of these zones: {}", zones.join(", ")),
     }
 }

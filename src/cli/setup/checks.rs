@@ -118,7 +118,7 @@ fn port_failure(address: SocketAddr, error: &io::Error, option: &str) -> String 
     let remedy = match error.kind() {
         ErrorKind::AddrInUse => format!(
             "stop the program that `ss -tulpn sport = :{port}` shows, or use {option}. To keep a web \
-             server, see docs/operations/network.md"
+             server, see docs/operate/network.md"
         ),
         ErrorKind::PermissionDenied => {
             format!(

@@ -146,7 +146,7 @@ fn compose(options: &Options, layout: &Layout) -> String {
     let is_standard = listen.port() == HTTPS;
     let can_redirect = is_standard && TcpListener::bind(at(80)).is_ok();
     [
-        "# Written by `rookery setup`. For all settings, see docs/configuration.md.\n[cluster]\n",
+        "# Written by `rookery setup`. All settings: docs/operate/configuration.md.\n[cluster]\n",
         &setting("name", "chat"),
         // A cookie of its own stays the same when the cluster grows, and so do the ids of files.
         &setting("cookie", secret()),

@@ -115,7 +115,17 @@ fn boxed(event: Event<'_>) -> impl Iterator<Item = Event<'_>> {
 
 #[cfg(test)]
 mod tests {
-    use super::render;
+    use super::{SOURCE, render};
+
+    #[test]
+    fn each_link_of_the_page_leads_to_one_of_its_headings() {
+        let html = render(&SOURCE);
+        let targets = html.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next());
+        let is_heading = |id: &str| html.contains(&format!(" id=\"{id}\""));
+        let (found, broken): (Vec<&str>, Vec<&str>) =
+            targets.partition(|target| target.strip_prefix('#').is_some_and(is_heading));
+        assert!(found.len() > 100 && broken.is_empty(), "{broken:?}");
+    }
 
     #[test]
     fn headings_get_the_ids_that_links_use() {

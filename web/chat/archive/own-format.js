@@ -1,4 +1,4 @@
-// Exports of this chat: reads `messages.json`. `docs/export.md` describes the format.
+// Exports of this chat: reads `messages.json`. `docs/clients/export-format.md` describes the format.
 
 import { kindNamed } from "../messages/kinds/table.js";
 import { list, parse, text, texts } from "./json-values.js";

@@ -1,4 +1,5 @@
-// Timer: the time after which new messages of a conversation disappear. Pure rules: `docs/protocol.md` describes the message.
+// Timer: the time after which new messages of a conversation disappear. Pure rules:
+// `docs/protocol/message-kinds.md` describes the message.
 
 /** @import { Conv } from "../rookery.js" */
 /** @import { Row } from "../kinds.js" */

@@ -20,8 +20,8 @@ export type Effect =
    */
   | { do: "disconnected"; why: Why; retryIn?: number }
   /**
-   * The stored position is lost. Follows `connected`, which has the next one. `docs/protocol.md` says what to reload for
-   * each `reason`.
+   * The stored position is lost. Follows `connected`, which has the next one. `docs/protocol/delivery.md` says what to
+   * reload for each `reason`.
    */
   | { do: "fresh"; n: number; reason: string }
   /**

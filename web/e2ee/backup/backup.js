@@ -1,4 +1,5 @@
-// Encrypted backup: keeps the messages of a user on the nodes, for new devices. `docs/encrypted-backup.md` has the format.
+// Encrypted backup: keeps the messages of a user on the nodes, for new devices.
+// `docs/clients/backup-format.md` has the format.
 //
 // A backup is a set of lines (`lines.js`) in encrypted segments (`layout.js`, `remote-files.js`). A signed head (`head.js`) names
 // them, and `keys.js` has its key. This file decides when `sync.js` runs. There, `reader.js` stores unknown segments and notes

@@ -10,7 +10,7 @@ import { isInternal, readEarlier } from "../earlier-messages/rules.js";
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { Deletion } from "../../client/deletion/rules.js" */
 /** @import { Row } from "../../client/kinds.js" */
-/** JSON object. `docs/encrypted-backup.md` has the kinds. @typedef {Record<string, any>} Line */
+/** JSON object. `docs/clients/backup-format.md` has the kinds. @typedef {Record<string, any>} Line */
 /** Present log of a device. @typedef {{ epoch?: string, era: number }} Log */
 /**
  * Summary of a line, without the text of a message.

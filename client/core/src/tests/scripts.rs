@@ -1,6 +1,6 @@
 //! Scripts: recorded inputs and effects, which the JavaScript client must repeat exactly.
 //!
-//! `ROOKERY_RECORD=1` writes them again, see `docs/testing.md`.
+//! `ROOKERY_RECORD=1` writes them again, see `docs/internals/testing.md`.
 
 use std::fs;
 use std::path::Path;

@@ -1,7 +1,7 @@
-//! Source of the protocol page: `docs/protocol.md` and its topics, joined into one Markdown text.
+//! Source of the protocol page: the files of `docs/protocol/`, joined into one Markdown text.
 
 /// Entry page, with the table of the topics.
-const ENTRY: &str = include_str!("../../../../docs/protocol.md");
+const ENTRY: &str = include_str!("../../../../docs/protocol/README.md");
 
 /// Files of `docs/protocol/` in reading order, as name and text. Each name is also the anchor of
 /// the file's title.
@@ -24,7 +24,7 @@ const TOPICS: &[(&str, &str)] = &[
 /// Returns the entry page with a section for each topic. Links between the files become links
 /// within the text.
 pub(super) fn markdown() -> String {
-    let mut text = ENTRY.replace("](protocol/", "](");
+    let mut text = ENTRY.to_owned();
     for (_, topic) in TOPICS {
         // Moves each heading one level down. No line of an example begins with `#`.
         text += &format!("\n{topic}").replace("\n#", "\n##");
@@ -33,7 +33,21 @@ pub(super) fn markdown() -> String {
         text = text.replace(&format!("]({name}.md#"), "](#");
         text = text.replace(&format!("]({name}.md)"), &format!("](#{name})"));
     }
-    text
+    name_other_pages(&text)
+}
+
+/// Replaces each link that leaves the folder by its text and the path of its page. Nodes serve no
+/// other page of the manual.
+fn name_other_pages(text: &str) -> String {
+    let mut parts = text.split("](../");
+    let mut named = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        named.remove(named.rfind('[').expect("a link has a text"));
+        let (target, rest) = part.split_once(')').expect("a link has an end");
+        let page = target.split_once('#').map_or(target, |(page, _)| page);
+        named.extend([" (`docs/", page, "`)", rest]);
+    }
+    named
 }
 
 #[cfg(test)]
@@ -41,13 +55,13 @@ mod tests {
     use std::collections::BTreeSet;
     use std::fs;
 
-    use super::{TOPICS, markdown};
+    use super::markdown;
 
     #[test]
     fn each_file_of_the_folder_is_a_section_with_its_name() {
         let folder = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/protocol")).unwrap();
-        let files: BTreeSet<String> =
-            folder.map(|file| file.unwrap().file_name().into_string().unwrap()).collect();
+        let names = folder.map(|file| file.unwrap().file_name().into_string().unwrap());
+        let files: BTreeSet<String> = names.filter(|name| name != "README.md").collect();
         let text = markdown();
         let titles = text.lines().filter_map(|line| line.strip_prefix("## "));
         let sections = titles.map(|title| title.to_lowercase().replace(' ', "-") + ".md");
@@ -66,11 +80,9 @@ mod tests {
     }
 
     #[test]
-    fn links_between_topics_stay_within_the_text() {
+    fn links_between_topics_stay_within_the_text_and_other_pages_are_named() {
         let text = markdown();
-        for (name, _) in TOPICS {
-            assert!(!text.contains(&format!("{name}.md")), "{name}");
-        }
         assert!(text.contains("[`send`](#send)") && text.contains("[Events](#events)"));
+        assert!(text.contains("use the HTTP API (`docs/clients/http-api.md`), which"));
     }
 }

@@ -6,7 +6,7 @@
 //!
 //! | path | part |
 //! |---|---|
-//! | `spares.rs`, `login.rs`, `backup.rs` | calls of `docs/recovery-api.md` |
+//! | `spares.rs`, `login.rs`, `backup.rs` | calls of `docs/clients/http-api.md` |
 //! | `actors/src/mailbox/key_directory/recovery/mod.rs` | replicated records, heads and chains |
 //! | `src/media/user_backups/mod.rs` | lists of files, and the renewal of their expiry dates |
 
