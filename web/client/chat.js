@@ -64,6 +64,9 @@ export class Client {
 
   /** @param {ChatOptions} options */
   constructor(options) {
+    // Ignoring it would send clear text.
+    if (Object(options).neverClearText)
+      throw new TypeError("`neverClearText` is an option of `openSeal`, not of `openChat`");
     this.options = options;
     this.nodes = new Nodes(options.url);
     this.name = `rookery ${this.nodes.urls[0].replace(/^\w+:\/\//, "")}`;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { memoryStore } from "../../client/rookery.js";
+import { memoryStore, openChat } from "../../client/rookery.js";
 import { open, skip, start, until } from "../../client/tests/cluster.js";
 import { openSeal } from "../seal.js";
 
@@ -90,6 +90,7 @@ test("a user without keys gets clear text, unless the program has forbidden it",
   const conv = `u:${(await withoutKeys(t)).user}`;
   const strict = await withKeys(t, undefined, undefined, undefined, { neverClearText: true });
   await assert.rejects(strict.chat.talk(conv).send("secret"), { reasonCode: "seal_users_without_keys" });
+  assert.throws(() => openChat({ url: cluster.urls[0], neverClearText: true }), /option of `openSeal`/);
   const { chat } = await withKeys(t);
   const { mid } = await chat.talk(conv).send("hello");
   assert.equal((await chat.call("GET /v1/messages/{mid}", { mid })).body, "hello");
