@@ -135,11 +135,28 @@ export class Readers {
    * @returns {Promise<Audience>}
    */
   async of(conv, maxAge, isNew) {
+    return this.#ofGroup(await this.groupOf(conv), maxAge, isNew);
+  }
+
+  /** Returns the users without whom a new group could be encrypted, because they have no keys. @param {string[]} users @param {number} maxAge */
+  async keylessAmong(users, maxAge) {
+    try {
+      const { isForSome, keyless = [] } = await this.#ofGroup({ users, isEncrypted: true }, maxAge);
+      return isForSome ? keyless : [];
+    } catch (error) {
+      // Such a group refuses its messages.
+      if (isAboutChain(error)) return [];
+      throw error;
+    }
+  }
+
+  /** @param {Group} group @param {number} [maxAge] @param {boolean} [isNew] @returns {Promise<Audience>} */
+  async #ofGroup(group, maxAge, isNew) {
     const { user: me, keys, state } = this.#device;
     const { reason, reasonCode } = state.peek();
     const failure = reason === undefined ? undefined : { reason, reasonCode };
     /** @type {Audience} */
-    const audience = { ...(await this.groupOf(conv)), devices: new Map(), newKeys: [], held: [] };
+    const audience = { ...group, devices: new Map(), newKeys: [], held: [] };
     // Without keys, this browser cannot check any chain. Other devices of the user may still encrypt.
     if (!keys) return { ...audience, ...failure, isOpen: !(await this.#directory.served(me)).length };
     let isActive = false;

@@ -108,6 +108,8 @@ export interface Encryption extends Seal {
   beginAnew(): Promise<void>;
   /** State of a conversation. The same object each time. */
   state(conv: Conv): Live<ConversationState>;
+  /** Members who would keep a new group unencrypted, unless `encryptGroup` follows its creation. */
+  keylessAmong(members: readonly string[]): Promise<string[]>;
   /** Encrypts a group without its members who have no keys. This cannot be undone. */
   encryptGroup(conv: Conv): Promise<void>;
   /** History for the new members of a group. The same object each time. */

@@ -365,6 +365,14 @@ class Encryption {
     return state;
   }
 
+  /** @param {readonly string[]} members */
+  async keylessAmong(members) {
+    const { device, readers } = await this.#ready();
+    await device.ready();
+    const users = [...new Set([device.user, ...members])];
+    return this.#options.startsEncrypted?.(users) ? [] : readers.keylessAmong(users, OPENED);
+  }
+
   /** @param {Conv} id */
   async encryptGroup(id) {
     const conv = conversationId(id);

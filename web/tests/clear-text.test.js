@@ -184,7 +184,12 @@ browserTest(
       await ann.getByRole("searchbox", { name: "Find people" }).fill(script.user);
       await ann.getByRole("checkbox", { name: "Script" }).check();
       await ann.getByRole("button", { name: "Create group" }).click();
-      await ann.getByText(`No keys yet: @${script.user}`).waitFor();
+      const question = ann.getByText(`Not ready for encryption: @${script.user}`);
+      await question.waitFor();
+      // Without an answer, there is no group.
+      await ann.keyboard.press("Escape");
+      await question.waitFor({ state: "detached" });
+      await ann.getByRole("button", { name: "Create group" }).click();
       await ann.getByRole("button", { name: answer, exact: true }).click();
       await ann
         .getByRole("button", { name: `Group ${kind}` })
@@ -195,5 +200,6 @@ browserTest(
         script.conversations.value.some(({ title, last }) => title === `Group ${kind}` && last?.kind === kind),
       );
     }
+    assert.equal((await script.call("GET /v1/groups", {})).groups.length, 2);
   },
 );

@@ -2,35 +2,45 @@
 
 import { formatList, t } from "../i18n/translation.js";
 import { ask } from "../ui/sheet.js";
+import { toastError } from "../ui/toast.js";
 import { encryption } from "./encryption.js";
 
-/** @import { Conv } from "../../client/rookery.js" */
+/** @import { Chat } from "../../client/rookery.js" */
 
 /** Members that the question names. */
 const NAMES_MAX = 3;
 
-/** @param {Conv} conv New group. @param {readonly string[]} members All but the user. */
-export async function offerEncryption(conv, members) {
+/**
+ * Creates a group. The question comes first, so that no group is clear text for lack of an answer. Returns undefined if the user
+ * has cancelled.
+ *
+ * @param {Chat} chat @param {string} title @param {string[]} members All but the user.
+ */
+export async function createGroup(chat, title, members) {
   const running = encryption.value;
-  if (running?.device.value.state !== "active") return;
-  for await (const { state, reasonCode } of running.state(conv)) {
-    if (state === "open" && reasonCode === "seal_users_without_keys") break;
-    if (state !== "checking") return;
-  }
-  const contacts = await Promise.all(members.map((user) => running.contact(user)));
-  const keyless = members.filter((_, index) => !contacts[index]);
-  if (!keyless.length) return;
+  const keyless = running?.device.value.state === "active" ? await running.keylessAmong(members) : [];
+  const answer = keyless.length ? await askAbout(keyless) : "needless";
+  if (!answer) return undefined;
+  const talk = await chat.createGroup(title, members);
+  // The group exists, so a failure must not lead to a second one.
+  if (answer === "encrypt") await running?.encryptGroup(talk.conv).catch(toastError);
+  return talk;
+}
+
+/** @param {string[]} keyless */
+function askAbout(keyless) {
   const named = keyless.slice(0, NAMES_MAX).map((user) => `@${user}`);
   const count = keyless.length - named.length;
   if (count) named.push(t("{count, plural, one {# other member} other {# other members}}", { count }));
-  const isAgreed = await ask({
+  return ask({
     title: t("Encrypt this group?"),
     text: t(
-      "No keys yet: {names}. In an encrypted group, they read nothing until they open the app, and scripts never do. Without encryption, the server can read all messages.",
+      "Not ready for encryption: {names}. If you encrypt, they can read along only after they open the app, and bots cannot. This cannot be undone. Without encryption, the server can read all messages.",
       { names: formatList(named) },
     ),
-    cancel: t("Do not encrypt"),
-    choices: [{ value: "encrypt", label: t("Encrypt") }],
+    choices: [
+      { value: "clear", label: t("Do not encrypt") },
+      { value: "encrypt", label: t("Encrypt") },
+    ],
   });
-  if (isAgreed) await running.encryptGroup(conv);
 }

@@ -5,8 +5,7 @@ import { PeoplePicker } from "./people-picker.js";
 import { closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
 import { toastGroupError } from "./blocks.js";
 import { t } from "../i18n/translation.js";
-import { offerEncryption } from "../encryption/keyless-members.js";
-import { toastError } from "../ui/toast.js";
+import { createGroup } from "../encryption/keyless-members.js";
 import { pictureButton } from "./picture-button.js";
 
 export class NewGroupSheet extends HTMLElement {
@@ -51,9 +50,8 @@ export class NewGroupSheet extends HTMLElement {
             if (!isFilled(title)) return;
             create.disabled = true;
             try {
-              const members = [...picker.chosen.keys()];
-              const talk = await chat.createGroup(title.value, members);
-              await offerEncryption(talk.conv, members).catch(toastError);
+              const talk = await createGroup(chat, title.value, [...picker.chosen.keys()]);
+              if (!talk) return;
               closeSheet(this);
               emit(document.body, "open-talk", { conv: talk.conv });
               if (icon) await talk.update({ icon });
