@@ -96,7 +96,8 @@ function socketOf(tab) {
     }
 
     #receive(event) {
-      const { re, ev, ok } = JSON.parse(event.data);
+      const { re, ev, ok, d: news } = JSON.parse(event.data);
+      if (ev === "erased") world.erasures.add(`${device.user} ${news.mid}`);
       const { end = world.clock.begin(tab), d } = this.#asked.get(re ?? ev) ?? {};
       if (ok?.mid) world.model.accepted(d?.body, ok.mid);
       this.#asked.delete(re ?? ev);

@@ -56,7 +56,7 @@ async function take(world, step) {
 
 /** Repairs all devices, and returns the first judge without a fault, or the last one. */
 async function settle(world) {
-  const { clock, model } = world;
+  const { clock } = world;
   world.story.push("all devices are repaired");
   const devices = world.devices.filter(({ isLost }) => !isLost);
   for (const device of devices) await device.repair();
@@ -71,19 +71,26 @@ async function settle(world) {
   for (const seconds of REPAIR_TIMES) {
     await clock.pass(seconds * 1_000, 3_100, 3_100);
     await clock.until(() => devices.every(({ tabs }) => tabs[0].isLive));
-    // The node erases disappearing messages in real time.
-    const isRunning = ({ ttl_s: ttl, erased }) => ttl === 5 && !erased;
-    for (let tries = 0; tries < 50; tries++) {
-      await world.readLogs();
-      if (!PEOPLE.some((user) => model.rowsOf(user).some(isRunning))) break;
-      await sleep(500);
-    }
+    await awaitDisappearance(world);
     judge = await new Judge(world).run();
     if (!judge.faults.length) break;
     // The Rust client and the limits of the node follow real time.
     await sleep(500);
   }
   return judge;
+}
+
+/** Waits for the events of messages that disappear soon. The node hides them in real time, and reports this after a flush. */
+async function awaitDisappearance(world) {
+  const running = new Set();
+  for (let tries = 0; tries < 100; tries++) {
+    await world.readLogs();
+    for (const user of PEOPLE)
+      for (const { mid, ttl_s: ttl, erased } of world.model.rowsOf(user))
+        if (ttl === 5 && !erased) running.add(`${user} ${mid}`);
+    if ([...running].every((each) => world.erasures.has(each))) return;
+    await sleep(500);
+  }
 }
 
 /** Leaves out steps as long as a fault of this kind stays. Returns the remaining steps with their result. */

@@ -32,6 +32,8 @@ export class World {
   codes = {};
   /** Users whose addition to the group has no answer yet. */
   adding = new Set();
+  /** User and `mid` of each event `erased` that has reached a tab. */
+  erasures = new Set();
   #tokens = {};
 
   /** `libraries.released` and `hasTerminal` add the other clients. */
