@@ -164,7 +164,7 @@ export class Inbox {
     const talk = this.talk(conv);
     const { last } = talk;
     if (last?.mid === mid && !row.erased) talk.last = { ...last, n, seq, era };
-    else if (!isSilent(row) && (!last || !isBefore(row, last)))
+    else if (!isSilent(row) && !row.change && (!last || !isBefore(row, last)))
       Object.assign(talk, { last: row, at: Math.max(talk.at, row.at) });
     if (!isOwn || conv[0] === "g") talk.received = Math.max(talk.received, seq);
     this.#carryMarks(row, stored.era ?? 0, stored.seq);

@@ -2,7 +2,7 @@
 
 import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
-import { isUnreadable, previewIn } from "../../client/kinds.js";
+import { isSilent, isUnreadable, previewIn } from "../../client/kinds.js";
 import { erase, loadAll, opened, rowOf, show, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
 import { endRow, forgetContent } from "../content-copies.js";
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
@@ -105,6 +105,8 @@ export class AnswerReader {
             { table: "contents", key: [mid, from], row: { by: from, kind, body, ...previewIn(message) } },
             endRow([mid, from], until),
           );
+          // An erasure may have ended the question meanwhile. Only `showLate` could then delete this copy.
+          if (wanted) changes.push({ table: "wanted", key: mid, row: wanted });
           return;
         }
         if (wanted) changes.push({ table: "wanted", key: mid });
@@ -149,11 +151,13 @@ export class AnswerReader {
     const { last } = data.talk(conv);
     const stored =
       (await storedRow(this.#chat, { conv, mid, reply_to: target })) ?? (last?.mid === mid ? last : undefined);
-    if (!stored && new Deletions(data).mayHave(target ?? mid, conv)) {
+    const content = await this.content({ ...wanted, ...stored });
+    const isAboutErased = async () =>
+      !!target && !!content && isSilent(content) && !!(await storedRow(this.#chat, { conv, mid: target }))?.erased;
+    if (!stored && (new Deletions(data).mayHave(target ?? mid, conv) || (await isAboutErased()))) {
       await forgetContent(this.#vault, mid);
       return "done";
     }
-    const content = await this.content({ ...wanted, ...stored });
     if (!stored) return content ? "answered" : "missing";
     const row = content && opened(stored, content);
     if (row) await show(this.#chat, [{ row, isNew: false }]);

@@ -282,6 +282,34 @@ test("the line about the history of a group keeps its place after a restore of t
   assert.ok((await bob.store.read("notes", { from: "", to: "\uffff" })).every(({ reply_to }) => reply_to));
 });
 
+test("the line about the history of a group is no last message of a new device after a restore", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const group = await ann.chat.createGroup("Choir", [bob.user]);
+  await group.send("hello");
+  await ann.encryption.setHistory(group.conv, true);
+  await flush(ann);
+  const laptop = await approve(ann, await ann.another());
+  await cluster.restore(await cluster.backup());
+  await talkOf(bob, ann).send("marker");
+  await lists(laptop, "marker");
+  assert.equal(laptop.chat.data.talk(group.conv).last.body, "hello");
+});
+
+test("a late answer with the edit of an erased message is deleted", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const sent = await talkOf(bob, ann).send("one");
+  await talkOf(bob, ann).erase(sent);
+  await lists(ann, "(erased)");
+  const wanted = { mid: "edit", conv: bob.conv, from: bob.user, target: sent.mid, since: Date.now(), tries: 1, at: 0 };
+  await ann.vault.write([
+    { table: "wanted", key: "edit", row: wanted },
+    { table: "contents", key: ["edit", bob.user], row: { by: bob.user, kind: ".edit", body: "secret" } },
+  ]);
+  await ann.stop();
+  await ann.start();
+  await forgets(ann, "secret");
+});
+
 test("a device keeps nothing of an answer that was meant for another one", { skip }, async () => {
   const [ann, bob] = await pair();
   const sent = await talkOf(bob, ann).send("secret");
