@@ -243,7 +243,7 @@ class Files {
   /** Deletes the contents of files, and the keys with which they were uploaded. @param {...string} ids */
   async forget(...ids) {
     await this.ready;
-    for (const [print, { file }] of this.#uploaded) if (ids.includes(file.id)) this.remember(print);
+    for (const [print, { file }] of this.#uploaded) if (file.id && ids.includes(file.id)) this.remember(print);
     for (const id of ids) await this.#forget(id);
     await this.#dropOrphans();
   }
