@@ -119,7 +119,7 @@ export class History {
       for (let end = row; ;) {
         const range = { to: end ? placeOf(end) : LAST, limit: count + 1, newestFirst: true };
         // The floor moves before the store has the messages above it.
-        const page = await this.#withNotes(data.recent.completed(await this.#read(range), this.conv, range));
+        const page = await this.withNotes(data.recent.completed(await this.#read(range), this.conv, range));
         const rows = page.filter(isWanted);
         if (rows.length || page.length <= Math.max(count, 1)) return rows;
         end = page.at(-1);
@@ -148,7 +148,7 @@ export class History {
    *   them. The range contains its end.
    */
   async stored(range) {
-    return this.#withNotes(await this.#read(range));
+    return this.withNotes(await this.#read(range));
   }
 
   /** @param {Parameters<History["stored"]>[0]} range */
@@ -158,7 +158,7 @@ export class History {
   }
 
   /** Loads the silent messages about some messages, and returns the latter. @param {Row[]} rows */
-  async #withNotes(rows) {
+  async withNotes(rows) {
     const { store } = this.chat.data;
     const mids = rows.map(({ mid = "" }) => mid).sort();
     if (mids.length) {

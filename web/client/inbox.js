@@ -309,7 +309,9 @@ export class Inbox {
     const { era } = this.#data;
     if (change.change === "added" && users.includes(this.#me)) talk.joined = { by, seq, at };
     // The change is stored after the last message, and after those that an admin may share later.
-    const [, time] = [timeOf(newestMid(talk)), timeText(talk.joined?.at ?? 0)].sort();
+    // A message of an earlier log can have the same number. On a new device, the era does not keep their places apart.
+    const afterEarlierLog = talk.last && !isSameEra(talk.last, this.#data) ? talk.last.at + 1 : 0;
+    const [, time] = [timeOf(newestMid(talk)), timeText(Math.max(talk.joined?.at ?? 0, afterEarlierLog))].sort();
     const mid = `${time}.${seq}${era ? `.${era}` : ""}`;
     const row = { conv, mid, n, seq, era, at, from: by, kind: "group", change };
     this.put("messages", [conv, placeOf(row)], row);

@@ -161,6 +161,8 @@ export class Talk extends History {
     this.#place(read);
     /** @type {Row[]} */
     const rows = [];
+    /** @type {Row[]} */
+    const missed = [];
     const first = this.entries[0]?.row;
     for (const { table, row, isOld, isMissed } of changes) {
       if (row?.conv !== this.conv) continue;
@@ -170,9 +172,17 @@ export class Talk extends History {
       // A shared message has no number, but can lie between the user's own ones.
       const isBetween = first && isBefore(first, row);
       const isInside = isOld ? isMissed && isBetween : !first || !isOlder(row, first) || isBetween;
-      if (isInside || this.known.has(row.mid)) rows.push(row);
+      if (this.known.has(row.mid)) rows.push(row);
+      else if (isInside) (isMissed ? missed : rows).push(row);
     }
-    this.#place(rows);
+    this.#place([...rows, ...missed]);
+    this.#show();
+    if (missed.length) this.#showNotes(missed).catch((error) => console.warn("rookery: cannot show reactions:", error));
+  }
+
+  /** Shows the edits and reactions that were stored before their messages. @param {Row[]} rows */
+  async #showNotes(rows) {
+    for (const { mid } of await this.withNotes(rows)) this.#refresh(mid);
     this.#show();
   }
 

@@ -135,6 +135,8 @@ export class AnswerWriter {
     const { user: me } = this.#device;
     const { at = -Infinity } = (await this.#vault.get("given", [me, `all ${device}`])) ?? {};
     if (at + ALL_EVERY > Date.now()) return at + ALL_EVERY;
+    // The device asks after the upload of its key packages. Earlier messages may have left it out.
+    await this.#vault.write([{ table: "absent", key: `${me}/${device}` }]);
     // Without the deletions, the new device would ask the senders for these messages.
     const deletions = new Deletions(this.#chat.data).all;
     while (deletions.length)

@@ -7,6 +7,7 @@ import { History } from "../../client/history.js";
 import { placeOf } from "../../client/kinds.js";
 import { skip, start, until } from "../../client/tests/cluster.js";
 import { eventually } from "../../tests/support/eventually.js";
+import { show } from "../chat-rows.js";
 import { Device } from "./backup/devices.js";
 
 let cluster;
@@ -308,6 +309,60 @@ test("a late answer with the edit of an erased message is deleted", { skip }, as
   await ann.stop();
   await ann.start();
   await forgets(ann, "secret");
+});
+
+test("a device that was closed at its approval learns the deletions of that time", { skip }, async () => {
+  const [ann, bob] = await pair();
+  await talkOf(bob, ann).send("secret");
+  const message = await ann.sees(bob, "secret");
+  const laptop = await ann.another();
+  await until(ann.encryption.requests, (requests) => requests.length);
+  const { digits } = laptop.encryption.device.value;
+  await laptop.stop();
+  await ann.encryption.approve(laptop.name, digits);
+  await talkOf(ann, bob).deleteForMe(message);
+  await flush(ann);
+  await laptop.start();
+  await eventually(() => laptop.chat.tables.deleted.has(message.mid));
+});
+
+test("a message that another device sends again appears with its stored reactions", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const [one, two] = [await talkOf(bob, ann).send("one"), await talkOf(bob, ann).send("two")];
+  await talkOf(bob, ann).react(two, "👍");
+  const talk = talkOf(ann, bob);
+  await eventually(async () => (await ann.messages(bob)).at(-1)?.reactions.length);
+  const row = await talk.storedRow(two.mid);
+  await ann.stop();
+  await ann.store.write([{ table: "messages", key: [bob.conv, placeOf(row)] }]);
+  await ann.start();
+  await until(talkOf(ann, bob).messages, (all) => all.at(-1)?.mid === one.mid);
+  await show(ann.chat, [{ row, isNew: true }]);
+  await until(talkOf(ann, bob).messages, (all) => all.at(-1).reactions.length);
+});
+
+test("a new device has a message that a restore has lost, and the change that got its number", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const group = await ann.chat.createGroup("Choir", [bob.user]);
+  await group.send("kept");
+  await bob.sees(group, "kept");
+  const backup = await cluster.backup();
+  await group.send("lost");
+  await bob.sees(group, "lost");
+  await cluster.restore(backup);
+  await eventually(() => bob.chat.data.era);
+  const { data } = bob.chat;
+  const inbox = bob.chat.inbox();
+  const { n, seq, at } = data.talk(group.conv).last;
+  inbox.add({
+    n,
+    ev: "group",
+    d: { conv: group.conv, seq, at: at + 9, by: ann.user, change: "updated", title: "Band" },
+  });
+  await data.commit(inbox.changes);
+  const laptop = await approve(bob, await bob.another());
+  assert.deepEqual(textsOf(await laptop.messages(group)), ["kept", "lost"]);
+  assert.ok((await laptop.messages(group)).some(({ change }) => change?.title === "Band"));
 });
 
 test("a device keeps nothing of an answer that was meant for another one", { skip }, async () => {
