@@ -171,7 +171,9 @@ export class Talk extends History {
       if (table !== "messages") continue;
       // A shared message has no number, but can lie between the user's own ones.
       const isBetween = first && isBefore(first, row);
-      const isInside = isOld ? isMissed && isBetween : !first || !isOlder(row, first) || isBetween;
+      // The next read begins before the first entry, so it would skip all between an older one and the floor.
+      const isLater = first ? !isOlder(row, first) : (row.n ?? Infinity) >= this.floor;
+      const isInside = isOld ? isMissed && isBetween : isLater || isBetween;
       if (this.known.has(row.mid)) rows.push(row);
       else if (isInside) (isMissed ? missed : rows).push(row);
     }

@@ -141,6 +141,26 @@ test("a conversation opens whole while another task stores a page of its history
   assert.equal(talk.messages.value.length, 3);
 });
 
+test("an old message that changes during the first read hides no later one", { skip }, async () => {
+  const [ann, bob] = await pair();
+  const { mid } = await talkOf(bob, ann).send("one");
+  for (const text of ["two", "three"]) await talkOf(bob, ann).send(text);
+  await lists(ann, "three");
+  await ann.chat.data.idle;
+  const row = await talkOf(ann, bob).storedRow(mid);
+  const laptop = await ann.another();
+  const talk = talkOf(laptop, bob);
+  const last = await talkOf(bob, ann).send("four");
+  await eventually(() => talk.storedRow(last.mid));
+  const held = delay(laptop.store, "read", (table, { newestFirst }) => table === "messages" && newestFirst);
+  talk.messages.subscribe(() => {});
+  const release = await held;
+  await show(laptop.chat, [{ row, isNew: false }]);
+  release();
+  await talk.loading;
+  assert.equal(talk.messages.value.length, 4);
+});
+
 test("a page of the history that waits for space is read with its edits", { skip }, async (t) => {
   const [ann, bob] = await pair();
   const first = await talkOf(bob, ann).send("one");
