@@ -7,6 +7,7 @@
 //! ROOKERY_RECORD=1 cargo test --workspace --test actors levels
 //! ```
 
+mod encodings;
 mod recording;
 
 use std::collections::BTreeMap;

@@ -1,0 +1,54 @@
+//! Released encodings: each question, answer, refusal, command and stored part keeps its bytes.
+
+use std::fmt::Debug;
+
+use actors::codec;
+use actors::ids::UserId;
+use actors::mailbox::checkpoint::{self, CheckpointIndex, Loader};
+use actors::message::Refusal;
+use actors::packet::{Answer, Question};
+use actors::shard::state::Command;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::{bytes, without_version};
+
+/// Returns bytes and description of the samples of one kind.
+fn samples(kind: &str) -> Vec<(Vec<u8>, &'static str)> {
+    let of_kind = |line: &'static str| line.strip_prefix(kind)?.trim_start().split_once(' ');
+    let lines = include_str!("encodings.txt").lines().filter_map(of_kind);
+    let samples: Vec<_> = lines.map(|(hex, text)| (bytes(hex), text)).collect();
+    assert!(samples.len() > 20, "{kind}");
+    samples
+}
+
+fn check<T: Serialize + DeserializeOwned + Debug>(kind: &str) {
+    for (released, description) in samples(kind) {
+        let value: T =
+            codec::decode(&released).unwrap_or_else(|bad| panic!("{description}: {bad}"));
+        assert_eq!(format!("{value:?}"), description);
+        assert_eq!(codec::encode(&value), released, "{description}");
+    }
+}
+
+#[test]
+fn released_bytes_keep_their_meaning() {
+    check::<Question>("question");
+    check::<Answer>("answer");
+    check::<Refusal>("refusal");
+    check::<Command>("command");
+}
+
+#[test]
+fn each_stored_part_keeps_its_place_and_its_digest() {
+    for (released, description) in samples("part") {
+        let words: Vec<&str> = description.split(' ').collect();
+        let (level, digest): (u8, u64) = (words[1].parse().unwrap(), words[2].parse().unwrap());
+        let loader = Loader::new(UserId::parse("bob").unwrap(), std::slice::from_ref(&released));
+        let (mut mailbox, _) = loader.unwrap().finish(&[]).unwrap();
+        assert_eq!(checkpoint::digest(&mailbox), digest, "{description}");
+        let mut written = checkpoint::save(&mut mailbox, &mut CheckpointIndex::default(), level);
+        let (_, head) = written.puts.pop().unwrap();
+        assert_eq!(without_version(level, head), without_version(level, released), "{description}");
+    }
+}
