@@ -142,6 +142,18 @@ pub fn decode_start<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), Bad
     Ok((value, bytes.get(used..).unwrap_or_default()))
 }
 
+/// Decodes the next value, and advances `bytes`. Returns the default at their end.
+pub(crate) fn take_or_default<T: DeserializeOwned + Default>(
+    bytes: &mut &[u8],
+) -> Result<T, BadBytes> {
+    if bytes.is_empty() {
+        return Ok(T::default());
+    }
+    let (value, rest) = decode_start(bytes)?;
+    *bytes = rest;
+    Ok(value)
+}
+
 /// Decodes a value like `decode`, but with the higher size limit for a shard's head and its log.
 pub fn decode_whole<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, BadBytes> {
     let config = bincode::config::standard().with_limit::<DECODED_WHOLE_BYTES_MAX>();

@@ -113,102 +113,153 @@ impl Kind {
     }
 }
 
+/// Kind of a mailbox's owner. Inside a node, each owner has a [`UserId`]: the prefix of its kind,
+/// and a subject. No user name can contain the colon of a prefix.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Owner {
+    /// User, without a prefix.
+    User,
+    /// Group, `g:<group>`.
+    Group,
+    /// Key directory of a user, `k:<user>`. Since level 2.
+    Keys,
+    /// Reports that a user has sent, `r:<user>`. Since level 3.
+    Reports,
+    /// Uploaders of the files with one placement prefix, `f:<prefix>`. Since level 3.
+    Files,
+    /// Total size of a user's files, `q:<user>`. Since level 3.
+    FileUsage,
+    /// Name of an external issuer's user, `n:<hash>`. Since level 3.
+    NameRecord,
+    /// Invitations of the operators, `o:invitations`. Since level 3.
+    Operators,
+}
+
+impl Owner {
+    /// Returns the kind and the subject of a name.
+    fn split(name: &str) -> (Self, &str) {
+        match name.split_at_checked(2) {
+            Some(("g:", group)) => (Self::Group, group),
+            Some(("k:", user)) => (Self::Keys, user),
+            Some(("r:", user)) => (Self::Reports, user),
+            Some(("f:", prefix)) => (Self::Files, prefix),
+            Some(("q:", user)) => (Self::FileUsage, user),
+            Some(("n:", hash)) => (Self::NameRecord, hash),
+            Some(("o:", subject)) => (Self::Operators, subject),
+            _ => (Self::User, name),
+        }
+    }
+
+    /// Returns the owner of this kind for a subject. With an empty one, it sorts before all others.
+    pub(crate) fn of(self, subject: impl fmt::Display) -> UserId {
+        let prefix = match self {
+            Self::User => "",
+            Self::Group => "g:",
+            Self::Keys => "k:",
+            Self::Reports => "r:",
+            Self::Files => "f:",
+            Self::FileUsage => "q:",
+            Self::NameRecord => "n:",
+            Self::Operators => "o:",
+        };
+        UserId(format_compact!("{prefix}{subject}"))
+    }
+}
+
 impl UserId {
-    /// Returns the owner of a group's mailbox, `g:<group>`. Inside a node, groups are addressed
-    /// like users. No user name can contain a colon.
+    /// Returns the kind of this owner of a mailbox.
+    #[must_use]
+    pub fn kind(&self) -> Owner {
+        Owner::split(&self.0).0
+    }
+
+    /// Returns the subject, if the owner has this kind.
+    fn subject(&self, wanted: Owner) -> Option<&str> {
+        let (kind, subject) = Owner::split(&self.0);
+        (kind == wanted).then_some(subject)
+    }
+
+    /// Returns the owner of a group's mailbox.
     #[must_use]
     pub fn of_group(group: &GroupId) -> Self {
-        Self(format_compact!("g:{group}"))
+        Owner::Group.of(group)
     }
 
-    /// Returns the group if this is the owner of a group's mailbox, otherwise `None`.
+    /// Returns the owner of a user's key directory.
     #[must_use]
-    pub fn group(&self) -> Option<GroupId> {
-        self.0.strip_prefix("g:").and_then(|group| GroupId::parse(group).ok())
+    pub fn of_keys(user: &Self) -> Self {
+        Owner::Keys.of(user)
     }
 
-    /// Returns the owner of a name record, `n:<hash>`, which stores the name of an external issuer's
-    /// user. `hash` has the characters of a user name. Since level 3.
+    /// Returns the owner of the reports that a user has sent.
     #[must_use]
-    pub fn of_name_record(hash: &str) -> Self {
-        Self(format_compact!("n:{hash}"))
+    pub fn of_reports(user: &Self) -> Self {
+        Owner::Reports.of(user)
     }
 
-    /// Returns the owner of the mailbox with the uploaders of the files that have this placement
-    /// prefix, `f:<prefix>`. Since level 3.
+    /// Returns the owner of the uploaders of the files with a placement prefix.
     #[must_use]
     pub fn of_files(prefix: u16) -> Self {
-        Self(format_compact!("f:{prefix}"))
+        Owner::Files.of(prefix)
     }
 
-    /// Returns the owner of the mailbox with the total size of a user's files, `q:<user>`. Since
-    /// level 3.
+    /// Returns the owner of the total size of a user's files.
     #[must_use]
     pub fn of_file_usage(user: &Self) -> Self {
-        Self(format_compact!("q:{user}"))
+        Owner::FileUsage.of(user)
+    }
+
+    /// Returns the owner of a name record. `hash` has the characters of a user name.
+    #[must_use]
+    pub fn of_name_record(hash: &str) -> Self {
+        Owner::NameRecord.of(hash)
+    }
+
+    /// Returns the owner of the operators' invitations.
+    #[must_use]
+    pub fn of_operators() -> Self {
+        Owner::Operators.of("invitations")
+    }
+
+    /// Returns whether this is a user, and no other kind of owner.
+    #[must_use]
+    pub fn is_user(&self) -> bool {
+        self.kind() == Owner::User
     }
 
     /// Returns whether this is the owner of a name record.
     #[must_use]
     pub fn is_name_record(&self) -> bool {
-        self.0.starts_with("n:")
+        self.kind() == Owner::NameRecord
     }
 
-    /// Returns the owner of a user's key directory, `k:<user>`.
+    /// Returns the group, if this is the owner of a group's mailbox.
     #[must_use]
-    pub fn of_keys(user: &Self) -> Self {
-        Self(format_compact!("k:{user}"))
+    pub fn group(&self) -> Option<GroupId> {
+        GroupId::parse(self.subject(Owner::Group)?).ok()
     }
 
-    /// Returns the owner of the mailbox with the operators' invitations. Since level 3.
-    #[must_use]
-    pub fn of_operators() -> Self {
-        Self(CompactString::const_new("o:invitations"))
-    }
-
-    /// Returns the user if this is the owner of a key directory, otherwise `None`.
+    /// Returns the user, if this is the owner of a key directory.
     #[must_use]
     pub fn user_of_keys(&self) -> Option<Self> {
-        self.0.strip_prefix("k:").and_then(|user| Self::parse(user).ok())
+        Self::parse(self.subject(Owner::Keys)?).ok()
     }
 
-    /// Returns the owner of the mailbox with the reports that a user has sent, `r:<user>`. Since
-    /// level 3.
-    #[must_use]
-    pub fn of_reports(user: &Self) -> Self {
-        Self(format_compact!("r:{user}"))
-    }
-
-    /// Returns the reporter if this is the owner of a mailbox of reports, otherwise `None`.
+    /// Returns the reporter, if this is the owner of reports.
     #[must_use]
     pub fn user_of_reports(&self) -> Option<Self> {
-        self.0.strip_prefix("r:").and_then(|user| Self::parse(user).ok())
-    }
-
-    /// Returns a prefix such as `g:`. It sorts directly before the owners that begin with it.
-    pub(crate) fn prefix(letter: char) -> Self {
-        Self(format_compact!("{letter}:"))
-    }
-
-    /// Returns whether this is a user, and not the owner of a group or of a key directory.
-    #[must_use]
-    pub fn is_user(&self) -> bool {
-        !self.0.contains(':')
+        Self::parse(self.subject(Owner::Reports)?).ok()
     }
 
     /// Parses the owner of a mailbox: a user name, or a name with a prefix such as `g:<group>`.
     pub fn parse_owner(name: &str) -> Result<Self, BadName> {
-        match name.split_once(':') {
-            Some(("f", prefix)) => {
+        match Owner::split(name) {
+            (Owner::Group, group) => GroupId::parse(group).map(|group| Self::of_group(&group)),
+            (Owner::Files, prefix) => {
                 prefix.parse().map(Self::of_files).or_else(|_| Self::parse(name))
             }
-            Some(("q", user)) => Self::parse(user).map(|user| Self::of_file_usage(&user)),
-            Some(("n", hash)) => Self::parse(hash).map(|_| Self::of_name_record(hash)),
-            Some(("o", "invitations")) => Ok(Self::of_operators()),
-            Some(("g", group)) => GroupId::parse(group).map(|group| Self::of_group(&group)),
-            Some(("k", user)) => Self::parse(user).map(|user| Self::of_keys(&user)),
-            Some(("r", user)) => Self::parse(user).map(|user| Self::of_reports(&user)),
-            _ => Self::parse(name),
+            (Owner::Operators, subject) if subject != "invitations" => Self::parse(name),
+            (kind, subject) => Self::parse(subject).map(|subject| kind.of(subject)),
         }
     }
 }

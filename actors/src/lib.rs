@@ -98,10 +98,11 @@ pub mod archive;
 pub mod clock;
 pub mod cluster;
 pub mod codec;
-pub mod directory;
+
 pub mod disk_space;
 pub mod disk_waits;
 pub mod facts;
+mod features;
 mod file_system;
 pub mod files;
 pub mod fitness;
@@ -111,6 +112,7 @@ pub mod group;
 pub mod ids;
 pub mod inbox;
 pub mod incarnation;
+mod lazy_box;
 pub mod level;
 pub mod mailbox;
 pub mod map;
@@ -126,4 +128,7 @@ pub mod router;
 pub mod session;
 pub mod shard;
 pub mod store;
+mod tracked_queue;
 pub mod user;
+
+pub use features::directory;

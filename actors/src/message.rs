@@ -1,22 +1,13 @@
 //! Message model: the contents of messages, the log entries they cause, and the reasons for
 //! refusals.
 
-pub mod access;
 mod content;
 mod entry;
 mod erasure;
 pub mod group;
 pub mod history;
-pub mod invitation;
-pub mod keys;
 mod limit;
-pub mod moderation;
-pub mod people;
-pub mod privacy;
-pub mod recovery;
 mod refusal;
-pub mod sign_in;
-pub mod uploaders;
 
 use std::sync::Arc;
 
@@ -27,6 +18,13 @@ pub use entry::{Entry, EntryKind, REFERENCES_MAX};
 pub use erasure::ErasureTarget;
 pub use limit::Limit;
 pub use refusal::Refusal;
+
+pub use crate::features::keys::{model as keys, recovery::model as recovery};
+pub use crate::features::logins::model as access;
+pub use crate::features::reports::model as moderation;
+pub use crate::features::settings::{model as people, privacy};
+pub use crate::features::sign_in::{invitation, model as sign_in};
+pub use crate::features::uploaders::model as uploaders;
 
 use crate::ids::{Cid, Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
 

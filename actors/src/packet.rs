@@ -12,8 +12,10 @@ mod heartbeat;
 mod presence;
 mod profiles;
 mod questions;
+pub(crate) mod requests;
 mod reservation;
 mod signal;
+mod wire;
 
 pub use entry_fan_out::Push;
 pub use envelope::{Envelope, EnvelopeKind};
@@ -21,9 +23,13 @@ pub use group_messages::{Fetch, FetchReply};
 pub use heartbeat::{Beat, ShardHealth};
 pub use presence::{Presence, PresenceRequest, Typing};
 pub use profiles::{ProfileChange, ProfilesRequest};
-pub use questions::{Answer, Question, Requester};
+pub use questions::*;
 pub use reservation::{Cost, GroupClaim, GroupClaimKind, MessageClaim, Reserved, Verdict};
 pub use signal::Signal;
+pub(crate) use wire::Handler;
+pub use wire::Wire;
+
+pub use crate::features::request::{Address, Request, Subject};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

@@ -3,8 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::checkpoint::TrackedQueue;
 use crate::ids::Number;
+use crate::tracked_queue::TrackedQueue;
 
 /// Bytes per step of `BacklogSize`. A full mailbox of 64 MiB needs 4,096 steps, and a few messages
 /// need one.

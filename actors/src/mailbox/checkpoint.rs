@@ -24,7 +24,6 @@ mod list_writer;
 mod loader;
 mod paged_lists;
 mod rows;
-mod tracked_queue;
 
 use std::collections::BTreeMap;
 
@@ -36,25 +35,25 @@ pub use loader::{Loader, account_summary, profile};
 pub use paged_lists::RowRun;
 use rows::{List, ListHead, ListRuns, RunList};
 use serde::{Deserialize, Serialize};
-pub(super) use tracked_queue::TrackedQueue;
 
 use super::backlog_size::BacklogSize;
 use super::conversation_index;
-use super::devices::Devices;
 use super::groups::Memberships;
-use super::lazy_box::Empty as _;
 use super::log::SealedRun;
-use super::password::Password;
-use super::peer_counters::Peers;
 use super::rules::Mailbox;
 use super::shares::Shares;
 use super::time_index::TimeIndex;
 use crate::codec::{self, BadBytes};
-use crate::group::{AccessRules, ENCRYPTION_LEVEL, Group};
+use crate::features::contacts::Peers;
+use crate::features::devices::Devices;
+use crate::features::groups::{AccessRules, ENCRYPTION_LEVEL, Group};
+use crate::features::password::Password;
 use crate::ids::{Epoch, Number, Seq, Timestamp, UserId};
+use crate::lazy_box::Empty as _;
 use crate::level;
 use crate::message::access::Access;
 use crate::message::{Entry, privacy};
+use crate::tracked_queue::TrackedQueue;
 
 /// First level at which a checkpoint writes only the new rows of each list.
 const LISTS_LEVEL: u8 = 3;
@@ -203,7 +202,7 @@ pub fn entries(bytes: &[u8]) -> Result<Vec<Entry>, BadBytes> {
 /// Returns the changes that a checkpoint must write for this mailbox, in the format of a level.
 /// `stored` and the log then record these runs as written.
 pub fn save(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, level: u8) -> Changes {
-    let owner = mailbox.owner.clone();
+    let owner = mailbox.features.owner.clone();
     let mut writer = ListWriter::new(&owner, level, &mut stored.lists);
     let Mailbox { log, ledger, cids, conversations, erasures, .. } = &mut *mailbox;
     writer.log(log);
@@ -224,7 +223,7 @@ pub fn save(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, level: u8) -> C
 /// Writes the lists that are part of the head below level 3.
 fn save_queues(mailbox: &mut Mailbox, writer: &mut ListWriter<'_>) {
     writer.queue(List::LogRuns, &mut mailbox.log.sealed);
-    let (changed, counters) = mailbox.peers.changes();
+    let (changed, counters) = mailbox.features.peers.changes();
     writer.queue_as(List::Peers, changed, |user| {
         (user.clone(), counters[user], counters[user].standing)
     });
@@ -261,7 +260,7 @@ fn save_head(
     };
     let mut bytes = level::encode(level, &(head, tail, groups(mailbox), index, referred(mailbox)));
     // Sixth part of a head: block list, privacy settings and profile.
-    codec::append(&mut bytes, &*mailbox.user_settings);
+    codec::append(&mut bytes, &*mailbox.features.settings);
     if level >= 2 {
         // Seventh part: the owner's logins.
         codec::append(&mut bytes, mailbox.access());
@@ -273,17 +272,17 @@ fn save_head(
                 append_group_part(&mut bytes, group, level);
             }
             codec::append(&mut bytes, &lists);
-            codec::append(&mut bytes, &mailbox.user_settings.options);
+            codec::append(&mut bytes, &mailbox.features.settings.options);
         }
-        append_optional(&mut bytes, mailbox);
+        mailbox.features.save(&mut bytes);
     }
     let chunks = bytes.chunks(CHUNK_BYTES);
     let count = u16::try_from(chunks.len()).unwrap_or(u16::MAX);
     for (at, chunk) in (0..count).zip(chunks) {
-        changes.puts.push((chunk_key(&mailbox.owner, at), chunk.to_vec()));
+        changes.puts.push((chunk_key(&mailbox.features.owner, at), chunk.to_vec()));
     }
     for at in count..stored.chunks {
-        changes.deletes.push(chunk_key(&mailbox.owner, at));
+        changes.deletes.push(chunk_key(&mailbox.features.owner, at));
     }
     stored.chunks = count;
 }
@@ -293,49 +292,6 @@ fn append_group_part(bytes: &mut Vec<u8>, group: &Group, level: u8) {
     codec::append(bytes, &(group.removals(), group.blocks()));
     if level >= ENCRYPTION_LEVEL {
         codec::append(bytes, &group.is_encrypted());
-    }
-}
-
-/// Appends the optional parts, up to the last one that is needed: push subscriptions, key directory,
-/// and from level 3 on its long-lived packages, sign-in data, attachments, uploaders, reports,
-/// recovery data and mutes.
-fn append_optional(bytes: &mut Vec<u8>, mailbox: &Mailbox) {
-    let keys = mailbox.keys();
-    let attachments = mailbox.devices.attachments();
-    let mutes = &mailbox.user_settings.mutes;
-    let needs_recovery = !mutes.is_empty() || !keys.recovery.is_unused();
-    let needs_reports = needs_recovery || !mailbox.reports.is_unused();
-    let needs_uploaders = needs_reports || !mailbox.uploaders.is_unused();
-    let needs_attachments = needs_uploaders || !attachments.is_empty();
-    let needs_sign_in = needs_attachments || !mailbox.sign_in.is_unused();
-    let needs_long = needs_sign_in || !keys.extras.is_empty();
-    let needs_keys = needs_long || !keys.is_unused();
-    if needs_keys || !mailbox.subscriptions.is_empty() {
-        codec::append(bytes, &mailbox.subscriptions);
-    }
-    if needs_keys {
-        codec::append(bytes, keys);
-    }
-    if needs_long {
-        codec::append(bytes, &keys.extras);
-    }
-    if needs_sign_in {
-        codec::append(bytes, &*mailbox.sign_in);
-    }
-    if needs_attachments {
-        codec::append(bytes, &attachments);
-    }
-    if needs_uploaders {
-        codec::append(bytes, &*mailbox.uploaders);
-    }
-    if needs_reports {
-        codec::append(bytes, mailbox.reports());
-    }
-    if needs_recovery {
-        codec::append(bytes, &keys.recovery);
-    }
-    if !mutes.is_empty() {
-        codec::append(bytes, mutes);
     }
 }
 
@@ -373,14 +329,14 @@ fn group_access(mailbox: &Mailbox) -> AccessRules {
 #[cfg(test)]
 pub(super) fn last_bytes(mailbox: &Mailbox, stored: &CheckpointIndex) -> [usize; 3] {
     let index = codec::encode(&index(mailbox, stored));
-    let people = codec::encode(&*mailbox.user_settings);
+    let people = codec::encode(&*mailbox.features.settings);
     [people.len(), codec::encode(&referred(mailbox)).len(), index.len()]
 }
 
 /// Returns the first part of a head with its lists, as levels 1 and 2 store it.
 fn head(mailbox: &Mailbox, stored: &CheckpointIndex) -> Head {
     Head {
-        peers: mailbox.peers.clone(),
+        peers: mailbox.features.peers.clone(),
         settled: mailbox.settled.clone(),
         arrived: mailbox.arrived.clone(),
         sealed: mailbox.log.sealed.clone(),
@@ -394,8 +350,8 @@ fn head(mailbox: &Mailbox, stored: &CheckpointIndex) -> Head {
 fn bare_head(mailbox: &Mailbox) -> Head {
     Head {
         epoch: mailbox.epoch,
-        password: mailbox.password.clone(),
-        devices: mailbox.devices.clone(),
+        password: mailbox.features.password.clone(),
+        devices: mailbox.features.devices.clone(),
         peers: Peers::default(),
         delivered: mailbox.delivered,
         settled: TimeIndex::default(),
@@ -423,7 +379,7 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     let mut bytes = codec::encode(&head);
     codec::append(&mut bytes, &groups(mailbox));
     codec::append(&mut bytes, &referred(mailbox));
-    codec::append(&mut bytes, &*mailbox.user_settings);
+    codec::append(&mut bytes, &*mailbox.features.settings);
     // Without these parts, states of level 1 keep their hash.
     if *mailbox.access() != Access::new() {
         codec::append(&mut bytes, mailbox.access());
@@ -431,39 +387,19 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     if !mailbox.shares.is_unused() {
         codec::append(&mut bytes, &*mailbox.shares);
     }
-    if mailbox.user_settings.options != privacy::Options::default() {
-        codec::append(&mut bytes, &mailbox.user_settings.options);
+    if mailbox.features.settings.options != privacy::Options::default() {
+        codec::append(&mut bytes, &mailbox.features.settings.options);
     }
-    if !mailbox.user_settings.mutes.is_empty() {
-        codec::append(&mut bytes, &mailbox.user_settings.mutes);
+    if !mailbox.features.settings.mutes.is_empty() {
+        codec::append(&mut bytes, &mailbox.features.settings.mutes);
     }
-    mailbox.peers.standings().for_each(|row| codec::append(&mut bytes, &row));
+    mailbox.features.peers.standings().for_each(|row| codec::append(&mut bytes, &row));
     let group_access = group_access(mailbox);
     if group_access != AccessRules::default() {
         codec::append(&mut bytes, &group_access);
     }
-    if !mailbox.subscriptions.is_empty() {
-        codec::append(&mut bytes, &mailbox.subscriptions);
-    }
-    if !mailbox.uploaders.is_unused() {
-        codec::append(&mut bytes, &*mailbox.uploaders);
-    }
-    if !mailbox.keys().is_unused() {
-        codec::append(&mut bytes, mailbox.keys());
-    }
-    if !mailbox.reports.is_unused() {
-        codec::append(&mut bytes, mailbox.reports());
-    }
-    if !mailbox.keys().recovery.is_unused() {
-        codec::append(&mut bytes, &mailbox.keys().recovery);
-    }
-    if !mailbox.keys().extras.is_empty() {
-        codec::append(&mut bytes, &mailbox.keys().extras);
-    }
-    if !mailbox.sign_in.is_unused() {
-        codec::append(&mut bytes, &*mailbox.sign_in);
-    }
-    mailbox.devices.attachments().iter().for_each(|term| codec::append(&mut bytes, term));
+    mailbox.features.digest(&mut bytes);
+    mailbox.features.devices.attachments().iter().for_each(|term| codec::append(&mut bytes, term));
     mailbox.ledger.from(0).for_each(|row| codec::append(&mut bytes, row));
     mailbox.cids.from(0).for_each(|row| codec::append(&mut bytes, row));
     mailbox.erasures.from(0).for_each(|row| codec::append(&mut bytes, row));
@@ -498,7 +434,8 @@ mod tests {
     /// Returns a valid head.
     fn head() -> (Head, Tail, Groups) {
         let (_, bytes) = seeds().into_iter().find(|(key, _)| head_of(key).is_some()).unwrap();
-        let FullHead { head, tail, groups, .. } = read_head(&bytes).unwrap();
+        let FullHead { head, tail, groups, .. } =
+            read_head(UserId::of_operators(), &bytes).unwrap();
         (head, tail, groups)
     }
 

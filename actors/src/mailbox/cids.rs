@@ -9,10 +9,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::indexed_queue::Keyed;
-use super::lazy_box::LazyBox;
 use super::paged_queue::{PagedQueue, PagedRow};
 use super::rules::Now;
 use crate::ids::Timestamp;
+use crate::lazy_box::LazyBox;
 use crate::message::CidUse;
 
 /// Maximum number of `cid`s sent to a session at once. If the user has used more in 30 days, the

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::checkpoint::TrackedQueue;
-use super::lazy_box::Empty;
 use crate::ids::{Conversation, MessageId, Number, Timestamp, millis};
+use crate::lazy_box::Empty;
 use crate::message::{Entry, EntryKind};
+use crate::tracked_queue::TrackedQueue;
 
 /// Number of entries between two recorded arrival times.
 const TIMED_EVERY: u64 = 64;

@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::indexed_queue::Keyed;
-use super::lazy_box::LazyBox;
 use super::paged_queue::{PagedQueue, PagedRow};
 use crate::ids::{Cid, MessageId, Number, Seq, Timestamp, UserId};
+use crate::lazy_box::LazyBox;
 
 /// Record of one received message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::rules::{Effect, Mailbox, Now, Policy};
 use super::time_index::{TimeMark, to_the_end_of};
-use crate::group::Group;
+use crate::features::groups::Group;
 use crate::ids::{Number, Timestamp};
 use crate::packet::EnvelopeKind;
 
@@ -23,34 +23,12 @@ impl Policy {
     }
 }
 
-impl Now {
-    /// Returns whether `span` has passed since `at`.
-    pub(super) fn is_over(&self, at: Timestamp, span: Duration) -> bool {
-        at.after(span) <= self.cautious
-    }
-}
-
 impl Mailbox {
     /// Applies the passing of time: removes inactive devices, expires messages that were never
     /// fetched, and drops old history and old `cid`s.
     pub fn expire(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let expiry = now.policy.expiry;
-        for device in self.devices.remove_if(|device| now.is_over(device.seen, expiry)) {
-            if let Some(access) = self.access.used() {
-                access.forget(&device);
-            }
-            self.subscriptions.retain_devices(|id| *id != device);
-            effects.push(Effect::DeviceGone(device));
-        }
-        if let Some(uploaders) = self.uploaders.used() {
-            uploaders.expire(now.cautious);
-        }
-        if let Some(reports) = self.reports.used() {
-            reports.expire(now);
-        }
-        if let Some(keys) = self.keys.used() {
-            keys.recovery.expire(now);
-        }
+        self.features.expire(now, effects);
         self.settle(now);
         let gone = self.overdue(now);
         if gone > self.log.low() {
@@ -122,10 +100,14 @@ impl Mailbox {
     /// expired.
     pub(super) fn expire_to(&mut self, n: Number, effects: &mut Vec<Effect>) {
         for row in self.ledger.between(self.delivered.max(self.log.low()), n) {
-            let delivered = self.peers.get(&row.from).is_some_and(|p| row.seq <= p.delivered);
+            let delivered =
+                self.features.peers.get(&row.from).is_some_and(|p| row.seq <= p.delivered);
             if !delivered {
-                let what =
-                    EnvelopeKind::Expired { by: self.owner.clone(), mid: row.mid, seq: row.seq };
+                let what = EnvelopeKind::Expired {
+                    by: self.features.owner.clone(),
+                    mid: row.mid,
+                    seq: row.seq,
+                };
                 effects.push(Effect::envelope(row.from.clone(), what));
             }
         }
@@ -139,7 +121,7 @@ impl Mailbox {
     /// Drops the entries up to `n` from the log.
     fn drop_entries(&mut self, n: Number) {
         self.log.drop_to(n);
-        self.devices.skip_to(n);
+        self.features.devices.skip_to(n);
     }
 
     /// Removes dropped entries from the indexes.
@@ -160,11 +142,8 @@ impl Mailbox {
     pub fn due(&self, policy: Policy) -> Option<Timestamp> {
         let (expiry, slowest) = (policy.expiry, self.slowest());
         [
-            self.devices.least_active().map(|device| device.seen.after(expiry)),
+            self.features.due(policy),
             self.ledger_due(expiry),
-            self.uploaders.due(),
-            self.reports.due(),
-            self.keys.recovery.due(),
             // The due time of `cid`s is rounded up, so that one run of `expire` removes many.
             // Removing them later has no visible effect.
             self.cids.oldest_at().map(|at| at.after(to_the_end_of(expiry))),

@@ -8,7 +8,7 @@ pub(super) use memberships::{Membership, Memberships, adds_user};
 
 use super::dedup_ledger::{Ledger, Row};
 use super::rules::{Effect, Fanout, Mailbox, Now};
-use crate::group::{Group, Watermarks};
+use crate::features::groups::{Group, Watermarks};
 use crate::ids::{Cid, Conversation, GroupId, MessageId, Number, Seq, UserId};
 use crate::message::group::{Call, News};
 use crate::message::{
@@ -30,18 +30,18 @@ impl Mailbox {
         if self.erased {
             // An admin added the user before the group learned of the erasure. Leave again.
             if let EntryKind::Group { group, news, .. } = what
-                && adds_user(news, &self.owner)
+                && adds_user(news, &self.features.owner)
             {
-                effects.push(leave_envelope(group, &self.owner));
+                effects.push(leave_envelope(group, &self.features.owner));
             }
             return;
         }
         match what {
             EntryKind::GroupMessage { group, mid, from, device, seq, at, content } => {
-                let has_no_receipt =
-                    now.level >= privacy::LEVEL && self.hides_delivery(from, what.is_silent());
+                let has_no_receipt = now.level >= privacy::LEVEL
+                    && self.features.hides_delivery(from, what.is_silent());
                 let Some(known) = self.memberships.get_mut(group) else { return };
-                match cid.filter(|_| *from == self.owner) {
+                match cid.filter(|_| *from == self.features.owner) {
                     Some(cid) => {
                         known.receive_own(*seq);
                         let conv = Conversation::Group(group.clone());
@@ -63,7 +63,8 @@ impl Mailbox {
             }
             EntryKind::Referred { group, seq, count } => {
                 // A reference names no sender, so it can be from a stranger.
-                let has_no_receipt = now.level >= privacy::LEVEL && self.hides_from_strangers();
+                let has_no_receipt =
+                    now.level >= privacy::LEVEL && self.features.hides_from_strangers();
                 let Some(known) = self.memberships.get_mut(group) else { return };
                 let (seq, count) = (*seq, (*count).clamp(1, REFERENCES_MAX));
                 if has_no_receipt {
@@ -74,7 +75,8 @@ impl Mailbox {
                 self.record(EntryKind::Referred { group, seq, count }, now, effects);
             }
             EntryKind::Group { group, seq, by, news, .. } => {
-                let concerns_owner = self.memberships.follow(&self.owner, group, *seq, by, news);
+                let concerns_owner =
+                    self.memberships.follow(&self.features.owner, group, *seq, by, news);
                 if concerns_owner {
                     self.record(what.clone(), now, effects);
                 }
@@ -191,7 +193,9 @@ impl Mailbox {
 
     fn change(&mut self, by: UserId, news: News, now: Now, effects: &mut Vec<Effect>) {
         let (seq, at) = (Seq(self.log.head().next().0), now.time_after(self.log.newest_at()));
-        let (Some(held), Some(group)) = (&mut self.group, self.owner.group()) else { return };
+        let (Some(held), Some(group)) = (&mut self.group, self.features.owner.group()) else {
+            return;
+        };
         let news = Arc::new(news);
         held.before(&news, seq);
         let what = EntryKind::Group { group, seq, at, by: by.clone(), news: Arc::clone(&news) };
@@ -249,7 +253,9 @@ impl Mailbox {
     }
 
     fn send_group_receipts(&mut self, effects: &mut Vec<Effect>) {
-        let (Some(held), Some(group)) = (&mut self.group, self.owner.group()) else { return };
+        let (Some(held), Some(group)) = (&mut self.group, self.features.owner.group()) else {
+            return;
+        };
         let ledger = &self.ledger;
         let posts = |after: Seq, to: Seq| {
             let rows = ledger.between(Number(after.0), Number(to.0));

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use super::conversation_index::{ChatListRow, Part};
 use super::log::ReadResult;
-use super::receipts::Marks;
 use super::rules::Mailbox;
+use crate::features::contacts::Marks;
 use crate::ids::{Conversation, Number, Timestamp};
 use crate::message::history::{ConversationSummary, HistoryFilter};
 
@@ -92,7 +92,7 @@ impl Mailbox {
 
     /// Returns the owner's conversation with themselves.
     fn mirror(&self) -> Conversation {
-        Conversation::User(self.owner.clone())
+        Conversation::User(self.features.owner.clone())
     }
 
     /// Returns an entry that arrived before `moment`, as did all entries before it.
@@ -142,7 +142,7 @@ impl Mailbox {
     /// conversation. In a group this includes the owner's own messages and group changes.
     fn behind(&self, conv: &Conversation) -> u64 {
         // The owner has written the notes to themselves, so none is unread.
-        if matches!(conv, Conversation::User(user) if *user == self.owner) {
+        if matches!(conv, Conversation::User(user) if *user == self.features.owner) {
             return 0;
         }
         let Marks { received, had, .. } = self.marks(conv);

@@ -12,7 +12,7 @@ use std::sync::LazyLock;
 
 use hashbrown::HashTable;
 
-use super::lazy_box::{Empty, LazyBox};
+use crate::lazy_box::{Empty, LazyBox};
 
 static SEED: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 

@@ -12,11 +12,11 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-use super::checkpoint::TrackedQueue;
 use super::erasure::PurgeSchedule;
-use super::lazy_box::LazyBox;
 use crate::ids::{Number, Timestamp};
+use crate::lazy_box::LazyBox;
 use crate::message::Entry;
+use crate::tracked_queue::TrackedQueue;
 
 /// A run of consecutive entries, stored on disk under one key. Changes only when messages in it are
 /// erased (`erasure::purge`).

@@ -43,41 +43,34 @@ use ractor::{Actor, ActorProcessingErr, ActorRef, MessagingErr};
 use crate::clock;
 use crate::ids::UserId;
 
+mod accessors;
 mod backlog_size;
-pub mod change;
 pub mod checkpoint;
 pub mod cids;
 pub mod conversation_index;
 pub mod dedup_ledger;
-pub mod devices;
-mod dispatch;
 pub mod erasure;
 mod expiry;
 pub mod groups;
 pub mod history;
 mod indexed_queue;
-pub mod key_directory;
-mod lazy_box;
 pub mod log;
-mod logins;
 mod paged_queue;
-mod password;
-pub mod peer_counters;
-mod push_subscriptions;
 mod queries;
+mod readers;
 mod receipts;
-pub mod reports;
 pub mod rules;
 pub mod send_queue;
 pub mod shares;
-mod sign_in;
 #[cfg(test)]
 mod tests;
 mod time_index;
-mod uploaders;
-mod user_settings;
 
 use send_queue::{Input, Output, SendQueue};
+
+pub use crate::features::{
+    change, contacts as peer_counters, devices, keys as key_directory, reports,
+};
 
 /// Time without input after which the shard worker is told that the actor may stop.
 pub const IDLE: Duration = Duration::from_secs(30);

@@ -1,16 +1,16 @@
 //! Mailbox queries: read-only access to the state of a mailbox.
 
 use super::cids::Cids;
-use super::devices::Device;
-use super::key_directory::KeyDirectory;
 use super::log::Log;
-use super::peer_counters::Peer;
-use super::reports::Reports;
 use super::rules::Mailbox;
 use super::shares::Shares;
-use super::sign_in::SignIn;
-use super::uploaders::UploaderTable;
-use super::user_settings::UserSettings;
+use crate::features::contacts::Peer;
+use crate::features::devices::Device;
+use crate::features::keys::KeyDirectory;
+use crate::features::reports::Reports;
+use crate::features::settings::UserSettings;
+use crate::features::sign_in::SignIn;
+use crate::features::uploaders::UploaderTable;
 use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, UserId};
 use crate::message::access::Access;
 use crate::message::{DeviceInfo, Position, Resume, Resumed, Send};
@@ -51,77 +51,16 @@ impl Mailbox {
         &self.cids
     }
 
-    /// Returns the position in the log from which delivery to a device continues.
-    #[must_use]
-    pub fn position(&self, device: &DeviceId, start: Start) -> Position {
-        let (low, head) = (self.log.low(), self.log.head());
-        let acked = self.device(device).map_or(low, |d| d.acked);
-        let (from, resumed) = match start {
-            Start::Device => (acked.max(low), Resumed::NotAsked),
-            Start::Resume(Resume { epoch, n }) | Start::Continue(Resume { epoch, n }) => {
-                if epoch != self.epoch || n > head {
-                    (low, Resumed::UnknownEpoch)
-                } else if n < low {
-                    (low, Resumed::Trimmed)
-                } else {
-                    (n, Resumed::Yes)
-                }
-            }
-        };
-        Position { epoch: self.epoch, from, head, resumed }
-    }
-
-    /// Returns a device by its name.
-    #[must_use]
-    pub fn device(&self, device: &DeviceId) -> Option<&Device> {
-        self.devices.get(device)
-    }
-
-    /// Returns all devices, with the times of their last stored activity.
-    #[must_use]
-    pub fn devices(&self) -> Vec<DeviceInfo> {
-        let info = |d: &Device| DeviceInfo {
-            device: d.id.clone(),
-            last_seen: d.seen,
-            acked: d.acked,
-            label: self.access().label(&d.id).map(Into::into),
-            connected: false,
-        };
-        self.devices.iter().map(info).collect()
-    }
-
-    /// Returns whether a device may lack a message that causes a push notification.
-    #[must_use]
-    pub fn may_be_unacknowledged(&self) -> bool {
-        /// Maximum number of entries examined.
-        const EXAMINED_MAX: u64 = 64;
-        let head = self.log.head();
-        let slowest = self.devices.slowest().filter(|acked| *acked < head);
-        slowest.is_some_and(|n| head.0 - n.0 > EXAMINED_MAX || !self.theirs(n, head).is_empty())
-    }
-
     /// Returns the epoch of the log. Entry numbers are valid only within one epoch.
     #[must_use]
     pub const fn epoch(&self) -> Epoch {
         self.epoch
     }
 
-    /// Returns the password hash, or `None` for users without a password.
-    #[must_use]
-    pub fn password(&self) -> Option<&str> {
-        self.password.hash()
-    }
-
     /// Returns the log.
     #[must_use]
     pub const fn log(&self) -> &Log {
         &self.log
-    }
-
-    /// Returns the message counters between the owner and another user.
-    #[must_use]
-    pub fn peer(&self, user: &UserId) -> Peer {
-        self.peers.get(user).copied().unwrap_or_default()
     }
 
     /// Returns whether a report that the owner has read a conversation up to `seq` would change
@@ -138,20 +77,13 @@ impl Mailbox {
             + self.cids.weight()
             + self.conversations.weight()
             + self.erasures.weight()
-            + self.peers.weight()
             + self.arrived.weight()
             + self.settled.weight()
             + self.backlog.weight()
             + self.shares.used_weight(Shares::weight)
             + self.memberships.weight()
             + self.group.as_ref().map_or(0, |group| group.weight())
-            + self.user_settings.used_weight(UserSettings::weight)
-            + self.access.used_weight(Access::weight)
-            + self.subscriptions.weight()
-            + self.uploaders.used_weight(UploaderTable::weight)
-            + self.reports.used_weight(Reports::weight)
-            + self.keys.used_weight(KeyDirectory::weight)
-            + self.sign_in.used_weight(SignIn::weight)
+            + self.features.weight()
     }
 
     /// Returns the number of entries that no device has acknowledged.

@@ -13,31 +13,13 @@
 use std::collections::BTreeMap;
 
 use super::groups::Membership;
-use super::peer_counters::Peer;
 use super::rules::{Effect, Mailbox, Now};
-use crate::group::Watermarks;
+use crate::features::contacts::{Marks, Peer};
+use crate::features::groups::Watermarks;
 use crate::ids::{Conversation, DeviceId, Number, Seq, UserId};
 use crate::message::EntryKind;
 use crate::message::privacy::{self, BlockList};
 use crate::packet::EnvelopeKind;
-
-/// Progress of the messages in one conversation.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Marks {
-    /// Newest message that has arrived in this mailbox.
-    pub(super) received: Seq,
-    /// Messages of other users that were delivered to the owner and read.
-    pub(super) had: Watermarks,
-    /// Messages of the owner that were delivered to and read by all other participants.
-    pub(super) sent: Watermarks,
-}
-
-impl Marks {
-    /// Returns whether the owner has read the messages up to `seq`.
-    pub(super) fn has_read(self, seq: Seq) -> bool {
-        seq.min(self.received) <= self.had.read
-    }
-}
 
 impl Mailbox {
     /// Records that a device is active and has all entries up to `n`. The acknowledged number never
@@ -50,7 +32,7 @@ impl Mailbox {
         effects: &mut Vec<Effect>,
     ) {
         let n = n.min(self.log.head());
-        if self.devices.acknowledge(device, n, now) {
+        if self.features.devices.acknowledge(device, n, now) {
             self.deliver(n, now.level, effects);
             self.settle(now);
         }
@@ -66,7 +48,7 @@ impl Mailbox {
         effects: &mut Vec<Effect>,
     ) {
         let read = self.read(&conv, seq, now.level, effects);
-        let others = self.devices.iter().any(|other| other.id != device);
+        let others = self.features.devices.iter().any(|other| other.id != device);
         if let Some(seq) = read.filter(|_| others) {
             self.record(EntryKind::Read { conv, seq, device }, now, effects);
         }
@@ -83,13 +65,13 @@ impl Mailbox {
     ) -> Option<Seq> {
         let before = self.marks(conv).had;
         let had = match conv {
-            Conversation::User(from) => self.peers.read(from, seq)?,
+            Conversation::User(from) => self.features.peers.read(from, seq)?,
             Conversation::Group(group) => self.memberships.get_mut(group)?.read(seq)?,
         };
         let is_hidden =
-            matches!(conv, Conversation::User(from) if self.hides_delivery(from, false));
+            matches!(conv, Conversation::User(from) if self.features.hides_delivery(from, false));
         let tells_delivery = had.delivered > before.delivered && !is_hidden;
-        if !self.user_settings.options.hides_reading || tells_delivery {
+        if !self.features.settings.options.hides_reading || tells_delivery {
             effects.extend(self.receipt_for(conv.owner(), had, level));
         }
         Some(had.read)
@@ -105,7 +87,9 @@ impl Mailbox {
         effects: &mut Vec<Effect>,
     ) {
         let (by, sent) = match &conv {
-            Conversation::User(user) => (Some(user.clone()), self.peers.apply_receipt(user, new)),
+            Conversation::User(user) => {
+                (Some(user.clone()), self.features.peers.apply_receipt(user, new))
+            }
             Conversation::Group(group) => {
                 (None, self.memberships.get_mut(group).and_then(|known| known.apply_receipt(new)))
             }
@@ -118,7 +102,7 @@ impl Mailbox {
     /// Returns the progress of a conversation. An unknown conversation is at 0.
     pub(super) fn marks(&self, conv: &Conversation) -> Marks {
         let marks = match conv {
-            Conversation::User(user) => self.peers.get(user).map(Peer::marks),
+            Conversation::User(user) => self.features.peers.get(user).map(Peer::marks),
             Conversation::Group(group) => self.memberships.get(group).map(Membership::marks),
         };
         marks.unwrap_or_default()
@@ -135,8 +119,8 @@ impl Mailbox {
         }
         for (from, seq) in newest {
             let is_silent = self.peer(from).has_only_silent_waiting();
-            let is_told = level < privacy::LEVEL || !self.hides_delivery(from, is_silent);
-            if let Some(had) = self.peers.deliver(from, seq).filter(|_| is_told) {
+            let is_told = level < privacy::LEVEL || !self.features.hides_delivery(from, is_silent);
+            if let Some(had) = self.features.peers.deliver(from, seq).filter(|_| is_told) {
                 effects.extend(self.receipt_for(from.clone(), had, level));
             }
         }
@@ -149,20 +133,20 @@ impl Mailbox {
 
     /// Returns the receipt that a sender or a group may get.
     fn receipt_for(&self, to: UserId, had: Watermarks, level: u8) -> Option<Effect> {
-        let had = shown(had, self.user_settings.options);
+        let had = shown(had, self.features.settings.options);
         if level >= privacy::LEVEL {
             if self.blocks(&to) {
                 return None;
             }
             if !to.is_user()
-                && let Some(blocked) = BlockList::new(&self.user_settings.blocked)
+                && let Some(blocked) = BlockList::new(&self.features.settings.blocked)
             {
-                let (by, Watermarks { delivered, read }) = (self.owner.clone(), had);
+                let (by, Watermarks { delivered, read }) = (self.features.owner.clone(), had);
                 let what = EnvelopeKind::RestrictedReceipt { by, delivered, read, blocked };
                 return Some(Effect::envelope(to, what));
             }
         }
-        Some(receipt(to, &self.owner, had))
+        Some(receipt(to, &self.features.owner, had))
     }
 }
 

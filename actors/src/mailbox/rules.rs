@@ -13,77 +13,33 @@ use super::backlog_size::BacklogSize;
 use super::cids::Cids;
 use super::conversation_index::ConversationIndex;
 use super::dedup_ledger::{Ledger, Row};
-use super::devices::Devices;
 use super::erasure::ErasedIds;
 use super::groups::Memberships;
-use super::key_directory::KeyDirectory;
-use super::lazy_box::LazyBox;
 use super::log::Log;
-use super::password::Password;
-use super::peer_counters::Peers;
-use super::push_subscriptions::Subscriptions;
-use super::reports::Reports;
 use super::shares::{Shares, Usage};
-use super::sign_in::SignIn;
 use super::time_index::TimeIndex;
-use super::uploaders::UploaderTable;
-use super::user_settings::UserSettings;
-use crate::group::{Group, Roster, Watermarks};
+use crate::features::change::{Change, Outcome};
+use crate::features::contacts::Peers;
+use crate::features::devices::Devices;
+use crate::features::groups::{Group, Roster, Watermarks};
+use crate::features::keys::KeyDirectory;
+pub use crate::features::password::ISSUER_MARK;
+use crate::features::password::Password;
+use crate::features::push::Subscriptions;
+use crate::features::reports::Reports;
+use crate::features::settings::UserSettings;
+use crate::features::sign_in::SignIn;
+use crate::features::uploaders::UploaderTable;
+use crate::features::{Events, Features};
+pub use crate::features::{Now, Policy};
 use crate::ids::{Cid, Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
+use crate::lazy_box::LazyBox;
 use crate::message::access::Access;
 use crate::message::group::Call;
 use crate::message::people::AccountPart;
 use crate::message::{Accepted, CidUse, Entry, EntryKind, Refusal, Send};
 use crate::mutant::{Mutant, is_planted};
 use crate::packet::{Envelope, EnvelopeKind};
-
-/// Beginning of the text that marks the owner of a mailbox as a user of an external issuer. It is
-/// stored in place of a password hash.
-pub const ISSUER_MARK: &str = "$issuer$";
-
-/// Retention times. Part of the shard's replicated state, so that all replicas agree.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Policy {
-    /// Time after which an undelivered message expires, a `cid` is forgotten, and an inactive
-    /// device is removed.
-    pub expiry: Duration,
-    /// Time for which an entry is kept after every device has acknowledged it.
-    pub history: Duration,
-}
-
-impl Default for Policy {
-    fn default() -> Self {
-        const DAY: Duration = Duration::from_secs(86_400);
-        Self { expiry: 30 * DAY, history: 30 * DAY }
-    }
-}
-
-/// Clocks and settings with which a command is applied. They are the same on every replica.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Now {
-    /// Level of the shard. Rules that have changed depend on it.
-    pub level: u8,
-    /// Wall clock of the shard's leaders. Used for displayed times.
-    pub wall: Timestamp,
-    /// Cautious clock, never later than `wall`. Used to decide deletions (`shard::expiry_clock`).
-    pub cautious: Timestamp,
-    /// Retention times.
-    pub policy: Policy,
-    /// Number of members from which a group counts as large. Messages to a large group are stored
-    /// only in the group's own log. The value must be the same on all nodes.
-    pub large: usize,
-}
-
-impl Now {
-    /// Returns the time of new data. `newest` is the time of the newest data before it.
-    ///
-    /// Times of level 1 never decrease. From level 2 on they follow a clock that was ahead and is
-    /// set right. Only the numbers `n` and `seq` tell the order.
-    #[must_use]
-    pub(super) fn time_after(&self, newest: Timestamp) -> Timestamp {
-        if self.level < 2 { self.wall.max(newest) } else { self.wall }
-    }
-}
 
 /// Default number of members from which a group counts as large.
 ///
@@ -120,6 +76,24 @@ impl Effect {
     }
 }
 
+impl Events for Vec<Effect> {
+    fn device_gone(&mut self, device: DeviceId) {
+        self.push(Effect::DeviceGone(device));
+    }
+
+    fn revoked(&mut self, access: &Access) {
+        self.push(Effect::Revoked(Box::new(access.clone())));
+    }
+
+    fn changed(&mut self, part: AccountPart) {
+        self.push(Effect::Changed(part));
+    }
+
+    fn visibility(&mut self, user: Option<UserId>) {
+        self.push(Effect::Visibility(user));
+    }
+}
+
 /// The next entry of a group, and the members to tell about it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fanout {
@@ -133,18 +107,13 @@ pub struct Fanout {
     pub refers: bool,
 }
 
-/// A user's mailbox: the log, the devices that read it, and the indexes for deduplication and
-/// history.
+/// Mailbox: a first-in-first-out queue of entries, with the indexes for deduplication and history.
 ///
 /// Each part keeps its own invariants. The methods of `Mailbox` combine the parts and report the
 /// effects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mailbox {
-    pub(super) owner: UserId,
     pub(super) epoch: Epoch,
-    pub(super) password: Password,
-    pub(super) devices: Devices,
-    pub(super) peers: Peers,
     /// Newest entry that at least one device has acknowledged, together with all entries before it.
     pub(super) delivered: Number,
     /// Size of the entries after `delivered`, below level 3.
@@ -168,19 +137,8 @@ pub struct Mailbox {
     pub(super) erasures: ErasedIds,
     /// Whether the account was erased.
     pub(super) erased: bool,
-    /// The owner's profile, block list and privacy settings.
-    pub(super) user_settings: LazyBox<UserSettings>,
-    /// The owner's logins and revoked tokens.
-    pub(super) access: LazyBox<Access>,
-    pub(super) subscriptions: Subscriptions,
-    /// Uploaders of files, if the owner is such a table.
-    pub(super) uploaders: LazyBox<UploaderTable>,
-    /// Device chain and key packages, if the owner is a key directory.
-    pub(super) keys: LazyBox<KeyDirectory>,
-    /// Reports to the operator, if the owner is a mailbox of reports.
-    pub(super) reports: LazyBox<Reports>,
-    /// The owner's passkeys, reset link and invitations.
-    pub(super) sign_in: LazyBox<SignIn>,
+    /// The owner, and all data beside the queue.
+    pub(crate) features: Features,
 }
 
 impl Mailbox {
@@ -188,11 +146,7 @@ impl Mailbox {
     #[must_use]
     pub fn new(owner: UserId, epoch: Epoch) -> Self {
         Self {
-            owner,
             epoch,
-            password: Password::default(),
-            devices: Devices::default(),
-            peers: Peers::default(),
             delivered: Number(0),
             backlog: BacklogSize::default(),
             shares: LazyBox::default(),
@@ -206,26 +160,55 @@ impl Mailbox {
             conversations: LazyBox::default(),
             erasures: ErasedIds::default(),
             erased: false,
-            user_settings: LazyBox::default(),
-            access: LazyBox::default(),
-            subscriptions: Subscriptions::default(),
-            uploaders: LazyBox::default(),
-            keys: LazyBox::default(),
-            reports: LazyBox::default(),
-            sign_in: LazyBox::default(),
+            features: Features::new(owner),
         }
     }
 
     /// Begins a new epoch. Clients then load the log again. Only for a mailbox that is not in use.
     pub(crate) fn renew(&mut self, epoch: Epoch, restored: Timestamp) {
         self.epoch = epoch;
-        self.access.skip_lost(restored);
-        if let Some(sign_in) = self.sign_in.used() {
-            sign_in.end_links();
+        self.features.renew(restored);
+    }
+
+    /// Applies a change. `shards` is the number of shards of the cluster.
+    pub fn apply(
+        &mut self,
+        change: Change,
+        shards: u16,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) -> Result<Outcome, Refusal> {
+        match change {
+            Change::Append { mid, send } => {
+                return self.append(*send, mid, now, effects).map(Outcome::Accepted);
+            }
+            Change::Acknowledge { device, n } => self.acknowledge(&device, n, now, effects),
+            Change::Read { conv, seq } => drop(self.read(&conv, seq, now.level, effects)),
+            Change::ReadOn { device, conv, seq } => self.read_on(device, conv, seq, now, effects),
+            Change::Expire => self.expire(now, effects),
+            Change::Group { by, call, .. } => {
+                self.apply_group_call(&by, &call, shards, now, effects)?
+            }
+            Change::EraseMessage { by, mid, since, place } => {
+                self.erase_message(&by, mid, since, place, now, effects)?;
+            }
+            Change::EndMessages(ended) => self.end_messages(ended, now, effects),
+            Change::Connect { device, .. } => {
+                let is_new = self.device(&device).is_none();
+                self.ensure_device(&device, now)?;
+                effects.extend(is_new.then_some(Effect::DeviceNew(device)));
+            }
+            Change::LogIn { device, grant, .. } => {
+                let is_new = self.device(&device).is_none();
+                self.log_in(&device, &grant, now, effects)?;
+                effects.extend(is_new.then_some(Effect::DeviceNew(device)));
+            }
+            Change::RemoveDevice(device) => self.remove_device(&device, now, effects)?,
+            Change::LogOutDevice { device, by } => self.log_out_device(device, by, now, effects)?,
+            Change::Erase => self.erase(now.level, effects),
+            change => self.features.apply(change, now, effects)?,
         }
-        if let Some(keys) = self.keys.used() {
-            keys.forget_single();
-        }
+        Ok(Outcome::Done)
     }
 
     /// Stores a message. A repeated `(sender, cid)` gets the first answer again and is not stored
@@ -254,7 +237,7 @@ impl Mailbox {
         if self.blocks(&send.from) {
             return Err(Refusal::Blocked);
         }
-        let seq = self.peers.count_received(&send.from, &send.content.kind, now.level);
+        let seq = self.features.peers.count_received(&send.from, &send.content.kind, now.level);
         let at = now.time_after(self.log.newest_at());
         let n = self.log.head().next();
         self.ledger.push(Row {
@@ -276,7 +259,7 @@ impl Mailbox {
         self.record(what, now, effects);
         let copy = EnvelopeKind::Sent {
             mid,
-            conv: Conversation::User(self.owner.clone()),
+            conv: Conversation::User(self.features.owner.clone()),
             seq,
             at,
             cid: send.cid,
@@ -296,9 +279,9 @@ impl Mailbox {
         match enclosed {
             EnvelopeKind::Sent { mid, conv, seq, at, cid, device, content } => {
                 if let Conversation::User(user) = &conv
-                    && self.peers.count_sent(user, seq, &content.kind, now.level)
+                    && self.features.peers.count_sent(user, seq, &content.kind, now.level)
                 {
-                    self.first_wrote_to(user, effects);
+                    self.features.first_wrote_to(user, effects);
                 }
                 let cid_use = CidUse::new(&cid, &conv, &content);
                 let copy = EntryKind::Sent { mid, conv, seq, at, cid, device, content };
@@ -356,7 +339,7 @@ impl Mailbox {
         self.hide_erased(std::slice::from_mut(&mut entry));
         let last = entry.last();
         self.arrived.mark(at, last, now.policy.expiry);
-        let is_silent = self.mutes(&entry.what, now.level);
+        let is_silent = self.features.mutes(&entry.what, now.level);
         self.conversations.push(&entry, newest_at, is_silent);
         effects.push(Effect::Logged(entry.clone()));
         self.log.push(entry);
@@ -385,10 +368,10 @@ impl Mailbox {
             Some(group) => group.check(Seq(head.0)),
             None => self.conversations.check(low, head),
         }
-        self.devices.check(self.delivered.max(low));
-        for device in self.subscriptions.devices() {
+        self.features.devices.check(self.delivered.max(low));
+        for device in self.features.subscriptions.devices() {
             assert!(self.device(device).is_some(), "a subscription belongs to a device");
         }
-        self.peers.check();
+        self.features.peers.check();
     }
 }

@@ -16,8 +16,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::change::{Change, Outcome};
 use super::shares::{InFlight, Proposal, Room};
+use crate::features::change::{Change, Outcome};
 use crate::ids::{Conversation, DeviceId, MessageId, Number, Seq, SessionId, UserId};
 use crate::message::{Refusal, Send};
 use crate::packet::{ShardEvent, StreamPosition};

@@ -5,16 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::checkpoint::{self, CheckpointIndex, Loader};
-use super::devices::DEVICES_MAX;
 use super::log::ReadResult;
 use super::rules::{Effect, Mailbox, Now, Policy};
-use crate::ids::{Cid, Conversation, DeviceId, Epoch, Kind, MessageId, Number, Seq};
-use crate::ids::{ShardId, Timestamp, UserId};
+use crate::features::devices::DEVICES_MAX;
+use crate::ids::{
+    Cid, Conversation, DeviceId, Epoch, Kind, MessageId, Number, Seq, ShardId, Timestamp, UserId,
+};
 use crate::level::{NEWEST, OLDEST};
-use crate::message::{Accepted, Content, Entry, Extra, Position};
-use crate::message::{EntryKind, Refusal, Resume, Resumed, Send};
+use crate::message::{
+    Accepted, Content, Entry, EntryKind, Extra, Position, Refusal, Resume, Resumed, Send,
+};
 use crate::packet::{Envelope, EnvelopeKind, Start};
 use crate::shard::state::{Batch, Command, State};
+use cids::{copied, used};
 
 mod account;
 mod cids;
@@ -22,7 +25,6 @@ mod clocks;
 mod model;
 mod read_reports;
 mod stored_form;
-use cids::{copied, used};
 
 const DAY: Duration = Duration::from_secs(86_400);
 const CREATED_AT: Timestamp = Timestamp(1_000_000);
@@ -432,8 +434,8 @@ mod actor {
     use super::super::send_queue::{Input, NO_TICKET, Output};
     use super::super::{Arguments, Mailbox, Msg, Port};
     use super::{device, user};
+    use crate::features::change::Change;
     use crate::ids::{Number, UserId};
-    use crate::mailbox::change::Change;
 
     struct RecordingPort(Mutex<Vec<Output>>, tokio::sync::Notify);
 

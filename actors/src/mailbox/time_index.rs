@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::checkpoint::TrackedQueue;
 use crate::ids::{Number, Timestamp};
+use crate::tracked_queue::TrackedQueue;
 
 /// Marks per time span. Sets the precision of expiry and history limits.
 pub(super) const MARKS_PER_SPAN: u32 = 120;

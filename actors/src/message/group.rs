@@ -127,7 +127,12 @@ impl Call {
             Self::Enter { .. } | Self::Admit { .. } | Self::Appoint | Self::Expel | Self::Close => {
                 3
             }
-            _ => 1,
+            Self::Create { .. }
+            | Self::Update { .. }
+            | Self::Add(_)
+            | Self::Remove(_)
+            | Self::Leave
+            | Self::Role { .. } => 1,
         }
     }
 

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Entry, EntryKind};
-use crate::ids::{Conversation, MessageId, Number, Seq, Timestamp, UserId};
+use crate::ids::{Conversation, Epoch, MessageId, Number, Seq, Timestamp, UserId};
 
 /// Maximum number of conversations or messages in one answer.
 pub const LIMIT_MAX: u16 = 200;
@@ -51,6 +51,41 @@ pub struct ConversationSummary {
     pub sent_read: Seq,
     /// Title, for a group.
     pub title: Option<Box<str>>,
+}
+
+/// Page of the chat list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConversationPage {
+    /// The conversations, newest first.
+    pub conversations: Vec<ConversationSummary>,
+    /// Epoch of the log.
+    pub epoch: Epoch,
+    /// Newest entry of the log at the time of the reply.
+    pub head: Number,
+    /// Value of `before` for the next page. `None` on the last page.
+    pub more: Option<Number>,
+}
+
+/// Result of a search for stored messages.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct HistoryPage {
+    /// The messages, oldest first.
+    pub entries: Vec<Entry>,
+    /// Newest entry of the log at the start of the search.
+    pub head: Number,
+    /// Whether more messages may match beyond these.
+    pub more: bool,
+    /// Last entry examined, if the search ran out of time before it found enough messages.
+    pub searched: Option<Number>,
+}
+
+impl HistoryPage {
+    /// Returns the entry from which the search continues. `None` on the last page.
+    #[must_use]
+    pub fn next(&self, is_forward: bool) -> Option<Number> {
+        let edge = if is_forward { self.entries.last() } else { self.entries.first() };
+        self.searched.or(edge.filter(|_| self.more).map(|entry| entry.n))
+    }
 }
 
 impl HistoryFilter {

@@ -1,7 +1,8 @@
-//! Questions: requests to a shard leader that have exactly one answer.
+//! Questions: the table of all typed requests, with their encoding and that of their replies.
 
 use serde::{Deserialize, Serialize};
 
+use super::wire::{Handler, Reply, Wire, questions};
 use super::{GroupClaim, MessageClaim, Presence, Reserved, Signal, backup};
 use crate::directory;
 use crate::ids::{DeviceId, Epoch, GroupId, MessageId, NodeId, Number, SessionId, UserId};
@@ -14,198 +15,105 @@ use crate::message::{
 };
 use crate::register::{self, Register};
 
-/// Request to the leader of a mailbox's shard, with exactly one answer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Question {
-    /// List the user's devices.
-    Devices,
-    /// Remove a device and revoke its tokens.
-    RemoveDevice {
-        /// The device.
-        device: DeviceId,
-        /// Login of the request. It stays valid, except on this device.
-        by: Option<LoginId>,
-    },
-    /// Create an account with this password hash (PHC string).
-    Register(Box<str>),
-    /// Get the account's password hash.
-    Credentials,
-    /// List the user's connected sockets. For operators.
-    Sessions,
-    /// Check which of these `cid`s the user has already used for a different message.
-    Cids {
-        /// The `cid`s, with the messages for which they are intended.
-        uses: Vec<CidUse>,
-        /// Whether the answer should also list all `cid`s in use.
-        all: bool,
-    },
-    /// List the user's groups.
-    Groups,
-    /// To a group: apply a command.
-    Group {
-        /// User who sends the command.
-        by: UserId,
-        /// The command.
-        call: Box<group::Call>,
-    },
-    /// To a group: get its description and its members.
-    GroupInfo {
-        /// User who asks.
-        by: UserId,
-    },
-    /// To a group: get each member's progress.
-    Progress {
-        /// User who asks.
-        by: UserId,
-    },
-    /// List the user's conversations, newest first.
-    Conversations {
-        /// Only conversations whose newest entry is before this one.
-        before: Option<Number>,
-        /// Maximum number of conversations.
-        limit: u16,
-    },
-    /// Search the user's stored messages.
-    History(Box<HistoryFilter>),
-    /// To a group: search the messages since a member joined. Entries are numbered by `seq`.
-    GroupLog {
-        /// User who asks.
-        by: UserId,
-        /// Filter for the messages.
-        wanted: Box<HistoryFilter>,
-    },
-    /// Get the user's presence.
-    Presence {
-        /// User who asks.
-        by: UserId,
-    },
-    /// Create the mailbox if it does not exist. Needed for users who authenticate through another
-    /// token issuer.
-    Open,
-    /// Replace a password hash with another (both PHC strings). Refused with `Conflict` if the
-    /// current hash is not `old`.
-    Password {
-        /// The hash that was verified. Empty for a user without a password.
-        old: Box<str>,
-        /// The new hash.
-        new: Box<str>,
-        /// Tokens to revoke.
-        revocation: Option<Revocation>,
-    },
-    /// Erase the account.
-    Erase,
-    /// Change the user's settings. Answered by the changed settings or profile, otherwise by
-    /// `Done`.
-    People(people::Call),
-    /// List the blocked users.
-    Blocked,
-    /// Get the privacy settings.
-    Settings,
-    /// Get the user's profile.
-    Profile {
-        /// User who asks.
-        by: UserId,
-    },
-    /// Check whether the copy of a message that the user has sent has arrived. Refused with
-    /// `NotFound` if not.
-    Copied(CidUse),
-    /// Get the user's logins and revoked tokens.
-    Access,
-    /// Register the device of a new token.
-    LogIn {
-        /// The device.
-        device: DeviceId,
-        /// The token.
-        grant: Box<Grant>,
-    },
-    /// Revoke tokens of the user, or lock the account.
-    Revoke(Revocation),
-    /// To a shard: list its users in alphabetical order. For operators.
-    Users {
-        /// User after whom the list begins. `None` for the first page.
-        after: Option<UserId>,
-        /// Maximum number of users.
-        limit: u16,
-    },
-    /// Erase a message for everyone. To the mailbox that has accepted it: the recipient's or the
-    /// group's. Since level 2.
-    EraseMessage {
-        /// User who asks.
-        by: UserId,
-        /// The message.
-        mid: MessageId,
-    },
-    /// Check whether the user's copy of a message is erased. Refused with `NotFound` if not. Since
-    /// level 2.
-    IsErased(MessageId),
-    /// Replace the push subscription of a device. Since level 2.
-    Subscribe {
-        /// The device.
-        device: DeviceId,
-        /// JSON text of the browser. `None` ends the subscription.
-        subscription: Option<Box<str>>,
-    },
-    /// End a push subscription that its push service does not know. Since level 2.
-    EndSubscription(Box<str>),
-    /// Pass a signal to the user's connected devices. Since level 2.
-    Signal(Box<Signal>),
-    /// To a key directory: change it. Answered by the taken packages, otherwise by `Done`. Since
-    /// level 2.
-    Keys(keys::Call),
-    /// To a key directory: get the device chain.
-    DeviceChain,
-    /// To a key directory: get the number of single-use packages that a device has left.
-    KeysLeft(DeviceId),
-    /// To a key directory: get the packages that a request has taken. Only for the leader itself.
-    KeysTaken(u128),
-    /// To `map::SHARD`: replace the cluster map by its next version. Refused with `Conflict` if
-    /// that version exists with another content. Since level 2.
-    ChangeMap(Box<ClusterMap>),
-    /// One step of a backup of the shard.
-    Backup(Box<backup::Request>),
-    /// Get credentials or links. Since level 3.
-    SignIn(sign_in::Query),
-    /// Change credentials or links. Since level 3.
-    ChangeSignIn(Box<sign_in::Call>),
-    /// Search, read or change the directory of accounts. Since level 3.
-    Directory(directory::Request),
-    /// To a table of uploaders: read or change it. Since level 3.
-    Uploaders(uploaders::Request),
-    /// To `register::SHARD`: read the register with this key. Since level 3.
-    GetRegister(Box<str>),
-    /// To `register::SHARD`: write a register. Refused with `Conflict` if it has another version
-    /// than the expected one. Since level 3.
-    SetRegister(Box<register::Write>),
-    /// Check `cid`s like `Cids`, and reserve storage for their messages. Since level 3.
-    Reserve {
-        /// The messages, in the order in which they will be sent.
-        claims: Vec<MessageClaim>,
-        /// Whether the answer should also list all `cid`s in use.
-        all: bool,
-    },
-    /// Reserve storage for the user's command to a group. Since level 3.
-    ReserveForGroup(Box<GroupClaim>),
-    /// Check whether the user can be added to a group. Answered by `Done`. Since level 3.
-    MayAdd {
-        /// User who adds.
-        by: UserId,
-    },
-    /// Read reports, or groups as an operator. Since level 3.
-    Moderation(moderation::Query),
-    /// To a mailbox of reports: change them. Since level 3.
-    Report(Box<moderation::Call>),
-    /// Select the users whose messages to this user are message requests. Since level 3.
-    Strangers(Vec<UserId>),
-    /// List a page of the user's contacts after this name. Since level 3.
-    Contacts(Option<UserId>),
-    /// Read spare keys and backups of users. Since level 3.
-    Recovery(recovery::Query),
-}
-
-impl From<directory::Change> for Question {
-    fn from(change: directory::Change) -> Self {
-        Self::Directory(directory::Request::Change(change))
-    }
+// Each row has a variant of `Question`, and the requests that it carries, with their modules.
+// `-> Name` is the variant of `Answer` for the reply. Without it, the reply's type implements `Reply`.
+// The position of a row is its encoding, so new rows go to the end.
+questions! {
+    Devices: {} => devices::ListDevices {} -> Devices;
+    RemoveDevice { device: DeviceId, by: Option<LoginId> }:
+        { device, by } => devices::RemoveDevice { device, by };
+    Register(Box<str>): (password) => password::CreateAccount { password };
+    Credentials: {} => password::GetPassword {} -> Credentials;
+    Sessions: {} => devices::ListSessions {} -> Sessions;
+    Cids { uses: Vec<CidUse>, all: bool }: { uses, all } => queue::CheckCids { uses, all };
+    Groups: {} => groups::ListGroups {} -> Groups;
+    Group { by: UserId, call: Box<group::Call> }: { by, call } => groups::ChangeGroup { by, call };
+    GroupInfo { by: UserId }: { by } => groups::GetGroup { by };
+    Progress { by: UserId }: { by } => groups::GetProgress { by } -> Progress;
+    Conversations { before: Option<Number>, limit: u16 }:
+        { before, limit } => queue::ListConversations { before, limit };
+    History(Box<HistoryFilter>): (wanted) => queue::ReadHistory { wanted };
+    GroupLog { by: UserId, wanted: Box<HistoryFilter> }:
+        { by, wanted } => queue::ReadGroupLog { by, wanted };
+    Presence { by: UserId }: { by } => queue::GetPresence { by } -> Presence;
+    Open: {} => queue::OpenMailbox {};
+    Password { old: Box<str>, new: Box<str>, revocation: Option<Revocation> }:
+        { old, new, revocation } => password::ChangePassword { old, new, revocation };
+    Erase: {} => queue::EraseMailbox {};
+    People(people::Call):
+        (people::Call::Block(user)) => settings::Block { user },
+        (people::Call::Unblock(user)) => settings::Unblock { user },
+        (people::Call::LastSeen(users)) => settings::SetLastSeen { users },
+        (people::Call::Describe(profile)) => settings::SetProfile { profile } -> Profile,
+        (people::Call::Privacy(update)) => settings::SetPrivacy { update },
+        (people::Call::Accept(user)) => contacts::AcceptContact { user },
+        (people::Call::Mute(mutes)) => settings::Mute { mutes };
+    Blocked: {} => settings::ListBlocked {} -> Blocked;
+    Settings: {} => settings::GetSettings {};
+    Profile { by: UserId }: { by } => settings::GetProfile { by } -> Profile;
+    Copied(CidUse): (cid) => queue::FindCopy { cid };
+    Access: {} => logins::GetAccess {} -> Access;
+    LogIn { device: DeviceId, grant: Box<Grant> }:
+        { device, grant } => devices::LogIn { device, grant };
+    Revoke(Revocation): (revocation) => logins::Revoke { revocation };
+    Users { after: Option<UserId>, limit: u16 }:
+        { after, limit } => queue::ListUsers { after, limit };
+    EraseMessage { by: UserId, mid: MessageId }: { by, mid } => queue::EraseMessage { by, mid };
+    IsErased(MessageId): (mid) => queue::FindErasure { mid };
+    Subscribe { device: DeviceId, subscription: Option<Box<str>> }:
+        { device, subscription } => push::Subscribe { device, subscription };
+    EndSubscription(Box<str>): (subscription) => push::EndSubscription { subscription };
+    Signal(Box<Signal>): (signal) => queue::SendSignal { signal } -> Told;
+    Keys(keys::Call):
+        (keys::Call::Append(entry)) => keys::AppendToChain { entry },
+        (keys::Call::Replace { device, single, last })
+            => keys::ReplacePackages { device, single, last },
+        (keys::Call::Take { request, except }) => keys::TakePackages { request, except },
+        (keys::Call::ReplaceWithLong { device, single, last, long })
+            => keys::ReplaceWithLong { device, single, last, long },
+        (keys::Call::TakeShare { request, except, by }) => keys::TakeShare { request, except, by },
+        (keys::Call::Recovery(call)) => recovery::ChangeRecovery { call };
+    DeviceChain: {} => keys::GetChain {} -> DeviceChain;
+    KeysLeft(DeviceId): (device) => keys::CountPackages { device };
+    KeysTaken(u128): (request) => keys::GetTaken { request };
+    ChangeMap(Box<ClusterMap>): (map) => queue::ChangeMap { map };
+    Backup(Box<backup::Request>): (step) => queue::BackUp { step } -> Backup;
+    SignIn(sign_in::Query):
+        (sign_in::Query::Account) => sign_in::GetCredentials {} -> Account,
+        (sign_in::Query::Invitations) => sign_in::ListInvitations {} -> Invitations,
+        (sign_in::Query::Invitation(hash)) => sign_in::FindInvitation { hash },
+        (sign_in::Query::GroupTitle(hash)) => groups::GetGroupTitle { hash } -> Title;
+    ChangeSignIn(Box<sign_in::Call>): (call) => sign_in::ChangeSignIn { call };
+    Directory(directory::Request):
+        (directory::Request::Search(search)) => directory::SearchDirectory { search } -> Matches,
+        (directory::Request::Entry) => directory::GetEntry {} -> DirectoryEntry,
+        (directory::Request::Change(change)) => directory::ChangeEntry { change };
+    Uploaders(uploaders::Request):
+        (uploaders::Request::File(file)) => uploaders::GetUploaders { file } -> Uploaders,
+        (uploaders::Request::User(user)) => uploaders::ListUploads { user } -> Uploaders,
+        (uploaders::Request::Change(file, call))
+            => uploaders::ChangeUploaders { file, call } -> Uploaders,
+        (uploaders::Request::Charge(charge)) => uploaders::ChargeFile { charge };
+    GetRegister(Box<str>): (key) => queue::GetRegister { key } -> Register;
+    SetRegister(Box<register::Write>): (write) => queue::SetRegister { write };
+    Reserve { claims: Vec<MessageClaim>, all: bool }:
+        { claims, all } => queue::Reserve { claims, all };
+    ReserveForGroup(Box<GroupClaim>): (claim) => queue::ReserveForGroup { claim } -> Reserved;
+    MayAdd { by: UserId }: { by } => settings::MayAdd { by };
+    Moderation(moderation::Query):
+        (moderation::Query::Owners { kind, after, limit })
+            => reports::ListOwners { kind, after, limit },
+        (moderation::Query::Reports) => reports::ListReports {},
+        (moderation::Query::Report(key)) => reports::GetReport { key },
+        (moderation::Query::Group) => groups::InspectGroup {};
+    Report(Box<moderation::Call>): (call) => reports::ChangeReports { call };
+    Strangers(Vec<UserId>): (users) => contacts::SelectStrangers { users } -> Strangers;
+    Contacts(Option<UserId>): (after) => contacts::ListContacts { after } -> Contacts;
+    Recovery(recovery::Query):
+        (recovery::Query::Present) => recovery::GetRecovery {},
+        (recovery::Query::Replaced) => recovery::GetReplaced {},
+        (recovery::Query::DueHeads(at)) => recovery::ListDueHeads { at },
+        (recovery::Query::DueOwners { at, after }) => recovery::ListDueOwners { at, after };
 }
 
 /// Sender of a `Question`, who receives its answer.
@@ -217,7 +125,7 @@ pub struct Requester {
     pub request: u32,
 }
 
-/// Answer to a `Question`.
+/// Encoded reply to a `Question`. New variants go to the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
     /// The user's devices.
@@ -334,23 +242,24 @@ impl Answer {
     /// Returns the description of a group, and access to it.
     #[must_use]
     pub fn into_group(self) -> Option<(GroupId, Box<group::Info>, group::Access)> {
-        match self {
-            Self::Group(group, info) => Some((group, info, group::Access::default())),
-            Self::GroupAccess(group, info, access) => Some((group, info, access)),
-            Self::EncryptedGroup(group, info, access) => {
-                Some((group, info, group::Access { is_encrypted: true, ..access }))
-            }
-            _ => None,
-        }
+        Reply::decode(self).ok()
     }
 
     /// Returns the privacy settings.
     #[must_use]
     pub fn into_settings(self) -> Option<(people::Settings, privacy::Options)> {
-        match self {
-            Self::Settings(settings) => Some((settings, privacy::Options::default())),
-            Self::Privacy(settings, options) => Some((settings, options)),
-            _ => None,
-        }
+        Reply::decode(self).ok()
+    }
+
+    /// Returns the answer to `Question::Reserve`.
+    #[must_use]
+    pub fn into_reserved(self) -> Option<Reserved> {
+        Reply::decode(self).ok()
+    }
+}
+
+impl From<directory::Change> for Question {
+    fn from(change: directory::Change) -> Self {
+        Self::Directory(directory::Request::Change(change))
     }
 }

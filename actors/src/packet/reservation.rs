@@ -103,9 +103,15 @@ pub enum GroupClaimKind {
 }
 
 impl GroupClaim {
-    /// Returns the question to the caller's own mailbox that must precede a command.
+    /// Returns the question of [`GroupClaim::new`].
     #[must_use]
     pub fn question(group: &GroupId, call: &Call) -> Question {
+        Question::ReserveForGroup(Self::new(group, call).into())
+    }
+
+    /// Returns the claim at the caller's own mailbox that must precede a command.
+    #[must_use]
+    pub fn new(group: &GroupId, call: &Call) -> Self {
         const NAME_BYTES: usize = 24;
         let (kind, names, copies) = match call {
             Call::Create { members, .. } => {
@@ -119,7 +125,7 @@ impl GroupClaim {
         };
         let content = call.weight().max(TITLE_BYTES_MAX + names * NAME_BYTES);
         let cost = Cost::in_group(Cost::of_copy(content), copies);
-        Question::ReserveForGroup(Box::new(Self { group: group.clone(), kind, cost }))
+        Self { group: group.clone(), kind, cost }
     }
 }
 
@@ -143,20 +149,4 @@ pub struct Reserved {
     pub all: Option<Vec<u32>>,
     /// Cost of the messages that the session may send without another question.
     pub credit: Cost,
-}
-
-impl Answer {
-    /// Returns the answer to `Question::Reserve`. An older leader has checked only the `cid`s.
-    #[must_use]
-    pub fn into_reserved(self) -> Option<Reserved> {
-        let verdict = |is_taken| if is_taken { Verdict::CidTaken } else { Verdict::Granted };
-        match self {
-            Self::Reserved(reserved) => Some(*reserved),
-            Self::Cids { taken, all } => {
-                let verdicts = taken.into_iter().map(verdict).collect();
-                Some(Reserved { verdicts, all, credit: Cost::CREDIT_MAX })
-            }
-            _ => None,
-        }
-    }
 }

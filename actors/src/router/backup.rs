@@ -10,7 +10,7 @@ use crate::ids::{NodeId, ShardId, Timestamp};
 use crate::map::remote_lookup::{self, Origin};
 use crate::message::Refusal;
 use crate::packet::backup::{Reply, Request};
-use crate::packet::{Answer, Question};
+use crate::packet::{Answer, BackUp, Question};
 
 impl Router {
     /// Asks the leader of a shard for one step of a backup.
@@ -24,10 +24,7 @@ impl Router {
         if self.map().nodes.keys().any(|node| self.lacks_backups(*node)) {
             return Err(Refusal::Upgrading);
         }
-        match self.ask_shard(shard, Question::Backup(Box::new(request)), within).await? {
-            Answer::Backup(reply) => Ok(*reply),
-            _ => Err(Refusal::Unavailable),
-        }
+        Ok(*self.request_shard(shard, BackUp { step: Box::new(request) }, within).await?)
     }
 
     /// Returns whether the program of a linked node knows no backups.

@@ -10,7 +10,7 @@ use crate::clock;
 use crate::ids::{Conversation, MessageId, SessionId, UserId};
 use crate::message::history::HistoryFilter;
 use crate::message::{Entry, Refusal};
-use crate::packet::{Answer, Question, ShardEvent};
+use crate::packet::{Answer, EraseMessage, FindErasure, Question, ReadHistory, ShardEvent};
 
 /// Maximum wait for the erasure of the user's own copy.
 const COPY_ERASED_WITHIN: Duration = Duration::from_secs(3);
@@ -30,8 +30,7 @@ impl Router {
         mid: MessageId,
         within: Duration,
     ) -> Result<(), Refusal> {
-        let question = Question::EraseMessage { by: by.clone(), mid };
-        match self.ask(&conv.owner(), question, within).await {
+        match self.request(&conv.owner(), EraseMessage { by: by.clone(), mid }, within).await {
             // The author's copy of a new message can arrive after the recipient's.
             Err(Refusal::NotFound) if self.has_message(by, conv, mid, within).await => {
                 return Err(Refusal::MayNotErase);
@@ -42,7 +41,7 @@ impl Router {
         let mut pause = NOT_ERASED_WAIT;
         loop {
             let left = deadline.saturating_duration_since(clock::monotonic());
-            let erased = self.ask(by, Question::IsErased(mid), left).await;
+            let erased = self.request(by, FindErasure { mid }, left).await;
             if erased != Err(Refusal::NotFound) || left < pause {
                 return Ok(());
             }
@@ -64,8 +63,8 @@ impl Router {
     ) -> bool {
         let conv = Some(conv.clone());
         let wanted = HistoryFilter { conv, mid: Some(mid), limit: 1, ..HistoryFilter::default() };
-        let answer = self.ask(user, Question::History(Box::new(wanted)), within).await;
-        matches!(answer, Ok(Answer::History { entries, .. }) if !entries.is_empty())
+        let page = self.request(user, ReadHistory { wanted: Box::new(wanted) }, within).await;
+        page.is_ok_and(|page| !page.entries.is_empty())
     }
 
     /// Erases a message in the background. The session gets the result as `Erased`.

@@ -8,14 +8,16 @@ use tokio::time::{sleep, timeout_at};
 use super::{Inbound, Router};
 use crate::clock;
 use crate::directory;
+use crate::features::request::to;
 use crate::ids::{NodeId, SessionId, ShardId, UserId};
 use crate::inbox::{Sender, inbox};
+use crate::level;
 use crate::message::{
     Accepted, CidUse, Limit, Refusal, Send, moderation, privacy, recovery, sign_in, uploaders,
 };
 use crate::packet::{
-    Answer, LeaderRequest, MessageClaim, PresenceRequest, Question, SessionPacket, ShardEvent,
-    ShardRequest, StreamPosition, Verdict,
+    Address, Answer, FindCopy, LeaderRequest, ListDevices, MessageClaim, PresenceRequest, Question,
+    Reserve, SessionPacket, ShardEvent, ShardRequest, StreamPosition, Subject, Verdict, Wire,
 };
 use crate::register;
 
@@ -31,11 +33,28 @@ const LOOKED_UP_AT_ONCE: usize = 64;
 const NO_LEADER_WAIT: Duration = Duration::from_millis(50);
 
 impl Router {
-    /// Sends a question to the leader of a mailbox's shard. Repeats it until the answer arrives,
-    /// and fails with `Unavailable` after `within`.
-    ///
-    /// A repeated `Register` can return `Taken` because the first attempt has succeeded. The caller
-    /// must then compare the credentials.
+    /// Sends a request to the leader of a mailbox's shard. Repeats it until the reply arrives, and
+    /// fails with `Unavailable` after `within`.
+    pub async fn request<R: Wire<Owner: Address>>(
+        &self,
+        to: &Subject<R>,
+        request: R,
+        within: Duration,
+    ) -> Result<R::Reply, Refusal> {
+        R::result(self.ask(&R::Owner::owner(to), request.into(), within).await)
+    }
+
+    /// Sends a request about a whole shard to its leader, like `request`.
+    pub async fn request_shard<R: Wire<Owner = to::Shard>>(
+        &self,
+        shard: ShardId,
+        request: R,
+        within: Duration,
+    ) -> Result<R::Reply, Refusal> {
+        R::result(self.ask_shard(shard, request.into(), within).await)
+    }
+
+    /// Sends an encoded request to the mailbox of `user`, like `request`.
     pub async fn ask(
         &self,
         user: &UserId,
@@ -82,8 +101,7 @@ impl Router {
         let deadline = clock::monotonic() + within;
         let (from, cid) = (send.from.clone(), send.cid_use());
         let claims = vec![MessageClaim::new(cid, &send)];
-        let answer = self.ask(&from, Question::Reserve { claims, all: false }, within).await?;
-        match answer.into_reserved().unwrap_or_default().verdicts.first() {
+        match self.request(&from, Reserve { claims, all: false }, within).await?.verdicts.first() {
             Some(Verdict::Granted) => {}
             Some(Verdict::CidTaken) => return Err(Refusal::Conflict),
             Some(Verdict::StorageFull) => return Err(Limit::StoredMessages.into()),
@@ -107,7 +125,7 @@ impl Router {
         let mut pause = NOT_COPIED_WAIT;
         loop {
             let left = deadline.saturating_duration_since(clock::monotonic());
-            let copied = self.ask(from, Question::Copied(cid), left).await;
+            let copied = self.request(from, FindCopy { cid }, left).await;
             if copied != Err(Refusal::NotFound) || left < pause {
                 return;
             }
@@ -141,7 +159,7 @@ impl Router {
             }
             let router = self.clone();
             asked.spawn(async move {
-                match router.ask(&user, Question::Devices, within).await {
+                match router.request(&user, ListDevices, within).await {
                     Ok(_) => Ok(None),
                     Err(Refusal::NotFound) => Ok(Some(user)),
                     Err(refusal) => Err(refusal),
@@ -210,31 +228,14 @@ impl Router {
             }
             ShardRequest::Question { request, question } => {
                 let level = match question {
-                    Question::Directory(_) => directory::LEVEL,
                     Question::Register(_) if asked.user.is_name_record() => 3,
-                    Question::EraseMessage { .. }
-                    | Question::Subscribe { .. }
-                    | Question::EndSubscription(_)
-                    | Question::Signal(_) => 2,
-                    Question::Uploaders(_) => uploaders::LEVEL,
-                    Question::Moderation(_) | Question::Report(_) => moderation::LEVEL,
-                    Question::ChangeMap(map) => map.level(),
-                    Question::People(call) => call.level(),
-                    Question::MayAdd { .. } | Question::Strangers(_) | Question::Contacts(_) => {
-                        privacy::LEVEL
-                    }
-                    Question::GetRegister(_) | Question::SetRegister(_) => register::LEVEL,
-                    Question::Keys(call) => call.level(),
-                    Question::Recovery(_) => recovery::LEVEL,
-                    Question::Group { call, .. } if call.level() > 2 => call.level(),
-                    Question::SignIn(_) | Question::ChangeSignIn(_) => sign_in::LEVEL,
-                    _ => return false,
+                    question => question.level(),
                 };
                 (level, ShardEvent::Answer { request: *request, answer: Err(Refusal::Upgrading) })
             }
             _ => return false,
         };
-        let is_too_new = !self.levels().may_know(leader, level);
+        let is_too_new = level > level::OLDEST && !self.levels().may_know(leader, level);
         if is_too_new {
             self.tell(self.me(), SessionPacket { session: asked.session, tell });
         }

@@ -21,7 +21,7 @@ use crate::map::remote_lookup::{self, Answer, Candidate, Request};
 use crate::map::rules::{self, Situation};
 use crate::map::{self, ClusterMap, Contact, Moves};
 use crate::message::Refusal;
-use crate::packet::Question;
+use crate::packet::{ChangeMap, Question};
 
 /// Time after its last request for which a node counts as waiting.
 const WAITING_FOR: Duration = Duration::from_secs(5);
@@ -331,7 +331,7 @@ impl Router {
 
     /// Commits the next version of the map. Fails with `Conflict` if another one was first.
     pub async fn change_map(&self, map: ClusterMap, within: Duration) -> Result<(), Refusal> {
-        self.ask_shard(map::SHARD, Question::ChangeMap(Box::new(map)), within).await.map(drop)
+        self.request_shard(map::SHARD, ChangeMap { map: Box::new(map) }, within).await
     }
 
     /// Answers a lookup, if this node takes part in the cluster of the asking node.

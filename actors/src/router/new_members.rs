@@ -12,7 +12,7 @@ use super::{Inbound, Router};
 use crate::ids::{GroupId, SessionId, UserId};
 use crate::message::Refusal;
 use crate::message::group::Call;
-use crate::packet::{Answer, Question};
+use crate::packet::{Answer, GetGroup, ListBlocked, MayAdd, Question};
 
 /// Maximum number of users that are asked at the same time for one command.
 const AT_ONCE: usize = 64;
@@ -67,11 +67,11 @@ impl Router {
         if refusals.is_empty() {
             return Ok(addition);
         }
-        let question = Question::GroupInfo { by: addition.by.clone() };
-        let answer = self.ask(&UserId::of_group(&addition.group), question, within).await;
+        let answer =
+            self.request(&addition.group, GetGroup { by: addition.by.clone() }, within).await;
         match (&mut addition.call, answer) {
             (Call::Add(users), answer) => {
-                let (_, info, _) = answer?.into_group().ok_or(Refusal::NotFound)?;
+                let (_, info, _) = answer?;
                 if !info.members.contains(&(addition.by.clone(), true)) {
                     return Err(Refusal::NotAnAdmin.into());
                 }
@@ -130,13 +130,13 @@ impl Router {
     }
 
     async fn may_add(&self, user: &UserId, by: &UserId, within: Duration) -> Result<(), Refusal> {
-        match self.ask(user, Question::MayAdd { by: by.clone() }, within).await {
+        match self.request(user, MayAdd { by: by.clone() }, within).await {
             // A leader with an older program has no such setting, but a block list.
-            Err(Refusal::Upgrading) => match self.ask(user, Question::Blocked, within).await? {
-                Answer::Blocked(blocked) if blocked.contains(by) => Err(Refusal::Blocked),
+            Err(Refusal::Upgrading) => match self.request(user, ListBlocked, within).await? {
+                blocked if blocked.contains(by) => Err(Refusal::Blocked),
                 _ => Ok(()),
             },
-            answer => answer.map(drop),
+            answer => answer,
         }
     }
 }

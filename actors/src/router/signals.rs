@@ -7,9 +7,9 @@ use rand::Rng;
 use tokio::task::JoinSet;
 
 use super::{Inbound, Router};
-use crate::ids::{Conversation, SessionId, UserId};
+use crate::ids::{Conversation, GroupId, SessionId, UserId};
 use crate::message::Refusal;
-use crate::packet::{Answer, Question, Signal};
+use crate::packet::{Answer, GetGroup, Question, SendSignal, Signal};
 
 /// Maximum number of members that are asked at the same time for one signal to a group.
 const AT_ONCE: usize = 64;
@@ -18,8 +18,9 @@ impl Router {
     /// Sends a signal to a user, or to all other members of a group. `signal.conv` is the
     /// conversation as the sender names it. Returns the number of devices that received the signal.
     pub async fn signal(&self, signal: Signal, within: Duration) -> Result<u32, Refusal> {
-        let Conversation::User(user) = &signal.conv else {
-            return self.signal_group(signal, within).await;
+        let user = match &signal.conv {
+            Conversation::User(user) => user,
+            Conversation::Group(group) => return self.signal_group(group, &signal, within).await,
         };
         let (user, conv) = (user.clone(), Conversation::User(signal.from.clone()));
         self.signal_user(user, Signal { conv, ..signal }, within).await
@@ -32,16 +33,17 @@ impl Router {
         within: Duration,
     ) -> Result<u32, Refusal> {
         let signal = Signal { id: rand::rng().random(), ..signal };
-        match self.ask(&user, Question::Signal(Box::new(signal)), within).await? {
-            Answer::Told(devices) => Ok(devices),
-            _ => Ok(0),
-        }
+        self.request(&user, SendSignal { signal: Box::new(signal) }, within).await
     }
 
-    async fn signal_group(&self, signal: Signal, within: Duration) -> Result<u32, Refusal> {
-        let question = Question::GroupInfo { by: signal.from.clone() };
-        let group = self.ask(&signal.conv.owner(), question, within).await?.into_group();
-        let (_, info, _) = group.ok_or(Refusal::NotFound)?;
+    async fn signal_group(
+        &self,
+        group: &GroupId,
+        signal: &Signal,
+        within: Duration,
+    ) -> Result<u32, Refusal> {
+        let (_, info, _) =
+            self.request(group, GetGroup { by: signal.from.clone() }, within).await?;
         let others = info.members.into_iter().map(|(user, _)| user);
         let (mut told, mut asked) = (0, JoinSet::new());
         for user in others.filter(|user| *user != signal.from) {

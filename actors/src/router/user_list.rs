@@ -10,7 +10,7 @@ use crate::directory::{Matches, Request, Search};
 use crate::ids::{ShardId, UserId};
 use crate::message::Refusal;
 use crate::message::moderation::{OwnerKind, Query};
-use crate::packet::{Answer, Question};
+use crate::packet::{Answer, ListOwners, ListUsers, Question, SearchDirectory, Wire};
 
 /// Users beyond the average that each shard adds to a page. So most pages are full.
 const RESERVE: usize = 16;
@@ -37,7 +37,7 @@ impl Router {
         limit: usize,
         within: Duration,
     ) -> Result<UserPage, Refusal> {
-        self.merged_page(|limit| Question::Users { after, limit }, limit, within).await
+        self.merged_page(|limit| ListUsers { after, limit }, limit, within).await
     }
 
     /// Returns owners of other mailboxes than those of users, like `users_after`.
@@ -48,24 +48,21 @@ impl Router {
         limit: usize,
         within: Duration,
     ) -> Result<UserPage, Refusal> {
-        let question = |limit| Question::Moderation(Query::Owners { kind, after, limit });
-        self.merged_page(question, limit, within).await
+        self.merged_page(|limit| ListOwners { kind, after, limit }, limit, within).await
     }
 
     /// Merges the answers of all shards. `question` takes the limit for one shard.
-    async fn merged_page(
+    async fn merged_page<R: Wire<Reply = (Vec<UserId>, bool)>>(
         &self,
-        question: impl FnOnce(u16) -> Question,
+        question: impl FnOnce(u16) -> R,
         limit: usize,
         within: Duration,
     ) -> Result<UserPage, Refusal> {
         let question = question(u16::try_from(self.share_of(limit)).unwrap_or(u16::MAX));
-        let answers =
-            self.ask_all_shards(question, ASKED_AT_ONCE, clock::monotonic() + within).await?;
-        let lists = answers.into_iter().map(|answer| match answer {
-            Answer::Users(users, more) => Ok((users, more)),
-            _ => Err(Refusal::Unavailable),
-        });
+        let answers = self
+            .ask_all_shards(question.into(), ASKED_AT_ONCE, clock::monotonic() + within)
+            .await?;
+        let lists = answers.into_iter().map(Ok).map(R::result);
         Ok(merged(lists.collect::<Result<_, _>>()?, limit))
     }
 
@@ -80,12 +77,9 @@ impl Router {
         let mut step = Search { limit: self.share_of(limit), ..search };
         let mut found = Matches::default();
         loop {
-            let question = Question::Directory(Request::Search(Box::new(step.clone())));
+            let question = SearchDirectory { search: Box::new(step.clone()) }.into();
             let answers = self.ask_all_shards(question, SEARCHED_AT_ONCE, deadline).await?;
-            let pages = answers.into_iter().map(|answer| match answer {
-                Answer::Matches(page) => Ok(*page),
-                _ => Err(Refusal::Unavailable),
-            });
+            let pages = answers.into_iter().map(|it| SearchDirectory::result(Ok(it)).map(|it| *it));
             found.append(pages.collect::<Result<_, _>>()?, limit);
             if found.next.is_none() || found.people.len() >= limit {
                 return Ok(found);

@@ -10,7 +10,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::codec::{self, BadBytes};
-use crate::group::Roster;
+use crate::features::groups::Roster;
 use crate::ids::{ShardId, Timestamp, UserId, millis};
 use crate::level::{self, Payload, Version};
 use crate::mailbox::change::Change;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::command::ShardEffect;
 use super::state::State;
-use crate::group::Roster;
+use crate::features::groups::Roster;
 use crate::ids::{Epoch, Number, ShardId, UserId, shard_of};
 use crate::mailbox::rules::{Effect, Fanout};
 use crate::mailbox::shares;

@@ -7,14 +7,14 @@ mod directory;
 mod expiry;
 mod fuzzing;
 mod memory;
-mod moderation;
+
 mod purge;
+mod queries;
 mod redistribution;
 mod row_runs;
 mod schedule;
 #[cfg(test)]
 mod tests;
-mod user_backups;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::RunList;
-use crate::group::FormerMembers;
+use crate::features::groups::FormerMembers;
 use crate::ids::{Number, Timestamp};
 use crate::mailbox::rules::Mailbox;
 

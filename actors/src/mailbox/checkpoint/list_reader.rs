@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 
 use serde::de::DeserializeOwned;
 
-use super::TrackedQueue;
 use super::rows::{List, ListHead, ListRuns};
 use crate::codec::{self, BadBytes};
+use crate::tracked_queue::TrackedQueue;
 
 /// The stored lists of one mailbox.
 pub(super) struct ListReader<'a> {

@@ -1,6 +1,7 @@
 //! Checkpoint loader: restores a mailbox from its stored runs, including formats of older versions.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::mem::take;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -13,27 +14,27 @@ use super::{
 };
 use crate::codec::{self, BadBytes};
 use crate::directory::AccountSummary;
-use crate::group::AccessRules;
+use crate::features::Features;
+use crate::features::contacts::Peers;
+use crate::features::groups::AccessRules;
+use crate::features::keys::KeyDirectory;
+use crate::features::push::Subscriptions;
+use crate::features::reports::Reports;
+use crate::features::settings::{Mutes, UserSettings};
+use crate::features::sign_in::SignIn;
+use crate::features::uploaders::UploaderTable;
 use crate::ids::{Number, Seq, UserId};
+use crate::lazy_box::LazyBox;
 use crate::level::{self, Payload};
 use crate::mailbox::backlog_size::BacklogSize;
 use crate::mailbox::cids::Cids;
 use crate::mailbox::conversation_index::ConversationIndex;
 use crate::mailbox::dedup_ledger::Ledger;
-use crate::mailbox::devices::last_seen::Attachments;
 use crate::mailbox::erasure::ErasedIds;
-use crate::mailbox::key_directory::KeyDirectory;
-use crate::mailbox::lazy_box::LazyBox;
 use crate::mailbox::log::Log;
-use crate::mailbox::peer_counters::Peers;
-use crate::mailbox::push_subscriptions::Subscriptions;
-use crate::mailbox::reports::Reports;
 use crate::mailbox::rules::Mailbox;
 use crate::mailbox::shares::{Shares, UsageHistory, WaitingMessages};
-use crate::mailbox::sign_in::SignIn;
 use crate::mailbox::time_index::TimeIndex;
-use crate::mailbox::uploaders::UploaderTable;
-use crate::mailbox::user_settings::{Mutes, UserSettings};
 use crate::message::access::Access;
 use crate::message::people::VisibleProfile;
 use crate::message::{Entry, privacy};
@@ -46,73 +47,12 @@ pub(super) struct FullHead {
     /// `None` in the formats that have no conversation index.
     index: Option<Index>,
     referred: ReferencePart,
-    settings: UserSettings,
-    newer: Level2Parts,
-    optional: OptionalParts,
-}
-
-/// Parts that heads have since level 2.
-#[derive(Default, Deserialize)]
-struct Level2Parts {
-    access: Access,
     group_access: AccessRules,
     erased: ErasurePart,
-}
-
-/// Parts at the end of a head that older levels or most mailboxes lack.
-#[derive(Default)]
-struct OptionalParts {
     /// `None` below level 3.
     lists: Option<Vec<ListHead>>,
-    privacy: privacy::Options,
-    subscriptions: Subscriptions,
-    keys: KeyDirectory,
-    sign_in: SignIn,
-    attachments: Attachments,
-    uploaders: UploaderTable,
-    reports: Reports,
-    mutes: Mutes,
-}
-
-impl OptionalParts {
-    fn read(level: u8, mut bytes: &[u8]) -> Result<Self, BadBytes> {
-        let (mut lists, mut privacy) = (None, privacy::Options::default());
-        if level >= LISTS_LEVEL {
-            let (heads, rest) = codec::decode_start(bytes)?;
-            lists = Some(heads);
-            (privacy, bytes) = codec::decode_start(rest)?;
-        }
-        let subscriptions = take_optional(&mut bytes)?;
-        let mut keys: KeyDirectory = take_optional(&mut bytes)?;
-        keys.extras = take_optional(&mut bytes)?;
-        let sign_in = take_optional(&mut bytes)?;
-        let attachments = take_optional(&mut bytes)?;
-        let uploaders = take_optional(&mut bytes)?;
-        let reports = take_optional(&mut bytes)?;
-        keys.recovery = take_optional(&mut bytes)?;
-        let mutes = if bytes.is_empty() { Mutes::default() } else { codec::decode(bytes)? };
-        Ok(Self {
-            lists,
-            privacy,
-            subscriptions,
-            keys,
-            sign_in,
-            attachments,
-            uploaders,
-            reports,
-            mutes,
-        })
-    }
-}
-
-/// Decodes the next part of a head. Returns an empty part at the end of the head.
-fn take_optional<T: DeserializeOwned + Default>(bytes: &mut &[u8]) -> Result<T, BadBytes> {
-    if bytes.is_empty() {
-        return Ok(T::default());
-    }
-    let (part, rest) = codec::decode_start(bytes)?;
-    *bytes = rest;
-    Ok(part)
+    /// All features except the contacts.
+    features: Features,
 }
 
 /// Decodes the part that only the head of a group has, from level 3 on. Returns the other bytes.
@@ -121,11 +61,11 @@ fn read_group_part<'a>(
     groups: &mut Groups,
     mut bytes: &'a [u8],
 ) -> Result<&'a [u8], BadBytes> {
-    if let Some(group) = groups.group.as_mut().filter(|_| level >= LISTS_LEVEL) {
-        group.restore_removals(take_optional(&mut bytes)?);
-        group.restore_blocks(take_optional(&mut bytes)?);
-        if level >= crate::group::ENCRYPTION_LEVEL {
-            group.restore_encryption(take_optional(&mut bytes)?);
+    if let Some(group) = groups.group.as_mut() {
+        group.restore_removals(codec::take_or_default(&mut bytes)?);
+        group.restore_blocks(codec::take_or_default(&mut bytes)?);
+        if level >= crate::features::groups::ENCRYPTION_LEVEL {
+            group.restore_encryption(codec::take_or_default(&mut bytes)?);
         }
     }
     Ok(bytes)
@@ -137,30 +77,49 @@ fn read_group_part<'a>(
 /// first, these are: settings, referred messages, conversation index, groups, the owner's own
 /// message ids, and the size of undelivered entries. Missing parts are empty. Undelivered entries
 /// from before the last change then count as 0 bytes, but their number is still limited.
-pub(super) fn read_head(bytes: &[u8]) -> Result<FullHead, BadBytes> {
+pub(super) fn read_head(owner: UserId, bytes: &[u8]) -> Result<FullHead, BadBytes> {
     let Payload { level, bytes } = level::read(bytes)?;
+    let (parts, mut rest) = match level {
+        ..2 => (read_level_1(bytes)?, &[][..]),
+        2.. => codec::decode_start(bytes).map(|(parts, rest)| (with_index(parts), rest))?,
+    };
+    let (mut head, tail, mut groups, index, referred, settings) = parts;
+    let mut features = Features { settings, ..Features::new(owner) };
+    (features.password, features.devices) = (take(&mut head.password), take(&mut head.devices));
+    let (mut group_access, mut erased, mut lists) = Default::default();
     if level >= 2 {
-        let (parts, rest) = codec::decode_start(bytes)?;
-        let (head, tail, mut groups, index, referred, settings, newer) = parts;
-        let rest = read_group_part(level, &mut groups, rest)?;
-        let optional = OptionalParts::read(level, rest)?;
-        let index = Some(index);
-        return Ok(FullHead { head, tail, groups, index, referred, settings, newer, optional });
+        ((features.access, group_access, erased), rest) = codec::decode_start(rest)?;
     }
-    let (newer, optional) = (Level2Parts::default(), OptionalParts::default());
-    if let Ok((head, tail, groups, index, referred, settings)) = codec::decode(bytes) {
-        let index = Some(index);
-        return Ok(FullHead { head, tail, groups, index, referred, settings, newer, optional });
+    if level >= LISTS_LEVEL {
+        let ((heads, options), parts) =
+            codec::decode_start(read_group_part(level, &mut groups, rest)?)?;
+        (lists, rest) = (Some(heads), parts);
+        if options != privacy::Options::default() {
+            features.settings.options = options;
+        }
     }
-    let settings = UserSettings::default();
+    features.load(rest)?;
+    Ok(FullHead { head, tail, groups, index, referred, group_access, erased, lists, features })
+}
+
+/// First six parts of a head, with `I` for the conversation index.
+type FirstParts<I> = (Head, Tail, Groups, I, ReferencePart, LazyBox<UserSettings>);
+
+fn with_index(parts: FirstParts<Index>) -> FirstParts<Option<Index>> {
+    (parts.0, parts.1, parts.2, Some(parts.3), parts.4, parts.5)
+}
+
+fn read_level_1(bytes: &[u8]) -> Result<FirstParts<Option<Index>>, BadBytes> {
+    if let Ok(parts) = codec::decode(bytes) {
+        return Ok(with_index(parts));
+    }
+    let settings = LazyBox::default();
     if let Ok((head, tail, groups, index, referred)) = codec::decode(bytes) {
-        let index = Some(index);
-        return Ok(FullHead { head, tail, groups, index, referred, settings, newer, optional });
+        return Ok((head, tail, groups, Some(index), referred, settings));
     }
     let referred = ReferencePart::default();
     if let Ok((head, tail, groups, index)) = codec::decode(bytes) {
-        let index = Some(index);
-        return Ok(FullHead { head, tail, groups, index, referred, settings, newer, optional });
+        return Ok((head, tail, groups, Some(index), referred, settings));
     }
     let with_backlog = |(head, backlog)| (head, Tail { backlog, ..Tail::default() });
     let (head, tail, groups) = codec::decode(bytes).or_else(|_| {
@@ -169,13 +128,13 @@ pub(super) fn read_head(bytes: &[u8]) -> Result<FullHead, BadBytes> {
             .or_else(|_| codec::decode(bytes).map(|head| (head, Tail::default())));
         older.map(|(head, tail)| (head, tail, Groups::default()))
     })?;
-    Ok(FullHead { head, tail, groups, index: None, referred, settings, newer, optional })
+    Ok((head, tail, groups, None, referred, settings))
 }
 
 /// Returns whether all counters of a head are below a safe limit, so that counting on cannot
 /// overflow.
-fn is_sound(FullHead { head, tail, groups, index, referred, newer, .. }: &FullHead) -> bool {
-    let firsts = [head.first_row, tail.first_cid, newer.erased.first];
+fn is_sound(FullHead { head, tail, groups, index, referred, erased, .. }: &FullHead) -> bool {
+    let firsts = [head.first_row, tail.first_cid, erased.first];
     let numbers = [head.low.0, head.head.0, referred.upto.0].into_iter().chain(firsts);
     let log = head.sealed.iter().flat_map(|run| [run.first.0, run.last.0]);
     numbers.chain(log).all(|number| number < COUNTER_END)
@@ -186,17 +145,17 @@ fn is_sound(FullHead { head, tail, groups, index, referred, newer, .. }: &FullHe
 
 /// Returns the runs that a head names.
 fn list_runs(whole: &FullHead) -> Result<ListRuns, BadBytes> {
-    let FullHead { head, tail, index, newer, optional, .. } = whole;
+    let FullHead { head, tail, index, erased, lists, .. } = whole;
     let mut stored = ListRuns::default();
     let log = RunList { open: head.open_log.map(|n| n.0), ..RunList::default() };
     stored.set(List::Log, log.runs()?);
     stored.set(List::Ledger, head.rows.runs()?);
     stored.set(List::Cids, tail.cids.runs()?);
-    stored.set(List::Erasures, newer.erased.rows.runs()?);
+    stored.set(List::Erasures, erased.rows.runs()?);
     if let Some(index) = index {
         stored.set(List::Conversations, index.rows.runs()?);
     }
-    for head in optional.lists.iter().flatten() {
+    for head in lists.iter().flatten() {
         stored.set(head.list, head.runs()?);
     }
     Ok(stored)
@@ -234,22 +193,23 @@ fn ends_at(entries: &VecDeque<Entry>, head: Number) -> bool {
 
 /// Reads only the owner's profile summary from a head, as shown in the lists of `user`.
 pub fn profile(chunks: &[Vec<u8>], user: &UserId) -> Result<VisibleProfile, BadBytes> {
+    // The summary does not depend on the owner.
     let whole = match chunks {
-        [one] => read_head(one)?,
-        many => read_head(&many.concat())?,
+        [one] => read_head(user.clone(), one)?,
+        many => read_head(user.clone(), &many.concat())?,
     };
-    Ok(whole.settings.summary_for(user))
+    Ok(whole.features.summary_for(user))
 }
 
 /// Reads only the part of a head that the directory copies.
 pub fn account_summary(head: &[u8]) -> Result<AccountSummary, BadBytes> {
-    let FullHead { settings, newer, index, .. } = read_head(head)?;
-    Ok(settings.account_summary(&newer.access, index.is_some_and(|index| index.erased)))
+    // The summary does not depend on the owner.
+    let FullHead { features, index, .. } = read_head(UserId::of_operators(), head)?;
+    Ok(features.account_summary(index.is_some_and(|index| index.erased)))
 }
 
 /// A partly read mailbox: its head is decoded, and names the remaining keys to read.
 pub struct Loader {
-    owner: UserId,
     whole: FullHead,
     stored: CheckpointIndex,
     is_partial: bool,
@@ -259,27 +219,27 @@ impl Loader {
     /// Decodes a head from its chunks.
     pub fn new(owner: UserId, chunks: &[Vec<u8>]) -> Result<Self, BadBytes> {
         let bytes = chunks.concat();
-        let whole = read_head(&bytes)?;
+        let whole = read_head(owner, &bytes)?;
         if !is_sound(&whole) {
             return Err(BadBytes::Malformed);
         }
         let chunks = u16::try_from(chunks.len()).unwrap_or(u16::MAX);
         let stored = CheckpointIndex { chunks, lists: list_runs(&whole)? };
-        Ok(Self { owner, whole, stored, is_partial: false })
+        Ok(Self { whole, stored, is_partial: false })
     }
 
     /// Leaves the sealed runs of the ledger and of the `cid`s on disk (see `paged_queue`). Has no
     /// effect on data of levels 1 and 2, which has no summaries of them.
     #[must_use]
     pub fn partial(self) -> Self {
-        Self { is_partial: self.whole.optional.lists.is_some(), ..self }
+        Self { is_partial: self.whole.lists.is_some(), ..self }
     }
 
     /// Returns the keys to read next: the runs that do not stay on disk. Sealed runs of log entries
     /// always stay.
     #[must_use]
     pub fn keys(&self) -> Vec<Vec<u8>> {
-        self.runs().map(|(list, first)| run_key(&self.owner, list, first)).collect()
+        self.runs().map(|(list, first)| run_key(&self.whole.features.owner, list, first)).collect()
     }
 
     fn runs(&self) -> impl Iterator<Item = (List, u64)> {
@@ -302,20 +262,29 @@ impl Loader {
             return Err(BadBytes::Malformed);
         }
         let values = self.runs().zip(values).collect();
-        let lists = self.whole.optional.lists.take();
+        let lists = self.whole.lists.take();
         let heads = lists.as_deref().unwrap_or_default();
         let reader = ListReader { stored: &self.stored.lists, heads, values };
         if lists.is_some() {
             read_queues(&mut self.whole, &reader)?;
         }
-        Ok((self.whole.into_mailbox(self.owner, &reader)?, self.stored))
+        Ok((self.whole.into_mailbox(&reader)?, self.stored))
     }
 }
 
 impl FullHead {
-    fn into_mailbox(self, owner: UserId, reader: &ListReader<'_>) -> Result<Mailbox, BadBytes> {
-        let Self { head: h, tail, mut groups, index, referred, settings, newer, optional } = self;
-        let Level2Parts { access, group_access, erased: removed } = newer;
+    fn into_mailbox(self, reader: &ListReader<'_>) -> Result<Mailbox, BadBytes> {
+        let Self {
+            head: h,
+            tail,
+            mut groups,
+            index,
+            referred,
+            group_access,
+            erased: removed,
+            features,
+            ..
+        } = self;
         let (conversations, joined, erased) = match index {
             None => (ConversationIndex::from(h.head), BTreeMap::new(), false),
             Some(Index { conversations, joined, erased, .. }) => {
@@ -337,11 +306,7 @@ impl FullHead {
         }
         let log = Log::restore(h.low, h.head, h.newest_at, h.sealed, warm, removed.to_purge);
         Ok(Mailbox {
-            owner,
             epoch: h.epoch,
-            password: h.password,
-            devices: h.devices.with_attachments(optional.attachments),
-            peers: h.peers,
             delivered: h.delivered,
             backlog: tail.backlog,
             shares: read_shares(reader)?.into(),
@@ -355,13 +320,7 @@ impl FullHead {
             conversations: conversations.into(),
             erasures: ErasedIds::restore(removed.first, removals),
             erased,
-            user_settings: settings.with_parts(optional.privacy, optional.mutes).into(),
-            access: access.into(),
-            subscriptions: optional.subscriptions,
-            uploaders: optional.uploaders.into(),
-            keys: optional.keys.into(),
-            reports: optional.reports.into(),
-            sign_in: optional.sign_in.into(),
+            features: Features { peers: h.peers, ..features },
         })
     }
 }

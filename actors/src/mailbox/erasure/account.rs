@@ -5,10 +5,10 @@
 //! dropped within two minutes. The log keeps its numbering, so that envelopes still on their way
 //! cannot be mistaken for new ones.
 
+use crate::features::contacts::Peers;
+use crate::features::push::Subscriptions;
+use crate::lazy_box::LazyBox;
 use crate::mailbox::groups::leave_envelope;
-use crate::mailbox::lazy_box::LazyBox;
-use crate::mailbox::peer_counters::Peers;
-use crate::mailbox::push_subscriptions::Subscriptions;
 use crate::mailbox::rules::{Effect, Mailbox};
 use crate::mailbox::time_index::TimeIndex;
 
@@ -20,17 +20,15 @@ impl Mailbox {
             return;
         }
         self.erased = true;
-        effects.extend(self.devices.remove_if(|_| true).into_iter().map(Effect::DeviceGone));
+        effects
+            .extend(self.features.devices.remove_if(|_| true).into_iter().map(Effect::DeviceGone));
         self.expire_to(self.log.head(), effects);
-        self.password.erase(level);
-        self.peers = Peers::default();
+        self.features.erase(level);
         // Leave all groups, including those whose admins have added the user again: a group must
         // not wait for receipts of an erased member.
         let groups = self.memberships.leave_all();
-        effects.extend(groups.map(|group| leave_envelope(&group, &self.owner)));
-        (self.user_settings, self.access) = (LazyBox::default(), LazyBox::default());
-        self.subscriptions = Subscriptions::default();
-        (self.keys, self.sign_in) = (LazyBox::default(), LazyBox::default());
+        effects.extend(groups.map(|group| leave_envelope(&group, &self.features.owner)));
+
         (self.settled, self.arrived) = (TimeIndex::default(), TimeIndex::default());
         self.shares = LazyBox::default();
         self.ledger.forget_all();

@@ -8,8 +8,8 @@ use std::collections::VecDeque;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{MessageId, Number};
+use crate::lazy_box::LazyBox;
 use crate::mailbox::indexed_queue::{IndexedQueue, Keyed};
-use crate::mailbox::lazy_box::LazyBox;
 
 /// An erased message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

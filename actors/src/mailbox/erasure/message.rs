@@ -46,12 +46,12 @@ impl Mailbox {
         if is_erased {
             return Ok(());
         }
-        if let Some(group) = self.owner.group() {
+        if let Some(group) = self.features.owner.group() {
             self.erase_post(ErasureTarget { conv: Conversation::Group(group), mid, seq }, effects);
             return Ok(());
         }
-        if from != self.owner {
-            let conv = Conversation::User(self.owner.clone());
+        if from != self.features.owner {
+            let conv = Conversation::User(self.features.owner.clone());
             let what = EnvelopeKind::Erased(ErasureTarget { conv, mid, seq });
             effects.push(Effect::envelope(from.clone(), what));
         }

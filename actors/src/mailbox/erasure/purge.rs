@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use crate::codec;
 use crate::ids::{Conversation, MessageId, Number, Timestamp};
-use crate::mailbox::lazy_box::Empty;
+use crate::lazy_box::Empty;
 use crate::mailbox::log::{Log, SealedRun};
 use crate::mailbox::rules::Mailbox;
 use crate::message::{Entry, EntryKind, ErasureTarget};

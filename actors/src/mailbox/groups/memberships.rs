@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-use crate::group::Watermarks;
+use crate::features::contacts::Marks;
+use crate::features::groups::Watermarks;
 use crate::ids::{GroupId, Number, Seq, UserId};
-use crate::mailbox::receipts::Marks;
 use crate::message::group::News;
 
 /// Groups that the owner of a mailbox is a member of.

@@ -98,7 +98,7 @@ impl Bench {
     }
 
     fn group_owner(&self) -> &UserId {
-        &self.group.owner
+        &self.group.features.owner
     }
 
     fn call(&mut self, by: &str, call: &Call) -> Result<(), Refusal> {
@@ -319,8 +319,9 @@ fn a_restored_group_equals_the_saved_one() {
         let puts: BTreeMap<_, _> =
             save(mailbox, &mut CheckpointIndex::default(), NEWEST).puts.into_iter().collect();
         let (key, head) = puts.iter().find(|(key, _)| head_of(key).is_some()).unwrap();
-        assert_eq!(head_of(key).as_ref(), Some(&mailbox.owner));
-        let loader = Loader::new(mailbox.owner.clone(), std::slice::from_ref(head)).unwrap();
+        assert_eq!(head_of(key).as_ref(), Some(&mailbox.features.owner));
+        let loader =
+            Loader::new(mailbox.features.owner.clone(), std::slice::from_ref(head)).unwrap();
         let values: Vec<_> = loader.keys().iter().map(|key| puts[key].clone()).collect();
         let (read, _) = loader.finish(&values).unwrap();
         read.check();

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use proptest::prelude::*;
 
 use super::*;
-use crate::group::Watermarks;
-use crate::ids::Seq;
-use crate::ids::{Cid, DeviceId, Epoch, GroupId, Kind, MessageId, UserId};
+use crate::features::groups::Watermarks;
+use crate::ids::{Cid, DeviceId, Epoch, GroupId, Kind, MessageId, Seq, UserId};
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
 use crate::mailbox::rules::{Effect, Now, Policy};
 use crate::message::group::News;

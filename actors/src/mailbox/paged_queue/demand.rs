@@ -3,9 +3,9 @@
 //! A shard asks about all commands of a batch before it applies the first. So the answers together
 //! must also cover the states between these commands. Too many runs only cost reads.
 
-use crate::group::Watermarks;
+use crate::features::change::Change;
+use crate::features::groups::Watermarks;
 use crate::ids::{Cid, MessageId, Number, Seq};
-use crate::mailbox::change::Change;
 use crate::mailbox::checkpoint::RowRun;
 use crate::mailbox::cids::LISTED_MAX;
 use crate::mailbox::dedup_ledger::Ledger;
@@ -42,29 +42,8 @@ impl Mailbox {
                 Call::Create { .. } | Call::Link(_) => Vec::new(),
                 _ => self.unreported_runs(),
             },
-            Change::Register { .. }
-            | Change::Connect { .. }
-            | Change::Read { .. }
-            | Change::RemoveDevice(_)
-            | Change::Open { .. }
-            | Change::Password { .. }
-            | Change::People(_)
-            | Change::ReadOn { .. }
-            | Change::LogIn { .. }
-            | Change::ChangePassword { .. }
-            | Change::Revoke(_)
-            | Change::LogOutDevice { .. }
-            | Change::EndMessages(_)
-            | Change::Subscribe { .. }
-            | Change::EndSubscription(_)
-            | Change::Uploaders { .. }
-            | Change::FileCharge { .. }
-            | Change::Keys { .. }
-            | Change::Report { .. }
-            | Change::Directory(_)
-            | Change::Attach(_)
-            | Change::Detach { .. }
-            | Change::SignIn { .. } => Vec::new(),
+            // Features and devices read no rows.
+            _ => Vec::new(),
         }
     }
 
@@ -77,7 +56,7 @@ impl Mailbox {
                 what: EntryKind::GroupMessage { from, .. },
                 cid: Some(cid),
                 ..
-            } if *from == self.owner => self.runs_with_cid(cid),
+            } if *from == self.features.owner => self.runs_with_cid(cid),
             EnvelopeKind::Receipt { by, delivered, read }
             | EnvelopeKind::RestrictedReceipt { by, delivered, read, .. } => {
                 let had = Watermarks { delivered: *delivered, read: *read };

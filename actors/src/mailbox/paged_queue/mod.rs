@@ -26,11 +26,11 @@ use bloom_filter::{BloomFilter, Probes};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::checkpoint::TrackedQueue;
 use super::indexed_queue::{IndexedQueue, Keyed};
-use super::lazy_box::Empty;
 use crate::codec::{self, BadBytes};
 use crate::ids::Timestamp;
+use crate::lazy_box::Empty;
+use crate::tracked_queue::TrackedQueue;
 
 /// A row of a paged queue.
 pub(super) trait PagedRow: Keyed + DeserializeOwned + 'static {

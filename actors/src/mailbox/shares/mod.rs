@@ -37,13 +37,13 @@ pub use usage::Usage;
 pub(super) use usage::UsageHistory;
 pub(super) use waiting_messages::WaitingMessages;
 
-use super::checkpoint::TrackedQueue;
-use super::lazy_box::Empty;
 use super::rules::{Mailbox, Now};
 use crate::ids::{Conversation, GroupId, Number, UserId};
+use crate::lazy_box::Empty;
 use crate::message::group::News;
 use crate::message::{Entry, EntryKind, Limit};
 use crate::packet::Cost;
+use crate::tracked_queue::TrackedQueue;
 
 /// First level at which mailboxes count shares.
 pub const LEVEL: u8 = 3;
@@ -158,7 +158,8 @@ impl Mailbox {
         if !self.is_member_of(group) {
             let others = self.shares.additions.iter().filter(|(other, _)| other != group);
             self.shares.additions = others.cloned().collect();
-        } else if *by != self.owner && super::groups::adds_user(news, &self.owner) {
+        } else if *by != self.features.owner && super::groups::adds_user(news, &self.features.owner)
+        {
             self.shares.additions.push_back((group.clone(), by.clone()));
         }
     }

@@ -6,8 +6,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ids::Timestamp;
-use crate::mailbox::checkpoint::TrackedQueue;
 use crate::mailbox::rules::Now;
+use crate::tracked_queue::TrackedQueue;
 
 /// Number of periods within the time that a copy can be kept. Each takes about 15 bytes of the head.
 const PERIODS: u32 = 8;

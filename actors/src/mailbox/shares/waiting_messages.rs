@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::room::{Room, Size, StrangerRoom};
 use super::{ALL_STRANGERS, ONE_STRANGER};
 use crate::ids::{Number, UserId};
-use crate::mailbox::checkpoint::TrackedQueue;
+use crate::tracked_queue::TrackedQueue;
 
 /// Size up to which messages share a step. A partly delivered step keeps all its bytes.
 const STEP_BYTES: u64 = 16 * 1024;

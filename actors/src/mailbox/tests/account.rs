@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use super::user;
+use crate::features::change::{Change, Outcome};
 use crate::ids::{Epoch, GroupId, Seq, ShardId, Timestamp, UserId};
 use crate::level::Version;
-use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::rules::{Effect, LARGE_GROUP, Mailbox, Now, Policy};
 use crate::message::group::{Call, News};
 use crate::message::{EntryKind, Refusal};

@@ -1,7 +1,7 @@
 //! Clock tests: times after a wrong clock was set right.
 
 use super::*;
-use crate::mailbox::devices::last_seen::Terms;
+use crate::features::devices::last_seen::Terms;
 
 #[test]
 fn a_clock_that_is_set_right_gives_right_times_again() {

@@ -8,6 +8,7 @@ use crate::mailbox::cids::{Cids, LISTED_MAX};
 use crate::mailbox::rules::Mailbox;
 use crate::message::CidUse;
 use crate::packet::{Answer, Cost, MessageClaim, Question, Requester, Reserved, Verdict};
+use crate::shard::replica::Replica;
 use crate::shard::state::State;
 
 /// Maximum number of undecided questions. A session without an answer asks again.
@@ -47,7 +48,7 @@ impl ShardLeader {
     /// Answers a question, or keeps it while it is undecided.
     pub(super) fn answer_cids(
         &mut self,
-        state: &State,
+        replica: &mut Replica,
         asked: MailboxQuestion,
         out: &mut Vec<Output>,
     ) {
@@ -60,7 +61,7 @@ impl ShardLeader {
             _ => return,
         };
         let asked = CidQuestion { user, requester, uses, claims, all };
-        if !self.decide_cids(state, &asked, out) {
+        if !self.decide_cids(replica.state(), &asked, out) {
             self.cid_questions.keep(asked);
         }
     }

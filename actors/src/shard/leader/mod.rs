@@ -10,7 +10,6 @@
 //! methods of `ShardLeader` pass requests and results between these parts. `ShardLeader::ask` is
 //! the entry for all requests of sessions.
 
-mod account;
 mod cid_questions;
 mod deferred_reads;
 mod disappearing;
@@ -39,27 +38,6 @@ mod timers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cid_questions::CidQuestions;
-use deferred_reads::DeferredReads;
-use disappearing::DisappearanceTimer;
-use expiry::ExpiryTimer;
-pub use group_fetch::Source;
-use group_fetch::{FetchServer, PendingReaders};
-use group_send_queue::GroupSendQueue;
-use load_queue::LoadQueue;
-pub use outputs::{Output, PageRequest, RunPurpose};
-use pending_cids::PendingCids;
-use pending_cursors::PendingCursors;
-use pending_read_reports::ReadReports;
-use pending_replies::{PendingReplies, PendingReply};
-pub use presence::{presence_of, was_there_lately};
-use push::PushScheduler;
-pub use push::{Notice, Services};
-use questions::{MailboxQuestion, is_refused_to_unknown};
-pub use quota::Quota;
-use quota::Reservations;
-use search::SearchQueue;
-
 use super::outbox_sender::OutboxSender;
 use super::replica::{Origin, Replica};
 use super::state::{Command, ShardEffect};
@@ -73,10 +51,32 @@ use crate::mailbox::send_queue;
 use crate::message::people::AccountPart;
 use crate::message::{Entry, Refusal, Resumed};
 use crate::packet::{
-    Cost, Envelope, LeaderRequest, Question, Requester, ShardEvent, ShardRequest, Start,
+    Cost, Envelope, LeaderRequest, PresenceRequest, Question, Requester, ShardEvent, ShardRequest,
+    Start,
 };
 use crate::router::group_message_cache::GroupMessageCache;
 use crate::user::rules as user;
+use cid_questions::CidQuestions;
+use deferred_reads::DeferredReads;
+use disappearing::DisappearanceTimer;
+use expiry::ExpiryTimer;
+use group_fetch::{FetchServer, PendingReaders};
+use group_send_queue::GroupSendQueue;
+use load_queue::LoadQueue;
+use pending_cids::PendingCids;
+use pending_cursors::PendingCursors;
+use pending_read_reports::ReadReports;
+use pending_replies::{PendingReplies, PendingReply};
+use push::PushScheduler;
+use questions::Asked;
+use quota::Reservations;
+use search::SearchQueue;
+
+pub use group_fetch::Source;
+pub use outputs::{Output, PageRequest, RunPurpose};
+pub use presence::{presence_of, was_there_lately};
+pub use push::{Notice, Services};
+pub use quota::Quota;
 
 /// Minimum time since a device was last recorded as seen before an attachment records it again.
 const SEEN_AGAIN_AFTER: Duration = Duration::from_secs(600);
@@ -174,9 +174,7 @@ impl ShardLeader {
             return out.push(Output::not_leader(ask.session, ask.shard));
         }
         let Some(ask) = self.load_queue.admit(replica.state(), ask, out) else { return };
-        if !replica.state().knows(&ask.user) && is_refused_to_unknown(&ask.ask) {
-            return self.confirm_unknown(replica, ask, out);
-        }
+
         let LeaderRequest { user, session, .. } = &ask;
         match ask.ask {
             ShardRequest::Send { ref send, .. } if matches!(send.to, Conversation::Group(_)) => {
@@ -208,17 +206,25 @@ impl ShardLeader {
             }
             ShardRequest::Question { request, question } => {
                 let requester = Requester { session: ask.session, request };
-                let asked = MailboxQuestion { user: ask.user, requester, question };
-                if matches!(asked.question, Question::EraseMessage { .. }) {
-                    self.erase_message(replica, asked, wall, out);
-                } else {
-                    self.question(replica, asked, Epoch::new(wall, chance), out);
-                }
+                let (user, epoch) = (ask.user, Epoch::new(wall, chance));
+                question.dispatch(Asked {
+                    leader: self,
+                    replica,
+                    user,
+                    requester,
+                    wall,
+                    epoch,
+                    out,
+                });
             }
             ShardRequest::PresenceRequest(request) => {
                 // Typing events for unknown users are dropped.
                 if replica.state().mailbox(&ask.user).is_some() {
                     out.push(Output::PresenceRequest(ask.user, ask.session, request));
+                } else if matches!(request, PresenceRequest::Watch { .. }) {
+                    let unknown = ShardEvent::Presence(ask.user.clone(), Err(Refusal::NotFound));
+                    let refusal = Output::Tell(ask.session, unknown);
+                    self.confirm_unknown(replica, ask.user, ask.session, refusal, out);
                 }
             }
             ShardRequest::Settled { ticket, copies } => {

@@ -1,8 +1,8 @@
 //! Outcomes: sends the result of each Raft proposal to its requester.
 
 use super::pending_replies::PendingReply;
-use super::questions::refuse_unknown;
-use super::{Output, ShardLeader, account};
+use super::{Output, ShardLeader};
+use crate::features::request::Failure;
 use crate::ids::ShardId;
 use crate::mailbox::change::Outcome;
 use crate::mailbox::send_queue;
@@ -61,8 +61,10 @@ impl ShardLeader {
                 out.push(Output::Tell(request.session, refused));
             }
             (PendingReply::Attach(request), _) => self.finish_attach(replica, request, out),
-            (PendingReply::UnknownMailbox(request), outcome) => {
-                out.push(refuse_unknown(request, &outcome));
+            (PendingReply::UnknownMailbox(_, refusal), Outcome::Refused(_)) => out.push(*refusal),
+            // The mailbox was created in the meantime, so the session repeats its request.
+            (PendingReply::UnknownMailbox(session, _), _) => {
+                out.push(Output::not_leader(session, replica.shard()));
             }
             (PendingReply::Send(session, to, position), outcome) => {
                 let result = match outcome {
@@ -72,18 +74,18 @@ impl ShardLeader {
                 };
                 out.push(Output::Tell(session, ShardEvent::Sent { to, position, result }));
             }
-            (PendingReply::Confirmation(requester), Outcome::Refused(refusal)) => {
+            (
+                PendingReply::Confirmation(requester) | PendingReply::Read(requester, ..),
+                Outcome::Refused(refusal),
+            ) => {
                 out.push(Output::refusal(requester, refusal));
             }
             (PendingReply::Confirmation(requester), _) => {
                 out.push(Output::answer(requester, Ok(Answer::Done)));
             }
-            (PendingReply::Account(asked), Outcome::Refused(refusal)) => {
-                out.push(Output::refusal(asked.requester, refusal));
-            }
-            (PendingReply::Account(asked), _) => {
-                let answer = account::answer(replica.state(), &asked.user, &asked.question);
-                out.push(Output::answer(asked.requester, answer));
+            (PendingReply::Read(requester, user, read), _) => {
+                let answer = read(&replica.state().view(&user)).map_err(Failure::refusal);
+                out.push(Output::answer(requester, answer));
             }
             (PendingReply::OwnQuestion(asked), _) => self.answer_own(replica, *asked, out),
         }

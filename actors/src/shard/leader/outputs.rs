@@ -1,7 +1,7 @@
 //! Outputs of the shard leader: effects that the shard worker carries out.
 
 use super::{Notice, Source};
-use crate::group::Roster;
+use crate::features::groups::Roster;
 use crate::ids::{Conversation, DeviceId, NodeId, Number, Seq, SessionId, ShardId, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::checkpoint::RowRun;

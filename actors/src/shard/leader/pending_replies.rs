@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use super::Output;
 use super::questions::MailboxQuestion;
+use crate::features::request::LaterReply;
 use crate::ids::{SessionId, UserId};
 use crate::mailbox::change::Change;
-use crate::packet::{LeaderRequest, Requester, StreamPosition};
+use crate::packet::{Answer, LeaderRequest, Requester, StreamPosition};
 use crate::shard::replica::{Origin, Replica};
 use crate::shard::state::Command;
 
@@ -19,9 +20,9 @@ pub(super) enum PendingReply {
     /// Confirmation of a change.
     Confirmation(Requester),
     /// Refusal of a request to a mailbox that does not exist in the leader's state.
-    UnknownMailbox(LeaderRequest),
-    /// Answer to a question about the part of the account that the command changes.
-    Account(Box<MailboxQuestion>),
+    UnknownMailbox(SessionId, Box<Output>),
+    /// Answer that is read from the changed mailbox.
+    Read(Requester, UserId, LaterReply<Answer>),
     /// Answer to a user's question about the own mailbox, after everything before it is applied.
     OwnQuestion(Box<MailboxQuestion>),
 }
@@ -30,10 +31,10 @@ impl PendingReply {
     /// Returns the session that waits for the reply.
     pub(super) fn session(&self) -> SessionId {
         match self {
-            Self::Attach(request) | Self::UnknownMailbox(request) => request.session,
-            Self::Send(session, ..) => *session,
-            Self::Confirmation(requester) => requester.session,
-            Self::Account(asked) | Self::OwnQuestion(asked) => asked.requester.session,
+            Self::Attach(request) => request.session,
+            Self::Send(session, ..) | Self::UnknownMailbox(session, _) => *session,
+            Self::Confirmation(requester) | Self::Read(requester, ..) => requester.session,
+            Self::OwnQuestion(asked) => asked.requester.session,
         }
     }
 }

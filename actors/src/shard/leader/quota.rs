@@ -78,7 +78,7 @@ impl ShardLeader {
         user: &UserId,
         requester: Requester,
         claim: &GroupClaim,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<(), Refusal> {
         let is_repeated = claim.kind == GroupClaimKind::Create
             && state.mailbox(user).is_some_and(|mailbox| mailbox.is_member_of(&claim.group));
         if !is_repeated && claim.kind != GroupClaimKind::Free {
@@ -87,6 +87,6 @@ impl ShardLeader {
             }
             self.allowance(state, user).group(claim, requester)?;
         }
-        Ok(Answer::Reserved(Box::default()))
+        Ok(())
     }
 }

@@ -10,7 +10,7 @@ use raft::eraftpb::{Message, MessageType};
 
 use super::{Host, Msg};
 use crate::cluster::{Class, Refused};
-use crate::group::Roster;
+use crate::features::groups::Roster;
 use crate::ids::{NodeId, ReplicaId, SessionId, ShardId};
 use crate::message::Entry;
 use crate::packet::{Packet, Push, SessionPacket, ShardEvent};

@@ -271,8 +271,8 @@ impl Disk {
         let read = |keys: Vec<Vec<u8>>| -> Vec<Vec<u8>> {
             keys.iter().map(|key| self.values[key].clone()).collect()
         };
-        let keys = checkpoint::head_keys(&mailbox.owner, self.stored.chunks());
-        let loader = Loader::new(mailbox.owner.clone(), &read(keys)).unwrap();
+        let keys = checkpoint::head_keys(&mailbox.features.owner, self.stored.chunks());
+        let loader = Loader::new(mailbox.features.owner.clone(), &read(keys)).unwrap();
         let runs = read(loader.keys());
         let (restored, stored) = loader.finish(&runs).unwrap();
         assert_eq!(restored, *mailbox);
@@ -280,7 +280,8 @@ impl Disk {
     }
 
     fn entries(&self, mailbox: &Mailbox, run: SealedRun) -> Vec<Entry> {
-        checkpoint::entries(&self.values[&checkpoint::log_key(&mailbox.owner, run)]).unwrap()
+        checkpoint::entries(&self.values[&checkpoint::log_key(&mailbox.features.owner, run)])
+            .unwrap()
     }
 
     fn contains_the_secret(&self) -> bool {

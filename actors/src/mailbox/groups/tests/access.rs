@@ -35,7 +35,8 @@ impl Bench {
         let changes = save(&mut self.group, &mut CheckpointIndex::default(), NEWEST);
         let puts: BTreeMap<_, _> = changes.puts.into_iter().collect();
         let (_, head) = puts.iter().find(|(key, _)| head_of(key).is_some()).unwrap();
-        let loader = Loader::new(self.group.owner.clone(), std::slice::from_ref(head)).unwrap();
+        let loader =
+            Loader::new(self.group.features.owner.clone(), std::slice::from_ref(head)).unwrap();
         let values: Vec<_> = loader.keys().iter().map(|key| puts[key].clone()).collect();
         let (read, _) = loader.finish(&values).unwrap();
         assert_eq!(read, self.group);

@@ -105,7 +105,7 @@ impl Member {
             let to = checkpoint::sealed_to(&self.mailbox);
             checkpoint::evict(&mut self.mailbox, to);
         }
-        let owner = self.mailbox.owner.clone();
+        let owner = self.mailbox.features.owner.clone();
         let chunks = self.disk.iter().filter(|(key, _)| checkpoint::head_of(key).is_some());
         let chunks: Vec<Vec<u8>> = chunks.map(|(_, value)| value.clone()).collect();
         let loader = Loader::new(owner, &chunks).unwrap();
@@ -125,7 +125,7 @@ impl Member {
         match self.mailbox.log().read(Number(after), count, usize::MAX) {
             ReadResult::Entries(entries) => entries,
             ReadResult::OnDisk(run) => {
-                let key = checkpoint::log_key(&self.mailbox.owner, run);
+                let key = checkpoint::log_key(&self.mailbox.features.owner, run);
                 let run = checkpoint::entries(&self.disk[&key]).unwrap();
                 let after = Number(after).max(self.mailbox.log().low());
                 page(run.iter(), after, count, usize::MAX)
@@ -209,7 +209,7 @@ fn references_take_little_memory() {
         &mut effects,
     );
     let had = Watermarks { delivered: Seq(50_000), read: Seq(1) };
-    let receipt = receipt(UserId::of_group(&club()), &member.mailbox.owner, had);
+    let receipt = receipt(UserId::of_group(&club()), &member.mailbox.features.owner, had);
     assert!(effects.contains(&receipt), "{effects:?}");
 }
 

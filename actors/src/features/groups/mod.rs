@@ -1,0 +1,321 @@
+//! Group state: members, roles, and how far each member has received and read the messages.
+//!
+//! A group has a mailbox like a user, owned by `g:<group>`. The mailbox's log holds the group's
+//! messages and changes in one order. Its ledger recognises repeated messages, and its `Mailbox`
+//! actor admits messages in order. This module adds the state that only groups have.
+//!
+//! Owns      a part of the shard's replicated state. The indexes (`Index`) are derived from the
+//!           members.
+//! Promises  derives every change and every receipt from the order of the log alone. Reports to a
+//!           member the change that removes them, and nothing after it. Watermarks never decrease.
+//! Never     reads a message body, or knows to which node members are connected.
+//! Fails by  nothing, because this is pure computation.
+//!
+//! **Receipts without counting members.** The sender of a message must learn when all *other*
+//! members have received it. That is the lowest watermark of the group. If only the sender has the
+//! lowest watermark, the next lowest counts. So each message is examined once when all have
+//! received it and once when all have read it, regardless of the number of members.
+//!
+//! **Large groups.** Their members store only references to the messages in the group's log.
+//! `shard::leader::group_fetch` describes the whole feature.
+
+mod access;
+mod blocks;
+mod commands;
+mod encryption;
+mod former_members;
+mod receipts;
+mod removals;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use self::receipts::Index;
+use super::change::Change;
+use crate::features::request::{propose, reply, requests};
+use crate::ids::{GroupId, Seq, ShardId, Timestamp, UserId, shard_of};
+use crate::message::Refusal;
+use crate::message::group::{Access, Call, Info, LinkHash, Progress};
+use crate::message::privacy::BlockList;
+use crate::message::sign_in::Refused;
+use crate::mutant::{Mutant, is_planted};
+
+pub use self::access::AccessRules;
+pub use self::blocks::Blocks;
+pub use self::encryption::ENCRYPTION_LEVEL;
+pub use self::former_members::FormerMembers;
+pub use self::receipts::SenderLookup;
+pub use self::removals::Removals;
+
+/// Maximum number of refused messages that a group remembers. More than a session can have in
+/// flight.
+const REFUSED_MAX: usize = 512;
+
+requests! {
+    /// Lists the groups of a user: id, title, and whether the user is an admin.
+    ListGroups {} -> Vec<(GroupId, Box<str>, bool)>, to User, level 1;
+
+    /// Applies a command of the user `by`.
+    ChangeGroup { by: UserId, call: Box<Call> } -> (), to Group, level call.level(),
+        |view| propose(Change::Group { by, call, epoch: view.epoch });
+
+    /// Gets the description and the members, for the member `by`.
+    GetGroup { by: UserId } -> (GroupId, Box<Info>, Access), to Group, level 1, |view| {
+        let (id, group) = view.known()?.owner.group().zip(view.group).ok_or(Refusal::NotFound)?;
+        reply((id, group.info(&by)?.into(), group.access()))
+    };
+
+    /// Gets the progress of each member, for the member `by`.
+    GetProgress { by: UserId } -> Vec<Progress>, to Group, level 1, |view| {
+        view.known()?;
+        reply(view.group.ok_or(Refusal::NotFound)?.progress(&by)?)
+    };
+
+    /// Gets the title, if the group's link has this hash.
+    GetGroupTitle { hash: LinkHash } -> Box<str>, to Group, level 3, |view| {
+        view.live()?.any()?;
+        let title = view.group.and_then(|group| group.title_by_link(hash));
+        reply(title.ok_or(Refused::UnknownLink)?.into())
+    };
+
+    /// Gets the description, the access and the time of the newest entry, for an operator.
+    InspectGroup {} -> (Info, Access, Timestamp), to Group, level 3;
+}
+
+/// Members, grouped by the shard of their mailbox. Each list is in alphabetical order.
+pub type Roster = Arc<[(ShardId, Arc<[UserId]>)]>;
+
+/// Member of a group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Member {
+    admin: bool,
+    /// Order of joining: number of members that had joined before.
+    joining_order: u64,
+    /// Progress of the member. Starts at the entry with which they joined.
+    at: Watermarks,
+    /// Position up to which this member's own messages have receipts beyond the group's lowest
+    /// watermark, because all other members were further ahead.
+    ahead: Watermarks,
+}
+
+/// Progress in a conversation.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Watermarks {
+    /// Newest delivered message.
+    pub delivered: Seq,
+    /// Newest read message. Never above `delivered`.
+    pub read: Seq,
+}
+
+/// A group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Group {
+    title: Box<str>,
+    icon: Option<Box<str>>,
+    status: Option<Box<str>>,
+    created_at: Timestamp,
+    /// Hash of the creation request. A repeated request must have the same hash.
+    meaning: u64,
+    shards: u16,
+    members: BTreeMap<UserId, Member>,
+    /// Number of members that have ever joined.
+    joined_total: u64,
+    /// Position up to which all senders have got their receipts.
+    reported: Watermarks,
+    /// Hashes of the newest messages refused because their sender was not a member, and inverted
+    /// hashes of those refused because only admins can post. Such a message stays refused after its
+    /// sender gets access. Otherwise a retry could overtake the sender's later messages.
+    refused: VecDeque<u128>,
+    /// Entry with which each member joined. Members may read the log from there on. Stored
+    /// separately from the other fields.
+    #[serde(skip)]
+    joined: BTreeMap<UserId, Seq>,
+    /// Former members. Also stored separately.
+    #[serde(skip)]
+    former: FormerMembers,
+    /// Newest message to which members' mailboxes only refer. Also stored separately.
+    #[serde(skip)]
+    referred: Seq,
+    /// Members who can post, and the group's link. Also stored separately.
+    #[serde(skip)]
+    access: AccessRules,
+    /// Removed members. Also stored separately.
+    #[serde(skip)]
+    removals: Removals,
+    /// Block lists of the members. Also stored separately.
+    #[serde(skip)]
+    blocks: Blocks,
+    /// Whether the group has had an encrypted message. Also stored separately.
+    #[serde(skip)]
+    is_encrypted: bool,
+    #[serde(skip)]
+    index: Index,
+}
+
+impl Group {
+    /// Returns whether a user is a member.
+    #[must_use]
+    pub fn has(&self, user: &UserId) -> bool {
+        self.members.contains_key(user)
+    }
+
+    /// Returns whether a user is an admin.
+    #[must_use]
+    pub fn is_admin(&self, user: &UserId) -> bool {
+        self.members.get(user).is_some_and(|member| member.admin)
+    }
+
+    /// Returns the entry with which each member joined.
+    #[must_use]
+    pub const fn joined(&self) -> &BTreeMap<UserId, Seq> {
+        &self.joined
+    }
+
+    /// Returns the newest message to which members' mailboxes only refer.
+    #[must_use]
+    pub const fn referred(&self) -> Seq {
+        self.referred
+    }
+
+    /// Records that members' mailboxes only refer to this message.
+    pub fn refer(&mut self, seq: Seq) {
+        self.referred = seq;
+    }
+
+    /// Returns the number of members.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        self.members.len()
+    }
+
+    /// Completes a decoded group with the separately stored fields, and rebuilds the indexes.
+    ///
+    /// Data of older versions lacks the entries with which members joined. Such members may read
+    /// the log after `head`.
+    pub fn restore(
+        &mut self,
+        joined: &BTreeMap<UserId, Seq>,
+        referred: Seq,
+        access: AccessRules,
+        head: Seq,
+    ) {
+        (self.referred, self.access) = (referred, access);
+        let place = |user: &UserId| (user.clone(), joined.get(user).copied().unwrap_or(head));
+        self.joined = self.members.keys().map(place).collect();
+        self.restore_index();
+    }
+
+    /// Returns all members.
+    pub fn members(&self) -> impl Iterator<Item = &UserId> {
+        self.members.keys()
+    }
+
+    /// Checks whether the group accepts a message from this sender. `post` is the hash of the
+    /// sender and the `cid`.
+    ///
+    /// A refused message stays refused. Its sender may not have received the refusal, and may have
+    /// sent more messages after getting access.
+    pub fn admit(&mut self, from: &UserId, post: u128, is_silent: bool) -> Result<(), Refusal> {
+        let is_member = self.has(from) || is_planted(Mutant::TakesFromAnybody);
+        let may_post = is_silent || self.may_post(from);
+        for (is_admitted, hash, refusal) in
+            [(is_member, post, Refusal::NotAMember), (may_post, !post, Refusal::OnlyAdminsPost)]
+        {
+            if self.refused.contains(&hash) {
+                return Err(refusal);
+            }
+            if !is_admitted {
+                self.refused.truncate(REFUSED_MAX - 1);
+                self.refused.push_front(hash);
+                return Err(refusal);
+            }
+        }
+        Ok(())
+    }
+
+    /// Sets the number of shards, which only a restore changes.
+    pub(crate) fn set_shards(&mut self, shards: u16) {
+        (self.shards, self.index.roster) = (shards, None);
+    }
+
+    /// Returns the members, grouped by the shard of their mailbox.
+    pub fn roster(&mut self) -> Roster {
+        if let Some(roster) = &self.index.roster {
+            return Arc::clone(roster);
+        }
+        let mut lists: BTreeMap<ShardId, Vec<UserId>> = BTreeMap::new();
+        for user in self.members.keys() {
+            lists.entry(shard_of(user, self.shards)).or_default().push(user.clone());
+        }
+        let roster: Roster = lists.into_iter().map(|(shard, list)| (shard, list.into())).collect();
+        self.index.roster = Some(Arc::clone(&roster));
+        roster
+    }
+
+    /// Returns the description of the group. Only members may see it.
+    pub fn info(&self, by: &UserId) -> Result<Info, Refusal> {
+        if !self.has(by) {
+            return Err(Refusal::NotAMember);
+        }
+        Ok(self.description())
+    }
+
+    /// Returns the description of the group, for members and operators.
+    #[must_use]
+    pub fn description(&self) -> Info {
+        let mut members: Vec<(&UserId, &Member)> = self.members.iter().collect();
+        members.sort_by_key(|(_, member)| member.joining_order);
+        Info {
+            title: self.title.clone(),
+            icon: self.icon.clone(),
+            status: self.status.clone(),
+            members: members.into_iter().map(|(user, m)| (user.clone(), m.admin)).collect(),
+            created_at: self.created_at,
+        }
+    }
+
+    /// Returns the progress of each member, 0 for those who block `by`. Only members may see it.
+    pub fn progress(&self, by: &UserId) -> Result<Vec<Progress>, Refusal> {
+        if !self.has(by) {
+            return Err(Refusal::NotAMember);
+        }
+        let progress = |(user, member): (&UserId, &Member)| {
+            let is_hidden = self.blocks.get(user).is_some_and(|list| list.contains(by));
+            let at = if is_hidden { Watermarks::default() } else { member.at };
+            Progress { user: user.clone(), delivered: at.delivered, read: at.read }
+        };
+        Ok(self.members.iter().map(progress).collect())
+    }
+
+    /// Returns the approximate memory size in bytes.
+    #[must_use]
+    pub fn weight(&self) -> usize {
+        const MEMBER: usize = 320;
+        self.members.len() * MEMBER + self.blocks.values().map(BlockList::weight).sum::<usize>()
+    }
+
+    /// Returns whether all counters are below `end`. Otherwise the stored data is damaged.
+    #[must_use]
+    pub fn is_sound(&self, end: u64) -> bool {
+        let of = |m: &Member| [m.joining_order, m.at.delivered.0, m.at.read.0];
+        let mut numbers = self.members.values().flat_map(of).chain([self.joined_total]);
+        numbers.all(|number| number < end)
+    }
+
+    /// Panics if an invariant is broken. `head` is the newest entry of the group's log.
+    pub fn check(&self, head: Seq) {
+        for (user, member) in &self.members {
+            let Watermarks { delivered, read } = member.at;
+            assert!(
+                read <= delivered && delivered <= head,
+                "progress of {user} is at most the head"
+            );
+            assert!(member.joining_order < self.joined_total, "{user} has a valid joining order");
+        }
+        let admins = self.members.values().filter(|member| member.admin).count();
+        assert!(self.members.is_empty() || admins > 0, "a group with members has an admin");
+        self.index.check(&self.members);
+    }
+}

@@ -1,0 +1,127 @@
+//! Accessors: the features of a mailbox, for the shard and for other crates.
+
+use super::rules::{Effect, Mailbox, Now};
+use crate::directory::AccountSummary;
+use crate::features::Feature;
+use crate::features::contacts::Peer;
+use crate::features::devices::last_seen::Terms;
+use crate::features::keys::KeyDirectory;
+use crate::features::reports::Reports;
+use crate::features::request::View;
+use crate::ids::{Conversation, DeviceId, Epoch, Timestamp, UserId};
+use crate::level;
+use crate::message::access::{Access, Revocation};
+use crate::message::people::{Call, Profile, Settings, VisibleProfile};
+use crate::message::uploaders::{Charge, FileKey, Request, Uploaders};
+use crate::message::{Refusal, sign_in};
+use crate::packet::{self, Answer, Signal, Wire};
+
+/// Defines methods that call the method of the same name in `Features`.
+macro_rules! forward {
+    ($(fn $name:ident($this:ident: $self:ty $(, $argument:ident: $type:ty)*) $(-> $result:ty)?;)*) => {$(
+        #[doc = concat!("Calls `", stringify!($name), "` of the features.")]
+        pub fn $name($this: $self $(, $argument: $type)*) $(-> $result)? {
+            $this.features.$name($($argument),*)
+        }
+    )*};
+}
+
+impl Mailbox {
+    forward! {
+        fn peer(self: &Self, user: &UserId) -> Peer;
+        fn is_contact(self: &Self, user: &UserId) -> bool;
+        fn is_known(self: &Self, user: &UserId) -> bool;
+        fn contacts(self: &Self, after: Option<&UserId>) -> Vec<UserId>;
+        fn blocks(self: &Self, user: &UserId) -> bool;
+        fn blocks_anybody(self: &Self) -> bool;
+        fn blocked(self: &Self) -> Vec<UserId>;
+        fn admit_adding(self: &Self, by: &UserId) -> Result<(), Refusal>;
+        fn settings(self: &Self) -> Settings;
+        fn hides(self: &Self) -> bool;
+        fn shows_itself_to(self: &Self, user: &UserId) -> bool;
+        fn profile_for(self: &Self, user: &UserId) -> Profile;
+        fn summary_for(self: &Self, user: &UserId) -> VisibleProfile;
+        fn muted_until(self: &Self, conv: &Conversation) -> Timestamp;
+        fn change_settings(self: &mut Self, call: Call, effects: &mut Vec<Effect>) -> Result<(), Refusal>;
+        fn attach(self: &mut Self, device: &DeviceId, term: u64, now: Now);
+        fn detach(self: &mut Self, device: &DeviceId, seen: Timestamp, now: Now);
+        fn update_seen(self: &mut Self, terms: &Terms, current: Option<u64>);
+        fn oldest_term(self: &Self) -> Option<u64>;
+        fn last_seen(self: &Self, terms: &Terms) -> Option<Timestamp>;
+        fn subscription(self: &Self, device: &DeviceId) -> Option<&str>;
+        fn subscribe(self: &mut Self, device: DeviceId, text: Option<Box<str>>) -> Result<(), Refusal>;
+        fn uploaders(self: &Self, request: &Request) -> Vec<(FileKey, Uploaders)>;
+        fn result_of_charge(self: &Self, charge: &Charge) -> Option<Result<(), Refusal>>;
+    }
+
+    /// Returns the password hash, or `None` for users without a password.
+    #[must_use]
+    pub fn password(&self) -> Option<&str> {
+        self.features.password.hash()
+    }
+
+    /// Returns the owner's logins and revoked tokens.
+    #[must_use]
+    pub fn access(&self) -> &Access {
+        &self.features.access
+    }
+
+    /// Returns the key directory, if the owner is one.
+    #[must_use]
+    pub fn keys(&self) -> &KeyDirectory {
+        &self.features.keys
+    }
+
+    /// Returns the reports, if the owner is a mailbox of reports.
+    #[must_use]
+    pub fn reports(&self) -> &Reports {
+        &self.features.reports
+    }
+
+    /// Returns the part of the account that the directory copies.
+    #[must_use]
+    pub fn account_summary(&self) -> AccountSummary {
+        self.features.account_summary(self.erased)
+    }
+
+    /// Returns whether the owner's devices may receive a signal.
+    pub fn admit_signal(&self, signal: &Signal) -> Result<(), Refusal> {
+        if self.erased {
+            return Err(Refusal::Gone);
+        }
+        if self.blocks(&signal.from) { Err(Refusal::Blocked) } else { Ok(()) }
+    }
+
+    /// Revokes tokens of the owner, or locks the account.
+    pub fn revoke(&mut self, revocation: Revocation, now: Now, effects: &mut Vec<Effect>) {
+        let _never_refused = Access::apply(&mut self.features, revocation, now, effects);
+    }
+
+    /// Returns all privacy settings as an answer.
+    #[must_use]
+    pub fn answer_settings(&self) -> Answer {
+        packet::GetSettings::answer(self.features.privacy(), level::NEWEST)
+    }
+
+    /// Answers a question about credentials or links.
+    pub fn answer_sign_in(&self, query: sign_in::Query) -> Result<Answer, Refusal> {
+        let view = Self::view(Some(self), level::NEWEST, self.epoch);
+        match query {
+            sign_in::Query::Account => view.answer(packet::GetCredentials),
+            sign_in::Query::Invitations => view.answer(packet::ListInvitations),
+            sign_in::Query::Invitation(hash) => view.answer(packet::FindInvitation { hash }),
+            sign_in::Query::GroupTitle(hash) => view.answer(packet::GetGroupTitle { hash }),
+        }
+    }
+
+    /// Returns a mailbox as the rules of requests see it.
+    pub(crate) fn view(mailbox: Option<&Self>, level: u8, epoch: Epoch) -> View<'_> {
+        View {
+            features: mailbox.map(|mailbox| &mailbox.features),
+            group: mailbox.and_then(Self::group),
+            is_erased: mailbox.is_some_and(Self::is_erased),
+            level,
+            epoch,
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Requests that belong to no feature: those to the queue of a mailbox, and to a whole shard.
+
+use super::{GroupClaim, MessageClaim, Presence, Reserved, Signal, backup};
+use crate::features::change::Change;
+use crate::features::request::{propose, reply, requests};
+use crate::ids::{MessageId, Number, UserId};
+use crate::map::ClusterMap;
+use crate::message::CidUse;
+use crate::message::history::{ConversationPage, HistoryFilter, HistoryPage};
+use crate::register::{self, Register};
+
+requests! {
+    /// Creates the mailbox if it does not exist, for a user who has a token without a registration.
+    OpenMailbox {} -> (), to User, level 1, |view| match view.live()?.features {
+        Some(_) => reply(()),
+        None => propose(Change::Open { epoch: view.epoch }),
+    };
+
+    /// Erases an account or a key directory.
+    EraseMailbox {} -> (), to Any, level 1, |_| propose(Change::Erase);
+
+    /// Checks which `cid`s belong to different messages. With `all`, also lists the short hashes of
+    /// all `cid`s in use, unless there are too many.
+    CheckCids { uses: Vec<CidUse>, all: bool } -> (Vec<bool>, Option<Vec<u32>>), to User, level 1;
+
+    /// Checks `cid`s like [`CheckCids`], and reserves storage for their messages, in this order.
+    Reserve { claims: Vec<MessageClaim>, all: bool } -> Reserved, to User, level 3;
+
+    /// Reserves storage for the user's command to a group.
+    ReserveForGroup { claim: Box<GroupClaim> } -> Box<Reserved>, to User, level 3;
+
+    /// Checks that the copy of a sent message has arrived. Refused with `NotFound` if not.
+    FindCopy { cid: CidUse } -> (), to User, level 1;
+
+    /// Lists the conversations whose newest entry is before `before`, newest first.
+    ListConversations { before: Option<Number>, limit: u16 } -> ConversationPage, to User, level 1;
+
+    /// Searches the stored messages.
+    ReadHistory { wanted: Box<HistoryFilter> } -> HistoryPage, to User, level 1;
+
+    /// Searches the messages since the member `by` joined. Entries are numbered by `seq`.
+    ReadGroupLog { by: UserId, wanted: Box<HistoryFilter> } -> HistoryPage, to Group, level 1;
+
+    /// Erases a message for everyone. To the mailbox that has accepted it: the recipient's or the
+    /// group's.
+    EraseMessage { by: UserId, mid: MessageId } -> (), to Any, level 2;
+
+    /// Checks that the user's copy of a message is erased. Refused with `NotFound` if not.
+    FindErasure { mid: MessageId } -> (), to User, level 2;
+
+    /// Gets the presence as the user `by` may see it, as a list of one.
+    GetPresence { by: UserId } -> Vec<(UserId, Presence)>, to User, level 1;
+
+    /// Passes a signal to the connected devices. Replies with their number.
+    SendSignal { signal: Box<Signal> } -> u32, to User, level 2;
+
+    /// Lists a page of the users in alphabetical order, and whether more follow.
+    ListUsers { after: Option<UserId>, limit: u16 } -> (Vec<UserId>, bool), to Shard, level 1;
+
+    /// Replaces the cluster map in `map::SHARD` by its next version. Refused with `Conflict` if that
+    /// version exists with another content.
+    ChangeMap { map: Box<ClusterMap> } -> (), to Shard, level map.level();
+
+    /// Takes one step of a backup. The router checks by a fact whether all nodes know backups.
+    BackUp { step: Box<backup::Request> } -> Box<backup::Reply>, to Shard, level 1;
+
+    /// Reads a register of `register::SHARD`.
+    GetRegister { key: Box<str> } -> Register, to Shard, level register::LEVEL;
+
+    /// Writes a register. Refused with `Conflict` if it has another version than the expected one.
+    SetRegister { write: Box<register::Write> } -> (), to Shard, level register::LEVEL;
+}

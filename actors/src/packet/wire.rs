@@ -1,0 +1,297 @@
+//! Wire form of typed requests: conversions between them and `Question`, and their replies and `Answer`.
+
+use super::{Answer, Cost, Question, Reserved, Verdict};
+use crate::features::keys::TakenPackages;
+use crate::features::request::{Failure, Plan, Request, Rule, View};
+use crate::ids::{GroupId, Timestamp, UserId};
+use crate::message::history::{ConversationPage, HistoryPage};
+use crate::message::invitation::Invitation;
+use crate::message::people::Settings;
+use crate::message::privacy::Options;
+use crate::message::{Refusal, group, keys, moderation, recovery};
+
+/// Request with a row in the table of questions.
+pub trait Wire: Request + Into<Question> {
+    /// Encodes a reply for a shard of this level.
+    fn answer(reply: Self::Reply, level: u8) -> Answer;
+
+    /// Decodes a reply. Returns an answer of another type as the error.
+    fn reply(answer: Answer) -> Result<Self::Reply, Answer>;
+
+    /// Decodes the result of the request. An answer of another type counts as `Unavailable`.
+    fn result(answer: Result<Answer, Refusal>) -> Result<Self::Reply, Refusal> {
+        Self::reply(answer?).map_err(|_| wrong_type(std::any::type_name::<Self>()))
+    }
+}
+
+fn wrong_type(request: &str) -> Refusal {
+    // The answer can contain messages, so it does not go to the log.
+    tracing::error!(request, "shard leader sent a wrong type of answer");
+    Refusal::Unavailable
+}
+
+/// Receiver of requests of one type.
+pub(crate) trait Handler<R> {
+    fn handle(self, request: R);
+}
+
+/// Reply whose encoding is not simply one variant of `Answer`.
+pub(super) trait Reply: Sized {
+    fn encode(self, level: u8) -> Answer;
+    fn decode(answer: Answer) -> Result<Self, Answer>;
+}
+
+/// Defines `Question` with its dispatch, exports the requests, and implements [`Wire`] for them.
+macro_rules! questions {
+    ($(
+        $name:ident $(($($item:ty),*))? $({ $($key:ident: $type:ty),* })?:
+        $($form:tt => $home:ident::$request:ident { $($field:ident),* } $(-> $answer:ident)?),+;
+    )*) => {
+        /// Encoded request to the leader of a shard, with exactly one answer.
+        #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+        #[allow(missing_docs, reason = "the typed requests explain the fields")]
+        pub enum Question {$(
+            $(#[doc = concat!("[`", stringify!($request), "`]")])+
+            $name $(($($item),*))? $({ $($key: $type),* })?,
+        )*}
+
+        impl Question {
+            /// Returns the level that the leader's program must know.
+            pub(crate) fn level(&self) -> u8 {
+                match self {$($(Self::$name $form => $request::level_of($($field),*),)+)*}
+            }
+
+            /// Passes the typed request to its handler.
+            pub(crate) fn dispatch(self, handler: impl Sized $($(+ Handler<$request>)+)*) {
+                match self {$($(Self::$name $form => handler.handle($request { $($field),* }),)+)*}
+            }
+        }
+
+        $($(
+            pub use $crate::packet::wire::homes::$home::$request;
+
+            impl From<$request> for Question {
+                fn from($request { $($field),* }: $request) -> Self {
+                    Self::$name $form
+                }
+            }
+
+            impl Wire for $request {
+                questions!(@reply $($answer)?);
+            }
+        )+)*
+    };
+    (@reply) => {
+        fn answer(reply: Self::Reply, level: u8) -> Answer {
+            reply.encode(level)
+        }
+
+        fn reply(answer: Answer) -> Result<Self::Reply, Answer> {
+            Reply::decode(answer)
+        }
+    };
+    (@reply $answer:ident) => {
+        fn answer(reply: Self::Reply, _: u8) -> Answer {
+            Answer::$answer(reply)
+        }
+
+        fn reply(answer: Answer) -> Result<Self::Reply, Answer> {
+            if let Answer::$answer(reply) = answer { Ok(reply) } else { Err(answer) }
+        }
+    };
+}
+pub(super) use questions;
+
+/// Modules that declare requests.
+pub(super) mod homes {
+    pub(crate) use crate::features::keys::recovery;
+    pub(crate) use crate::features::*;
+    pub(crate) use crate::packet::requests as queue;
+}
+
+/// Implements [`Reply`]. Each form is a pattern for the reply and one for its answer. With a variant in
+/// front, the answers are boxed in that variant.
+macro_rules! replies {
+    ($($type:ty { $($reply:tt <=> $answer:tt),+ })*) => {$(
+        #[allow(unused_parens, reason = "each form is a pattern and an expression")]
+        impl Reply for $type {
+            fn encode(self, _: u8) -> Answer {
+                match self {$($reply => $answer,)+}
+            }
+
+            fn decode(answer: Answer) -> Result<Self, Answer> {
+                match answer {
+                    $($answer => Ok($reply),)+
+                    other => Err(other),
+                }
+            }
+        }
+    )*};
+    ($variant:ident: $($type:ty { $reply:tt <=> $inner:tt })*) => {$(
+        #[allow(unused_parens, reason = "each form is a pattern and an expression")]
+        impl Reply for $type {
+            fn encode(self, _: u8) -> Answer {
+                let $reply = self;
+                Answer::$variant(Box::new($inner))
+            }
+
+            fn decode(answer: Answer) -> Result<Self, Answer> {
+                let Answer::$variant(boxed) = answer else { return Err(answer) };
+                if let $inner = *boxed { Ok($reply) } else { Err(Answer::$variant(boxed)) }
+            }
+        }
+    )*};
+}
+
+replies! {
+    () { () <=> (Answer::Done) }
+    (Vec<UserId>, bool) { (users, more) <=> (Answer::Users(users, more)) }
+    (Vec<bool>, Option<Vec<u32>>) { (taken, all) <=> (Answer::Cids { taken, all }) }
+    (Option<usize>, Option<bool>) {
+        (left, None) <=> (Answer::KeysLeft(left)),
+        (left, Some(has_long)) <=> (Answer::KeysLeftWithLong(left, has_long))
+    }
+    ConversationPage {
+        (Self { conversations, epoch, head, more })
+            <=> (Answer::Conversations { conversations, epoch, head, more })
+    }
+}
+
+replies! { Moderation:
+    Vec<moderation::Summary> { open <=> (moderation::Reply::Reports(open)) }
+    (moderation::Summary, moderation::Report) {
+        (summary, report) <=> (moderation::Reply::Report(summary, report))
+    }
+    (group::Info, group::Access, Timestamp) {
+        (info, access, at) <=> (moderation::Reply::Group(info, access, at))
+    }
+}
+
+replies! { Recovery:
+    recovery::Present { present <=> (recovery::Reply::Present(present)) }
+    recovery::Replaced { replaced <=> (recovery::Reply::Replaced(replaced)) }
+    Vec<recovery::Head> { heads <=> (recovery::Reply::DueHeads(heads)) }
+}
+
+impl Reply for HistoryPage {
+    fn encode(self, _: u8) -> Answer {
+        let Self { entries, head, more, searched } = self;
+        match searched {
+            Some(upto) => Answer::Searched { entries, head, upto },
+            None => Answer::History { entries, head, more },
+        }
+    }
+
+    fn decode(answer: Answer) -> Result<Self, Answer> {
+        match answer {
+            Answer::History { entries, head, more } => {
+                Ok(Self { entries, head, more, searched: None })
+            }
+            Answer::Searched { entries, head, upto } => {
+                Ok(Self { entries, head, more: true, searched: Some(upto) })
+            }
+            other => Err(other),
+        }
+    }
+}
+
+impl Reply for (Settings, Options) {
+    fn encode(self, _: u8) -> Answer {
+        match self {
+            (settings, options) if options == Options::default() => Answer::Settings(settings),
+            (settings, options) => Answer::Privacy(settings, options),
+        }
+    }
+
+    fn decode(answer: Answer) -> Result<Self, Answer> {
+        match answer {
+            Answer::Settings(settings) => Ok((settings, Options::default())),
+            Answer::Privacy(settings, options) => Ok((settings, options)),
+            other => Err(other),
+        }
+    }
+}
+
+impl Reply for (GroupId, Box<group::Info>, group::Access) {
+    fn encode(self, level: u8) -> Answer {
+        match self {
+            (id, info, _) if level < 2 => Answer::Group(id, info),
+            (id, info, access) if access.is_encrypted => Answer::EncryptedGroup(id, info, access),
+            (id, info, access) => Answer::GroupAccess(id, info, access),
+        }
+    }
+
+    fn decode(answer: Answer) -> Result<Self, Answer> {
+        match answer {
+            Answer::Group(id, info) => Ok((id, info, group::Access::default())),
+            Answer::GroupAccess(id, info, access) => Ok((id, info, access)),
+            Answer::EncryptedGroup(id, info, access) => {
+                Ok((id, info, group::Access { is_encrypted: true, ..access }))
+            }
+            other => Err(other),
+        }
+    }
+}
+
+impl Reply for TakenPackages {
+    fn encode(self, level: u8) -> Answer {
+        match level {
+            ..keys::LONG_LEVEL => {
+                Answer::Keys(self.into_iter().map(|(device, key, _)| (device, key)).collect())
+            }
+            _ => Answer::KeysWithLong(self),
+        }
+    }
+
+    fn decode(answer: Answer) -> Result<Self, Answer> {
+        match answer {
+            Answer::Keys(all) => {
+                Ok(all.into_iter().map(|(device, key)| (device, key, None)).collect())
+            }
+            Answer::KeysWithLong(all) => Ok(all),
+            other => Err(other),
+        }
+    }
+}
+
+impl Reply for Invitation {
+    fn encode(self, _: u8) -> Answer {
+        Answer::Invitations(vec![self])
+    }
+
+    fn decode(answer: Answer) -> Result<Self, Answer> {
+        match answer {
+            Answer::Invitations(mut found) if found.len() == 1 => Ok(found.remove(0)),
+            other => Err(other),
+        }
+    }
+}
+
+impl Reply for Reserved {
+    fn encode(self, _: u8) -> Answer {
+        Answer::Reserved(Box::new(self))
+    }
+
+    /// An older leader has checked only the `cid`s.
+    fn decode(answer: Answer) -> Result<Self, Answer> {
+        let verdict = |is_taken| if is_taken { Verdict::CidTaken } else { Verdict::Granted };
+        match answer {
+            Answer::Reserved(reserved) => Ok(*reserved),
+            Answer::Cids { taken, all } => {
+                let verdicts = taken.into_iter().map(verdict).collect();
+                Ok(Self { verdicts, all, credit: Cost::CREDIT_MAX })
+            }
+            other => Err(other),
+        }
+    }
+}
+
+impl View<'_> {
+    /// Answers a request that only reads.
+    pub(crate) fn answer<R: Rule + Wire>(&self, request: R) -> Result<Answer, Refusal> {
+        match request.plan(self).map_err(Failure::refusal)? {
+            Plan::Reply(reply) => Ok(R::answer(reply, self.level)),
+            Plan::Change(..) => Err(Refusal::Unavailable),
+        }
+    }
+}
