@@ -1,7 +1,7 @@
 // Chat: the object that an application uses. Holds the session, and connects its parts.
 
 import * as account from "./account.js";
-import { Requests } from "./contacts/requests.js";
+import { Requests } from "./message-requests.js";
 import { List } from "./conversation-list.js";
 import { Data } from "./data.js";
 import { createGroup, joinGroup } from "./groups.js";

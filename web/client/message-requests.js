@@ -4,13 +4,13 @@
 // stores the requests in the table `requests`. It asks about those again when it connects, and when the contacts change.
 // `Leader.submit` withholds their read receipts. `web/chat/requests/` has the screen.
 
-import { Refusal } from "../http.js";
-import { UNSENT, isSilent } from "../kinds.js";
+import { Refusal } from "./http.js";
+import { UNSENT, isSilent } from "./kinds.js";
 
-/** @import { Conv } from "../rookery.js" */
-/** @import { Client } from "../chat.js" */
-/** @import { Change } from "../data.js" */
-/** @import { Frame } from "../rules/effects.js" */
+/** @import { Conv } from "./rookery.js" */
+/** @import { Client } from "./chat.js" */
+/** @import { Change } from "./data.js" */
+/** @import { Frame } from "./rules/effects.js" */
 
 /** Maximum number of users in one call. */
 const USERS_MAX = 100;

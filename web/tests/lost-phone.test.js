@@ -1,15 +1,15 @@
 // Tests of the screens for backup and recovery, on a phone and in the invented language.
 
 import assert from "node:assert/strict";
-import { createCode, seedOf } from "../../e2ee/recovery/spare-code.js";
-import { openPhone, press, see } from "../accounts/phones.js";
-import { photo } from "../support/attachments.js";
-import { browserTest, isStored, makeContacts, messages, ready, say, talkTo } from "../support/browser.js";
-import { eventually } from "../support/eventually.js";
-import { dataUrl, holdUp, installCamera } from "../support/camera.js";
-import { filesWith } from "../support/disk-search.js";
-import { pagesWithLanguage } from "../support/invented-language.js";
-import { addAuthenticator, onLocalhost } from "../support/invitations.js";
+import { createCode, seedOf } from "../e2ee/recovery/spare-code.js";
+import { openPhone, press, see } from "./accounts/phones.js";
+import { photo } from "./support/attachments.js";
+import { browserTest, isStored, makeContacts, messages, ready, say, talkTo } from "./support/browser.js";
+import { eventually } from "./support/eventually.js";
+import { dataUrl, holdUp, installCamera } from "./support/camera.js";
+import { filesWith } from "./support/disk-search.js";
+import { pagesWithLanguage } from "./support/invented-language.js";
+import { addAuthenticator, onLocalhost } from "./support/invitations.js";
 
 const OPEN = {
   auth: 'open_registration = true\npasskey_domain = "localhost"',

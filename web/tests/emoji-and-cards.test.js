@@ -1,9 +1,9 @@
 // Browser test of emoji, stickers, locations and contacts. As in all tests, a request to another host is a failure.
 
 import assert from "node:assert/strict";
-import { photo } from "../support/attachments.js";
-import { AXE, checkAccessibility } from "../support/axe.js";
-import { browserTest, makeContacts, messages, ready, talkTo } from "../support/browser.js";
+import { photo } from "./support/attachments.js";
+import { AXE, checkAccessibility } from "./support/axe.js";
+import { browserTest, makeContacts, messages, ready, talkTo } from "./support/browser.js";
 
 const PHONE = {
   viewport: { width: 390, height: 800 },
