@@ -32,7 +32,7 @@
 //! # While levels differ
 //!
 //! - A leader proposes only commands that the level of its shard knows. It converts a request to an
-//!   older form or refuses it (`mailbox/change.rs`, `message/content.rs`).
+//!   older form or refuses it (`features/change.rs`, `message/content.rs`).
 //! - Shards rise one by one. A shard that receives an envelope of a higher level rises first
 //!   (`shard/leader/mod.rs`).
 //! - A node that has reported an older level gets no packet of a newer one
@@ -63,26 +63,26 @@
 //! Mailboxes count the storage of accounts and the room of strangers (`mailbox/shares/mod.rs`).
 //! Checkpoints continue during a transfer (`shard/worker/transfer.rs`).
 //! Name records store the readable names of an external issuer's users.
-//! Operators change groups, and groups store the times of removals (`group/removals.rs`).
-//! Files have uploaders (`mailbox/uploaders/mod.rs`), and deleted files leave tombstones.
-//! The files of an account have a total (`mailbox/uploaders/usage.rs`).
+//! Operators change groups, and groups store the times of removals (`features/groups/removals.rs`).
+//! Files have uploaders (`features/uploaders/mod.rs`), and deleted files leave tombstones.
+//! The files of an account have a total (`features/uploaders/usage.rs`).
 //! The cluster map can have zones (`map/encoding.rs`).
-//! Mailboxes store passkeys, reset links and invitations (`mailbox/sign_in.rs`).
+//! Mailboxes store passkeys, reset links and invitations (`features/sign_in/mod.rs`).
 //! Checkpoints write only the new rows of a mailbox (`mailbox/checkpoint/list_writer.rs`).
 //! Sealed runs of ledgers and `cid`s have summaries with filters (`mailbox/paged_queue/mod.rs`).
-//! Mailboxes store more privacy settings, and withhold receipts (`mailbox/user_settings.rs`).
-//! Mailboxes store muted conversations (`mailbox/user_settings/mutes.rs`).
-//! Groups store the block lists that come with receipts (`group/blocks.rs`).
-//! Silent messages make no contact (`mailbox/peer_counters.rs`).
+//! Mailboxes store more privacy settings, and withhold receipts (`features/settings/mod.rs`).
+//! Mailboxes store muted conversations (`features/settings/mutes.rs`).
+//! Groups store the block lists that come with receipts (`features/groups/blocks.rs`).
+//! Silent messages make no contact (`features/contacts/mod.rs`).
 //! The head of a shard has registers (`register.rs`).
-//! Mailboxes store reports to the operator (`mailbox/reports/mod.rs`).
-//! Mailboxes store attachments instead of signs of life (`mailbox/devices/last_seen.rs`).
-//! Key directories store spare keys and backups (`mailbox/key_directory/recovery/mod.rs`).
+//! Mailboxes store reports to the operator (`features/reports/mod.rs`).
+//! Mailboxes store attachments instead of signs of life (`features/devices/last_seen.rs`).
+//! Key directories store spare keys and backups (`features/keys/recovery.rs`).
 //! Checkpoints store when each mailbox is due (`shard/state/schedule.rs`).
 //!
-//! **Level 4** lets groups record their first encrypted message (`group/encryption.rs`).
+//! **Level 4** lets groups record their first encrypted message (`features/groups/encryption.rs`).
 //! Key directories keep each head of a backup that a spare key loses
-//! (`mailbox/key_directory/recovery/mod.rs`).
+//! (`features/keys/recovery.rs`).
 //!
 //! # Adding a level
 //!

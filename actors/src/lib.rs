@@ -8,22 +8,24 @@
 //! ├─ shard worker          one per thread; runs its share of the shards: Raft, journal, state
 //! │   ├─ mailbox supervisor
 //! │   │   └─ mailbox       one per active mailbox; admits messages, merges acknowledgements
+//! │   ├─ group supervisor
+//! │   │   └─ group         one per active group; admits its messages, lets its senders take turns
 //! │   └─ user supervisor
 //! │       └─ user          one per connected user; delivers entries to the user's sessions
 //! └─ links                 node server, frame receiver, accept guard, and one link per peer
 //! ```
 //!
-//! A shard's leader starts mailbox actors on demand. Mailbox and user actors stop when they are
-//! idle.
+//! A shard's leader starts mailbox, group and user actors on demand. They stop when they are idle.
+//! [`ActorKind`] counts them for `rookery actors`.
 //!
 //! Client sockets are tasks outside this crate, but their decisions are made in [`session`].
 //! Journal and checkpoints have their own threads ([`store`]), so no actor waits for a disk.
 //!
 //! # Failures
 //!
-//! A failed mailbox or user actor loses only volatile state. The lasting state belongs to the
-//! shard. Sessions attach again and repeat unanswered messages with the same `cid`. After too many
-//! failures the supervisor fails, too, and after too many of those the shard worker.
+//! A failed mailbox, group or user actor loses only volatile state. The lasting state belongs to
+//! the shard. Sessions attach again and repeat unanswered messages with the same `cid`. After too
+//! many failures the supervisor fails, too, and after too many of those the shard worker.
 //!
 //! A failed shard worker stops the process, and so do failed links. Confirmed messages are on the
 //! disks of a majority, and the other nodes elect new leaders. A service manager must start the
@@ -60,8 +62,8 @@
 //! | [`router`] | finds the leader of each shard, and delivers packets to workers and sessions |
 //! | [`session`] | rules of one client connection: order across failures, numbering, retries |
 //! | [`shard`] | one Raft group: log, state machine, outbox, and the leader's side |
-//! | [`mailbox`] | mailbox of a user or group: log, ledger, client ids, devices, blocking, expiry |
-//! | [`group`] | rules of a group: members, roles, and how far each member has received and read |
+//! | [`group`] | actor of a group |
+//! | [`mailbox`] | queue of a user or group, and its actor: log, ledger, client ids, expiry |
 //! | [`user`] | delivery of a connected user's log to their sessions, and online presence |
 //! | [`incarnation`] | incarnation service: the valid data directory of each node |
 //! | [`store`] | data directory: journal in raft-engine, checkpoints in sled and a value log |
@@ -71,17 +73,20 @@
 //! | [`restart`] | limit for the restarts of failed actors |
 //! | `fuzzing` | decoders of untrusted bytes, for `fuzz/` and `tests/fuzzing.rs` |
 //! | [`mutant`] | planted bugs that the simulation must detect, not in release builds |
-//! | [`directory`] | search for accounts by parts of their names |
+//! | [`packet`] | packets between nodes, with the table of all requests |
+//! | `features` | contacts, settings, devices, keys, groups and more: requests, state and rules |
 //! | [`facts`] | settings and progress that the nodes compare |
 //! | [`fitness`], [`disk_waits`] | detection of nodes that run, but work badly |
 //! | [`map`], [`placement`] | nodes of the cluster, and the nodes of each shard and of each file |
-//! | [`packet`], [`message`] | data types of packets between nodes, and of messages between users |
+//! | [`message`] | data types of messages between users |
 //! | [`level`] | versions of replicated rules and stored formats |
 //! | [`codec`], [`clock`] | binary encoding, and the system's clocks |
 //! | [`ids`], [`inbox`] | identifiers, and channels from any thread to a session |
 //! | [`disk_space`] | refusal of new messages while a disk is nearly full |
 //! | `file_system` | creation and flush of directories, free space |
 //! | [`register`] | small values that all nodes share |
+//! | `lazy_box`, `tracked_queue` | containers for the parts of a mailbox |
+//! | `supervision` | kinds and numbers of actors |
 //! | [`rate_limit`] | the algorithm of all rate limits |
 //!
 //! # Design limits
@@ -92,7 +97,7 @@
 //! - Messages have no keys of their own on disk. A log is stored in runs of about 16 KiB.
 //! - Consensus comes from the `raft` crate.
 //! - Other nodes call only the control actor. Nodes of releases without one reach the frame receiver
-//!   instead. Mailbox and user actors are local.
+//!   instead. Mailbox, group and user actors are local.
 
 pub mod archive;
 pub mod clock;
@@ -128,7 +133,9 @@ pub mod router;
 pub mod session;
 pub mod shard;
 pub mod store;
+mod supervision;
 mod tracked_queue;
 pub mod user;
 
 pub use features::directory;
+pub use supervision::{ActorKind, ActorStatus, Running};

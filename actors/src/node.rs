@@ -31,6 +31,7 @@ use crate::map::{ClusterMap, Contact, Member};
 use crate::router::{self, Router};
 use crate::shard::worker::{self, Disks, Settings, Worker};
 use crate::store::{Durability, MapStore, Store, StoreError, StoreOptions};
+use crate::supervision::{ActorKind, Running};
 use bootstrap::{PendingReplicas, Port, Replicas};
 use data_dir::DataDir;
 use map_sync::MapSync;
@@ -152,6 +153,8 @@ pub struct Node {
     threads: Vec<(oneshot::Sender<()>, thread::JoinHandle<()>)>,
     root: ActorRef<()>,
     health: watch::Receiver<Health>,
+    /// Root, incarnation service and link supervisor. They run as long as the node.
+    _running: [Running; 3],
     progress: Progress,
     /// Tasks that follow the cluster map and the fitness.
     tasks: Vec<JoinHandle<()>>,
@@ -219,6 +222,8 @@ impl Node {
             root,
             health,
             progress,
+            _running: [ActorKind::Root, ActorKind::IncarnationService, ActorKind::LinkSupervisor]
+                .map(ActorKind::started),
             tasks: Vec::new(),
         };
         let mut workers = Vec::new();

@@ -25,6 +25,7 @@ use super::session::ControlConnection;
 use super::shared_state::SharedState;
 use crate::ids::NodeId;
 use crate::restart::{Restarts, Verdict};
+use crate::supervision::{ActorKind, Running};
 
 /// Maximum number of bytes that `ractor_cluster` adds to a frame.
 const WRAPPING_BYTES: u64 = 1024;
@@ -82,7 +83,7 @@ pub(super) struct State {
     configured: BTreeMap<NodeId, String>,
     /// Newest address of each peer.
     addresses: BTreeMap<NodeId, String>,
-    children: HashMap<ActorId, Child>,
+    children: HashMap<ActorId, (Child, Running)>,
     /// Ready sessions by actor. For a short time, one peer can have several.
     sessions: HashMap<ActorId, (NodeId, ActorRef<NodeSessionMessage>)>,
     /// Sessions without authentication, and the times at which they were opened.
@@ -102,6 +103,18 @@ enum Child {
     FrameReceiver,
     Acceptor,
     Link(NodeId),
+}
+
+impl Child {
+    const fn kind(self) -> ActorKind {
+        match self {
+            Self::Server => ActorKind::NodeServer,
+            Self::Control => ActorKind::Control,
+            Self::FrameReceiver => ActorKind::FrameReceiver,
+            Self::Acceptor => ActorKind::AcceptGuard,
+            Self::Link(_) => ActorKind::Link,
+        }
+    }
 }
 
 impl Actor for Supervisor {
@@ -179,9 +192,10 @@ impl Actor for Supervisor {
 
 impl State {
     async fn died(&mut self, cell: &ActorCell, why: &str) -> Result<(), ActorProcessingErr> {
-        let Some(child) = self.children.remove(&cell.get_id()) else {
+        let Some((child, _)) = self.children.remove(&cell.get_id()) else {
             return Ok(());
         };
+        child.kind().failed();
         tracing::error!(?child, why, "actor of the links failed");
         if self.restarts.allow(self.shared.now()) == Verdict::GiveUp {
             return Err(format!("{child:?} fails too often: {why}").into());
@@ -244,7 +258,7 @@ impl State {
                 link.get_cell()
             }
         };
-        self.children.insert(cell.get_id(), child);
+        self.children.insert(cell.get_id(), (child, child.kind().started()));
         Ok(())
     }
 
@@ -274,7 +288,11 @@ impl State {
         self.shared.remove_peer(node);
         self.stop_sessions(|other| other == node);
         for link in self.myself.get_children() {
-            if self.children.get(&link.get_id()) == Some(&Child::Link(node)) {
+            if self
+                .children
+                .get(&link.get_id())
+                .is_some_and(|(child, _)| *child == Child::Link(node))
+            {
                 self.children.remove(&link.get_id());
                 link.stop(Some("node was removed".to_owned()));
             }

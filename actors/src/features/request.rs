@@ -97,7 +97,8 @@ macro_rules! requests {
     };
     (@request $name:ident { $($field:ident: $type:ty),* } $reply:ty, $owner:ident, $level:expr) => {
         impl $name {
-            #[allow(unused_variables, clippy::borrowed_box, reason = "few levels depend on a field")]
+            #[allow(unused_variables, reason = "few levels depend on a field")]
+            #[allow(clippy::borrowed_box, clippy::ptr_arg, reason = "fields have any type")]
             pub(crate) fn level_of($($field: &$type),*) -> u8 {
                 $level
             }

@@ -64,7 +64,7 @@ impl FromStr for Step {
 /// Failure that a test has planned.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
-    /// The process ends at this step, as after `kill -9`.
+    /// The process ends at this step, as after `kill -9`. Only in debug builds.
     Abort(Step),
     /// This step and all later ones fail, so that a test in the same process can open the directory
     /// again.
@@ -87,6 +87,7 @@ impl Faults {
     pub(super) fn pass(&self, step: Step) -> Result<(), FilesError> {
         match self.planned {
             None => return Ok(()),
+            #[cfg(debug_assertions)]
             Some(Fault::Abort(at)) if at == step => std::process::abort(),
             Some(Fault::Stop(at)) if at == step => self.stopped.store(true, Ordering::Relaxed),
             Some(_) => {}

@@ -2,12 +2,12 @@
 
 use super::rules::{Effect, Mailbox, Now};
 use crate::directory::AccountSummary;
-use crate::features::Feature;
 use crate::features::contacts::Peer;
 use crate::features::devices::last_seen::Terms;
 use crate::features::keys::KeyDirectory;
 use crate::features::reports::Reports;
 use crate::features::request::View;
+use crate::features::{Applied, Feature};
 use crate::ids::{Conversation, DeviceId, Epoch, Timestamp, UserId};
 use crate::level;
 use crate::message::access::{Access, Revocation};
@@ -18,10 +18,10 @@ use crate::packet::{self, Answer, Signal, Wire};
 
 /// Defines methods that call the method of the same name in `Features`.
 macro_rules! forward {
-    ($(fn $name:ident($this:ident: $self:ty $(, $argument:ident: $type:ty)*) $(-> $result:ty)?;)*) => {$(
+    ($(fn $name:ident($this:ident: $self:ty $(, $arg:ident: $type:ty)*) $(-> $out:ty)?;)*) => {$(
         #[doc = concat!("Calls `", stringify!($name), "` of the features.")]
-        pub fn $name($this: $self $(, $argument: $type)*) $(-> $result)? {
-            $this.features.$name($($argument),*)
+        pub fn $name($this: $self $(, $arg: $type)*) $(-> $out)? {
+            $this.features.$name($($arg),*)
         }
     )*};
 }
@@ -42,14 +42,14 @@ impl Mailbox {
         fn profile_for(self: &Self, user: &UserId) -> Profile;
         fn summary_for(self: &Self, user: &UserId) -> VisibleProfile;
         fn muted_until(self: &Self, conv: &Conversation) -> Timestamp;
-        fn change_settings(self: &mut Self, call: Call, effects: &mut Vec<Effect>) -> Result<(), Refusal>;
+        fn change_settings(self: &mut Self, call: Call, effects: &mut Vec<Effect>) -> Applied;
         fn attach(self: &mut Self, device: &DeviceId, term: u64, now: Now);
         fn detach(self: &mut Self, device: &DeviceId, seen: Timestamp, now: Now);
         fn update_seen(self: &mut Self, terms: &Terms, current: Option<u64>);
         fn oldest_term(self: &Self) -> Option<u64>;
         fn last_seen(self: &Self, terms: &Terms) -> Option<Timestamp>;
         fn subscription(self: &Self, device: &DeviceId) -> Option<&str>;
-        fn subscribe(self: &mut Self, device: DeviceId, text: Option<Box<str>>) -> Result<(), Refusal>;
+        fn subscribe(self: &mut Self, device: DeviceId, text: Option<Box<str>>) -> Applied;
         fn uploaders(self: &Self, request: &Request) -> Vec<(FileKey, Uploaders)>;
         fn result_of_charge(self: &Self, charge: &Charge) -> Option<Result<(), Refusal>>;
     }

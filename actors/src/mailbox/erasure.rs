@@ -21,7 +21,7 @@
 //! 4. `message.rs` checks the permission: authors may erase within `erase_hours`, and admins of a
 //!    group at any time. It hides the message, and sends an envelope to each mailbox with a copy.
 //!    Envelopes keep their order, so an erasure never overtakes the copy. A group also reaches its
-//!    former members (`group/former_members.rs`).
+//!    former members (`features/groups/former_members.rs`).
 //! 5. Each user's mailbox hides its copy and logs `EntryKind::Erased`. Devices get that entry as
 //!    the event `erased`, and delete their own copy.
 //! 6. The router answers when the copy of the requesting user is hidden, or after a time limit.

@@ -17,31 +17,29 @@
 //!
 //! # The replicated mailbox
 //!
-//! [`rules::Mailbox`] holds the lasting content. `dispatch` applies each [`change::Change`] to it.
-//! Its parts are in these modules:
+//! [`rules::Mailbox`] holds the lasting content: the queue, and the features as its parts
+//! (`features/mod.rs`). These modules have the queue:
 //!
 //! | subject | modules |
 //! |---|---|
 //! | entries and their indexes | `log`, `conversation_index`, `time_index` |
 //! | limits | [`shares`], `backlog_size` |
 //! | repeated messages | `dedup_ledger`, `cids`, `paged_queue` |
-//! | delivery and reading | `devices`, `peer_counters`, `receipts` |
-//! | groups | `groups` |
-//! | account | `password`, `logins`, `user_settings`, `push_subscriptions`, `key_directory` |
-//! | files | `uploaders` |
-//! | moderation | [`reports`] |
+//! | delivery and reading | `readers`, `receipts` |
+//! | entries of groups | `groups` |
 //! | deletion | `expiry`, [`erasure`] |
 //!
-//! `queries` and `history` only read it.
+//! `queries` and `history` only read it. `accessors` gives other modules access to the features.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use ractor::concurrency::JoinHandle;
-use ractor::{Actor, ActorProcessingErr, ActorRef, MessagingErr};
+use ractor::{Actor, ActorProcessingErr, ActorRef, Message};
+use tokio::task::AbortHandle;
 
 use crate::clock;
 use crate::ids::UserId;
+use crate::supervision::{ActorKind, Running};
 
 mod accessors;
 mod backlog_size;
@@ -82,12 +80,11 @@ pub enum Msg {
     Inputs(Vec<Input>),
     /// The idle timer fired: checks whether `IDLE` has passed without input.
     IdleDue,
-    /// Panics on purpose. Tests use it to show that a crash of this actor loses nothing. Only code
-    /// in the same process can send it.
+    /// Panics on purpose, to show that a crash of this actor loses nothing.
     Crash,
 }
 
-impl ractor::Message for Msg {}
+impl Message for Msg {}
 
 /// Carries out the outputs of the send queue. The shard worker implements it.
 pub trait Port: Send + Sync {
@@ -116,10 +113,9 @@ pub struct State {
     started: Instant,
     /// Time of the last input, measured from `started`.
     touched: Duration,
-    idle_timer: Timer,
+    idle_timer: AbortHandle,
+    _running: Running,
 }
-
-type Timer = JoinHandle<Result<(), MessagingErr<Msg>>>;
 
 impl Actor for Mailbox {
     type Msg = Msg;
@@ -129,15 +125,9 @@ impl Actor for Mailbox {
     async fn pre_start(
         &self,
         myself: ActorRef<Msg>,
-        Arguments { owner, tickets, port }: Arguments,
+        arguments: Arguments,
     ) -> Result<State, ActorProcessingErr> {
-        Ok(State {
-            send_queue: SendQueue::numbered_from(owner, tickets),
-            port,
-            started: clock::monotonic(),
-            touched: Duration::ZERO,
-            idle_timer: myself.send_after(IDLE, || Msg::IdleDue),
-        })
+        Ok(State::start(&myself, ActorKind::Mailbox, arguments))
     }
 
     async fn handle(
@@ -146,30 +136,47 @@ impl Actor for Mailbox {
         message: Msg,
         state: &mut State,
     ) -> Result<(), ActorProcessingErr> {
-        match message {
-            Msg::Inputs(inputs) => state.inputs(&myself, inputs),
-            Msg::IdleDue => state.idle_due(&myself),
-            Msg::Crash => panic!("crash requested by a test"),
-        }
-        Ok(())
-    }
-
-    async fn post_stop(
-        &self,
-        _: ActorRef<Msg>,
-        state: &mut State,
-    ) -> Result<(), ActorProcessingErr> {
-        state.idle_timer.abort();
+        state.handle(&myself, message);
         Ok(())
     }
 }
 
+impl Drop for State {
+    fn drop(&mut self) {
+        self.idle_timer.abort();
+    }
+}
+
+/// The actor of a group has this state, too. `M` is the message type of the actor.
 impl State {
+    pub(crate) fn start<M: Message + From<Msg>>(
+        myself: &ActorRef<M>,
+        kind: ActorKind,
+        arguments: Arguments,
+    ) -> Self {
+        Self {
+            send_queue: SendQueue::numbered_from(arguments.owner, arguments.tickets),
+            port: arguments.port,
+            started: clock::monotonic(),
+            touched: Duration::ZERO,
+            idle_timer: myself.send_after(IDLE, || Msg::IdleDue.into()).abort_handle(),
+            _running: kind.started(),
+        }
+    }
+
+    pub(crate) fn handle<M: Message + From<Msg>>(&mut self, myself: &ActorRef<M>, message: Msg) {
+        match message {
+            Msg::Inputs(inputs) => self.inputs(myself, inputs),
+            Msg::IdleDue => self.idle_due(myself),
+            Msg::Crash => panic!("crash on request"),
+        }
+    }
+
     fn now(&self) -> Duration {
         clock::monotonic().saturating_duration_since(self.started)
     }
 
-    fn inputs(&mut self, myself: &ActorRef<Msg>, inputs: Vec<Input>) {
+    fn inputs<M: Message + From<Msg>>(&mut self, myself: &ActorRef<M>, inputs: Vec<Input>) {
         self.touched = self.now();
         let mut outputs = Vec::with_capacity(inputs.len());
         for input in inputs {
@@ -177,7 +184,7 @@ impl State {
         }
         outputs.retain(|output| match output {
             Output::FlushIn(after) => {
-                myself.send_after(*after, || Msg::Inputs(vec![Input::FlushDue]));
+                myself.send_after(*after, || Msg::Inputs(vec![Input::FlushDue]).into());
                 false
             }
             Output::Propose { .. } | Output::Tell(..) | Output::Idle { .. } => true,
@@ -189,13 +196,14 @@ impl State {
 
     /// Handles the idle timer: reports `Idle` after `IDLE` without input, and starts the timer
     /// again for the remaining time. The actor needs only this one timer.
-    fn idle_due(&mut self, myself: &ActorRef<Msg>) {
+    fn idle_due<M: Message + From<Msg>>(&mut self, myself: &ActorRef<M>) {
         let quiet = self.now().saturating_sub(self.touched);
         let wait = IDLE.checked_sub(quiet).filter(|rest| !rest.is_zero());
         if wait.is_none() && self.send_queue.is_idle() {
             let handled = self.send_queue.handled();
             self.port.carry_out(self.send_queue.owner(), vec![Output::Idle { handled }]);
         }
-        self.idle_timer = myself.send_after(wait.unwrap_or(IDLE), || Msg::IdleDue);
+        self.idle_timer =
+            myself.send_after(wait.unwrap_or(IDLE), || Msg::IdleDue.into()).abort_handle();
     }
 }

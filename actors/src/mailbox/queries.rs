@@ -4,17 +4,8 @@ use super::cids::Cids;
 use super::log::Log;
 use super::rules::Mailbox;
 use super::shares::Shares;
-use crate::features::contacts::Peer;
-use crate::features::devices::Device;
-use crate::features::keys::KeyDirectory;
-use crate::features::reports::Reports;
-use crate::features::settings::UserSettings;
-use crate::features::sign_in::SignIn;
-use crate::features::uploaders::UploaderTable;
-use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, UserId};
-use crate::message::access::Access;
-use crate::message::{DeviceInfo, Position, Resume, Resumed, Send};
-use crate::packet::Start;
+use crate::ids::{Conversation, Epoch, MessageId, Number, Seq};
+use crate::message::Send;
 
 impl Mailbox {
     /// Returns whether an acknowledgement up to `n` causes a delivery receipt. Assumes that it does

@@ -7,8 +7,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use super::backlog_size::BacklogSize;
 use super::cids::Cids;
 use super::conversation_index::ConversationIndex;
@@ -19,17 +17,8 @@ use super::log::Log;
 use super::shares::{Shares, Usage};
 use super::time_index::TimeIndex;
 use crate::features::change::{Change, Outcome};
-use crate::features::contacts::Peers;
-use crate::features::devices::Devices;
 use crate::features::groups::{Group, Roster, Watermarks};
-use crate::features::keys::KeyDirectory;
 pub use crate::features::password::ISSUER_MARK;
-use crate::features::password::Password;
-use crate::features::push::Subscriptions;
-use crate::features::reports::Reports;
-use crate::features::settings::UserSettings;
-use crate::features::sign_in::SignIn;
-use crate::features::uploaders::UploaderTable;
 use crate::features::{Events, Features};
 pub use crate::features::{Now, Policy};
 use crate::ids::{Cid, Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};

@@ -26,8 +26,8 @@ impl Workers {
         all
     }
 
-    /// Crashes the actors of one user in each worker, to show that this loses no data. `chance`
-    /// selects the user.
+    /// Crashes the actors of one user or group in each worker, to show that this loses no data.
+    /// `chance` selects it.
     pub fn crash_one(&self, chance: u64) {
         self.tell(|| Msg::CrashOne(chance));
     }

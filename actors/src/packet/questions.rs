@@ -14,6 +14,7 @@ use crate::message::{
     sign_in, uploaders,
 };
 use crate::register::{self, Register};
+use crate::supervision::ActorStatus;
 
 // Each row has a variant of `Question`, and the requests that it carries, with their modules.
 // `-> Name` is the variant of `Answer` for the reply. Without it, the reply's type implements `Reply`.
@@ -114,6 +115,7 @@ questions! {
         (recovery::Query::Replaced) => recovery::GetReplaced {},
         (recovery::Query::DueHeads(at)) => recovery::ListDueHeads { at },
         (recovery::Query::DueOwners { at, after }) => recovery::ListDueOwners { at, after };
+    Actors { crash: bool }: { crash } => queue::FindActors { crash } -> Actors;
 }
 
 /// Sender of a `Question`, who receives its answer.
@@ -236,6 +238,8 @@ pub enum Answer {
     Recovery(Box<recovery::Reply>),
     /// Like `GroupAccess`, for a group that has had an encrypted message. Since level 4.
     EncryptedGroup(GroupId, Box<group::Info>, group::Access),
+    /// Actors of a user or a group. Since level 4.
+    Actors(Vec<ActorStatus>),
 }
 
 impl Answer {

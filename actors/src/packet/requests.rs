@@ -8,6 +8,7 @@ use crate::map::ClusterMap;
 use crate::message::CidUse;
 use crate::message::history::{ConversationPage, HistoryFilter, HistoryPage};
 use crate::register::{self, Register};
+use crate::supervision::ActorStatus;
 
 requests! {
     /// Creates the mailbox if it does not exist, for a user who has a token without a registration.
@@ -53,6 +54,10 @@ requests! {
 
     /// Passes a signal to the connected devices. Replies with their number.
     SendSignal { signal: Box<Signal> } -> u32, to User, level 2;
+
+    /// Finds the actors of a user or a group. With `crash`, first starts them, and then makes them
+    /// fail. Refused with `NotFound` if the mailbox does not exist.
+    FindActors { crash: bool } -> Vec<ActorStatus>, to Any, level 4;
 
     /// Lists a page of the users in alphabetical order, and whether more follow.
     ListUsers { after: Option<UserId>, limit: u16 } -> (Vec<UserId>, bool), to Shard, level 1;

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Answer, Question};
+use super::Question;
 use crate::ids::{Conversation, GroupId};
 use crate::message::group::{Call, MEMBERS_MAX, TITLE_BYTES_MAX};
 use crate::message::{CidUse, Send};

@@ -9,8 +9,8 @@ use crate::facts::{self, Facts};
 use crate::ids::{NodeId, ShardId, Timestamp};
 use crate::map::remote_lookup::{self, Origin};
 use crate::message::Refusal;
+use crate::packet::BackUp;
 use crate::packet::backup::{Reply, Request};
-use crate::packet::{Answer, BackUp, Question};
 
 impl Router {
     /// Asks the leader of a shard for one step of a backup.

@@ -10,7 +10,7 @@ use crate::clock;
 use crate::ids::{Conversation, MessageId, SessionId, UserId};
 use crate::message::history::HistoryFilter;
 use crate::message::{Entry, Refusal};
-use crate::packet::{Answer, EraseMessage, FindErasure, Question, ReadHistory, ShardEvent};
+use crate::packet::{Answer, EraseMessage, FindErasure, ReadHistory, ShardEvent};
 
 /// Maximum wait for the erasure of the user's own copy.
 const COPY_ERASED_WITHIN: Duration = Duration::from_secs(3);

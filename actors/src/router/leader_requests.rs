@@ -7,19 +7,15 @@ use tokio::time::{sleep, timeout_at};
 
 use super::{Inbound, Router};
 use crate::clock;
-use crate::directory;
 use crate::features::request::to;
 use crate::ids::{NodeId, SessionId, ShardId, UserId};
 use crate::inbox::{Sender, inbox};
 use crate::level;
-use crate::message::{
-    Accepted, CidUse, Limit, Refusal, Send, moderation, privacy, recovery, sign_in, uploaders,
-};
+use crate::message::{Accepted, CidUse, Limit, Refusal, Send, privacy};
 use crate::packet::{
     Address, Answer, FindCopy, LeaderRequest, ListDevices, MessageClaim, PresenceRequest, Question,
     Reserve, SessionPacket, ShardEvent, ShardRequest, StreamPosition, Subject, Verdict, Wire,
 };
-use crate::register;
 
 /// Time before an unanswered request is repeated. Every request is safe to repeat.
 const REPEAT_AFTER: Duration = Duration::from_millis(400);

@@ -21,7 +21,7 @@ use crate::map::remote_lookup::{self, Answer, Candidate, Request};
 use crate::map::rules::{self, Situation};
 use crate::map::{self, ClusterMap, Contact, Moves};
 use crate::message::Refusal;
-use crate::packet::{ChangeMap, Question};
+use crate::packet::ChangeMap;
 
 /// Time after its last request for which a node counts as waiting.
 const WAITING_FOR: Duration = Duration::from_secs(5);

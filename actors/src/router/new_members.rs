@@ -12,7 +12,7 @@ use super::{Inbound, Router};
 use crate::ids::{GroupId, SessionId, UserId};
 use crate::message::Refusal;
 use crate::message::group::Call;
-use crate::packet::{Answer, GetGroup, ListBlocked, MayAdd, Question};
+use crate::packet::{GetGroup, ListBlocked, MayAdd};
 
 /// Maximum number of users that are asked at the same time for one command.
 const AT_ONCE: usize = 64;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Router;
 use crate::message::Refusal;
-use crate::packet::{Answer, GetRegister, Question, SetRegister};
+use crate::packet::{GetRegister, SetRegister};
 use crate::register::{Register, SHARD, Write};
 
 impl Router {

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use super::{Inbound, Router};
 use crate::ids::{Conversation, GroupId, SessionId, UserId};
 use crate::message::Refusal;
-use crate::packet::{Answer, GetGroup, Question, SendSignal, Signal};
+use crate::packet::{GetGroup, SendSignal, Signal};
 
 /// Maximum number of members that are asked at the same time for one signal to a group.
 const AT_ONCE: usize = 64;

@@ -6,10 +6,10 @@ use tokio::task::JoinSet;
 
 use super::Router;
 use crate::clock;
-use crate::directory::{Matches, Request, Search};
+use crate::directory::{Matches, Search};
 use crate::ids::{ShardId, UserId};
 use crate::message::Refusal;
-use crate::message::moderation::{OwnerKind, Query};
+use crate::message::moderation::OwnerKind;
 use crate::packet::{Answer, ListOwners, ListUsers, Question, SearchDirectory, Wire};
 
 /// Users beyond the average that each shard adds to a page. So most pages are full.

@@ -22,6 +22,7 @@ use std::sync::Arc;
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef};
 
 use crate::ids::UserId;
+use crate::supervision::{ActorKind, Running};
 
 pub mod presence;
 pub mod rules;
@@ -35,8 +36,7 @@ pub enum Msg {
     Input(Box<Input>),
     /// The user is idle: the actor hands its state to the port, which may stop the actor.
     Idle,
-    /// Makes the actor fail. Tests use it to show that a crash loses nothing. It can be sent only
-    /// inside the process.
+    /// Makes the actor fail, to show that a crash loses nothing.
     Crash,
 }
 
@@ -70,6 +70,7 @@ pub struct State {
     user: UserId,
     rules: rules::User,
     port: Arc<dyn Port>,
+    _running: Running,
 }
 
 impl Actor for User {
@@ -82,7 +83,7 @@ impl Actor for User {
         _: ActorRef<Msg>,
         Arguments { user, known, port }: Arguments,
     ) -> Result<State, ActorProcessingErr> {
-        Ok(State { user, rules: known, port })
+        Ok(State { user, rules: known, port, _running: ActorKind::User.started() })
     }
 
     async fn handle(
@@ -94,7 +95,7 @@ impl Actor for User {
         match message {
             Msg::Input(input) => state.input(*input),
             Msg::Idle => state.port.idle(myself.get_id(), &state.user, state.rules.clone()),
-            Msg::Crash => panic!("crash requested by a test"),
+            Msg::Crash => panic!("crash on request"),
         }
         Ok(())
     }

@@ -12,6 +12,7 @@ use testbase::rng::{SimRng, mix};
 use super::defects::Defect;
 use super::disk::DiskCopy;
 use super::environment::{At, DiskAge, Event, Minority, Plant};
+use super::group_model::GroupModel;
 use super::node::{Node, index_of, node_id};
 use super::operator::Changes;
 use super::world::{MS, SECOND, Scenario, World};
@@ -351,7 +352,9 @@ impl World {
     }
 
     fn crash_actors(&mut self, index: usize) {
-        let user = self.users[self.env.rng.below(self.users.len())].clone();
-        self.node(index, 0, At::CrashActors(user));
+        let group = self.env.oracle.group_model.as_ref().map(GroupModel::owner);
+        let mut owners: Vec<_> = self.users.iter().cloned().chain(group).collect();
+        let owner = owners.swap_remove(self.env.rng.below(owners.len()));
+        self.node(index, 0, At::CrashActors(owner));
     }
 }

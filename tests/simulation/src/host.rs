@@ -1,13 +1,14 @@
 //! Host: simulated timers and child actors of a shard worker, and the links of its node.
 //!
-//! Mailbox and user actors run the production rules. Each of their messages is handled in a turn of
-//! its own, at a random time.
+//! Mailbox, group and user actors run the production rules. Each of their messages is handled in a
+//! turn of its own, at a random time.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use actors::cluster::{Class, Outbound, PeerStatus, Refused};
+use actors::group::{self, GroupQueue};
 use actors::ids::{BootId, NodeId, UserId};
 use actors::mailbox::send_queue::{self, SendQueue};
 use actors::packet::Packet;
@@ -42,7 +43,9 @@ struct MailboxActor {
     owner: UserId,
     port: Arc<dyn mailbox::Port>,
     send_queue: SendQueue,
-    inbox: VecDeque<mailbox::Msg>,
+    /// Waiting messages and their port, if the owner is a group.
+    group: Option<(GroupQueue, Arc<dyn group::Port>)>,
+    inbox: VecDeque<group::Msg>,
 }
 
 struct UserActor {
@@ -109,12 +112,28 @@ impl Actors {
         }
     }
 
-    fn tell_mailbox(&self, id: ActorId, message: mailbox::Msg) {
+    fn tell_mailbox(&self, id: ActorId, message: impl Into<group::Msg>) {
         let mut inner = self.inner();
         if let Some(actor) = inner.mailboxes.get_mut(&id) {
-            actor.inbox.push_back(message);
+            actor.inbox.push_back(message.into());
             inner.ready.push(Recipient::Mailbox(id));
         }
+    }
+
+    /// Starts the actor of a mailbox, or with a `group` port that of a group.
+    fn start_queue(
+        &self,
+        arguments: mailbox::Arguments,
+        group: Option<Arc<dyn group::Port>>,
+    ) -> Box<ChildHandle> {
+        let mailbox::Arguments { owner, tickets, port } = arguments;
+        let send_queue = SendQueue::numbered_from(owner.clone(), tickets);
+        let mut inner = self.inner();
+        inner.started += 1;
+        let id = ActorId::Local(inner.started);
+        let (inbox, group) = (VecDeque::new(), group.map(|port| (GroupQueue::default(), port)));
+        inner.mailboxes.insert(id, MailboxActor { owner, port, send_queue, group, inbox });
+        Box::new(ChildHandle { actors: self.clone(), id })
     }
 
     fn tell_user(&self, id: ActorId, message: user::Msg) {
@@ -152,7 +171,14 @@ impl Actors {
     pub(crate) fn mailbox_turn(&self, id: ActorId, now: Duration) {
         let Some(mut actor) = self.inner().mailboxes.remove(&id) else { return };
         match actor.inbox.pop_front() {
-            Some(mailbox::Msg::Inputs(inputs)) => {
+            Some(group::Msg::Queue(input)) => {
+                let (queue, port) = actor.group.as_mut().expect("only groups get such inputs");
+                queue
+                    .handle(input)
+                    .into_iter()
+                    .for_each(|output| port.carry_out(&actor.owner, output));
+            }
+            Some(group::Msg::Mailbox(mailbox::Msg::Inputs(inputs))) => {
                 let mut out = Vec::new();
                 for input in inputs {
                     actor.send_queue.handle(now, input, &mut out);
@@ -171,8 +197,11 @@ impl Actors {
                     actor.port.carry_out(&actor.owner, out);
                 }
             }
-            Some(mailbox::Msg::Crash) => return self.send(Msg::ChildGone(Kind::Mailboxes, id)),
-            Some(mailbox::Msg::IdleDue) | None => {}
+            Some(group::Msg::Mailbox(mailbox::Msg::Crash)) => {
+                let kind = if actor.group.is_some() { Kind::Groups } else { Kind::Mailboxes };
+                return self.send(Msg::ChildGone(kind, id));
+            }
+            Some(group::Msg::Mailbox(mailbox::Msg::IdleDue)) | None => {}
         }
         self.inner().mailboxes.insert(id, actor);
     }
@@ -233,14 +262,11 @@ impl Host for Actors {
     }
 
     fn start_mailbox(&self, arguments: mailbox::Arguments) -> Option<Box<dyn Child<mailbox::Msg>>> {
-        let mailbox::Arguments { owner, tickets, port } = arguments;
-        let send_queue = SendQueue::numbered_from(owner.clone(), tickets);
-        let mut inner = self.inner();
-        inner.started += 1;
-        let id = ActorId::Local(inner.started);
-        let inbox = VecDeque::new();
-        inner.mailboxes.insert(id, MailboxActor { owner, port, send_queue, inbox });
-        Some(Box::new(ChildHandle { actors: self.clone(), id }))
+        Some(self.start_queue(arguments, None))
+    }
+
+    fn start_group(&self, arguments: group::Arguments) -> Option<Box<dyn Child<group::Msg>>> {
+        Some(self.start_queue(arguments.mailbox, Some(arguments.port)))
     }
 
     fn start_user(&self, arguments: user::Arguments) -> Option<Box<dyn Child<user::Msg>>> {
@@ -265,6 +291,20 @@ impl Child<mailbox::Msg> for ChildHandle {
     }
 
     fn send(&self, message: mailbox::Msg) {
+        self.actors.tell_mailbox(self.id, message);
+    }
+
+    fn stop(&self) {
+        let _actor = self.actors.inner().mailboxes.remove(&self.id);
+    }
+}
+
+impl Child<group::Msg> for ChildHandle {
+    fn id(&self) -> ActorId {
+        self.id
+    }
+
+    fn send(&self, message: group::Msg) {
         self.actors.tell_mailbox(self.id, message);
     }
 

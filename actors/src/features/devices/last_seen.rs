@@ -21,7 +21,6 @@ use super::{Device, Devices};
 use crate::codec;
 use crate::features::{Features, Now, Part};
 use crate::ids::{DeviceId, Timestamp};
-use crate::message::DeviceInfo;
 
 /// First level that stores attachments.
 pub const LEVEL: u8 = 3;

@@ -1,8 +1,8 @@
 //! Group state: members, roles, and how far each member has received and read the messages.
 //!
 //! A group has a mailbox like a user, owned by `g:<group>`. The mailbox's log holds the group's
-//! messages and changes in one order. Its ledger recognises repeated messages, and its `Mailbox`
-//! actor admits messages in order. This module adds the state that only groups have.
+//! messages and changes in one order. Its ledger recognises repeated messages, and its actor
+//! (`crate::group`) admits messages in order. This module adds the state that only groups have.
 //!
 //! Owns      a part of the shard's replicated state. The indexes (`Index`) are derived from the
 //!           members.

@@ -8,7 +8,6 @@ pub mod model;
 pub(crate) mod recovery;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
@@ -37,7 +36,8 @@ pub type TakenPackages = Vec<(DeviceId, Package, Option<Package>)>;
 
 requests! {
     /// Gets the entries of the device chain.
-    GetChain {} -> Vec<Box<str>>, to Keys, level 1, |view| reply(view.account()?.keys.chain.clone());
+    GetChain {} -> Vec<Box<str>>, to Keys, level 1,
+        |view| reply(view.account()?.keys.chain.clone());
 
     /// Appends an entry to the device chain.
     AppendToChain { entry: Box<str> } -> (), to Keys, level 2,
@@ -56,11 +56,13 @@ requests! {
     /// number is `None` without any packages. Older levels know no long-lived ones.
     CountPackages { device: DeviceId } -> (Option<usize>, Option<bool>), to Keys, level 1, |view| {
         let keys = &view.account()?.keys;
-        reply((keys.left(&device), (view.level >= LONG_LEVEL).then(|| keys.long(&device).is_some())))
+        let has_long = (view.level >= LONG_LEVEL).then(|| keys.long(&device).is_some());
+        reply((keys.left(&device), has_long))
     };
 
     /// Takes one package of each device, as [`Call::Take`] describes.
-    TakePackages { request: u128, except: Option<DeviceId> } -> TakenPackages, to Keys, level 2, |view| {
+    TakePackages { request: u128, except: Option<DeviceId> } -> TakenPackages,
+        to Keys, level 2, |view| {
         let change = Change::Keys { call: Call::Take { request, except }, epoch: view.epoch };
         propose_then(change, move |view| taken(request, view))
     };
@@ -378,7 +380,7 @@ fn taken(request: u128, view: &View<'_>) -> Result<TakenPackages, Failure> {
 
 #[cfg(test)]
 mod tests {
-    use crate::mailbox::rules::Mailbox;
+    use std::ops::Range;
 
     use proptest::prelude::*;
 
@@ -386,6 +388,7 @@ mod tests {
     use crate::ids::{Epoch, Timestamp};
     use crate::level::NEWEST;
     use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
+    use crate::mailbox::rules::Mailbox;
     use crate::message::keys::tests::entry;
 
     impl Mailbox {

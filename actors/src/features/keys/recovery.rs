@@ -37,15 +37,18 @@ requests! {
     GetRecovery {} -> Present, to Keys, level LEVEL, |view| reply(directory(view)?.present());
 
     /// Gets the replaced heads and chains.
-    GetReplaced {} -> Replaced, to Keys, level LEVEL, |view| reply(directory(view)?.replaced().clone());
+    GetReplaced {} -> Replaced, to Keys, level LEVEL,
+        |view| reply(directory(view)?.replaced().clone());
 
     /// Gets the heads that need a renewal at a time, newest first.
     ListDueHeads { at: Timestamp } -> Vec<Head>, to Keys, level LEVEL, |view| {
-        reply(directory(view)?.heads_to_renew().filter(|head| head.renew_at <= at).cloned().collect())
+        let heads = directory(view)?.heads_to_renew();
+        reply(heads.filter(|head| head.renew_at <= at).cloned().collect())
     };
 
     /// Lists a page of the key directories with such heads, and whether more follow.
-    ListDueOwners { at: Timestamp, after: Option<UserId> } -> (Vec<UserId>, bool), to Shard, level LEVEL;
+    ListDueOwners { at: Timestamp, after: Option<UserId> } -> (Vec<UserId>, bool),
+        to Shard, level LEVEL;
 
     /// Changes the spare keys or the backup.
     ChangeRecovery { call: Box<Call> } -> (), to Keys, level LEVEL,

@@ -3,13 +3,11 @@
 pub mod model;
 
 use super::change::Change;
-use super::{Applied, Events, Feature, Features, Now, *};
+use super::{Applied, Events, Feature, Features, Now};
 use crate::features::request::{propose, reply, requests};
-use crate::ids::{DeviceId, Timestamp};
+use crate::ids::Timestamp;
 use crate::lazy_box::Empty;
-use crate::mailbox::rules::{Effect, LARGE_GROUP, Policy};
-use crate::message::Refusal;
-use crate::message::access::{Access, Grant, LoginId, Revocation};
+use crate::message::access::{Access, Revocation};
 
 requests! {
     /// Gets the logins and revoked tokens. The time of the reply does not tell whether a user exists.
@@ -17,7 +15,8 @@ requests! {
         |view| reply(Access::clone(&view.live()?.any()?.access).into());
 
     /// Revokes tokens, or locks the account. Ends the push subscriptions of the revoked logins.
-    Revoke { revocation: Revocation } -> (), to User, level 1, |_| propose(Change::Revoke(revocation));
+    Revoke { revocation: Revocation } -> (), to User, level 1,
+        |_| propose(Change::Revoke(revocation));
 }
 
 impl Empty for Access {
@@ -54,9 +53,11 @@ impl Feature for Access {
 
 #[cfg(test)]
 mod tests {
-    use crate::ids::{Epoch, Timestamp, UserId};
+    use crate::ids::{DeviceId, Epoch, Timestamp, UserId};
     use crate::mailbox::devices::DEVICES_MAX;
-    use crate::mailbox::rules::Mailbox;
+    use crate::mailbox::rules::{Effect, LARGE_GROUP, Mailbox, Now, Policy};
+    use crate::message::Refusal;
+    use crate::message::access::{Grant, LoginId};
 
     const DAY: u64 = 86_400_000;
 

@@ -5,10 +5,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::change::Change;
-use super::{Applied, Events, Feature, Features, Now, *};
+use super::{Applied, Events, Feature, Features, Now};
 use crate::features::request::{propose, reply, requests};
 use crate::ids::DeviceId;
-use crate::mailbox::rules::{LARGE_GROUP, Policy};
 use crate::message::Refusal;
 
 requests! {
@@ -100,10 +99,11 @@ impl Feature for Subscriptions {
 
 #[cfg(test)]
 mod tests {
-    use crate::ids::{Epoch, Timestamp, UserId};
+    use crate::ids::{DeviceId, Epoch, Timestamp, UserId};
     use crate::level::NEWEST;
     use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};
-    use crate::mailbox::rules::Mailbox;
+    use crate::mailbox::rules::{LARGE_GROUP, Mailbox, Now, Policy};
+    use crate::message::Refusal;
     use crate::message::access::{Grant, LoginId, Revocation};
 
     const NOW: Now = Now {

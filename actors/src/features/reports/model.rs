@@ -1,10 +1,7 @@
 //! Moderation model: reports of users, and the operator's questions about reports and groups.
 //!
-//! | part | place |
-//! |---|---|
-//! | stored reports of one user, with their limits | `mailbox/reports/mod.rs` |
-//! | answers of a shard | `shard/state/moderation.rs` |
-//! | HTTP API and commands | `src/rest/moderation/` and `src/cli/moderation/` of the server crate |
+//! The server crate has the calls of users and operators: `src/rest/reports.rs`, `src/admin/groups.rs`
+//! and `src/cli/moderation/`.
 
 use std::fmt;
 use std::time::Duration;

@@ -1,7 +1,6 @@
 //! Report tests: repeated requests, the share of a user, checkpoints and expiry.
 
 use super::{BYTES_MAX, OPEN_MAX, ROWS_MAX, Reports};
-use crate::features::Feature;
 use crate::ids::{Cid, Epoch, Timestamp, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::checkpoint::{self, CheckpointIndex, Loader};

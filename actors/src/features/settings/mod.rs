@@ -29,7 +29,6 @@ use crate::directory::AccountSummary;
 use crate::features::request::{propose, propose_then, reply, requests};
 use crate::ids::{Conversation, Timestamp, UserId};
 use crate::lazy_box::Empty;
-use crate::message::access::Access;
 use crate::message::people::{
     AccountPart, Audience, BLOCKED_MAX, Call, Permitted, Profile, ProfileSummary, Settings,
     VisibleProfile,
@@ -51,7 +50,8 @@ requests! {
         |_| propose(Change::People(Call::Unblock(user)));
 
     /// Gets the privacy settings.
-    GetSettings {} -> (Settings, Options), to User, level 1, |view| reply(view.account()?.privacy());
+    GetSettings {} -> (Settings, Options), to User, level 1,
+        |view| reply(view.account()?.privacy());
 
     /// Chooses the audience of the presence. Replies with all privacy settings.
     SetLastSeen { users: Permitted } -> (Settings, Options), to User, level 1,

@@ -20,7 +20,7 @@ use crate::message::Refusal;
 use crate::message::access::{Access, Revocation};
 use crate::message::group::LinkHash;
 use crate::message::sign_in::{
-    Account, Call, Credential, LEVEL, PASSKEY_MARK, Query, Refused, Registration, ResetLink,
+    Account, Call, Credential, LEVEL, PASSKEY_MARK, Refused, Registration, ResetLink,
 };
 use invitation::Invitation;
 use invitation_list::Invitations;

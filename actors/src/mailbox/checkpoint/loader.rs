@@ -3,9 +3,6 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::mem::take;
 
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
-
 use super::list_reader::ListReader;
 use super::rows::{COUNTER_END, List, ListHead, ListRuns, RunList};
 use super::{
@@ -17,12 +14,7 @@ use crate::directory::AccountSummary;
 use crate::features::Features;
 use crate::features::contacts::Peers;
 use crate::features::groups::AccessRules;
-use crate::features::keys::KeyDirectory;
-use crate::features::push::Subscriptions;
-use crate::features::reports::Reports;
-use crate::features::settings::{Mutes, UserSettings};
-use crate::features::sign_in::SignIn;
-use crate::features::uploaders::UploaderTable;
+use crate::features::settings::UserSettings;
 use crate::ids::{Number, Seq, UserId};
 use crate::lazy_box::LazyBox;
 use crate::level::{self, Payload};
@@ -35,7 +27,6 @@ use crate::mailbox::log::Log;
 use crate::mailbox::rules::Mailbox;
 use crate::mailbox::shares::{Shares, UsageHistory, WaitingMessages};
 use crate::mailbox::time_index::TimeIndex;
-use crate::message::access::Access;
 use crate::message::people::VisibleProfile;
 use crate::message::{Entry, privacy};
 

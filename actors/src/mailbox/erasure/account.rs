@@ -5,8 +5,6 @@
 //! dropped within two minutes. The log keeps its numbering, so that envelopes still on their way
 //! cannot be mistaken for new ones.
 
-use crate::features::contacts::Peers;
-use crate::features::push::Subscriptions;
 use crate::lazy_box::LazyBox;
 use crate::mailbox::groups::leave_envelope;
 use crate::mailbox::rules::{Effect, Mailbox};

@@ -22,7 +22,7 @@
 //!
 //! # The way of a message
 //!
-//! 1. `shard::leader::group_send_queue` holds the message back while too many bytes are on their
+//! 1. `shard::leader::group_turns` holds the message back while too many bytes are on their
 //!    way to the members' shards.
 //! 2. `mailbox::groups` appends it to the group's log, and chooses between copies and references.
 //!    `group` lists the members by shard.

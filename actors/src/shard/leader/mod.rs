@@ -16,7 +16,7 @@ mod disappearing;
 mod erase_message;
 mod expiry;
 mod group_fetch;
-mod group_send_queue;
+mod group_turns;
 mod history;
 mod load_queue;
 mod log_pages;
@@ -51,8 +51,7 @@ use crate::mailbox::send_queue;
 use crate::message::people::AccountPart;
 use crate::message::{Entry, Refusal, Resumed};
 use crate::packet::{
-    Cost, Envelope, LeaderRequest, PresenceRequest, Question, Requester, ShardEvent, ShardRequest,
-    Start,
+    Cost, Envelope, LeaderRequest, PresenceRequest, Requester, ShardEvent, ShardRequest, Start,
 };
 use crate::router::group_message_cache::GroupMessageCache;
 use crate::user::rules as user;
@@ -61,7 +60,7 @@ use deferred_reads::DeferredReads;
 use disappearing::DisappearanceTimer;
 use expiry::ExpiryTimer;
 use group_fetch::{FetchServer, PendingReaders};
-use group_send_queue::GroupSendQueue;
+use group_turns::GroupTurns;
 use load_queue::LoadQueue;
 use pending_cids::PendingCids;
 use pending_cursors::PendingCursors;
@@ -111,8 +110,8 @@ pub struct ShardLeader {
     deferred_reads: DeferredReads,
     /// Questions about chats and messages waiting for the disk.
     searches: SearchQueue,
-    /// Group messages waiting until earlier ones have been sent to the members' shards.
-    group_send_queue: GroupSendQueue,
+    /// Turns of the groups whose messages wait until earlier ones have reached the members' shards.
+    group_turns: GroupTurns,
     /// Recent messages of large groups, shared with all leaders of the node.
     group_messages: GroupMessageCache,
     /// Pages and answers waiting for messages of large groups.
@@ -142,7 +141,7 @@ impl ShardLeader {
             read_reports: ReadReports::default(),
             deferred_reads: DeferredReads::default(),
             searches: SearchQueue::default(),
-            group_send_queue: GroupSendQueue::default(),
+            group_turns: GroupTurns::default(),
             group_messages: GroupMessageCache::default(),
             readers: PendingReaders::default(),
             fetch_server: FetchServer::default(),

@@ -2,6 +2,7 @@
 
 use super::{Notice, Source};
 use crate::features::groups::Roster;
+use crate::group;
 use crate::ids::{Conversation, DeviceId, NodeId, Number, Seq, SessionId, ShardId, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::checkpoint::RowRun;
@@ -19,6 +20,8 @@ use crate::user::rules as user;
 pub enum Output {
     /// Input for the user's `Mailbox` actor, which is started if needed.
     Mailbox(UserId, send_queue::Input),
+    /// Input for the waiting messages in a group's actor, which is started if needed.
+    Group(UserId, group::Input),
     /// Input for the user's `User` actor, which is started if needed.
     User(UserId, user::Input),
     /// Input for the user's `User` actor. If there is none, the session is told that its attachment

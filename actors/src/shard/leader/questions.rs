@@ -72,7 +72,9 @@ handlers! {
         at.leader.reserve(at.replica.state(), &at.user, at.requester, &request.claim)?;
         Ok(Some(Box::default()))
     };
-    FindCopy: |at, request| found(at.leader.pending_cids.has_copy(at.state(), &at.user, request.cid));
+    FindCopy: |at, request| {
+        found(at.leader.pending_cids.has_copy(at.state(), &at.user, request.cid))
+    };
     ListConversations: |at, request| at.defer(request);
     ReadHistory: |at, request| at.defer(request);
     ReadGroupLog: |at, request| {
@@ -81,7 +83,9 @@ handlers! {
     EraseMessage: |at, request| {
         at.view().known()?;
         let wall = at.wall;
-        at.pass(request, |leader, replica, asked, out| leader.erase_message(replica, asked, wall, out))
+        at.pass(request, |leader, replica, asked, out| {
+            leader.erase_message(replica, asked, wall, out)
+        })
     };
     FindErasure: |at, request| found(at.mailbox().is_ok_and(|it| it.has_erased(request.mid)));
     ListDevices: |at, request| {
@@ -107,14 +111,18 @@ handlers! {
     };
     ListUsers: |at, request| Ok(Some(at.state().user_page(request.after.as_ref(), request.limit)));
     ListOwners: |at, it| Ok(Some(at.state().owner_page(it.kind, it.after.as_ref(), it.limit)));
-    ListDueOwners: |at, request| Ok(Some(at.state().due_owners(request.at, request.after.as_ref())?));
+    ListDueOwners: |at, request| {
+        Ok(Some(at.state().due_owners(request.at, request.after.as_ref())?))
+    };
     SearchDirectory: |at, request| Ok(Some(at.state().search_directory(&request.search)?.into()));
     GetEntry: |at, _| {
         Ok(Some(at.state().directory().get(&at.user).ok_or(Refusal::NotFound)?.clone().into()))
     };
     ChangeEntry: |at, request| match (&request.change, at.state().directory().get(&at.user)) {
         // Each single sign-on repeats this request.
-        (directory::Change::Mail(mail @ Some(_)), Some(entry)) if entry.mail == *mail => Ok(Some(())),
+        (directory::Change::Mail(mail @ Some(_)), Some(entry)) if entry.mail == *mail => {
+            Ok(Some(()))
+        }
         _ => at.change(Change::Directory(request.change), Box::new(|_| Ok(Answer::Done))),
     };
     ChangeMap: |at, request| at.command(request.level(), Command::Map(request.map));
@@ -122,13 +130,17 @@ handlers! {
         at.view().since(register::LEVEL)?;
         Ok(Some(at.state().head.registers.get(&request.key)))
     };
-    SetRegister: |at, request| match request.write.weight() > register::BYTES_MAX {
-        true => Err(Refusal::MailboxFull.into()),
-        false => at.command(request.level(), Command::SetRegister(request.write)),
+    SetRegister: |at, request| {
+        at.view().since(register::LEVEL)?;
+        if request.write.weight() > register::BYTES_MAX {
+            return Err(Refusal::MailboxFull.into());
+        }
+        at.command(request.level(), Command::SetRegister(request.write))
     };
-    // The shard worker answers these before they get here: it has the sessions and the disk.
+    // The shard worker answers these before they get here: it has sessions, disk and actors.
     ListSessions: |_, _| Err(Refusal::Unavailable.into());
     BackUp: |_, _| Err(Refusal::Unavailable.into());
+    FindActors: |_, _| Err(Refusal::Unavailable.into());
 }
 
 impl Asked<'_> {

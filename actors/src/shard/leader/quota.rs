@@ -14,7 +14,7 @@ use crate::ids::{Conversation, UserId};
 use crate::mailbox::rules::Mailbox;
 use crate::mailbox::shares::{self, Room, Size};
 use crate::message::{Limit, Refusal, Send};
-use crate::packet::{Answer, GroupClaim, GroupClaimKind, Requester};
+use crate::packet::{GroupClaim, GroupClaimKind, Requester};
 use crate::shard::state::State;
 
 /// Limits for the requests of clients.

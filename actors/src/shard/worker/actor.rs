@@ -13,9 +13,11 @@ use rand::Rng;
 use super::child_actors::Kind;
 use super::{Child, Disks, Host, HostedShard, Msg, Settings, WorkerCore};
 use crate::clock;
+use crate::group::{self, GroupActor};
 use crate::mailbox::{self, Mailbox};
 use crate::restart::{Restarts, Verdict};
 use crate::router::Router;
+use crate::supervision::{ActorKind, Running};
 use crate::user::{self, User};
 use ticker::{Phase, Ticker};
 
@@ -49,6 +51,7 @@ pub struct State {
     actors: Arc<Actors>,
     ticker: Ticker,
     failures: Restarts,
+    _running: Running,
 }
 
 impl Actor for Worker {
@@ -68,7 +71,7 @@ impl Actor for Worker {
         let mut core = WorkerCore::new(host, Arc::new(disks), router, settings, workers);
         core.handle(Msg::Host(shards))?;
         let failures = Restarts::new(SUPERVISOR_FAILURES_MAX, FAILURES_WINDOW);
-        Ok(State { core, actors, ticker, failures })
+        Ok(State { core, actors, ticker, failures, _running: ActorKind::ShardWorker.started() })
     }
 
     async fn handle(
@@ -109,6 +112,7 @@ impl State {
     ) -> Result<(), ActorProcessingErr> {
         let Some(kind) = self.actors.kind_of(id) else { return Ok(()) };
         tracing::error!(?kind, %error, "supervisor failed; restarting its actors");
+        kind.supervisor().failed();
         if self.failures.allow(self.core.now()) == Verdict::GiveUp {
             return Err(format!("the supervisor of {kind:?} failed too often: {error}").into());
         }
@@ -122,19 +126,22 @@ impl State {
 pub(super) struct Actors {
     worker: ActorRef<Msg>,
     mailboxes: RwLock<ActorRef<()>>,
+    groups: RwLock<ActorRef<()>>,
     users: RwLock<ActorRef<()>>,
 }
 
 impl Actors {
     pub(super) async fn start(worker: &ActorRef<Msg>) -> Result<Self, ActorProcessingErr> {
         let mailboxes = RwLock::new(supervise(worker, Kind::Mailboxes).await?);
+        let groups = RwLock::new(supervise(worker, Kind::Groups).await?);
         let users = RwLock::new(supervise(worker, Kind::Users).await?);
-        Ok(Self { worker: worker.clone(), mailboxes, users })
+        Ok(Self { worker: worker.clone(), mailboxes, groups, users })
     }
 
     const fn supervisor(&self, kind: Kind) -> &RwLock<ActorRef<()>> {
         match kind {
             Kind::Mailboxes => &self.mailboxes,
+            Kind::Groups => &self.groups,
             Kind::Users => &self.users,
         }
     }
@@ -144,7 +151,9 @@ impl Actors {
     }
 
     fn kind_of(&self, id: ActorId) -> Option<Kind> {
-        [Kind::Mailboxes, Kind::Users].into_iter().find(|kind| self.cell(*kind).get_id() == id)
+        [Kind::Mailboxes, Kind::Groups, Kind::Users]
+            .into_iter()
+            .find(|kind| self.cell(*kind).get_id() == id)
     }
 
     async fn restart(&self, kind: Kind) -> Result<(), ActorProcessingErr> {
@@ -169,6 +178,11 @@ impl Host for Actors {
 
     fn start_mailbox(&self, arguments: mailbox::Arguments) -> Option<Box<dyn Child<mailbox::Msg>>> {
         let actor = start(Mailbox, arguments, self.cell(Kind::Mailboxes))?;
+        Some(Box::new(actor))
+    }
+
+    fn start_group(&self, arguments: group::Arguments) -> Option<Box<dyn Child<group::Msg>>> {
+        let actor = start(GroupActor, arguments, self.cell(Kind::Groups))?;
         Some(Box::new(actor))
     }
 
@@ -212,8 +226,8 @@ fn start<A: Actor>(
 /// Starts the supervisor of one kind of actor.
 async fn supervise(worker: &ActorRef<Msg>, kind: Kind) -> Result<ActorRef<()>, ActorProcessingErr> {
     let failures = Restarts::new(FAILURES_MAX, FAILURES_WINDOW);
-    let state =
-        SupervisorState { kind, worker: worker.clone(), failures, started: clock::monotonic() };
+    let (started, _running) = (clock::monotonic(), kind.supervisor().started());
+    let state = SupervisorState { kind, worker: worker.clone(), failures, started, _running };
     let (supervisor, _) = Actor::spawn_linked(None, Supervisor, state, worker.get_cell()).await?;
     Ok(supervisor)
 }
@@ -226,6 +240,7 @@ struct SupervisorState {
     worker: ActorRef<Msg>,
     failures: Restarts,
     started: std::time::Instant,
+    _running: Running,
 }
 
 impl Actor for Supervisor {
@@ -250,6 +265,7 @@ impl Actor for Supervisor {
         match event {
             SupervisionEvent::ActorFailed(who, error) => {
                 tracing::error!(kind = ?state.kind, %error, "actor failed");
+                state.kind.actor().failed();
                 let _stopping = state.worker.cast(Msg::ChildGone(state.kind, who.get_id()));
                 let now = clock::monotonic().saturating_duration_since(state.started);
                 match state.failures.allow(now) {

@@ -1,4 +1,4 @@
-//! Child actors: outputs and failures of the `Mailbox` and `User` actors of a shard worker.
+//! Child actors: outputs and failures of the mailbox, group and user actors of a shard worker.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,9 +6,12 @@ use std::sync::Arc;
 use ractor::ActorId;
 
 use super::{Host, Msg, WorkerCore};
+use crate::group;
 use crate::ids::{SessionId, ShardId, UserId, shard_of};
 use crate::mailbox::{self, send_queue};
+use crate::message::Refusal;
 use crate::packet::{DetachReason, ShardEvent};
+use crate::supervision::{ActorKind, ActorStatus};
 use crate::user::{self, rules as user_rules};
 
 /// The kind of a child actor.
@@ -18,6 +21,22 @@ pub enum Kind {
     Mailboxes,
     /// `User` actors.
     Users,
+    /// Actors of groups.
+    Groups,
+}
+
+impl Kind {
+    pub(super) const fn actor(self) -> ActorKind {
+        match self {
+            Self::Mailboxes => ActorKind::Mailbox,
+            Self::Users => ActorKind::User,
+            Self::Groups => ActorKind::Group,
+        }
+    }
+
+    pub(super) const fn supervisor(self) -> ActorKind {
+        self.actor().supervisor().expect("each child actor has a supervisor")
+    }
 }
 
 /// Sends the outputs of an actor to the worker, with the term in which the actor was started.
@@ -36,6 +55,12 @@ impl WorkerPort {
 impl mailbox::Port for WorkerPort {
     fn carry_out(&self, user: &UserId, outputs: Vec<send_queue::Output>) {
         self.worker.send(Msg::SendQueue(self.shard, self.term, user.clone(), outputs));
+    }
+}
+
+impl group::Port for WorkerPort {
+    fn carry_out(&self, group: &UserId, output: group::Output) {
+        self.worker.send(Msg::Group(self.shard, self.term, group.clone(), output));
     }
 }
 
@@ -62,6 +87,10 @@ impl WorkerCore {
     pub(super) fn child_gone(&mut self, kind: Kind, id: ActorId) {
         match kind {
             Kind::Mailboxes => self.mailboxes.actor_gone(id),
+            Kind::Groups => {
+                self.mailboxes.actor_gone(id);
+                self.forget_held_messages();
+            }
             Kind::Users => {
                 let lost = self.users.actor_gone(id);
                 self.tell_lost(lost);
@@ -72,7 +101,10 @@ impl WorkerCore {
     /// Handles the failure of the supervisor of all actors of one kind. The sessions attach again.
     pub(super) fn all_gone(&mut self, kind: Kind) {
         match kind {
-            Kind::Mailboxes => self.mailboxes.all_gone(),
+            Kind::Mailboxes | Kind::Groups => {
+                self.mailboxes.all_gone(kind);
+                self.forget_held_messages();
+            }
             Kind::Users => {
                 // This includes users whose actor is stopped. An attempt to start it may have
                 // failed together with the supervisor.
@@ -82,13 +114,36 @@ impl WorkerCore {
         }
     }
 
-    /// Makes the running actors of a user fail.
+    /// Answers [`FindActors`](crate::packet::FindActors) on the leader of a shard.
+    pub(super) fn find_actors(
+        &mut self,
+        shard: ShardId,
+        owner: &UserId,
+        crash: bool,
+    ) -> Result<Vec<ActorStatus>, Refusal> {
+        let hosted = self.shards.get(&shard).filter(|hosted| hosted.replica.state().knows(owner));
+        let term = hosted.ok_or(Refusal::NotFound)?.role.term;
+        if crash {
+            self.mailboxes.start(shard, term, owner);
+            self.mailboxes.crash(owner);
+            self.users.start_and_crash(shard, term, owner);
+        }
+        Ok(self.users.status(owner).into_iter().chain(self.mailboxes.status(owner)).collect())
+    }
+
+    fn forget_held_messages(&mut self) {
+        for hosted in self.shards.values_mut() {
+            hosted.leader.forget_held_messages(|group| self.mailboxes.is_running(group));
+        }
+    }
+
+    /// Makes the running actors of a user or a group fail.
     pub(super) fn crash(&self, user: &UserId) {
         self.mailboxes.crash(user);
         self.users.crash(user);
     }
 
-    /// Makes the actors of one user fail. `chance` selects the user.
+    /// Makes the actors of one user or group fail. `chance` selects it.
     pub(super) fn crash_one(&self, chance: u64) {
         let all: Vec<&UserId> = self.mailboxes.owners().chain(self.users.names()).collect();
         if let Some(at) = usize::try_from(chance).unwrap_or_default().checked_rem(all.len()) {

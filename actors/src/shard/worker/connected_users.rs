@@ -10,6 +10,7 @@ use super::child_actors::WorkerPort;
 use super::{Child, Host};
 use crate::ids::{DeviceId, NodeId, Number, SessionId, ShardId, UserId};
 use crate::packet::{DetachReason, ShardEvent};
+use crate::supervision::{ActorKind, ActorStatus};
 use crate::user::{self, rules};
 
 /// Idle time after which a user's actor may stop.
@@ -192,17 +193,7 @@ impl ConnectedUsers {
     }
 
     fn deliver(&mut self, shard: ShardId, term: u64, user: &UserId, input: rules::Input) {
-        let Some(connected) = self.by_user.get_mut(user) else { return };
-        if let ActorState::Stopped(known) = &connected.state {
-            let port = Arc::new(WorkerPort::new(&self.host, shard, term));
-            let (known, name) = (known.clone(), user.clone());
-            let arguments = user::Arguments { user: name, known, port };
-            // Without a supervisor no actor can start. All sessions are about to be told to attach
-            // again.
-            let Some(actor) = self.host.start_user(arguments) else { return };
-            self.owner_of.insert(actor.id(), user.clone());
-            connected.state = ActorState::Active(actor);
-        }
+        let Some(connected) = self.activate(shard, term, user) else { return };
         if let ActorState::Active(actor) = &connected.state {
             connected.sent += 1;
             actor.send(user::Msg::Input(Box::new(input)));
@@ -298,6 +289,37 @@ impl ConnectedUsers {
             lost.extend(connected.lost());
         }
         lost
+    }
+
+    /// Starts the actor of a connected user, if it is passivated.
+    fn activate(&mut self, shard: ShardId, term: u64, user: &UserId) -> Option<&mut ConnectedUser> {
+        let connected = self.by_user.get_mut(user)?;
+        if let ActorState::Stopped(known) = &connected.state {
+            let port = Arc::new(WorkerPort::new(&self.host, shard, term));
+            let (known, name) = (known.clone(), user.clone());
+            let arguments = user::Arguments { user: name, known, port };
+            // Without a supervisor no actor can start. All sessions are about to be told to attach
+            // again.
+            let actor = self.host.start_user(arguments)?;
+            self.owner_of.insert(actor.id(), user.clone());
+            connected.state = ActorState::Active(actor);
+        }
+        Some(connected)
+    }
+
+    /// Makes the actor of a connected user fail, also a passivated one.
+    pub(super) fn start_and_crash(&mut self, shard: ShardId, term: u64, user: &UserId) {
+        self.activate(shard, term, user);
+        self.crash(user);
+    }
+
+    /// Returns the actor of a connected user.
+    pub(super) fn status(&self, user: &UserId) -> Option<ActorStatus> {
+        let id = match &self.by_user.get(user)?.state {
+            ActorState::Active(actor) => Some(actor.id().pid()),
+            ActorState::Stopped(_) => None,
+        };
+        Some(ActorStatus { kind: ActorKind::User, id })
     }
 
     /// Makes the actor of a user fail, if it is running.

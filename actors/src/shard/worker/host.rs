@@ -10,9 +10,11 @@ use ractor::ActorId;
 
 use super::Msg;
 use crate::ids::ShardId;
-use crate::store::{Checkpoint, Checkpoints, Chunk, Journal, Pairs, Record, Reply, ShardImage};
-use crate::store::{EntriesRead, Store, StoreError, Stored, Written};
-use crate::{mailbox, user};
+use crate::store::{
+    Checkpoint, Checkpoints, Chunk, EntriesRead, Journal, Pairs, Record, Reply, ShardImage, Store,
+    StoreError, Stored, Written,
+};
+use crate::{group, mailbox, user};
 
 /// Timers, random numbers and child actors of a shard worker. No call waits.
 pub trait Host: Send + Sync {
@@ -28,6 +30,9 @@ pub trait Host: Send + Sync {
 
     /// Starts a mailbox actor. Returns `None` if the supervisor of these actors has failed.
     fn start_mailbox(&self, arguments: mailbox::Arguments) -> Option<Box<dyn Child<mailbox::Msg>>>;
+
+    /// Starts the actor of a group. Returns `None` if the supervisor of these actors has failed.
+    fn start_group(&self, arguments: group::Arguments) -> Option<Box<dyn Child<group::Msg>>>;
 
     /// Starts the actor of a connected user. Returns `None` if the supervisor of these actors has
     /// failed.

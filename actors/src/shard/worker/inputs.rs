@@ -24,10 +24,18 @@ impl WorkerCore {
         if let ShardRequest::Question { request, question: Question::Backup(step) } = ask.ask {
             return self.backup_step(shard, Requester { session: ask.session, request }, *step);
         }
-        if let ShardRequest::Question { request, question: Question::Sessions } = ask.ask
+        if let ShardRequest::Question {
+            request,
+            question: ref question @ (Question::Sessions | Question::Actors { .. }),
+        } = ask.ask
             && hosted.role.serves
         {
-            let answer = Ok(Answer::Sessions(self.users.sessions_of(&ask.user)));
+            let answer = match *question {
+                Question::Actors { crash } => {
+                    self.find_actors(shard, &ask.user, crash).map(Answer::Actors)
+                }
+                _ => Ok(Answer::Sessions(self.users.sessions_of(&ask.user))),
+            };
             self.outgoing.tell(ask.session, ShardEvent::Answer { request, answer });
             self.schedule();
             return;

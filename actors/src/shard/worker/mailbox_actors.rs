@@ -1,4 +1,4 @@
-//! Mailbox actors: the running `Mailbox` actors of a shard worker, started on demand.
+//! Mailbox actors: the running actors of mailboxes and groups in a shard worker, started on demand.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -6,9 +6,11 @@ use std::sync::Arc;
 use ractor::ActorId;
 
 use super::child_actors::WorkerPort;
-use super::{Child, Host};
-use crate::ids::{ShardId, UserId};
+use super::{Child, Host, Kind};
+use crate::group;
+use crate::ids::{Owner, ShardId, UserId};
 use crate::mailbox::{self, send_queue};
+use crate::supervision::ActorStatus;
 
 /// The running mailbox actors of a worker.
 pub(super) struct MailboxActors {
@@ -23,11 +25,47 @@ pub(super) struct MailboxActors {
 
 /// A running mailbox actor.
 struct MailboxActor {
-    actor: Box<dyn Child<mailbox::Msg>>,
+    actor: Handle,
     /// Number of inputs sent to the actor, including the undelivered ones.
     sent: u64,
     /// Inputs for the next call of `deliver`.
     undelivered: Vec<send_queue::Input>,
+}
+
+/// Address of a running actor.
+enum Handle {
+    Mailbox(Box<dyn Child<mailbox::Msg>>),
+    Group(Box<dyn Child<group::Msg>>),
+}
+
+impl Handle {
+    const fn kind(&self) -> Kind {
+        match self {
+            Self::Mailbox(_) => Kind::Mailboxes,
+            Self::Group(_) => Kind::Groups,
+        }
+    }
+
+    fn id(&self) -> ActorId {
+        match self {
+            Self::Mailbox(actor) => actor.id(),
+            Self::Group(actor) => actor.id(),
+        }
+    }
+
+    fn send(&self, message: mailbox::Msg) {
+        match self {
+            Self::Mailbox(actor) => actor.send(message),
+            Self::Group(actor) => actor.send(message.into()),
+        }
+    }
+
+    fn stop(&self) {
+        match self {
+            Self::Mailbox(actor) => actor.stop(),
+            Self::Group(actor) => actor.stop(),
+        }
+    }
 }
 
 impl MailboxActors {
@@ -51,7 +89,7 @@ impl MailboxActors {
         self.by_owner.keys()
     }
 
-    /// Sends an input to a mailbox actor and starts the actor if necessary.
+    /// Sends an input to the actor of a mailbox or a group, and starts the actor if necessary.
     pub(super) fn send(
         &mut self,
         shard: ShardId,
@@ -59,19 +97,51 @@ impl MailboxActors {
         user: UserId,
         input: send_queue::Input,
     ) {
-        if !self.by_owner.contains_key(&user) {
-            let port = Arc::new(WorkerPort::new(&self.host, shard, term));
-            // Each actor gets its own range of tickets. So the outcome of a failed actor's proposal
-            // cannot be mistaken for one of its successor's.
-            self.started += 1;
-            let tickets = self.started << 32;
-            let arguments = mailbox::Arguments { owner: user.clone(), tickets, port };
-            let Some(actor) = self.host.start_mailbox(arguments) else { return };
-            self.owner_of.insert(actor.id(), user.clone());
-            self.by_owner
-                .insert(user.clone(), MailboxActor { actor, sent: 0, undelivered: Vec::new() });
-        }
+        self.start(shard, term, &user);
         self.send_if_running(&user, input);
+    }
+
+    /// Sends an input for its waiting messages to the actor of a group, like `send`.
+    pub(super) fn send_to_group(
+        &mut self,
+        shard: ShardId,
+        term: u64,
+        group: &UserId,
+        input: group::Input,
+    ) {
+        self.start(shard, term, group);
+        if let Some(Handle::Group(actor)) = self.by_owner.get(group).map(|active| &active.actor) {
+            actor.send(group::Msg::Queue(input));
+        }
+    }
+
+    /// Starts the actor of an owner, unless it runs.
+    pub(super) fn start(&mut self, shard: ShardId, term: u64, owner: &UserId) {
+        if self.by_owner.contains_key(owner) {
+            return;
+        }
+        let port = Arc::new(WorkerPort::new(&self.host, shard, term));
+        // Each actor gets its own range of tickets. So the outcome of a failed actor's proposal
+        // cannot be mistaken for one of its successor's.
+        self.started += 1;
+        let tickets = self.started << 32;
+        let mailbox = mailbox::Arguments { owner: owner.clone(), tickets, port: port.clone() };
+        let actor = match owner.kind() {
+            Owner::Group => {
+                self.host.start_group(group::Arguments { mailbox, port }).map(Handle::Group)
+            }
+            _ => self.host.start_mailbox(mailbox).map(Handle::Mailbox),
+        };
+        let Some(actor) = actor else { return };
+        self.owner_of.insert(actor.id(), owner.clone());
+        self.by_owner
+            .insert(owner.clone(), MailboxActor { actor, sent: 0, undelivered: Vec::new() });
+    }
+
+    /// Returns kind and id of an owner's actor, if it runs.
+    pub(super) fn status(&self, owner: &UserId) -> Option<ActorStatus> {
+        let actor = &self.by_owner.get(owner)?.actor;
+        Some(ActorStatus { kind: actor.kind().actor(), id: Some(actor.id().pid()) })
     }
 
     /// Sends an input to a mailbox actor, if it is running.
@@ -115,10 +185,10 @@ impl MailboxActors {
         }
     }
 
-    /// Removes all actors after the failure of their supervisor.
-    pub(super) fn all_gone(&mut self) {
-        self.by_owner.clear();
-        self.owner_of.clear();
+    /// Removes all actors of a kind after the failure of their supervisor.
+    pub(super) fn all_gone(&mut self, kind: Kind) {
+        self.by_owner.retain(|_, active| active.actor.kind() != kind);
+        self.owner_of.retain(|_, owner| self.by_owner.contains_key(owner));
     }
 
     /// Makes the actor of a mailbox fail, if it is running.

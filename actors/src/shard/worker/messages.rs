@@ -10,6 +10,7 @@ use super::disk_reads::RowRunBytes;
 use super::transfer::Exported;
 use super::{HostedShard, StateVersion, child_actors, directory, profiles, run_cache};
 use crate::clock::Clock;
+use crate::group;
 use crate::ids::{NodeId, ReplicaId, SessionId, ShardId, Timestamp, UserId};
 use crate::level::KnownLevels;
 use crate::mailbox::checkpoint::CheckpointIndex;
@@ -74,6 +75,8 @@ pub enum Msg {
     Stored(Vec<(ShardId, u64)>),
     /// Outputs of a mailbox's send queue, with the term in which its actor was started.
     SendQueue(ShardId, u64, UserId, Vec<send_queue::Output>),
+    /// Output about the waiting messages of a group, with the term in which its actor was started.
+    Group(ShardId, u64, UserId, group::Output),
     /// Outputs of a connected user's actor, with the term in which it was started.
     User(ShardId, u64, UserId, Vec<user::rules::Output>),
     /// State of an idle user's actor, so that the actor can stop.
@@ -112,7 +115,7 @@ pub enum Msg {
     LinkFound,
     /// A shard, which can belong to any worker, has a new leader.
     LeaderChanged(ShardId),
-    /// A mailbox or user actor failed or stopped.
+    /// A mailbox, group or user actor failed or stopped.
     ChildGone(child_actors::Kind, ActorId),
     /// Transfers all leaderships to other nodes, or accepts leaderships again.
     Drain(bool),
@@ -122,9 +125,9 @@ pub enum Msg {
     Checkpoint,
     /// Adds shards to this worker.
     Host(Vec<HostedShard>),
-    /// Makes the actors of a user fail, to show that this loses no data.
+    /// Makes the actors of a user or a group fail, to show that this loses no data.
     Crash(UserId),
-    /// Makes the actors of a random user fail. The number selects the user.
+    /// Makes the actors of a random user or group fail. The number selects it.
     CrashOne(u64),
 }
 

@@ -191,9 +191,8 @@ impl WorkerCore {
             Msg::SendQueue(shard, term, user, outputs) => {
                 self.send_queue(shard, term, &user, outputs)
             }
-            Msg::User(shard, term, user, outputs) => {
-                self.user(shard, term, &user, outputs);
-            }
+            Msg::Group(shard, term, group, output) => self.group(shard, term, &group, output),
+            Msg::User(shard, term, user, outputs) => self.user(shard, term, &user, outputs),
             Msg::UserIdle(actor, user, known) => self.users.user_idle(actor, &user, known),
             Msg::RowsRead(from, read, user) => self.rows_read(from, *read, &user),
             Msg::Warmed(from, read, user) => self.warmed(from, *read, user),

@@ -198,8 +198,9 @@ mod tests {
     use super::*;
     use crate::cluster::frame::PACKET_BYTES_MAX;
     use crate::codec;
-    use crate::ids::{BootId, Cid, Conversation, DeviceId, Epoch, Kind, MessageId, Number, Seq};
-    use crate::ids::{Timestamp, UserId};
+    use crate::ids::{
+        BootId, Cid, Conversation, DeviceId, Epoch, Kind, MessageId, Number, Seq, Timestamp, UserId,
+    };
     use crate::mailbox::log::page;
     use crate::message::{Content, Entry, EntryKind, Extra, Position, Resumed};
     use crate::packet::Start;

@@ -1,6 +1,7 @@
 //! Outputs of shard leaders and child actors, and the worker's action for each.
 
 use super::WorkerCore;
+use crate::group;
 use crate::ids::{Conversation, DeviceId, Number, Seq, SessionId, ShardId, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::send_queue;
@@ -27,9 +28,8 @@ impl WorkerCore {
     fn carry_out_each(&mut self, shard: ShardId, term: u64, outputs: impl Iterator<Item = Output>) {
         for output in outputs {
             match output {
-                Output::Mailbox(user, input) => {
-                    self.mailboxes.send(shard, term, user, input);
-                }
+                Output::Mailbox(user, input) => self.mailboxes.send(shard, term, user, input),
+                Output::Group(to, input) => self.mailboxes.send_to_group(shard, term, &to, input),
                 Output::User(user, input) => self.send_to_user(shard, term, user, input),
                 Output::Attached(user, session, input) => {
                     let lost = self.users.send_from_session(shard, term, &user, session, input);
@@ -181,10 +181,30 @@ impl WorkerCore {
                 }
                 send_queue::Output::Tell(session, tell) => self.outgoing.tell(session, tell),
                 send_queue::Output::FlushIn(_) => {}
+                send_queue::Output::Idle { .. } if hosted.leader.has_held_messages(user) => {}
                 send_queue::Output::Idle { handled } => self.mailboxes.passivate(user, handled),
             }
         }
         self.touch_if_due(shard);
+    }
+
+    /// Carries out an output of a group's actor. One from an earlier term is ignored.
+    pub(super) fn group(
+        &mut self,
+        shard: ShardId,
+        term: u64,
+        group: &UserId,
+        output: group::Output,
+    ) {
+        let now = self.now();
+        let Some(hosted) = self.shards.get_mut(&shard) else { return };
+        if !hosted.role.serves || hosted.role.term != term {
+            return;
+        }
+        let mut out = std::mem::take(&mut self.spare_outputs);
+        hosted.leader.group_output(&mut hosted.replica, group, output, now, &mut out);
+        self.touch_if_due(shard);
+        self.carry_out(shard, out);
     }
 
     /// Carries out the outputs of a connected user's actor. Outputs from an earlier term are

@@ -1,8 +1,8 @@
-//! Attachments: proposes the commands for last-seen times (see `mailbox::devices::last_seen`).
+//! Attachments: proposes the commands for last-seen times (see `features::devices::last_seen`).
 
+use crate::features::devices::last_seen;
 use crate::ids::{SessionId, ShardId, Timestamp, UserId, millis};
 use crate::mailbox::change::Change;
-use crate::mailbox::devices::last_seen;
 use crate::shard::replica::Origin;
 use crate::shard::state::Command;
 use crate::shard::worker::WorkerCore;
