@@ -24,6 +24,8 @@
 //! | [`rest`] | HTTP API for clients |
 //! | [`media`] | photos, videos and other files: uploads, downloads, copies on several nodes |
 //! | [`admin`] | admin API: health, metrics, cluster status |
+//! | `api` | problem documents, limits and middleware that these three share |
+//! | `accounts` | workflows that span shards: registration, invitations, departure |
 //! | [`audit`] | log of logins, refusals and actions of operators |
 //! | [`pages`] | serves the web chat, the JavaScript client library and the operator's page |
 //! | [`push`] | notifies a push service about devices with unacknowledged messages |
@@ -33,6 +35,7 @@
 //! | [`acme`] | gets and renews certificates |
 //! | [`http`] | HTTP transport: listeners, proxies, TLS, and clients for other servers |
 //! | `protocol` | rules that the WebSocket and the HTTP API share: [`codes`], names, message fields |
+//! | `addresses` | public and private network addresses |
 //! | `private_file` | replaces files that can contain secrets |
 //! | `shares` | places that each account or address holds of a common resource |
 //! | `traffic_metrics` | metrics of messages |
@@ -51,8 +54,11 @@
 //! - No message is confirmed before it is durable.
 //! - A process runs one node only, because actor registries are global to the process.
 
+mod accounts;
 pub mod acme;
+mod addresses;
 pub mod admin;
+mod api;
 pub mod audit;
 pub mod auth;
 pub mod config;

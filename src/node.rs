@@ -1,8 +1,10 @@
 //! Node: starts the components of one node, and stops them in reverse order with deadlines.
 
+pub(crate) mod admin_api;
 mod certificates;
 mod decommission;
 mod disk_watch;
+pub(crate) mod documents;
 mod drain;
 mod error;
 mod facts;
@@ -23,7 +25,7 @@ use std::time::{Duration, Instant};
 
 use actors::node::{self as chat, Health};
 use actors::router::Router;
-use actors::{clock, session};
+use actors::{ActorKind, Running, clock, session};
 use axum::Router as Routes;
 use ractor::{Actor, ActorProcessingErr, ActorRef, SupervisionEvent};
 use tokio::runtime::Handle;
@@ -34,11 +36,10 @@ use crate::admin::{self, Recorder};
 use crate::auth::Tokens;
 use crate::config::{self, Config};
 use crate::gateway::{self, ConnectionRegistry, GatewayEnv, Sessions};
-use crate::http;
-use crate::pages;
 use crate::push::WebPush;
 use crate::relay::Relay;
 use crate::rest::{self, Rest};
+use crate::{http, pages};
 use certificates::Certificates;
 use drain::NodeDrain;
 use files::Files;
@@ -48,6 +49,8 @@ use socket_tokens::SocketTokens;
 use status::View;
 
 pub use error::{NodeError, archive_exit_code, store_exit_code};
+#[doc(hidden)]
+pub use test_faults::CRASH_ON_SIGNAL;
 
 /// Signals of the operator to a node.
 #[derive(Debug)]
@@ -94,7 +97,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let tokens = with_cluster_clock(tokens, node.router().clone());
     let started = clock::monotonic();
     let registry = ConnectionRegistry::new(started);
-    let sessions_supervisor = SessionsSupervisor::start(&node, &registry).await?;
+    let (sessions_supervisor, _running) = SessionsSupervisor::start(&node, &registry).await?;
     let (sockets, metrics) = (Arc::clone(&registry), recorder.clone());
     let view = View::new(config.clone(), &own, &node, sockets, metrics, certificates.clone());
     let incarnations = node.store().incarnation_store.clone();
@@ -122,7 +125,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let operators = operators.merge(files.operator_routes()).merge(backups.routes());
     let env = gateway_env(&config, &own, &node, &registry, &tokens, senders.web, started);
     let clients = client_routes(&config, node.router(), env, &view, &rest, &files);
-    let routes = (clients, admin_routes(&config, &own, &view, rest, operators));
+    let routes = (clients, admin_api::routes(&config, &own, node.router(), &view, rest, operators));
     let mut served =
         listeners.serve(&starting, node.runtimes(), routes, listening).map_err(other)?;
     tracing::info!(node = name, url = own.url, "node started");
@@ -178,7 +181,6 @@ fn rest(
         .with_relay(config, own)
         .with_web_push(senders.web.clone())
         .with_chat_url(config.auth.page_url(own))
-        .with_abort_after(test_faults::registration())
 }
 
 /// Reloads the keys of the token issuer when their file changes and when the operator asks. The
@@ -278,28 +280,13 @@ fn client_routes(
             }),
             document: gateway::asyncapi().to_string().into(),
         },
-        rest::Services { routes: files.information(rest), openapi: crate::media::openapi() },
+        rest::Services { routes: files.information(rest), openapi: documents::client_api() },
     );
     if config.http.chat {
         routes.merge(pages::router(pages_settings(config, router)))
     } else {
         routes
     }
-}
-
-/// Returns the routes of the admin listener: admin API and the operator's page.
-fn admin_routes(
-    config: &Config,
-    own: &config::Node,
-    view: &Arc<View>,
-    rest: Arc<Rest>,
-    operators: Routes,
-) -> Routes {
-    let status: Arc<dyn admin::StatusSource> = view.clone();
-    let guard = admin::Guard::new(config, own);
-    let routes = admin::router(status, view.recorder().clone(), rest, operators, guard);
-    let page = pages::operator_router(config.http.chat_files.clone());
-    routes.merge(page)
 }
 
 fn pages_settings(config: &Config, router: &Router) -> pages::Settings {
@@ -338,13 +325,16 @@ impl SessionsSupervisor {
     async fn start(
         node: &chat::Node,
         registry: &Arc<ConnectionRegistry>,
-    ) -> Result<ActorRef<()>, NodeError> {
+    ) -> Result<(ActorRef<()>, [Running; 2]), NodeError> {
         let Some(runtime) = node.runtimes().first() else {
             return Err(other("no worker thread is running"));
         };
         let spawned = runtime.spawn(Actor::spawn(None, Self, Arc::clone(registry))).await;
         let (actor, _) = spawned.map_err(other)?.map_err(other)?;
-        Ok(actor)
+        Ok((
+            actor,
+            [ActorKind::RegistrySupervisor, ActorKind::ConnectionRegistry].map(ActorKind::started),
+        ))
     }
 }
 
@@ -370,6 +360,7 @@ impl Actor for SessionsSupervisor {
     ) -> Result<(), ActorProcessingErr> {
         if let SupervisionEvent::ActorFailed(_, error) = event {
             tracing::error!(%error, "connection registry failed: restarting it");
+            ActorKind::ConnectionRegistry.failed();
             Actor::spawn_linked(None, Sessions, Arc::clone(registry), myself.get_cell()).await?;
         }
         Ok(())

@@ -15,8 +15,8 @@ const ACTORS: &[(&str, &[&str])] = &[
     ("shard", &["cluster", "group", "mailbox", "restart", "router", "store", "user"]),
     ("router", &["incarnation", "cluster", "user"]),
     ("incarnation", &["store"]),
-    ("mailbox", &["group"]),
-    ("group", &[]),
+    ("group", &["mailbox"]),
+    ("mailbox", &[]),
     ("user", &[]),
     ("session", &[]),
     ("cluster", &["restart"]),
@@ -28,7 +28,7 @@ const ACTORS: &[(&str, &[&str])] = &[
 /// Modules that every module of `actors` may import. Each may import only the later ones.
 const SHARED: &[&str] = &[
     "packet",
-    "directory",
+    "features",
     "register",
     "facts",
     "fitness",
@@ -43,8 +43,11 @@ const SHARED: &[&str] = &[
     "ids",
     "file_system",
     "inbox",
+    "lazy_box",
     "mutant",
     "rate_limit",
+    "supervision",
+    "tracked_queue",
 ];
 
 /// Modules of the server crate, from top to bottom, and the modules that each may import.
@@ -54,8 +57,10 @@ const SERVER: &[(&str, &[&str])] = &[
     (
         "node",
         &[
+            "accounts",
             "acme",
             "admin",
+            "api",
             "audit",
             "auth",
             "config",
@@ -70,11 +75,11 @@ const SERVER: &[(&str, &[&str])] = &[
         ],
     ),
     ("gateway", &["audit", "auth", "config", "protocol", "push", "traffic_metrics"]),
-    ("admin", &["config", "rest"]),
-    ("media", &["config", "http", "rest", "shares", "traffic_metrics"]),
     (
         "rest",
         &[
+            "accounts",
+            "api",
             "audit",
             "auth",
             "config",
@@ -87,8 +92,15 @@ const SERVER: &[(&str, &[&str])] = &[
             "traffic_metrics",
         ],
     ),
-    ("previews", &["relay"]),
-    ("relay", &["config", "http"]),
+    ("admin", &["accounts", "api", "audit", "auth", "config", "protocol"]),
+    ("media", &["accounts", "api", "config", "http", "shares", "traffic_metrics"]),
+    (
+        "api",
+        &["accounts", "audit", "auth", "config", "http", "protocol", "shares", "traffic_metrics"],
+    ),
+    ("accounts", &["audit", "auth"]),
+    ("previews", &["addresses"]),
+    ("relay", &["addresses", "config", "http"]),
     ("pages", &[]),
     ("acme", &["config", "http", "private_file"]),
     ("push", &["http"]),
@@ -99,6 +111,7 @@ const SERVER: &[(&str, &[&str])] = &[
     ("traffic_metrics", &["protocol"]),
     ("protocol", &[]),
     ("private_file", &[]),
+    ("addresses", &[]),
     ("config", &[]),
 ];
 
@@ -317,10 +330,11 @@ fn rules_are_pure() {
 }
 
 /// Returns the modules of the own crate that a text imports: the names after `crate::`, also in
-/// braces.
+/// braces. `pub use` only keeps a public path, and does not count.
 fn imports(text: &str) -> BTreeSet<String> {
     let code: String = text
         .lines()
+        .filter(|line| !line.starts_with("pub use "))
         .map(|line| line.split("//").next().unwrap_or(line))
         .collect::<Vec<_>>()
         .join(" ");

@@ -29,7 +29,7 @@
 //! | the same format for browsers, with `ts-mls` | `web/e2ee` |
 //! | its calls from the JavaScript library | `web/client/seal.js` |
 //! | approval, safety numbers and locks on the screen | `web/chat/encryption` |
-//! | chains and key packages on the nodes | `actors/src/mailbox/key_directory.rs` |
+//! | chains and key packages on the nodes | `actors/src/features/keys/mod.rs` |
 //! | their HTTP calls | `src/rest/keys.rs` |
 //! | recorded conversations that both implementations must read | `tests/e2ee` |
 //!

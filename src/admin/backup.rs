@@ -19,8 +19,8 @@ use axum::routing::{post, put};
 use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 
+use crate::api::{Code, Problem};
 use crate::config::{Config, Node};
-use crate::rest::{Code, Problem};
 
 const FILE: &str = "last-backup";
 /// Time for the answer of a shard leader.
@@ -115,7 +115,14 @@ fn set_age(now: Timestamp, last: Timestamp) {
     metrics::gauge!("rookery_backup_age_seconds").set(now.since(last).as_secs_f64());
 }
 
-/// `POST /admin/backup`
+/// Begins a backup.
+#[utoipa::path(
+    post,
+    path = "/admin/backup",
+    operation_id = "begin_backup",
+    tag = "backup",
+    responses((status = 200, description = "Description of the cluster.", body = Object)),
+)]
 async fn begin(State(backups): State<Arc<Backups>>) -> Result<Json<BackupView>, Problem> {
     let Backups { name, cluster, incarnations, data, has_bucket, .. } = &*backups;
     let record = incarnations.read();
@@ -131,7 +138,21 @@ async fn begin(State(backups): State<Arc<Backups>>) -> Result<Json<BackupView>, 
     }))
 }
 
-/// `POST /admin/backup/shards/{shard}`
+/// Takes one step in the reading of a shard.
+#[utoipa::path(
+    post,
+    path = "/admin/backup/shards/{shard}",
+    operation_id = "read_shard",
+    tag = "backup",
+    params(("shard" = u16, Path, description = "Number of the shard.")),
+    request_body = Object,
+    responses((
+        status = 200,
+        description = "Encoded reply.",
+        body = Vec<u8>, content_type = "application/octet-stream",
+    )),
+    extensions(("x-codes" = json!(["conflict"]))),
+)]
 async fn step(
     State(backups): State<Arc<Backups>>,
     Path(shard): Path<u16>,
@@ -154,7 +175,15 @@ async fn step(
     }
 }
 
-/// `PUT /admin/backup/last`
+/// Records the time of a complete backup.
+#[utoipa::path(
+    put,
+    path = "/admin/backup/last",
+    operation_id = "complete_backup",
+    tag = "backup",
+    request_body = u64,
+    responses((status = 204, description = "The time is recorded.")),
+)]
 async fn complete(State(backups): State<Arc<Backups>>, Json(at): Json<Timestamp>) -> StatusCode {
     backups.record(at.min(backups.cluster.agreed())).await;
     StatusCode::NO_CONTENT

@@ -1,11 +1,12 @@
 //! Certificates: state of the certificates from an ACME authority, for the status of the cluster.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::view::{ClusterView, MissingView, NodeView, Part};
 
 /// Certificate for one name of the answering node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CertificateView {
     /// Domain name.
     pub name: String,

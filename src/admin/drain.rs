@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use axum::routing::post;
 
 use super::{ClusterView, NodeState, NodeView, StatusSource, needed};
-use crate::rest::{Code, Problem};
+use crate::api::{Code, Problem};
 
 /// Drain of a running node.
 pub trait Drain: Send + Sync {
@@ -36,7 +36,19 @@ pub fn drain_routes<O: StatusSource + 'static, D: Drain + 'static>(
     Router::new().route("/admin/drain", post(begin).delete(undo)).with_state(node)
 }
 
-/// `POST /admin/drain?anyway`
+/// Moves leaderships and clients from this node to the others.
+#[utoipa::path(
+    post,
+    path = "/admin/drain",
+    operation_id = "drain",
+    tag = "cluster",
+    params((
+        "anyway" = Option<String>, Query,
+        description = "Without a value: drains a needed node, too.",
+    )),
+    responses((status = 202, description = "The drain has begun.")),
+    extensions(("x-codes" = json!(["conflict"]))),
+)]
 async fn begin(
     State((observed, drain)): State<Node>,
     RawQuery(query): RawQuery,
@@ -62,7 +74,15 @@ async fn begin(
     Ok(StatusCode::ACCEPTED)
 }
 
-/// `DELETE /admin/drain`
+/// Ends a drain.
+#[utoipa::path(
+    delete,
+    path = "/admin/drain",
+    operation_id = "undo_drain",
+    tag = "cluster",
+    responses((status = 204, description = "The node accepts clients.")),
+    extensions(("x-codes" = json!(["conflict"]))),
+)]
 async fn undo(State((_, drain)): State<Node>) -> Result<StatusCode, Problem> {
     let stopping =
         |StopInProgress| Problem::new(Code::Conflict, "the node is stopping; start it again");

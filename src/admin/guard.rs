@@ -17,8 +17,9 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
 use super::AdminTokens;
+use crate::api::input::bearer;
+use crate::api::{Code, Problem};
 use crate::config::{Config, Node};
-use crate::rest::{Code, Problem, bearer};
 
 /// Rules for one admin listener.
 pub struct Guard {

@@ -7,6 +7,8 @@ const ALL: &[(&str, &str)] = &[
     ("process_open_fds", "Number of open files, including sockets."),
     ("process_resident_memory_bytes", "Memory of the process."),
     ("process_start_time_seconds", "Start of the process, in seconds since the Unix epoch."),
+    ("rookery_actor_failures_total", "Failed actors by kind."),
+    ("rookery_actors", "Running actors by kind."),
     ("rookery_backup_age_seconds", "Age of the last complete backup. Missing before the first."),
     ("rookery_build_info", "Always 1. The label is the version of the program."),
     ("rookery_certificate_end_seconds", "End of the certificate in use, since the Unix epoch."),

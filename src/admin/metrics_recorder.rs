@@ -36,6 +36,8 @@ const UPKEEP: Duration = Duration::from_secs(5);
 const SELECTED: &[&str] = &[
     "process_resident_memory_bytes",
     "process_start_time_seconds",
+    "rookery_actor_failures_total",
+    "rookery_actors",
     "rookery_certificate_failing_names",
     "rookery_certificate_wrong_names",
     "rookery_disk_free_bytes",

@@ -7,10 +7,15 @@
 //! Never     encrypts, so it listens on loopback by default.
 //! Fails by  showing the last known state of unreachable nodes, marked `down`.
 
+mod actor_tree;
+mod audit_log;
 mod backup;
 mod certificates;
 mod cluster_problems;
+mod departure;
 mod drain;
+pub(crate) mod explain;
+pub(crate) mod groups;
 mod guard;
 mod metric_descriptions;
 mod metrics_recorder;
@@ -22,6 +27,7 @@ mod settled_view;
 mod tests;
 mod token;
 mod unfit_nodes;
+pub(crate) mod users;
 mod view;
 mod zones;
 
@@ -35,10 +41,16 @@ use axum::middleware::{from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
+use utoipa::OpenApi;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
 
-use crate::rest::{Code, Pending, Problem, Rest, audited, finish, health_routes, operator_routes};
+use crate::accounts::Pending;
+use crate::api::{Code, Problem, SharedApi, audited, finish, health};
 use guard::{Subject, guard};
 
+pub(crate) use actor_tree::owner_routes as actor_routes;
+pub use actor_tree::{ActorBranch, ActorTrees, ActorView, NodeActors, OwnerActors};
 pub use backup::{BackupView, Backups};
 pub use certificates::CertificateView;
 pub use cluster_problems::{
@@ -55,6 +67,9 @@ pub use view::{
     Part, ProblemView, ReplicaView, SessionView, ShardView, UnfitView, WhereQuery, WhereView,
 };
 pub use zones::{ZoneView, add_zones, zone_lines};
+
+// The node adds the calls for operators that the client API holds.
+pub use crate::node::admin_api::router;
 
 /// Access to the state of the node.
 pub trait StatusSource: Send + Sync {
@@ -75,10 +90,10 @@ struct Admin {
 
 /// Returns the routes of the admin listener. `others` are calls of other services that need the admin
 /// token.
-pub fn router(
+pub(crate) fn routes(
     observed: Arc<dyn StatusSource>,
     recorder: Recorder,
-    accounts: Arc<Rest>,
+    accounts: SharedApi,
     others: Router,
     rules: Guard,
 ) -> Router {
@@ -91,23 +106,88 @@ pub fn router(
     let status = Router::new()
         .route("/admin/cluster", get(cluster))
         .route("/admin/where", get(whereabouts))
+        .route("/admin/actors", get(actor_tree::tree))
         .with_state(admin);
-    let changes = operator_routes(accounts).merge(others);
+    let changes = account_calls().split_for_parts().0.with_state(accounts).merge(others);
     let routes = guarded(Subject::Metrics, metrics)
         .merge(guarded(Subject::Status, status))
         .merge(guarded(Subject::Accounts, changes).route_layer(from_fn(audited)))
-        .merge(health_routes(Arc::new(move || watched.ready())));
+        .merge(health::routes(Arc::new(move || watched.ready())));
     finish(routes)
 }
 
-/// `GET /admin/cluster`
+/// Returns the calls about accounts and groups, with their OpenAPI descriptions.
+pub(crate) fn account_calls() -> OpenApiRouter<SharedApi> {
+    OpenApiRouter::new()
+        .routes(routes!(users::list, users::add))
+        .routes(routes!(users::show, users::erase))
+        .routes(routes!(users::password))
+        .routes(routes!(users::mail))
+        .routes(routes!(users::lock))
+        .routes(routes!(users::unlock))
+        .routes(routes!(users::log_out))
+        .routes(routes!(users::remove_device))
+        .routes(routes!(explain::explain))
+        .routes(routes!(audit_log::list))
+        .routes(routes!(departure::offboard))
+        .routes(routes!(departure::list_files, departure::delete_files))
+        .routes(routes!(groups::list))
+        .routes(routes!(groups::show, groups::close))
+        .routes(routes!(groups::appoint))
+        .routes(routes!(groups::remove))
+}
+
+/// Calls about the cluster.
+#[derive(OpenApi)]
+#[openapi(paths(
+    metrics,
+    cluster,
+    whereabouts,
+    actor_tree::tree,
+    actor_tree::find,
+    actor_tree::crash,
+    drain::begin,
+    drain::undo,
+    nodes::list,
+    nodes::plan,
+    nodes::change,
+    backup::begin,
+    backup::step,
+    backup::complete,
+))]
+struct ClusterCalls;
+
+/// Returns the OpenAPI descriptions of this module's calls.
+pub(crate) fn calls() -> utoipa::openapi::OpenApi {
+    ClusterCalls::openapi().merge_from(account_calls().into_openapi())
+}
+
+/// Returns nodes, shards and problems, as this node knows them.
+#[utoipa::path(
+    get,
+    path = "/admin/cluster",
+    operation_id = "show_cluster",
+    tag = "cluster",
+    responses((status = 200, description = "The status.", body = ClusterView)),
+)]
 async fn cluster(State(admin): State<Arc<Admin>>) -> Json<ClusterView> {
     let asked = actors::clock::monotonic();
     admin.observed.count_files().await;
     Json(settled_view::settled(asked, || admin.observed.cluster()).await)
 }
 
-/// `GET /admin/where?user=` or `?group=`
+/// Returns shard, leader, replicas and sockets of a user or a group.
+#[utoipa::path(
+    get,
+    path = "/admin/where",
+    operation_id = "locate",
+    tag = "cluster",
+    params(
+        ("user" = Option<String>, Query, description = "Name of a user."),
+        ("group" = Option<String>, Query, description = "Id of a group, instead of `user`."),
+    ),
+    responses((status = 200, description = "The place.", body = WhereView)),
+)]
 async fn whereabouts(
     State(admin): State<Arc<Admin>>,
     RawQuery(query): RawQuery,
@@ -128,7 +208,18 @@ fn whom(query: &str) -> Result<WhereQuery, Problem> {
     Err(Problem::new(Code::BadRequest, "missing parameter: add `?user=NAME` or `?group=NAME`"))
 }
 
-/// `GET /metrics`
+/// Returns the metrics of this node for Prometheus.
+#[utoipa::path(
+    get,
+    path = "/metrics",
+    operation_id = "show_metrics",
+    tag = "cluster",
+    responses((
+        status = 200,
+        description = "The metrics.",
+        body = String, content_type = "text/plain",
+    )),
+)]
 async fn metrics(State(admin): State<Arc<Admin>>) -> Response {
     let kind = "text/plain; version=0.0.4; charset=utf-8";
     ([(CONTENT_TYPE, kind)], admin.recorder.render()).into_response()

@@ -16,8 +16,8 @@ use bytes::Bytes;
 
 use super::nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
 use super::{FilesView, StatusSource, lost_majority};
+use crate::api::{Code, Problem};
 use crate::config;
-use crate::rest::{Code, Problem};
 
 /// Time for the commit of a new map.
 const COMMIT_WITHIN: Duration = Duration::from_secs(10);
@@ -43,7 +43,14 @@ pub struct Nodes {
     media: config::Media,
 }
 
-/// `GET /admin/nodes`
+/// Lists the nodes of the cluster map.
+#[utoipa::path(
+    get,
+    path = "/admin/nodes",
+    operation_id = "list_nodes",
+    tag = "cluster",
+    responses((status = 200, description = "The nodes.", body = NodesView)),
+)]
 async fn list(State(nodes): State<Arc<Nodes>>) -> Json<NodesView> {
     nodes.observed.count_files().await;
     let (map, situation) = (nodes.cluster.nodes(), nodes.cluster.situation());
@@ -72,12 +79,30 @@ async fn list(State(nodes): State<Arc<Nodes>>) -> Json<NodesView> {
     Json(view)
 }
 
-/// `POST /admin/nodes/plan`
+/// Returns the effects of a change of the nodes, without making it.
+#[utoipa::path(
+    post,
+    path = "/admin/nodes/plan",
+    operation_id = "plan_nodes",
+    tag = "cluster",
+    request_body = NodesChange,
+    responses((status = 200, description = "The plan.", body = PlanView)),
+    extensions(("x-codes" = json!(["conflict"]))),
+)]
 async fn plan(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanView>, Problem> {
     Ok(Json(nodes.plan(&body).await?.1))
 }
 
-/// `POST /admin/nodes`
+/// Adds, removes or renames nodes, or moves shards.
+#[utoipa::path(
+    post,
+    path = "/admin/nodes",
+    operation_id = "change_nodes",
+    tag = "cluster",
+    request_body = NodesChange,
+    responses((status = 200, description = "The change has begun.", body = PlanView)),
+    extensions(("x-codes" = json!(["conflict"]))),
+)]
 async fn change(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanView>, Problem> {
     let (map, plan) = nodes.plan(&body).await?;
     let (version, level) = (map.version, map.level());

@@ -1,11 +1,12 @@
 //! View of the nodes: bodies of the requests to `/admin/nodes`, and of their answers.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::FilesView;
 
-/// `GET /admin/nodes`
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Nodes of the cluster map.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct NodesView {
     /// Name of the answering node.
     pub node: String,
@@ -30,7 +31,7 @@ pub struct NodesView {
 }
 
 /// Node in a list or a plan.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MemberView {
     /// Name of the node.
     pub name: String,
@@ -63,7 +64,7 @@ pub struct MemberView {
 }
 
 /// Part of a node in the cluster.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberState {
     /// The node belongs to the cluster.
@@ -80,7 +81,7 @@ pub enum MemberState {
 }
 
 /// Body of `POST /admin/nodes` and `POST /admin/nodes/plan`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct NodesChange {
     /// Names of waiting nodes to add, or of leaving nodes that should stay.
@@ -101,7 +102,7 @@ pub struct NodesChange {
 }
 
 /// Answer of `POST /admin/nodes` and `POST /admin/nodes/plan`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PlanView {
     /// Version of the map for which the plan was made.
     pub version: u64,

@@ -19,9 +19,10 @@ use super::{
     AdminTokens, ClusterView, Guard, MetricsView, NodeState, NodeView, Recorder, ReplicaView,
     SessionView, ShardView, StatusSource, WhereQuery, WhereView, router,
 };
+use crate::accounts::Pending;
+use crate::api::Code;
 use crate::auth::Tokens;
 use crate::config::Config;
-use crate::rest::{Code, Pending, Rest};
 use crate::traffic_metrics;
 
 struct FakeNode {
@@ -91,7 +92,7 @@ fn config(address: &str, settings: &str) -> Config {
 fn routes(config: &Config, ready: bool, handle: Recorder) -> Router {
     let shards = actors::router::Router::new(NodeId(1), BootId(1), 4, empty(), clock::system());
     let tokens = Arc::new(Tokens::of(config).unwrap());
-    let rest = Arc::new(Rest::new(config, Arc::new(shards), tokens));
+    let rest = Arc::new(crate::rest::Rest::new(config, Arc::new(shards), tokens));
     let guard = Guard::new(config, &config.nodes[0]);
     router(Arc::new(FakeNode { ready }), handle, rest, Router::new(), guard)
 }

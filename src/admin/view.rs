@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use actors::ids::{GroupId, UserId};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::certificates::CertificateView;
 use super::zones::ZoneView;
 
-/// `GET /admin/cluster`
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+/// Status of the cluster, as one node knows it.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ClusterView {
     /// Name of the cluster.
     pub cluster: String,
@@ -66,7 +67,7 @@ impl ClusterView {
 
 /// Stored photos and other files, without those in a bucket. Earlier versions report only
 /// `single_copies` and `without`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct FilesView {
     /// Number of nodes that should store each file. 0 if the answering node runs without files.
@@ -102,7 +103,7 @@ pub struct FilesView {
 }
 
 /// Reason why the cluster is incomplete.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MissingView {
     /// Missing part of the cluster.
     pub part: Part,
@@ -126,7 +127,7 @@ impl MissingView {
 }
 
 /// Part of the cluster that can be missing.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Part {
     /// Leaders of shards: their users cannot send or receive messages.
@@ -140,7 +141,7 @@ pub enum Part {
 }
 
 /// Level of the stored data, and the next one.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LevelView {
     /// Lowest level of the replicas on the answering node.
     pub current: u8,
@@ -153,7 +154,7 @@ pub struct LevelView {
 }
 
 /// Problem between the answering node and another one.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ProblemView {
     /// Name of the other node.
     pub node: String,
@@ -166,7 +167,7 @@ pub struct ProblemView {
 }
 
 /// One node.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct NodeView {
     /// Name of the node.
     pub name: String,
@@ -211,7 +212,7 @@ impl NodeView {
 }
 
 /// Verdict about an unfit node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UnfitView {
     /// `hung_disk`, `slow_disk`, `processor` or `link`.
     pub cause: String,
@@ -229,7 +230,7 @@ pub struct UnfitView {
 }
 
 /// Bad link between two running nodes.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct BadLinkView {
     /// Names of both ends.
     pub nodes: [String; 2],
@@ -240,7 +241,7 @@ pub struct BadLinkView {
 }
 
 /// Selected metrics of a node, about a second old.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct MetricsView {
     /// Time at which they were read, by the clock of the node, in milliseconds since the Unix epoch.
     pub at: u64,
@@ -249,7 +250,7 @@ pub struct MetricsView {
 }
 
 /// State of a node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum NodeState {
     /// The node is reachable.
@@ -261,7 +262,7 @@ pub enum NodeState {
 }
 
 /// One shard.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ShardView {
     /// Number of the shard, from 0.
     pub shard: u16,
@@ -274,7 +275,7 @@ pub struct ShardView {
 }
 
 /// One replica of a shard.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ReplicaView {
     /// Name of the node.
     pub node: String,
@@ -298,8 +299,8 @@ pub enum WhereQuery {
     Group(GroupId),
 }
 
-/// `GET /admin/where`
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// Place of a user or a group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct WhereView {
     /// Number of the shard that stores the user or group.
     pub shard: u16,
@@ -312,7 +313,7 @@ pub struct WhereView {
 }
 
 /// One socket of a user.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SessionView {
     /// Name of the node that the socket is connected to.
     pub node: String,

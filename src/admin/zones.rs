@@ -4,12 +4,13 @@ use actors::ids::NodeId;
 use actors::map::ClusterMap;
 use actors::placement::Zones;
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::cluster_problems::{down, lost_without_all, nodes};
 use super::view::{ClusterView, NodeState};
 
 /// One zone of the cluster map.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ZoneView {
     /// Name of the zone.
     pub name: String,

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde_json::Value;
+use utoipa::ToSchema;
 
 /// Size of the part of the file that one page examines, in bytes: about 7,000 events.
 const WINDOW_BYTES: u64 = 1 << 20;
@@ -25,7 +26,7 @@ pub struct Filter {
 }
 
 /// Page of events. It can be short or empty although older events match.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default, Serialize, ToSchema)]
 pub struct EventPage {
     /// Whether the node writes an audit log.
     enabled: bool,

@@ -14,7 +14,7 @@ use actors::clock;
 use actors::ids::UserId;
 use actors::message::Refusal;
 use actors::message::access::Access;
-use actors::packet::{Answer, Question};
+use actors::packet::GetAccess;
 use tokio::sync::OnceCell;
 
 use super::{Mailboxes, VerifiedToken};
@@ -76,11 +76,9 @@ impl AccessCache {
 
 /// Asks the leader for the logins and revoked tokens of a user. A user without a mailbox has none.
 pub async fn access_of(user: &UserId, mailboxes: &dyn Mailboxes) -> Result<Arc<Access>, Refusal> {
-    match mailboxes.ask(user, Question::Access).await {
-        Ok(Answer::Access(access)) => Ok(Arc::from(access)),
+    match mailboxes.request(user, GetAccess).await {
         Err(Refusal::NotFound) => Ok(Arc::default()),
-        Ok(_) => Err(Refusal::Unavailable),
-        Err(refusal) => Err(refusal),
+        access => access.map(Arc::from),
     }
 }
 
@@ -90,10 +88,12 @@ mod tests {
 
     use actors::ids::Timestamp;
     use actors::message::access::{Grant, LoginId, Revocation};
+    use actors::packet::{Answer, Question};
     use futures_util::FutureExt;
     use futures_util::future::{BoxFuture, join_all};
 
     use super::*;
+    use crate::accounts::tests::reply;
     use crate::auth::TokenSource;
 
     /// Leader of one mailbox, which counts the questions.
@@ -115,7 +115,7 @@ mod tests {
                 match user.as_str() {
                     "gone" => Err(Refusal::Gone),
                     "unknown" => Err(Refusal::NotFound),
-                    _ => Ok(Answer::Access(Box::new(self.access.lock().unwrap().clone()))),
+                    _ => reply::<GetAccess>(Box::new(self.access.lock().unwrap().clone())),
                 }
             }
             .boxed()

@@ -18,8 +18,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use actors::ids::UserId;
 use actors::mailbox::rules::ISSUER_MARK;
 use actors::message::Refusal;
-use actors::message::people::Call;
-use actors::packet::{Answer, Question};
+use actors::packet::{
+    Address, Answer, ChangePassword, CreateAccount, GetPassword, GetProfile, Question, SetProfile,
+    Subject, Wire,
+};
 use futures_util::future::BoxFuture;
 
 use super::issuer_names::Identity;
@@ -39,6 +41,17 @@ pub trait Mailboxes: Sync {
         user: &'a UserId,
         question: Question,
     ) -> BoxFuture<'a, Result<Answer, Refusal>>;
+}
+
+impl dyn Mailboxes + '_ {
+    /// Sends a typed request.
+    pub(super) async fn request<R: Wire<Owner: Address>>(
+        &self,
+        to: &Subject<R>,
+        request: R,
+    ) -> Result<R::Reply, Refusal> {
+        R::result(self.ask(&R::Owner::owner(to), request.into()).await)
+    }
 }
 
 /// Owners of mailboxes, as far as this node knows them.
@@ -96,7 +109,7 @@ impl Identities {
 async fn find(identity: &Identity, mailboxes: &dyn Mailboxes) -> Result<(UserId, Owner), Refusal> {
     let mut unmarked = Vec::new();
     for name in &identity.names {
-        match stored(name, mailboxes).await {
+        match mailboxes.request(name, GetPassword).await {
             Ok(Some(mark)) if mark == identity.mark => return Ok((name.clone(), Owner::Same)),
             Ok(None) => unmarked.push(name.clone()),
             Ok(Some(_)) | Err(Refusal::NotFound) => {}
@@ -134,8 +147,8 @@ async fn follow_record(
         }
         let new = free_name(identity, mailboxes).await?.as_str().into();
         let question = match &recorded {
-            None => Question::Register(new),
-            Some(old) => Question::Password { old: old.as_str().into(), new, revocation: None },
+            None => CreateAccount { password: new }.into(),
+            Some(old) => ChangePassword { old: old.as_str().into(), new, revocation: None }.into(),
         };
         match mailboxes.ask(&identity.record(), question).await {
             // Another login of this user may have been faster. Its name then counts.
@@ -151,7 +164,7 @@ async fn read_record(
     identity: &Identity,
     mailboxes: &dyn Mailboxes,
 ) -> Result<Option<UserId>, Refusal> {
-    match stored(&identity.record(), mailboxes).await {
+    match mailboxes.request(&identity.record(), GetPassword).await {
         Ok(name) => Ok(name.and_then(|name| UserId::parse(&name).ok())),
         Err(Refusal::NotFound) => Ok(None),
         Err(refusal) => Err(refusal),
@@ -163,7 +176,7 @@ async fn free_name(identity: &Identity, mailboxes: &dyn Mailboxes) -> Result<Use
     let mut names = readable_names::with_numbers(&identity.readable);
     names.extend_from_slice(&identity.names);
     for name in names {
-        match stored(&name, mailboxes).await {
+        match mailboxes.request(&name, GetPassword).await {
             Err(Refusal::NotFound) => return Ok(name),
             // A restore can bring an account back without its record.
             Ok(Some(mark)) if mark == identity.mark => return Ok(name),
@@ -180,12 +193,12 @@ async fn create(
     identity: &Identity,
     mailboxes: &dyn Mailboxes,
 ) -> Result<Owner, Refusal> {
-    let (mark, owner) = match stored(name, mailboxes).await {
+    let (mark, owner) = match mailboxes.request(name, GetPassword).await {
         Err(Refusal::NotFound) => {
-            match mailboxes.ask(name, Question::Register(identity.mark.clone())).await {
+            match mailboxes.request(name, CreateAccount { password: identity.mark.clone() }).await {
                 Ok(_) => return Ok(Owner::New),
                 // Also the answer to a repeated question.
-                Err(Refusal::Taken) => (stored(name, mailboxes).await?, Owner::New),
+                Err(Refusal::Taken) => (mailboxes.request(name, GetPassword).await?, Owner::New),
                 Err(refusal) => return Err(refusal),
             }
         }
@@ -209,14 +222,6 @@ async fn claim_first(
     Err(Refusal::Gone)
 }
 
-/// Returns the text that a mailbox stores as its password.
-async fn stored(owner: &UserId, mailboxes: &dyn Mailboxes) -> Result<Option<Box<str>>, Refusal> {
-    match mailboxes.ask(owner, Question::Credentials).await? {
-        Answer::Credentials(stored) => Ok(stored),
-        _ => Err(Refusal::Unavailable),
-    }
-}
-
 /// Marks a mailbox as that of a user, unless it belongs to somebody else.
 async fn claim(
     name: &UserId,
@@ -227,9 +232,9 @@ async fn claim(
     // The second attempt follows if a login by socket creates the mailbox at the same time.
     for _ in 0..2 {
         let new = identity.mark.clone();
-        let question = match stored(name, mailboxes).await {
-            Err(Refusal::NotFound) => Question::Register(new),
-            Ok(None) => Question::Password { old: Box::default(), new, revocation: None },
+        let question = match mailboxes.request(name, GetPassword).await {
+            Err(Refusal::NotFound) => CreateAccount { password: new }.into(),
+            Ok(None) => ChangePassword { old: Box::default(), new, revocation: None }.into(),
             Ok(Some(mark)) => return Ok(owner(&mark)),
             Err(refusal) => return Err(refusal),
         };
@@ -241,7 +246,7 @@ async fn claim(
             Err(refusal) => return Err(refusal),
         }
     }
-    Ok(stored(name, mailboxes).await?.map_or(Owner::Unmarked, |mark| owner(&mark)))
+    Ok(mailboxes.request(name, GetPassword).await?.map_or(Owner::Unmarked, |mark| owner(&mark)))
 }
 
 /// Copies the claims of a token into an empty profile. A failure only leaves the profile empty.
@@ -250,9 +255,9 @@ pub(super) async fn describe(name: &UserId, identity: &Identity, mailboxes: &dyn
     if new.is_empty() {
         return;
     }
-    let present = mailboxes.ask(name, Question::Profile { by: name.clone() }).await;
-    if matches!(present, Ok(Answer::Profile(present)) if present.is_empty()) {
-        let _without = mailboxes.ask(name, Question::People(Call::Describe(new))).await;
+    let present = mailboxes.request(name, GetProfile { by: name.clone() }).await;
+    if present.is_ok_and(|present| present.is_empty()) {
+        let _without = mailboxes.request(name, SetProfile { profile: new }).await;
     }
 }
 

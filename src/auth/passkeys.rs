@@ -10,7 +10,7 @@
 //! key, and that mailbox accepts each challenge once. Signature counters are not compared, because
 //! synchronised passkeys have none.
 //!
-//! Other parts: `src/rest/passkeys.rs` (HTTP), `actors/src/mailbox/sign_in/passkeys.rs` (storage),
+//! Other parts: `src/rest/passkeys.rs` (HTTP), `actors/src/features/sign_in/passkeys.rs` (storage),
 //! `web/chat/account/passkeys.js` (browser).
 
 use std::fmt::Display;

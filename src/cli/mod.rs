@@ -7,6 +7,7 @@
 //! Never     contains chat logic: it starts nodes, queries them and prints.
 //! Fails by  exiting; `dev` stops its nodes, and a node whose `dev` was killed stops by itself.
 
+mod actor_tree;
 mod admin;
 mod archive;
 mod backup;
@@ -218,6 +219,11 @@ enum Command {
         after_help = "Example: rookery explain 01KDVDNA3V1HEAD8X4A1JH69RE --user bob --config cluster.toml"
     )]
     Explain(explain::Options),
+    /// Show the supervision trees of all nodes, or the actors of one user or group.
+    #[command(
+        after_help = "Examples:\n  rookery actors --config cluster.toml\n  rookery actors --user bob --crash"
+    )]
+    Actors(actor_tree::Options),
     /// Print a login token for a user.
     ///
     /// Use it where users cannot register or log in with a password. For 24 hours, the token also
@@ -387,6 +393,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Nodes(options) => block_on(nodes::run(options)),
         Command::Files(options) => block_on(files::run(options)),
         Command::Explain(options) => block_on(explain::run(options)),
+        Command::Actors(options) => block_on(actor_tree::run(options)),
         Command::Token(token) => token::run(&token.config, &token.user, token.days, token.json),
         Command::Invite(invite) => block_on(invite::run(invite)),
         Command::User(user) => block_on(user::run(user)),

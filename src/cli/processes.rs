@@ -42,6 +42,7 @@ impl Processes {
             .arg("--config")
             .arg(config)
             .args(["--name", name, "--exit-with-stdin"])
+            .env(rookery::node::CRASH_ON_SIGNAL, "1")
             .stdin(Stdio::piped())
             .stdout(log.try_clone()?)
             .stderr(log)

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use actors::message::access::Grant;
 use actors::message::{Position, Refusal};
-use actors::packet::{Answer, Question};
+use actors::packet::{Answer, GetAccess, Question, Wire};
 use actors::session::{Identity, Output, RequestRef};
 
 use super::action::{Action, refuse};
@@ -101,10 +101,8 @@ impl Connection {
         actions: &mut Vec<Action>,
     ) {
         let Renewal { ends, heartbeat, grant } = renewal;
-        let checked = answer.and_then(|answer| match answer {
-            Answer::Access(access) => access.check(&grant, self.session.device()),
-            _ => Err(Refusal::Unavailable),
-        });
+        let checked =
+            GetAccess::result(answer).and_then(|it| it.check(&grant, self.session.device()));
         let body = checked.and_then(|()| {
             self.token_ends = self.token_ends.max(Some(ends));
             self.set_interval(heartbeat, now);

@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actors::ids::{Conversation, GroupId, UserId};
-use actors::message::Refusal;
 use actors::message::group::{Access, Info};
-use actors::message::people;
-use actors::packet::{Answer, Question};
+use actors::message::{Refusal, people};
+use actors::packet::{Answer, GetGroup, Question, Wire};
 use actors::session::{Output, RequestRef};
 
 use super::Now;
@@ -86,16 +85,14 @@ impl Connection {
         if let Some(Lookup::Token(renewal)) = self.looked_for(request) {
             return self.renewed(request, *renewal, answer, now, actions);
         }
-        match answer {
-            Ok(
-                answer @ (Answer::Group(..) | Answer::GroupAccess(..) | Answer::EncryptedGroup(..)),
-            ) => {
-                let Some((group, info, access)) = answer.into_group() else { return };
+        match answer.map(GetGroup::reply) {
+            Ok(Ok((group, info, access))) => {
                 let users = info.members.iter().map(|(user, _)| user.clone()).collect();
                 self.lookups.push((request, Lookup::Names(group, info, access)));
                 actions.push(Action::Name(request, users));
             }
-            answer => self.answer(request, answer.map(Body::from), now, actions),
+            Ok(Err(other)) => self.answer(request, Ok(other.into()), now, actions),
+            Err(refusal) => self.answer(request, Err(refusal), now, actions),
         }
     }
 

@@ -85,8 +85,8 @@ use axum::Router;
 use axum::middleware::from_fn_with_state;
 use axum::routing::{get, head, post};
 
+use crate::api::SharedApi;
 use crate::config::{self, Config};
-use crate::rest::{self, Rest};
 use api::{downloads, export, headers, losses, put, takedown, tus};
 use bucket::Bucket;
 use policy::cache::EdgeCache;
@@ -104,13 +104,16 @@ use replication::upload::RecentUploads;
 pub use api::discovery::{Information, routes as information_routes};
 pub use api::export::Listing;
 pub use api::losses::{LostFile, LostFiles};
-pub use api::openapi::openapi;
+pub(crate) use api::openapi::{add_servers, client_calls, operator_calls};
 pub use import::{Import, NotImported};
 pub use replication::census::{CensusResult, Roster};
 pub use replication::peer_client::{Condition, Conditions};
 pub use replication::peers::Nodes;
 pub use replication::repair::RemoteNodes;
 pub use server::{Listener, Server, unavailable_routes};
+
+// Released path.
+pub use crate::node::documents::client_api as openapi;
 
 /// Time between two updates of the metrics.
 const MEASURE_EVERY: Duration = Duration::from_secs(10);
@@ -143,7 +146,7 @@ pub struct Media {
     counter: CensusRunner,
     expiry_clock: Arc<AtomicU64>,
     faults: TestFaults,
-    rest: Arc<Rest>,
+    api: SharedApi,
 }
 
 /// Parts of the node that the media service uses.
@@ -159,7 +162,7 @@ pub struct MediaEnv {
     /// Address and limits of the service, for clients.
     pub information: Information,
     /// HTTP API, which authenticates the clients.
-    pub rest: Arc<Rest>,
+    pub rest: SharedApi,
 }
 
 /// Reason why the media service cannot start.
@@ -255,11 +258,11 @@ impl Media {
             faults,
             key,
             clock,
-            rest,
+            api: rest,
             settings,
         };
         let media = Arc::new(media);
-        media.rest.set_file_storage(Arc::<Self>::downgrade(&media));
+        media.api.accounts.file_storage.get_or_init(|| Arc::<Self>::downgrade(&media));
         Ok((media, repair))
     }
 
@@ -280,13 +283,14 @@ impl Media {
             .route("/v1/media/{id}", get(downloads::get).put(put::put))
             .route("/v1/media/{id}/keep", post(downloads::keep))
             .route("/v1/media/{id}/link", post(downloads::link));
-        let shares = from_fn_with_state(Arc::clone(&self.rest), rest::within_shares);
+        let shares = from_fn_with_state(Arc::clone(&self.api), crate::api::within_shares);
         let files = files.with_state(Arc::clone(self)).merge(uploads).route_layer(shares);
-        let files = files.merge(information_routes(&self.rest, Some(self.information.clone())));
+        let files =
+            files.merge(api::discovery::routes_of(&self.api, Some(self.information.clone())));
         // Refusals get the headers of CORS, too. The outermost layer also changes answers to OPTIONS
         // requests, which the layer of CORS gives.
-        let clients = rest::finish(files);
-        rest::with_cors(clients, &self.rest, &headers::ALLOWED, &headers::EXPOSED)
+        let clients = crate::api::finish(files);
+        crate::api::with_cors(clients, &self.api, &headers::ALLOWED, &headers::EXPOSED)
             .layer(from_fn_with_state(Arc::clone(self), tus::add_version))
     }
 

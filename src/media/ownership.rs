@@ -5,10 +5,10 @@
 //! Fails by  keeping the file until it expires.
 //!
 //! 1. **Upload.** After the check of the content, and before the file is stored, a shard records the
-//!    uploader (`actors/src/mailbox/uploaders`). Uploaders are thus replicated and saved like
+//!    uploader (`actors/src/features/uploaders`). Uploaders are thus replicated and saved like
 //!    messages, wherever the file is. A file that exists without a record has an unknown uploader.
 //! 2. **Release.** The same shard decides whether the account is the only uploader, and marks the
-//!    deletion as begun (`rest::departure::files`). A repeated command finds this mark.
+//!    deletion as begun (`accounts::files`). A repeated command finds this mark.
 //! 3. **Deletion.** Each node replaces its copy by a tombstone, which the repair brings to absent
 //!    nodes. A tombstone covers the expiry dates up to its own. A new upload gets a later date.
 
@@ -24,7 +24,9 @@ use tokio::time::timeout;
 use super::Media;
 use super::replication::backend::Store;
 use super::replication::error::StoreError;
-use crate::rest::{Code, FileStorage, Pending, Problem};
+use crate::accounts::Pending;
+use crate::accounts::files::FileStorage;
+use crate::api::{Code, Problem};
 
 /// Smallest difference between two expiry dates.
 const LATER: Duration = Duration::from_millis(1);
@@ -46,7 +48,7 @@ impl Media {
         size: u64,
     ) -> Result<Claim, Problem> {
         // Below the level, an upload that ends during the survey would leave no trace.
-        let has_level = self.rest.records_uploaders(id).await.map_err(not_recorded)?;
+        let has_level = self.api.accounts.records_uploaders(id).await.map_err(not_recorded)?;
         let (present, is_certain) = self.survey(id).await;
         let (until, is_new) = match present {
             Some(stored) if stored.is_tombstone() => {
@@ -56,7 +58,7 @@ impl Media {
         };
         let in_bucket = self.bucket.is_some();
         let add = |is_new| Call::Add { user: user.clone(), size, until, is_new, in_bucket };
-        let record = self.rest.change_uploaders(id, add(is_new && has_level)).await;
+        let record = self.api.accounts.change_uploaders(id, add(is_new && has_level)).await;
         Ok(match record.map_err(not_recorded)? {
             Some(record) => {
                 Claim { until: until.max(record.deleted_upto.after(LATER)), repeat: None }
@@ -69,7 +71,7 @@ impl Media {
     /// either found the file, or its table learns of this upload.
     pub(super) async fn confirm_uploader(&self, id: &FileId, claim: Claim) -> Result<(), Problem> {
         let Some(call) = claim.repeat else { return Ok(()) };
-        match self.rest.change_uploaders(id, call).await.map_err(not_recorded)? {
+        match self.api.accounts.change_uploaders(id, call).await.map_err(not_recorded)? {
             Some(record) if record.deleted_upto >= claim.until => {
                 Err(not_recorded(Refusal::Conflict))
             }
@@ -83,9 +85,9 @@ impl Media {
         id: &FileId,
         until: Timestamp,
     ) -> Result<(), Problem> {
-        let mut record = self.rest.uploaders(id).await?;
+        let mut record = self.api.accounts.uploaders(id).await?;
         if record.as_ref().is_some_and(|record| record.until < until) {
-            record = self.rest.change_uploaders(id, Call::Keep(until)).await?;
+            record = self.api.accounts.change_uploaders(id, Call::Keep(until)).await?;
         }
         match record {
             Some(record) if record.is_deleted() => Err(StoreError::Missing.into()),

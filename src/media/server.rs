@@ -14,9 +14,9 @@ use tokio::sync::watch;
 use super::replication::peer_client::BUFFER;
 use super::replication::peer_server;
 use super::{Media, RemoteNodes, user_backups};
+use crate::api::{Code, Problem};
 use crate::config;
 use crate::http::{self, FileService, ListenerStage, ServerSettings};
-use crate::rest::{Code, Problem};
 
 /// Number of threads. They only move bytes: the disk and the hashes have threads of their own.
 const THREADS: usize = 2;

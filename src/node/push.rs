@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::packet::Question;
+use actors::packet::EndSubscription;
 use actors::router::Router;
 use actors::shard::leader::Notice;
 use actors::shard::worker;
@@ -52,8 +52,8 @@ impl Senders {
     ) {
         let Some(mut ended) = ended else { return };
         while let Some((user, subscription)) = ended.recv().await {
-            let question = Question::EndSubscription(subscription);
-            if let Err(error) = router.ask(&user, question, REMOVED_WITHIN).await {
+            let question = EndSubscription { subscription };
+            if let Err(error) = router.request(&user, question, REMOVED_WITHIN).await {
                 tracing::warn!(%user, %error, "push subscription not removed");
             }
         }

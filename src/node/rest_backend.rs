@@ -10,7 +10,8 @@ use actors::message::{self, Accepted, Refusal};
 use actors::packet::{Answer, Question};
 use actors::router::{Addition, NotAdded, ProfilePurpose, Router, UserPage};
 
-use crate::rest::{self, Pending};
+use crate::accounts::Pending;
+use crate::rest::{self};
 
 impl rest::Backend for Router {
     fn ask<'a>(
@@ -19,6 +20,13 @@ impl rest::Backend for Router {
         question: Question,
         within: Duration,
     ) -> Pending<'a, Result<Answer, Refusal>> {
+        #[cfg(debug_assertions)]
+        if super::test_faults::ends_after(&question) {
+            return Box::pin(async move {
+                let _applied = self.ask(user, question, within).await;
+                std::process::abort()
+            });
+        }
         Box::pin(self.ask(user, question, within))
     }
 

@@ -12,22 +12,21 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
 
-use actors::clock;
 use actors::facts::Metrics;
 use actors::facts::rules::Problem;
 use actors::ids::{NodeId, ShardId, Timestamp};
-use actors::level;
 use actors::map::{self, ClusterMap, Member};
 use actors::message::Refusal;
-use actors::node as chat;
-use actors::packet::{Answer, Question, ShardHealth};
+use actors::packet::{ListSessions, ShardHealth};
 use actors::router::Router;
 use actors::shard::worker::ShardStatus;
 use actors::store::Journal;
+use actors::{clock, level, node as chat};
 
 use super::certificates::Certificates;
 use super::drain::Probes;
 use super::readiness::{NotReady, Readiness, ShardObservation};
+use crate::accounts::Pending;
 use crate::admin::{
     self, ClusterView, LevelView, NodeState, NodeView, ProblemView, Recorder, ReplicaView,
     SessionView, ShardView, StatusSource, WhereQuery, WhereView,
@@ -35,7 +34,6 @@ use crate::admin::{
 use crate::config::Config;
 use crate::gateway::ConnectionRegistry;
 use crate::media::Media;
-use crate::rest::Pending;
 use client_urls::Announced;
 use outages::Outages;
 
@@ -358,10 +356,8 @@ impl StatusSource for View {
                 WhereQuery::Group(group) => actors::ids::UserId::of_group(&group),
             };
             let shard = self.shard(&self.router.map(), self.router.shard_of(&user), &self.health());
-            let sessions = match self.router.ask(&user, Question::Sessions, PATIENCE).await {
-                Ok(Answer::Sessions(sessions)) => sessions,
-                _ => Vec::new(),
-            };
+            let sessions =
+                self.router.request(&user, ListSessions, PATIENCE).await.unwrap_or_default();
             let session = |(node, device): (NodeId, actors::ids::DeviceId)| SessionView {
                 node: self.name(node),
                 device: device.to_string(),

@@ -4,22 +4,24 @@ use std::ffi::OsStr;
 use std::time::Duration;
 
 use actors::files::Fault;
+use actors::message::invitation::Call::Advance;
+use actors::message::sign_in::Call;
 use actors::{clock, node as chat};
 use rand::Rng;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::media::TestFaults;
-use crate::rest::RegistrationStep;
 
-/// Variable for crash tests: with it, each SIGUSR1 makes the actors of one random user fail.
-const CRASH_ON_SIGNAL: &str = "ROOKERY_CRASH_ON_SIGUSR1";
+/// Variable of `rookery dev` and of crash tests: with it, a node obeys `rookery actors --crash`, and
+/// each SIGUSR1 makes the actors of one random user or group fail.
+pub const CRASH_ON_SIGNAL: &str = "ROOKERY_CRASH_ON_SIGUSR1";
 /// Variable for tests of wrong clocks: path of a file with the difference between this node's wall
 /// clock and the system's, in milliseconds. Without the file, there is none.
 const CLOCK_OFFSET_FILE: &str = "ROOKERY_CLOCK_OFFSET_FILE";
 /// Time between two reads of that file.
 const CLOCK_READ_EVERY: Duration = Duration::from_millis(100);
 
-/// Variable for tests of stored files: name of a step at which the process ends, see
+/// Variable of debug builds: name of a step at which the process ends, see
 /// `actors::files::Step`.
 const FILES_FAULT: &str = "ROOKERY_FILES_FAULT";
 /// Variable for tests of lost nodes: time between two repairs of the stored files, in milliseconds. A
@@ -28,16 +30,20 @@ const FILES_REPAIR: &str = "ROOKERY_FILES_REPAIR_MS";
 /// Variable of debug builds: with it, files expire as soon as a test advances the wall clock.
 const FILES_BY_CLOCK: &str = "ROOKERY_FILES_EXPIRE_BY_CLOCK";
 
-/// Variable for tests of invitations: step of a registration after which the process ends.
+/// Variable of debug builds: step of a registration after which the process ends.
+#[cfg(debug_assertions)]
 const REGISTRATION_FAULT: &str = "ROOKERY_REGISTRATION_FAULT";
 
-/// Returns the step of a registration after which the process ends, if enabled.
-pub(super) fn registration() -> Option<RegistrationStep> {
-    match std::env::var(REGISTRATION_FAULT).ok()?.as_str() {
-        "reserved" => Some(RegistrationStep::Reserved),
-        "created" => Some(RegistrationStep::Created),
-        _ => None,
-    }
+/// Returns whether the process must end after this question.
+#[cfg(debug_assertions)]
+pub(super) fn ends_after(question: &actors::packet::Question) -> bool {
+    let actors::packet::Question::ChangeSignIn(call) = question else { return false };
+    let step = match **call {
+        Call::Invitation(Advance(..)) => "reserved",
+        Call::Register { .. } => "created",
+        _ => return false,
+    };
+    std::env::var(REGISTRATION_FAULT).is_ok_and(|planned| planned == step)
 }
 
 /// Returns the settings for tests of stored files.
@@ -49,9 +55,14 @@ pub(super) fn files() -> TestFaults {
     TestFaults { fault, expires_by_clock, repair: pause.map(|pause| (pause, pause * 5)) }
 }
 
+/// Returns whether this node crashes actors on request.
+pub(super) fn accepts_crashes() -> bool {
+    std::env::var_os(CRASH_ON_SIGNAL).is_some()
+}
+
 /// Crashes actors at each SIGUSR1, if enabled.
 pub(super) async fn crash_on_signal(workers: chat::Workers) {
-    if std::env::var_os(CRASH_ON_SIGNAL).is_none() {
+    if !accepts_crashes() {
         return;
     }
     let Ok(mut signals) = signal(SignalKind::user_defined1()) else { return };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 
-use crate::relay::is_of_this_machine;
+use crate::addresses::is_of_this_machine;
 
 const HTTPS_PORT: u16 = 443;
 /// Maximum number of threads that resolve names. A timeout cannot stop such a thread.

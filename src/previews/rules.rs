@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use url::Url;
 
-use crate::relay::is_public;
+use crate::addresses::is_public;
 
 /// Maximum length of a link in bytes.
 const LINK_MAX: usize = 2_048;

@@ -30,7 +30,7 @@ use futures_util::stream::FuturesUnordered;
 use rand::Rng;
 use tokio::sync::mpsc;
 
-use rules::{Answer, Decision, NextStep, Queue};
+use rules::{Decision, NextStep, Queue, Reply};
 
 pub use subscription::BadSubscription;
 pub use web::{EndedSubscription, NoWebPush, TestResult, WebPush, WebSettings};
@@ -60,7 +60,7 @@ enum Service {
 }
 
 impl Service {
-    async fn post(&self, notice: &Notice) -> Answer {
+    async fn post(&self, notice: &Notice) -> Reply {
         match self {
             Self::Operator(service) => service.post(notice).await,
             Self::Browsers(service) => service.post(notice).await,
@@ -157,7 +157,7 @@ fn since(started: Instant) -> Duration {
     clock::monotonic().saturating_duration_since(started)
 }
 
-fn answered(queue: &mut Queue, ticket: u64, answer: Answer, now: Duration) -> Option<Decision> {
+fn answered(queue: &mut Queue, ticket: u64, answer: Reply, now: Duration) -> Option<Decision> {
     let (notice, then) = queue.answered(ticket, answer, now, rand::rng().random())?;
     match then {
         Decision::Refuse(status) => {

@@ -24,7 +24,7 @@ const GONE_MAX: usize = 100_000;
 
 /// Result of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum Reply {
     /// HTTP status, and the time from `Retry-After`.
     Status(u16, Option<Duration>),
     /// No response: the connection failed or the request timed out.
@@ -176,7 +176,7 @@ impl Queue {
     pub(super) fn answered(
         &mut self,
         ticket: u64,
-        answer: Answer,
+        answer: Reply,
         now: Duration,
         chance: u32,
     ) -> Option<(Notice, Decision)> {
@@ -278,13 +278,13 @@ impl Queue {
 }
 
 /// Decides about a notice from the result, the number of attempts and the age.
-fn decide(answer: Answer, tries: u32, age: Duration, chance: u32) -> Decision {
+fn decide(answer: Reply, tries: u32, age: Duration, chance: u32) -> Decision {
     let asked = match answer {
-        Answer::Status(200..=299, _) => return Decision::Done,
-        Answer::Status(410, _) => return Decision::Forget,
-        Answer::Status(408 | 429 | 500..=599, retry_after) => retry_after.unwrap_or_default(),
-        Answer::Status(status, _) => return Decision::Refuse(status),
-        Answer::Nothing => Duration::ZERO,
+        Reply::Status(200..=299, _) => return Decision::Done,
+        Reply::Status(410, _) => return Decision::Forget,
+        Reply::Status(408 | 429 | 500..=599, retry_after) => retry_after.unwrap_or_default(),
+        Reply::Status(status, _) => return Decision::Refuse(status),
+        Reply::Nothing => Duration::ZERO,
     };
     let wait = asked.max(backoff(tries, chance));
     if age.saturating_add(wait) > GIVE_UP_AFTER { Decision::GiveUp } else { Decision::Again(wait) }

@@ -9,7 +9,7 @@ use http_body_util::BodyExt;
 use hyper::HeaderMap;
 use proptest::prelude::*;
 
-use super::rules::{Answer, Decision, NextStep, Queue};
+use super::rules::{Decision, NextStep, Queue, Reply};
 use super::signature::{id, key, sign};
 use super::webhook::{Service, retry_after};
 use super::{Settings, start};
@@ -51,7 +51,7 @@ fn sent(queue: &mut Queue, now: Duration) -> (u64, Notice) {
 }
 
 #[track_caller]
-fn then(queue: &mut Queue, ticket: u64, answer: Answer, now: Duration) -> Decision {
+fn then(queue: &mut Queue, ticket: u64, answer: Reply, now: Duration) -> Decision {
     let (_, then) = queue.answered(ticket, answer, now, u32::MAX).expect("the ticket is in flight");
     queue.check();
     then
@@ -133,7 +133,7 @@ fn an_accepted_notice_is_sent_once() {
     assert_eq!(queue.take(notice("bob", "ann", 1), secs(0)), None);
     let (ticket, sent_notice) = sent(&mut queue, secs(0));
     assert_eq!(sent_notice, notice("bob", "ann", 1));
-    assert_eq!(then(&mut queue, ticket, Answer::Status(204, None), secs(1)), Decision::Done);
+    assert_eq!(then(&mut queue, ticket, Reply::Status(204, None), secs(1)), Decision::Done);
     assert_eq!(queue.next(secs(9_999)), NextStep::Wait(None));
 }
 
@@ -142,7 +142,7 @@ fn failed_notices_are_retried_for_an_hour() {
     let (mut queue, mut now, mut waits) = (Queue::default(), secs(0), Vec::new());
     queue.take(notice("bob", "ann", 1), now);
     let failures =
-        [Answer::Nothing, Answer::Status(500, None), Answer::Status(408, None)].iter().cycle();
+        [Reply::Nothing, Reply::Status(500, None), Reply::Status(408, None)].iter().cycle();
     for failure in failures {
         let (ticket, _) = sent(&mut queue, now);
         match then(&mut queue, ticket, *failure, now) {
@@ -167,7 +167,7 @@ fn retry_after_is_respected() {
     let mut queue = Queue::default();
     queue.take(notice("bob", "ann", 1), secs(0));
     let (ticket, _) = sent(&mut queue, secs(0));
-    let busy = |after: u64| Answer::Status(429, Some(secs(after)));
+    let busy = |after: u64| Reply::Status(429, Some(secs(after)));
     assert_eq!(then(&mut queue, ticket, busy(77), secs(0)), Decision::Again(secs(77)));
     assert_eq!(queue.next(secs(76)), NextStep::Wait(Some(secs(1))));
     let (ticket, _) = sent(&mut queue, secs(77));
@@ -186,7 +186,7 @@ fn what_is_refused_is_dropped() {
         let mut queue = Queue::default();
         queue.take(notice("bob", "ann", 1), secs(0));
         let (ticket, _) = sent(&mut queue, secs(0));
-        let refused = then(&mut queue, ticket, Answer::Status(status, None), secs(0));
+        let refused = then(&mut queue, ticket, Reply::Status(status, None), secs(0));
         assert_eq!(refused, Decision::Refuse(status));
         assert_eq!(queue.next(HOUR), NextStep::Wait(None));
     }
@@ -201,9 +201,9 @@ fn an_unknown_device_gets_no_notice_until_it_is_active() {
     let (first, _) = sent(&mut queue, secs(0));
     let (second, _) = sent(&mut queue, secs(0));
     queue.take(notice("bob", "eve", 7), secs(0));
-    assert_eq!(then(&mut queue, first, Answer::Status(410, None), secs(1)), Decision::Forget);
+    assert_eq!(then(&mut queue, first, Reply::Status(410, None), secs(1)), Decision::Forget);
     // The notice being sent, the waiting one and the next one are for the same device.
-    assert_eq!(then(&mut queue, second, Answer::Nothing, secs(1)), Decision::Forget);
+    assert_eq!(then(&mut queue, second, Reply::Nothing, secs(1)), Decision::Forget);
     assert_eq!(queue.take(notice("bob", "ann", 8), secs(2)), Some("gone"));
     let (_, other) = sent(&mut queue, secs(2));
     assert_eq!(other, notice("dan", "cat", 6));
@@ -218,7 +218,7 @@ fn an_unknown_device_gets_no_notice_until_it_is_active() {
         let mut queue = Queue::default();
         queue.take(notice("bob", "ann", 5), secs(0));
         let (ticket, _) = sent(&mut queue, secs(0));
-        then(&mut queue, ticket, Answer::Status(410, None), secs(1));
+        then(&mut queue, ticket, Reply::Status(410, None), secs(1));
         assert_eq!(queue.take(again(), secs(2)), Some("gone"));
         assert_eq!(queue.take(newer.clone(), secs(2)), None);
         assert_eq!(sent(&mut queue, secs(2)).1, newer);
@@ -236,7 +236,7 @@ fn a_newer_notice_replaces_the_waiting_one() {
         "the first notice is being sent, not waiting"
     );
     assert_eq!(queue.take(notice("bob", "ann", 9), secs(1)), Some("replaced"));
-    assert_eq!(then(&mut queue, ticket, Answer::Nothing, secs(1)), Decision::Replaced);
+    assert_eq!(then(&mut queue, ticket, Reply::Nothing, secs(1)), Decision::Replaced);
     assert_eq!(sent(&mut queue, secs(1)).1, notice("bob", "ann", 9));
     assert_eq!(queue.next(HOUR), NextStep::Wait(None));
 }
@@ -252,7 +252,7 @@ fn waiting_and_parallel_notices_are_limited() {
     let flying: Vec<(u64, Notice)> = (0..16).map(|_| sent(&mut queue, secs(0))).collect();
     assert_eq!(flying[0].1, notice("ann", "u2", 2), "the oldest was dropped");
     assert_eq!(queue.next(secs(0)), NextStep::Wait(None));
-    then(&mut queue, flying[3].0, Answer::Status(200, None), secs(0));
+    then(&mut queue, flying[3].0, Reply::Status(200, None), secs(0));
     sent(&mut queue, secs(0));
 }
 
@@ -267,7 +267,7 @@ fn the_notices_of_one_sender_do_not_displace_those_of_others() {
     queue.check();
     let turns_of_ann = (0..10_000).filter(|_| {
         let (ticket, notice) = sent(&mut queue, secs(0));
-        queue.answered(ticket, Answer::Status(200, None), secs(0), 0);
+        queue.answered(ticket, Reply::Status(200, None), secs(0), 0);
         notice.sender.as_str() == "ann"
     });
     assert_eq!(turns_of_ann.collect::<Vec<_>>(), [0, 257]);
@@ -277,7 +277,7 @@ fn the_notices_of_one_sender_do_not_displace_those_of_others() {
 #[derive(Debug, Clone)]
 enum Step {
     Take(u8, u8),
-    Answer(u8, u16),
+    Reply(u8, u16),
     Pass(u16),
 }
 
@@ -285,7 +285,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     let statuses = prop::sample::select(vec![0, 200, 400, 408, 410, 429, 500, 503]);
     let step = prop_oneof![
         (0..6u8, 0..3u8).prop_map(|(user, from)| Step::Take(user, from)),
-        (any::<u8>(), statuses).prop_map(|(which, status)| Step::Answer(which, status)),
+        (any::<u8>(), statuses).prop_map(|(which, status)| Step::Reply(which, status)),
         (0..600u16).prop_map(Step::Pass),
     ];
     prop::collection::vec(step, 0..200)
@@ -306,14 +306,14 @@ proptest! {
                     queue.take(notice(&format!("u{user}"), &format!("f{from}"), n), now);
                 }
                 Step::Pass(span) => now += secs(span.into()),
-                Step::Answer(which, status) => {
+                Step::Reply(which, status) => {
                     let Some(ticket) = flying.keys().nth(usize::from(which) % flying.len().max(1)) else { continue };
                     let ticket = *ticket;
                     flying.remove(&ticket);
                     let answer = match status {
-                        0 => Answer::Nothing,
-                        429 => Answer::Status(429, Some(secs(50))),
-                        status => Answer::Status(status, None),
+                        0 => Reply::Nothing,
+                        429 => Reply::Status(429, Some(secs(50))),
+                        status => Reply::Status(status, None),
                     };
                     let (notice, then) = queue.answered(ticket, answer, now, 1 << 30).unwrap();
                     if let Decision::Again(wait) = then {
@@ -338,7 +338,7 @@ proptest! {
             rounds += 1;
             prop_assert!(rounds < 1_000, "the queue becomes empty");
             for ticket in std::mem::take(&mut flying).into_keys() {
-                queue.answered(ticket, Answer::Nothing, now, 1 << 30);
+                queue.answered(ticket, Reply::Nothing, now, 1 << 30);
             }
             now += secs(300);
             while let NextStep::Send(ticket, notice) = queue.next(now) {
@@ -354,7 +354,7 @@ fn a_ring_is_not_repeated_after_the_caller_has_given_up() {
         let mut queue = Queue::with_ring_life(secs(45));
         queue.take(Notice { signal, ..notice("bob", "ann", 5) }, secs(0));
         let (ticket, _) = sent(&mut queue, secs(0));
-        let busy = Answer::Status(429, Some(secs(50)));
+        let busy = Reply::Status(429, Some(secs(50)));
         assert_eq!(queue.answered(ticket, busy, secs(0), 0).unwrap().1, decision);
     }
 }

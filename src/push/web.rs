@@ -19,7 +19,7 @@ use hyper::{Request, Uri};
 use tokio::sync::mpsc;
 use web_push_native::WebPushBuilder;
 
-use super::rules::Answer;
+use super::rules::Reply;
 use super::subscription::{BadSubscription, Subscription};
 use super::vapid::VapidKey;
 use super::webhook::{AGENT, KEEP_ALIVE, body, exchange};
@@ -30,7 +30,7 @@ const KEPT: Duration = Duration::from_secs(7 * 86_400);
 /// The same for a call: the time that a caller waits.
 pub(super) const RING_LIFE: Duration = Duration::from_secs(45);
 /// Result for a subscription to which no request can be sent.
-const UNUSABLE: Answer = Answer::Status(403, None);
+const UNUSABLE: Reply = Reply::Status(403, None);
 
 const URGENCY: HeaderName = HeaderName::from_static("urgency");
 const TOPIC: HeaderName = HeaderName::from_static("topic");
@@ -156,33 +156,33 @@ impl WebPush {
         let body = serde_json::json!({"user": user.as_str(), "kind": "test"}).to_string().into();
         let push = Push { user, subscription, subject: "test".to_owned(), kept: RING_LIFE, body };
         Ok(match self.send(&push).await {
-            Answer::Status(200..=299, _) => TestResult::Accepted,
-            Answer::Status(410, _) => TestResult::Ended,
-            Answer::Status(..) => TestResult::Refused,
-            Answer::Nothing => TestResult::Unreachable,
+            Reply::Status(200..=299, _) => TestResult::Accepted,
+            Reply::Status(410, _) => TestResult::Ended,
+            Reply::Status(..) => TestResult::Refused,
+            Reply::Nothing => TestResult::Unreachable,
         })
     }
 
     /// Sends a notice and waits for the response until the timeout.
-    pub(super) async fn post(&self, notice: &Notice) -> Answer {
+    pub(super) async fn post(&self, notice: &Notice) -> Reply {
         let Some(push) = Push::of(notice) else { return UNUSABLE };
         self.send(&push).await
     }
 
-    async fn send(&self, push: &Push<'_>) -> Answer {
+    async fn send(&self, push: &Push<'_>) -> Reply {
         let mut answer = UNUSABLE;
         for key in &self.keys {
             let Some(request) = self.request(push, key) else { return answer };
             answer = exchange(&self.client, request, self.settings.timeout).await;
             // The browser may have subscribed with the next key.
-            if !matches!(answer, Answer::Status(400 | 401 | 403, _)) {
+            if !matches!(answer, Reply::Status(400 | 401 | 403, _)) {
                 break;
             }
         }
-        if let Answer::Status(404 | 410, _) = answer {
+        if let Reply::Status(404 | 410, _) = answer {
             // Without a receiver, the node is stopping.
             let _ = self.ended.send((push.user.clone(), push.subscription.into()));
-            return Answer::Status(410, None);
+            return Reply::Status(410, None);
         }
         answer
     }

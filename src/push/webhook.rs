@@ -14,7 +14,7 @@ use hyper_util::client::legacy::connect::Connect;
 use serde::Serialize;
 
 use super::Settings;
-use super::rules::Answer;
+use super::rules::Reply;
 use super::signature::{id, key, sign};
 use crate::http::client::{self, KeepAlive, PlainClient};
 
@@ -69,8 +69,8 @@ impl Service {
     }
 
     /// Sends a notice and waits for the response until the timeout.
-    pub(super) async fn post(&self, notice: &Notice) -> Answer {
-        let Some(request) = self.request(notice, clock::wall()) else { return Answer::Nothing };
+    pub(super) async fn post(&self, notice: &Notice) -> Reply {
+        let Some(request) = self.request(notice, clock::wall()) else { return Reply::Nothing };
         exchange(&self.client, request, self.timeout).await
     }
 
@@ -108,16 +108,16 @@ pub(super) async fn exchange<C: Connect + Clone + Send + Sync + 'static>(
     client: &Client<C, Full<Bytes>>,
     request: Request<Full<Bytes>>,
     timeout: Duration,
-) -> Answer {
+) -> Reply {
     let exchange = async {
         let response = client.request(request).await.ok()?;
         let status = response.status().as_u16();
         let retry_after = retry_after(response.headers(), clock::wall());
         let _body = Limited::new(response.into_body(), ANSWER_MAX).collect().await;
-        Some(Answer::Status(status, retry_after))
+        Some(Reply::Status(status, retry_after))
     };
     let answer = tokio::time::timeout(timeout, exchange).await;
-    answer.ok().flatten().unwrap_or(Answer::Nothing)
+    answer.ok().flatten().unwrap_or(Reply::Nothing)
 }
 
 /// Parses the header `Retry-After`: seconds or a date (RFC 9110, section 10.2.3).

@@ -28,8 +28,8 @@ use tokio::sync::oneshot;
 
 use crate::config::{self, Config};
 
+pub use crate::addresses::{is_of_this_machine, is_public};
 pub(crate) use credentials::Credentials;
-pub use peers::{is_of_this_machine, is_public};
 
 /// Running relay. Stops when it is dropped.
 #[derive(Debug)]

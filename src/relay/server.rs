@@ -17,7 +17,7 @@ use turn_types::channel::ChannelData;
 use turn_types::message::SEND;
 use turn_types::stun::message::{BINDING, Message, MessageClass};
 
-use super::peers::{self, Peers};
+use super::peers::Peers;
 use super::rules::{Client, LIFETIME, Limits, Refusal, Route, Rules};
 use super::tcp::{self, Connections};
 use super::wire::{self, PACKET_MAX, Request, Success};
@@ -78,7 +78,10 @@ pub(super) async fn serve(
         allocations_per_user: settings.allocations_per_user as usize,
         user_bytes_per_second: settings.user_bytes_per_second,
     };
-    let peers = Peers { allowed: settings.allowed_networks(), is_own: peers::is_of_this_machine };
+    let peers = Peers {
+        allowed: settings.allowed_networks(),
+        is_own: crate::addresses::is_of_this_machine,
+    };
     let (events, mut inbox) = mpsc::channel(EVENTS_MAX);
     let _only_smaller = SockRef::from(&udp).set_recv_buffer_size(RECEIVE_BUFFER);
     let mut server = Server {

@@ -7,13 +7,15 @@ use std::time::Duration;
 use actors::directory::{Entry, MailAddress};
 use actors::ids::{Number, UserId};
 use actors::message::Refusal;
-use actors::message::group::Call;
 use actors::message::history::{HistoryFilter, LIMIT_MAX};
 use actors::message::people::Profile;
-use actors::packet::{Answer, Question};
+use actors::packet::{
+    Address, GetAccess, GetCredentials, GetProfile, GetSettings, ListBlocked, ListDevices,
+    ListGroups, ReadHistory, Wire,
+};
 use axum::Json;
 use axum::body::{Body, Bytes};
-use axum::extract::{Query, State};
+use axum::extract::{Path, Query, State};
 use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue};
 use axum::response::{IntoResponse, Response};
@@ -21,13 +23,13 @@ use futures_util::stream::{self, Stream};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::authentication::{Caller, TimedBackend};
-use super::departure::files::delete_picture;
+use super::authentication::Caller;
 use super::keys::recovery::{self, BackupSummary, SpareKey};
-use super::moderation::{ReportDetails, reports};
 use super::passkeys::PasskeySummary;
-use super::problem::{Code, Problem};
-use super::{InvitationSummary, Rest, contacts, directory, history, invitations, sign_in};
+use super::reports::forms::ReportDetails;
+use super::{InvitationSummary, Rest, contacts, history, invitations, reports};
+use crate::api::problem::of_user;
+use crate::api::{Code, Problem, input};
 use crate::auth::VerifiedToken;
 use crate::protocol::schemas::{AddedBy, Device, DeviceLabel, Group, Role, SeenBy, User};
 
@@ -170,7 +172,11 @@ pub(super) struct Confirmation {
     operation_id = "delete_account",
     tag = "accounts",
     params(Confirmation),
-    responses((status = 200, description = "The account is deleted.", body = DeleteAccountResponse)),
+    responses((
+        status = 200,
+        description = "The account is deleted.",
+        body = DeleteAccountResponse,
+    )),
     extensions(("x-codes" = json!(["not_found", "conflict"]))),
 )]
 pub(super) async fn erase(
@@ -182,7 +188,7 @@ pub(super) async fn erase(
         let must = "must be your own user name; the deletion cannot be undone";
         return Err(Problem::field("confirm", must));
     }
-    let groups_left = erase_account(&rest, &user).await?;
+    let groups_left = rest.accounts.erase(&user).await?;
     tracing::info!("account deleted");
     let deleted = DeleteAccountResponse {
         erased: true,
@@ -197,32 +203,6 @@ pub(super) async fn erase(
         ],
     };
     Ok(Json(deleted).into_response())
-}
-
-/// Removes a user from all groups and deletes the account. Returns the number of groups.
-pub(super) async fn erase_account(rest: &Rest, user: &UserId) -> Result<usize, Problem> {
-    let groups = match rest.backend.ask(user, Question::Groups, rest.timeout).await? {
-        Answer::Groups(groups) => groups,
-        _ => Vec::new(),
-    };
-    for (group, ..) in &groups {
-        let call = Box::new(Call::Leave);
-        let question = Question::Group { by: user.clone(), call };
-        let left = rest.backend.ask(&UserId::of_group(group), question, rest.timeout).await;
-        match left {
-            // An earlier request has left the group already, and its answer was lost.
-            Ok(_) | Err(Refusal::NotAMember | Refusal::NotFound) => {}
-            Err(refusal) => return Err(refusal.into()),
-        }
-    }
-    match rest.backend.ask(&UserId::of_keys(user), Question::Erase, rest.timeout).await {
-        Ok(_) | Err(Refusal::NotFound) => {}
-        Err(refusal) => return Err(refusal.into()),
-    }
-    // The profile names the picture only until the erasure.
-    delete_picture(rest, user).await?;
-    rest.backend.ask(user, Question::Erase, rest.timeout).await?;
-    Ok(groups.len())
 }
 
 /// Users whose export is being streamed, at most one export each. Exports last as long as their
@@ -301,8 +281,31 @@ pub(super) async fn export(
     export_of(rest, caller.user.clone(), Some(caller)).await
 }
 
+/// Streams the export of an account, like `GET /v1/export`.
+#[utoipa::path(
+    get,
+    path = "/admin/users/{user}/export",
+    operation_id = "export_user",
+    tag = "accounts",
+    params(("user" = String, Path, description = "Name of the user.")),
+    responses((
+        status = 200,
+        description = "JSON Lines.",
+        body = String, content_type = "application/jsonl",
+    )),
+    extensions(("x-codes" = json!(["not_found", "gone"]))),
+)]
+pub(super) async fn export_for_operator(
+    State(rest): State<Arc<Rest>>,
+    Path(user): Path<String>,
+) -> Result<Response, Problem> {
+    let user = input::named(&user)?;
+    rest.accounts.ask(&user, GetAccess).await.map_err(|refusal| of_user(refusal, &user))?;
+    export_of(rest, user, None).await
+}
+
 /// Streams the export of a user, while the token `caller` is valid. An operator has none.
-pub(super) async fn export_of(
+async fn export_of(
     rest: Arc<Rest>,
     user: UserId,
     caller: Option<VerifiedToken>,
@@ -350,7 +353,7 @@ fn lines(
 /// Ends an export whose token was revoked in the meantime. A shard without a leader does not end it.
 async fn check(rest: &Rest, caller: Option<&VerifiedToken>) -> Result<(), Refusal> {
     let Some(caller) = caller else { return Ok(()) };
-    match rest.access.check(caller, &TimedBackend(rest)).await {
+    match rest.accounts.access.check(caller, &rest.accounts).await {
         Err(Refusal::Unavailable) => Ok(()),
         checked => checked,
     }
@@ -362,22 +365,22 @@ fn broken(refusal: Refusal) -> std::io::Error {
 
 /// Sends a question to the user's shard leader, and repeats it while the shard is unavailable. An
 /// export therefore survives a failover.
-async fn ask(rest: &Rest, user: &UserId, question: Question) -> Result<Answer, Refusal> {
+async fn ask<R>(rest: &Rest, user: &UserId, question: R) -> Result<R::Reply, Refusal>
+where
+    R: Wire<Owner: Address<Subject = UserId>> + Clone,
+{
     for _ in 1..TRIES {
-        match rest.backend.ask(user, question.clone(), rest.timeout).await {
+        match rest.accounts.ask(user, question.clone()).await {
             Err(Refusal::Unavailable | Refusal::Overloaded) => tokio::time::sleep(PAUSE).await,
             answer => return answer,
         }
     }
-    rest.backend.ask(user, question, rest.timeout).await
+    rest.accounts.ask(user, question).await
 }
 
 /// Returns the lines about account, devices, profile, settings and blocked users.
 async fn about(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Problem> {
-    let devices = match rest.backend.ask(user, Question::Devices, rest.timeout).await? {
-        Answer::Devices(devices) => devices,
-        _ => Vec::new(),
-    };
+    let devices = rest.accounts.ask(user, ListDevices).await?;
     let mut part = line(&Line::Account { user: user.as_str() });
     for device in devices {
         let (last_seen_ms, acked_n) = (device.last_seen.0, device.acked.0);
@@ -385,7 +388,7 @@ async fn about(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Problem> {
         part.extend(line(&Line::Device { device, label, last_seen_ms, acked_n }));
     }
     part.extend(people(rest, user).await?);
-    for contact in contacts::of_user(rest, user).await? {
+    for contact in contacts::all(rest, user).await? {
         part.extend(line(&Line::Contact { user: contact.as_str() }));
     }
     part.extend(passkeys_and_invitations(rest, user).await?);
@@ -400,40 +403,31 @@ async fn about(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Problem> {
 
 /// Returns the lines about profile, settings and blocked users.
 async fn people(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {
-    let mut part = Vec::new();
-    let own = Question::Profile { by: user.clone() };
-    if let Answer::Profile(profile) = rest.backend.ask(user, own, rest.timeout).await? {
-        let Profile { name, about, avatar } = *profile;
-        let (name, about, avatar) = (name.as_deref(), about.as_deref(), avatar.as_deref());
-        part.extend(line(&Line::Profile { name, about, avatar }));
-    }
-    let settings = rest.backend.ask(user, Question::Settings, rest.timeout).await?;
-    if let Some((set, options)) = settings.into_settings() {
-        part.extend(line(&Line::Settings {
-            last_seen: set.last_seen.as_str(),
-            group_add: options.group_add_field(),
-            read_receipts: options.read_receipts_field(),
-        }));
-    }
-    if let Some(entry) = directory::entry(rest, user).await?.filter(Entry::has_own_data) {
+    let Profile { name, about, avatar } =
+        *rest.accounts.ask(user, GetProfile { by: user.clone() }).await?;
+    let (name, about, avatar) = (name.as_deref(), about.as_deref(), avatar.as_deref());
+    let mut part = line(&Line::Profile { name, about, avatar });
+    let (set, options) = rest.accounts.ask(user, GetSettings).await?;
+    part.extend(line(&Line::Settings {
+        last_seen: set.last_seen.as_str(),
+        group_add: options.group_add_field(),
+        read_receipts: options.read_receipts_field(),
+    }));
+    if let Some(entry) = rest.accounts.entry(user).await?.filter(Entry::has_own_data) {
         let mail = entry.mail.as_ref().map(MailAddress::as_str);
         part.extend(line(&Line::Directory { listed: entry.is_listed, mail }));
     }
-    if let Answer::Blocked(users) = rest.backend.ask(user, Question::Blocked, rest.timeout).await? {
-        for user in users {
-            part.extend(line(&Line::Blocked { user: user.as_str() }));
-        }
+    for user in rest.accounts.ask(user, ListBlocked).await? {
+        part.extend(line(&Line::Blocked { user: user.as_str() }));
     }
     Ok(part)
 }
 
 async fn passkeys_and_invitations(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {
-    let passkeys = match sign_in::query(rest, user, actors::message::sign_in::Query::Account).await
-    {
-        Ok(Answer::Account(account)) => account.passkeys,
+    let passkeys = match rest.accounts.ask(user, GetCredentials).await {
         // An older leader stores neither.
-        Ok(_) | Err(Refusal::Upgrading) => return Ok(Vec::new()),
-        Err(refusal) => return Err(refusal),
+        Err(Refusal::Upgrading) => return Ok(Vec::new()),
+        account => account?.passkeys,
     };
     let invitations = invitations::summaries(rest, user).await?.into_iter().map(Line::Invitation);
     let passkeys = passkeys.iter().map(PasskeySummary::of).map(Line::Passkey);
@@ -441,9 +435,7 @@ async fn passkeys_and_invitations(rest: &Rest, user: &UserId) -> Result<Vec<u8>,
 }
 
 async fn groups(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {
-    let Answer::Groups(groups) = ask(rest, user, Question::Groups).await? else {
-        return Ok(Vec::new());
-    };
+    let groups = ask(rest, user, ListGroups).await?;
     let row = |(group, title, admin): (actors::ids::GroupId, Box<str>, bool)| {
         let role = if admin { "admin" } else { "member" };
         line(&Line::Group { group: group.as_str(), title: &title, role })
@@ -453,20 +445,13 @@ async fn groups(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {
 
 async fn messages(rest: &Rest, user: &UserId, after: Number) -> Result<(Vec<u8>, Stage), Refusal> {
     let wanted = HistoryFilter { after: Some(after), limit: LIMIT_MAX, ..HistoryFilter::default() };
-    let answer = ask(rest, user, Question::History(Box::new(wanted))).await?;
-    let (entries, next) = match answer {
-        Answer::History { entries, more, .. } => {
-            let next = entries.last().filter(|_| more).map(|entry| entry.n);
-            (entries, next)
-        }
-        Answer::Searched { entries, upto, .. } => (entries, Some(upto)),
-        _ => (Vec::new(), None),
-    };
+    let page = ask(rest, user, ReadHistory { wanted: Box::new(wanted) }).await?;
+
     let mut part = Vec::new();
-    for message in entries.iter().filter_map(|entry| history::exported(entry, user)) {
+    for message in page.entries.iter().filter_map(|entry| history::exported(entry, user)) {
         part.extend(line(&Line::Message(message)));
     }
-    Ok((part, next.map_or(Stage::End, Stage::Messages)))
+    Ok((part, page.next(true).map_or(Stage::End, Stage::Messages)))
 }
 
 fn line(row: &Line<'_>) -> Vec<u8> {

@@ -13,7 +13,7 @@ use actors::ids::UserId;
 use actors::message::Refusal;
 use actors::message::access::{Grant, Revocation};
 use actors::message::sign_in::PASSKEY_MARK;
-use actors::packet::{Answer, Question};
+use actors::packet::{ChangePassword, GetPassword, LogIn};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
@@ -24,16 +24,16 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use super::authentication::TimedBackend;
-use super::problem::{Code, Problem};
-use super::{Rest, input, passkeys, peer_of};
+use super::{Rest, passkeys};
+use crate::api::password_field::current_password;
+use crate::api::{Code, Problem, input, peer_of};
 use crate::audit;
 use crate::auth::{IssuedToken, NewLogin, Verdict, VerifiedToken, access_of, is_mark};
 use crate::http::limited_address;
 use crate::protocol::schemas::User;
 use forms::{Change, ChangePasswordRequest, Login, LoginRequest};
 
-pub(super) use forms::{LogoutRequest, change_of, device_login, login_of, new_password};
+pub(super) use forms::{LogoutRequest, change_of, device_login, login_of};
 
 /// Access token of a user.
 #[derive(Serialize, ToSchema)]
@@ -166,7 +166,7 @@ pub(super) async fn password(
         }
         (None, None) => Err(Problem::field("old", "is missing")),
     };
-    rest.access.forget(&caller.user);
+    rest.accounts.access.forget(&caller.user);
     changed.map(|()| StatusCode::NO_CONTENT.into_response())
 }
 
@@ -190,7 +190,7 @@ pub(super) async fn confirm(
     origin: &Origin,
 ) -> Result<(), Problem> {
     rest.takes_passwords()?;
-    let account = judge(rest, user, forms::current_password(raw)?, origin).await?;
+    let account = judge(rest, user, current_password(raw)?, origin).await?;
     let detail = "`password` is not the current password of this user";
     account.map(drop).ok_or_else(|| Problem::new(Code::Forbidden, detail).of("password"))
 }
@@ -198,10 +198,10 @@ pub(super) async fn confirm(
 /// Adds the device of a new token to the list of the user's devices, so that the user can remove it.
 async fn record_device(rest: &Rest, user: &UserId, grant: &Grant) {
     if let Some(device) = grant.device.clone() {
-        let question = Question::LogIn { device, grant: Box::new(grant.clone()) };
+        let question = LogIn { device, grant: Box::new(grant.clone()) };
         // If this fails, the device is added when it connects. With too many devices, the user has to
         // remove one first, and needs this token to do so.
-        let _added_later = rest.backend.ask(user, question, rest.timeout).await;
+        let _added_later = rest.accounts.ask(user, question).await;
     }
 }
 
@@ -213,13 +213,13 @@ async fn replace(
     new: Box<str>,
     revocation: Option<Revocation>,
 ) -> Result<(), Problem> {
-    match rest.backend.ask(user, Question::Password { old, new, revocation }, rest.timeout).await {
+    match rest.accounts.ask(user, ChangePassword { old, new, revocation }).await {
         Err(Refusal::Conflict) => {
             let detail = "another request changed the password at the same time; log in with the new \
                           password and try again";
             Err(Problem::new(Code::Conflict, detail))
         }
-        answer => Ok(answer.map(drop)?),
+        changed => Ok(changed?),
     }
 }
 
@@ -231,25 +231,14 @@ async fn reset(
     revocation: Option<Revocation>,
 ) -> Result<(), Problem> {
     let new = rest.passwords.hash(password).await?;
-    match stored_password(rest, user).await {
+    match rest.accounts.ask(user, GetPassword).await {
         Ok(Some(mark)) if is_mark(&mark) => {
             let detail = "this user logs in at the token issuer of the cluster and has no password";
             Err(Problem::new(Code::Forbidden, detail))
         }
         Ok(old) => replace(rest, user, old.unwrap_or_default(), new, revocation).await,
-        Err(Refusal::NotFound) => Ok(create(rest, user, new).await?),
+        Err(Refusal::NotFound) => Ok(rest.accounts.create_with_password(user, new).await?),
         Err(refusal) => Err(refusal.into()),
-    }
-}
-
-/// Creates an account. Fails with `Taken` if the user has one.
-pub(super) async fn create(rest: &Rest, user: &UserId, hash: Box<str>) -> Result<(), Refusal> {
-    audit::about(user);
-    match rest.backend.ask(user, Question::Register(hash.clone()), rest.timeout).await {
-        // `ask` repeats a question whose answer was lost. The account then exists with this very
-        // hash.
-        Err(Refusal::Taken) if stored_password(rest, user).await? == Some(hash) => Ok(()),
-        answer => answer.map(drop),
     }
 }
 
@@ -264,7 +253,7 @@ impl Origin {
     /// Ignores the token of the request if it was revoked, or if that is unknown.
     async fn forget_revoked(&mut self, rest: &Rest) {
         if let Some((verified, _)) = &self.token
-            && rest.access.check(verified, &TimedBackend(rest)).await.is_err()
+            && rest.accounts.access.check(verified, &rest.accounts).await.is_err()
         {
             self.token = None;
         }
@@ -281,12 +270,6 @@ struct Account {
 }
 
 impl Rest {
-    pub(super) fn takes_passwords(&self) -> Result<(), Problem> {
-        let detail =
-            "passwords are disabled on this cluster (`auth.login`); get a token from its operator";
-        if self.login { Ok(()) } else { Err(Problem::new(Code::Forbidden, detail)) }
-    }
-
     pub(super) fn origin_of(&self, request: &Request<Body>) -> Origin {
         let token = input::bearer(request.headers()).ok();
         Origin {
@@ -320,7 +303,7 @@ async fn judge(
 async fn compare(rest: &Rest, user: &UserId, password: String) -> Result<Option<Account>, Problem> {
     // Read before the password: if another request changes the password in the meantime, the new
     // token is revoked, too.
-    let access = match access_of(user, &TimedBackend(rest)).await {
+    let access = match access_of(user, &rest.accounts).await {
         // The answer must not reveal that the account existed.
         Err(Refusal::Gone) => Arc::default(),
         access => access?,
@@ -338,25 +321,9 @@ async fn compare(rest: &Rest, user: &UserId, password: String) -> Result<Option<
 /// Returns the stored hash of a user's password; `None` for an unknown user and for a user without
 /// a password.
 async fn credentials(rest: &Rest, user: &UserId) -> Result<Option<Box<str>>, Problem> {
-    match stored_password(rest, user).await {
+    match rest.accounts.ask(user, GetPassword).await {
         Err(Refusal::NotFound) => Ok(None),
         stored => Ok(stored?.filter(|stored| !is_mark(stored) && **stored != *PASSKEY_MARK)),
-    }
-}
-
-/// Returns the stored hash of a user's password, or the mark of an issuer's user; `None` for a user
-/// without either.
-pub(super) async fn stored_password(
-    rest: &Rest,
-    user: &UserId,
-) -> Result<Option<Box<str>>, Refusal> {
-    match rest.backend.ask(user, Question::Credentials, rest.timeout).await? {
-        Answer::Credentials(stored) => Ok(stored),
-        _ => {
-            // The answer can contain messages, so it does not go to the log.
-            tracing::error!(%user, "shard leader sent a wrong type of answer");
-            Err(Refusal::Unavailable)
-        }
     }
 }
 

@@ -7,8 +7,7 @@ use std::sync::Arc;
 
 use actors::ids::{GroupId, UserId};
 use actors::message::Refusal;
-use actors::message::people::Call;
-use actors::packet::{Answer, Question};
+use actors::packet::{AcceptContact, ListContacts, ListGroups, SelectStrangers};
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
@@ -16,8 +15,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::authentication::Caller;
-use super::problem::Problem;
-use super::{Rest, directory, input, people};
+use super::{Rest, people};
+use crate::api::problem::of_user;
+use crate::api::{Problem, input};
 use crate::protocol::schemas::{Group, User};
 
 /// Maximum number of users in one request for strangers.
@@ -85,12 +85,10 @@ pub(super) async fn strangers(
     if rest.all_known {
         return Ok(Json(StrangersResponse { users: Vec::new() }).into_response());
     }
-    let question = Question::Strangers(given.clone());
-    let users = match rest.backend.ask(&caller, question, rest.timeout).await {
-        Ok(Answer::Strangers(users)) => users,
+    let users = match rest.accounts.ask(&caller, SelectStrangers { users: given.clone() }).await {
         Err(Refusal::NotFound) => given,
-        Ok(_) | Err(Refusal::Upgrading) => Vec::new(),
-        Err(refusal) => return Err(refusal.into()),
+        Err(Refusal::Upgrading) => Vec::new(),
+        users => users?,
     };
     Ok(Json(StrangersResponse { users }).into_response())
 }
@@ -114,10 +112,11 @@ pub(super) async fn add(
 ) -> Result<Response, Problem> {
     let user = input::name("user", UserId::parse(&user))?;
     rest.rate_limits.message(&caller)?;
-    if rest.backend.unknown_of(vec![user.clone()], rest.timeout).await?.is_some() {
-        return Err(people::of_user(Refusal::NotFound, &user));
+    if rest.accounts.backend.unknown_of(vec![user.clone()], rest.accounts.timeout).await?.is_some()
+    {
+        return Err(of_user(Refusal::NotFound, &user));
     }
-    people::change(&rest, &caller, Call::Accept(user)).await
+    people::change(&rest, &caller, AcceptContact { user }).await
 }
 
 /// Returns the age of a user's account, and the groups that the user shares with the caller.
@@ -140,41 +139,30 @@ pub(super) async fn introduction(
 ) -> Result<Response, Problem> {
     let user = input::name("user", UserId::parse(&user))?;
     rest.rate_limits.search(&caller)?;
-    let theirs = groups_of(&rest, &user).await.map_err(|why| people::of_user(why, &user))?;
-    let theirs: BTreeSet<GroupId> = theirs.into_iter().map(|(group, _)| group).collect();
-    let own = match groups_of(&rest, &caller).await {
-        Err(Refusal::NotFound) => Vec::new(),
-        own => own?,
-    };
+    let theirs = rest.accounts.ask(&user, ListGroups).await.map_err(|why| of_user(why, &user))?;
+    let theirs: BTreeSet<GroupId> = theirs.into_iter().map(|(group, ..)| group).collect();
+    let own = rest.accounts.find(&caller, ListGroups).await?.unwrap_or_default();
     let groups = own
         .into_iter()
-        .filter(|(group, _)| theirs.contains(group))
-        .map(|(group, title)| CommonGroup { group: group.to_string(), title })
+        .filter(|(group, ..)| theirs.contains(group))
+        .map(|(group, title, _)| CommonGroup { group: group.to_string(), title })
         .collect();
-    let created_at = directory::entry(&rest, &user).await?.and_then(|entry| entry.created_at);
+    let created_at = rest.accounts.entry(&user).await?.and_then(|entry| entry.created_at);
     let created_at = created_at.map(|at| at.0 - at.0 % HOUR_MS);
     Ok(Json(IntroductionResponse { created_at, groups }).into_response())
 }
 
 /// Returns all contacts of a user.
-pub(super) async fn of_user(rest: &Rest, user: &UserId) -> Result<Vec<UserId>, Refusal> {
+pub(super) async fn all(rest: &Rest, user: &UserId) -> Result<Vec<UserId>, Refusal> {
     let mut all = Vec::new();
     loop {
-        match rest.backend.ask(user, Question::Contacts(all.last().cloned()), rest.timeout).await {
-            Ok(Answer::Contacts(page)) if !page.is_empty() => all.extend(page),
+        match rest.accounts.ask(user, ListContacts { after: all.last().cloned() }).await {
+            Ok(page) if !page.is_empty() => all.extend(page),
             // An older leader cannot list them.
             Ok(_) | Err(Refusal::Upgrading) => return Ok(all),
             Err(refusal) => return Err(refusal),
         }
     }
-}
-
-/// Returns the id and the title of each group of a user.
-async fn groups_of(rest: &Rest, user: &UserId) -> Result<Vec<(GroupId, Box<str>)>, Refusal> {
-    Ok(match rest.backend.ask(user, Question::Groups, rest.timeout).await? {
-        Answer::Groups(all) => all.into_iter().map(|(group, title, _)| (group, title)).collect(),
-        _ => Vec::new(),
-    })
 }
 
 fn users_in(list: &str) -> Result<Vec<UserId>, Problem> {

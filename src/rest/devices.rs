@@ -5,7 +5,7 @@ use std::sync::Arc;
 use actors::ids::{DeviceId, UserId};
 use actors::message::access::Revocation;
 use actors::message::{DeviceInfo, Refusal};
-use actors::packet::{Answer, Question};
+use actors::packet::{ListDevices, OpenMailbox, RemoveDevice, Revoke};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -14,10 +14,9 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::Rest;
 use super::accounts::LogoutRequest;
-use super::authentication::TimedBackend;
-use super::problem::{Code, Problem};
-use super::{Rest, input};
+use crate::api::{Code, Problem, input};
 use crate::auth::access_of;
 use crate::protocol::schemas::{Device, DeviceLabel};
 
@@ -65,16 +64,12 @@ pub(super) async fn list(
     let current = match &caller.grant.device {
         Some(device) => Some(device.clone()),
         None => {
-            let access = access_of(&caller.user, &TimedBackend(&rest)).await?;
+            let access = access_of(&caller.user, &rest.accounts).await?;
             access.device_of(caller.grant.login).cloned()
         }
     };
-    let devices = match rest.backend.ask(&caller.user, Question::Devices, rest.timeout).await {
-        Ok(Answer::Devices(devices)) => devices,
-        // A user with a token from an operator may have no mailbox yet.
-        Ok(_) | Err(Refusal::NotFound) => Vec::new(),
-        Err(refusal) => return Err(refusal.into()),
-    };
+    // A user with a token from an operator may have no mailbox yet.
+    let devices = rest.accounts.find(&caller.user, ListDevices).await?.unwrap_or_default();
     let status = |info: DeviceInfo| DeviceStatus {
         device: info.device.to_string(),
         label: info.label,
@@ -109,9 +104,8 @@ pub(super) async fn remove(
     let _permit = rest.take_permit()?;
     let caller = rest.caller(request.headers()).await?;
     let device = input::name("device", DeviceId::parse(&device))?;
-    let question = Question::RemoveDevice { device, by: Some(caller.grant.login) };
-    let removed = rest.backend.ask(&caller.user, question, rest.timeout).await;
-    rest.access.forget(&caller.user);
+    let question = RemoveDevice { device, by: Some(caller.grant.login) };
+    let removed = rest.accounts.revoke(&caller.user, question).await;
     removed.map_err(|refusal| match refusal {
         Refusal::NotFound | Refusal::AlreadyRemoved => {
             Problem::new(Code::NotFound, "the user has no device with this name").of("device")
@@ -169,9 +163,7 @@ pub(super) async fn log_out_others(
 
 async fn revoke(rest: &Rest, user: &UserId, revocation: Revocation) -> Result<Response, Problem> {
     // A user with a token from an operator may have no mailbox yet.
-    rest.backend.ask(user, Question::Open, rest.timeout).await?;
-    let revoked = rest.backend.ask(user, Question::Revoke(revocation), rest.timeout).await;
-    rest.access.forget(user);
-    revoked?;
+    rest.accounts.ask(user, OpenMailbox).await?;
+    rest.accounts.revoke(user, Revoke { revocation }).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

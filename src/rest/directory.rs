@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use actors::directory::{self, Change, Entry, Matches, Person, Search, Searcher, Words};
+use actors::directory::{Change, Matches, Person, Search, Searcher, Words};
 use actors::ids::UserId;
-use actors::message::Refusal;
-use actors::packet::{Answer, Question};
+use actors::packet::ChangeEntry;
 use actors::router::ProfilePurpose;
 use axum::Json;
 use axum::body::Body;
@@ -17,8 +16,8 @@ use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
 use super::authentication::{Authenticated, Caller};
-use super::problem::{Code, Problem};
-use super::{Rest, history, input};
+use super::{Rest, history};
+use crate::api::{Code, Problem, input};
 use crate::protocol::schemas::User;
 
 /// Query parameters of a search.
@@ -112,9 +111,10 @@ pub(super) async fn search(
         limit: history::limit(limit.as_deref())?.into(),
     };
     rest.rate_limits.search(&caller)?;
-    let Matches { people, next } = rest.backend.search_directory(search, rest.timeout).await?;
+    let Matches { people, next } =
+        rest.accounts.backend.search_directory(search, rest.accounts.timeout).await?;
     let users = people.iter().map(|person| person.user.clone()).collect();
-    let profiles = rest.backend.profiles(users, &caller, ProfilePurpose::Chats).await;
+    let profiles = rest.accounts.backend.profiles(users, &caller, ProfilePurpose::Chats).await;
     let with_avatar = |Person { user, name }| {
         let avatar = profiles.get(&user).and_then(|profile| profile.avatar.as_deref());
         DirectoryPerson { avatar: avatar.map(str::to_owned), user, name }
@@ -135,7 +135,7 @@ pub(super) async fn setting(
     State(rest): State<Arc<Rest>>,
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let listed = entry(&rest, &user).await?.is_none_or(|entry| entry.is_listed);
+    let listed = rest.accounts.entry(&user).await?.is_none_or(|entry| entry.is_listed);
     Ok(Json(DirectorySettingResponse { listed }).into_response())
 }
 
@@ -162,17 +162,6 @@ pub(super) async fn set(
     let listed = input::optional_flag("listed", listed)?;
     let listed = listed.ok_or_else(|| Problem::field("listed", "is missing"))?;
     rest.rate_limits.setting(&user)?;
-    rest.backend.ask(&user, Change::Listed(listed).into(), rest.timeout).await?;
+    rest.accounts.ask(&user, ChangeEntry { change: Change::Listed(listed) }).await?;
     Ok(Json(DirectorySettingResponse { listed }).into_response())
-}
-
-/// Returns the entry of a user. `None` if the user has no mailbox, or an older program leads its
-/// shard.
-pub(super) async fn entry(rest: &Rest, user: &UserId) -> Result<Option<Entry>, Refusal> {
-    let question = Question::Directory(directory::Request::Entry);
-    match rest.backend.ask(user, question, rest.timeout).await {
-        Ok(Answer::DirectoryEntry(entry)) => Ok(Some(*entry)),
-        Ok(_) | Err(Refusal::NotFound | Refusal::Upgrading) => Ok(None),
-        Err(refusal) => Err(refusal),
-    }
 }

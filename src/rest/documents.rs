@@ -23,8 +23,9 @@ use utoipa::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use super::problem::{Code, Problem, status};
-use super::{account_data, health, problem};
+use super::account_data;
+use crate::api::problem::{Code, Problem, status};
+use crate::api::{health, problem};
 
 /// Reference to the error answer that all calls share.
 const PROBLEM: &str = "#/components/responses/Problem";
@@ -107,6 +108,11 @@ pub(crate) fn openapi_with(others: utoipa::openapi::OpenApi) -> Value {
     all.merge(super::sockets().into_openapi());
     all.merge(routes().into_openapi());
     all.merge(health::api_routes().into_openapi());
+    completed(all)
+}
+
+/// Returns a document with the parts that all calls share.
+pub(crate) fn completed(all: utoipa::openapi::OpenApi) -> Value {
     // Never fails: the document has only strings, lists and maps with string keys.
     let mut document = serde_json::to_value(all).unwrap_or_default();
     complete(&mut document);
@@ -377,8 +383,10 @@ fn codes(path: &str, operation: &Map<String, Value>) -> BTreeMap<u16, BTreeSet<C
     // Calls without `security` of their own need a token.
     if !operation.contains_key("security") {
         add(Code::Unauthenticated, None);
-        add(Code::Gone, None);
-        // An operator can lock the account.
+        if limited {
+            add(Code::Gone, None);
+        }
+        // An operator can lock the account, and the admin API refuses web pages.
         add(Code::Forbidden, None);
     }
     let own = operation.get("x-codes").and_then(Value::as_array).into_iter().flatten();

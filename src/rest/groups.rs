@@ -12,7 +12,7 @@ use actors::ids::{GroupId, UserId};
 use actors::message::Refusal;
 use actors::message::group::{Call, Info, MEMBERS_MAX, Posters, TEXT_BYTES_MAX, TITLE_BYTES_MAX};
 use actors::message::people::is_visible;
-use actors::packet::{Answer, GroupClaim, Question};
+use actors::packet::{ChangeGroup, GetGroup, GetProgress, GroupClaim, ListGroups, ReserveForGroup};
 use actors::router::{Addition, NotAdded, ProfilePurpose};
 use axum::Json;
 use axum::body::Body;
@@ -21,9 +21,9 @@ use axum::http::{Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde_json::value::RawValue;
 
+use super::Rest;
 use super::authentication::{Authenticated, Caller};
-use super::problem::{Code, Problem};
-use super::{Rest, input};
+use crate::api::{Code, Problem, input};
 use crate::protocol::schemas::{self, Group, User};
 use forms::{
     AddMembersRequest, CreateGroupRequest, CreateGroupResponse, EmptyResponse, GroupDetails,
@@ -96,11 +96,7 @@ pub(super) async fn list(
     State(rest): State<Arc<Rest>>,
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let groups = match rest.backend.ask(&by, Question::Groups, rest.timeout).await {
-        Ok(Answer::Groups(groups)) => groups,
-        Ok(_) | Err(Refusal::NotFound) => Vec::new(),
-        Err(refusal) => return Err(refusal.into()),
-    };
+    let groups = rest.accounts.find(&by, ListGroups).await?.unwrap_or_default();
     let groups = groups.into_iter().map(|(group, title, admin)| GroupSummary {
         group: group.to_string(),
         title,
@@ -128,13 +124,12 @@ pub(super) async fn info(
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
     let group = input::name("group", crate::protocol::names::group(&group))?;
-    let asked = Question::GroupInfo { by: by.clone() };
-    let answer = question(&rest, &group, asked).await?;
-    let (_, info, access) = answer.into_group().ok_or_else(Problem::internal)?;
+    let found = rest.accounts.ask(&group, GetGroup { by: by.clone() }).await;
+    let (_, info, access) = found.map_err(|refusal| of_group(refusal, &group))?;
     let Info { title, icon, status, members, created_at } = *info;
     let count = members.len();
     let users = members.iter().map(|(user, _)| user.clone()).collect();
-    let mut profiles = rest.backend.profiles(users, &by, ProfilePurpose::Members).await;
+    let mut profiles = rest.accounts.backend.profiles(users, &by, ProfilePurpose::Members).await;
     let member = |(user, admin): (UserId, bool)| {
         let name = profiles.remove(&user).and_then(|profile| profile.name);
         GroupMember { user: user.to_string(), role: role(admin), name }
@@ -185,10 +180,8 @@ pub(super) async fn receipts(
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
     let group = input::name("group", crate::protocol::names::group(&group))?;
-    let Answer::Progress(members) = question(&rest, &group, Question::Progress { by }).await?
-    else {
-        return Err(Problem::internal());
-    };
+    let members = rest.accounts.ask(&group, GetProgress { by }).await;
+    let members = members.map_err(|refusal| of_group(refusal, &group))?;
     let receipt = |member: actors::message::group::Progress| MemberReceipt {
         user: member.user.to_string(),
         delivered: member.delivered.0,
@@ -364,7 +357,8 @@ pub(super) async fn leave(
 
 async fn ask(rest: &Rest, group: &GroupId, by: UserId, call: Call) -> Result<Response, Problem> {
     reserve(rest, group, &by, &call).await?;
-    question(rest, group, Question::Group { by, call: Box::new(call) }).await?;
+    let changed = rest.accounts.ask(group, ChangeGroup { by, call: Box::new(call) }).await;
+    changed.map_err(|refusal| of_group(refusal, group))?;
     Ok(Json(EmptyResponse {}).into_response())
 }
 
@@ -375,13 +369,8 @@ pub(super) async fn reserve(
     by: &UserId,
     call: &Call,
 ) -> Result<(), Problem> {
-    rest.backend.ask(by, GroupClaim::question(group, call), rest.timeout).await?;
+    rest.accounts.ask(by, ReserveForGroup { claim: GroupClaim::new(group, call).into() }).await?;
     Ok(())
-}
-
-async fn question(rest: &Rest, group: &GroupId, question: Question) -> Result<Answer, Problem> {
-    let asked = rest.backend.ask(&UserId::of_group(group), question, rest.timeout).await;
-    asked.map_err(|refusal| of_group(refusal, group))
 }
 
 /// Converts a refusal into a problem. `NotFound` names the group.
@@ -402,7 +391,7 @@ async fn add_members(
     field: &'static str,
 ) -> Result<Response, Problem> {
     let group = addition.group.clone();
-    match rest.backend.admit(addition, rest.timeout).await {
+    match rest.accounts.backend.admit(addition, rest.accounts.timeout).await {
         Ok(Addition { by, call, .. }) => ask(rest, &group, by, call).await,
         Err(NotAdded { user: None, refusal }) => Err(of_group(refusal, &group)),
         Err(NotAdded { user: Some(user), refusal: Refusal::NotFound }) => {

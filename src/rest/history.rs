@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actors::ids::{Conversation, Number, Timestamp, UserId};
-use actors::message::history::{ConversationSummary, HistoryFilter, LIMIT_MAX};
+use actors::message::history::{
+    ConversationPage, ConversationSummary, HistoryFilter, HistoryPage, LIMIT_MAX,
+};
 use actors::message::people::ProfileSummary;
-use actors::message::{Entry, EntryKind, Refusal};
-use actors::packet::{Answer, Question};
+use actors::message::{Entry, EntryKind};
+use actors::packet::{ListConversations, ReadGroupLog, ReadHistory};
 use actors::router::ProfilePurpose;
 use axum::Json;
 use axum::extract::{Path, Query, State};
@@ -17,9 +19,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
+use super::Rest;
 use super::authentication::Caller;
-use super::problem::{Code, Problem};
-use super::{Rest, input};
+use crate::api::{Code, Problem, input};
 use crate::protocol::schemas::{self, Conv, Device, Group, Mid, User};
 use crate::protocol::{names, strict_json};
 
@@ -227,16 +229,16 @@ pub(super) async fn conversations(
 ) -> Result<Response, Problem> {
     let before = number("cursor", asked.cursor.as_deref(), END)?.map(Number);
     let limit = limit(asked.limit.as_deref())?;
-    let question = Question::Conversations { before, limit };
-    let (conversations, epoch, head, more) = match ask(&rest, &user, question).await? {
-        Some(Answer::Conversations { conversations, epoch, head, more }) => {
+    let question = ListConversations { before, limit };
+    let (conversations, epoch, head, more) = match rest.accounts.find(&user, question).await? {
+        Some(ConversationPage { conversations, epoch, head, more }) => {
             (conversations, Some(epoch.to_string()), head, more)
         }
         _ => (Vec::new(), None, Number(0), None),
     };
     let others =
         conversations.iter().filter_map(|conversation| other(conversation).cloned()).collect();
-    let profiles = rest.backend.profiles(others, &user, ProfilePurpose::Chats).await;
+    let profiles = rest.accounts.backend.profiles(others, &user, ProfilePurpose::Chats).await;
     let conversations =
         conversations.iter().map(|conversation| chat(conversation, &user, &profiles)).collect();
     let cursor = more.map(|Number(n)| n.to_string());
@@ -264,8 +266,13 @@ pub(super) async fn page(
     let conv = names::conversation(&conv);
     let conv = conv.map_err(|_| Problem::field("conv", "must be u:<user> or g:<group>"))?;
     let wanted = HistoryFilter { conv: Some(conv), ..wanted(&part)? };
-    let (direction, question) = (Direction::of(&wanted), Question::History(Box::new(wanted)));
-    Ok(encode_page(ask(&rest, &user, question).await?, &user, direction, LogNumbers::Yes))
+    let (direction, question) = (Direction::of(&wanted), ReadHistory { wanted: Box::new(wanted) });
+    Ok(encode_page(
+        rest.accounts.find(&user, question).await?.unwrap_or_default(),
+        &user,
+        direction,
+        LogNumbers::Yes,
+    ))
 }
 
 /// Reads the messages of all conversations of the caller, in pages.
@@ -289,8 +296,13 @@ pub(super) async fn search(
 ) -> Result<Response, Problem> {
     let from = from.map(|from| input::name("from", UserId::parse(&from)));
     let wanted = HistoryFilter { from: from.transpose()?, ..wanted(&part)? };
-    let (direction, question) = (Direction::of(&wanted), Question::History(Box::new(wanted)));
-    Ok(encode_page(ask(&rest, &user, question).await?, &user, direction, LogNumbers::Yes))
+    let (direction, question) = (Direction::of(&wanted), ReadHistory { wanted: Box::new(wanted) });
+    Ok(encode_page(
+        rest.accounts.find(&user, question).await?.unwrap_or_default(),
+        &user,
+        direction,
+        LogNumbers::Yes,
+    ))
 }
 
 /// Reads the messages of a group in the group's own order, in pages. Only for members.
@@ -316,26 +328,12 @@ pub(super) async fn group_log(
     let group = input::name("group", names::group(&group))?;
     let wanted = Box::new(wanted(&part)?);
     let direction = Direction::of(&wanted);
-    let owner = UserId::of_group(&group);
-    let question = Question::GroupLog { by: by.clone(), wanted };
-    let answer = ask(&rest, &owner, question).await?;
-    if answer.is_none() {
-        return Err(Problem::new(Code::NotFound, format!("no such group: {group}")).of("group"));
-    }
-    Ok(encode_page(answer, &by, direction, LogNumbers::No))
-}
 
-/// Sends a question to the user's shard leader. Returns `None` if the user has no mailbox.
-pub(super) async fn ask(
-    rest: &Rest,
-    user: &UserId,
-    question: Question,
-) -> Result<Option<Answer>, Problem> {
-    match rest.backend.ask(user, question, rest.timeout).await {
-        Ok(answer) => Ok(Some(answer)),
-        Err(Refusal::NotFound) => Ok(None),
-        Err(refusal) => Err(refusal.into()),
-    }
+    let question = ReadGroupLog { by: by.clone(), wanted };
+    let Some(answer) = rest.accounts.find(&group, question).await? else {
+        return Err(Problem::new(Code::NotFound, format!("no such group: {group}")).of("group"));
+    };
+    Ok(encode_page(answer, &by, direction, LogNumbers::No))
 }
 
 /// Whether messages in an answer have their number `n` of the user's log.
@@ -360,23 +358,13 @@ impl Direction {
 
 /// Encodes a page of messages.
 fn encode_page(
-    answer: Option<Answer>,
+    page: HistoryPage,
     user: &UserId,
     direction: Direction,
     numbered: LogNumbers,
 ) -> Response {
-    let (entries, head, next) = match answer {
-        Some(Answer::History { entries, head, more }) => {
-            let edge = match direction {
-                Direction::Newer => entries.last(),
-                Direction::Older => entries.first(),
-            };
-            let next = edge.filter(|_| more).map(|entry| entry.n.0);
-            (entries, head, next)
-        }
-        Some(Answer::Searched { entries, head, upto }) => (entries, head, Some(upto.0)),
-        _ => (Vec::new(), Number(0), None),
-    };
+    let next = page.next(matches!(direction, Direction::Newer)).map(|n| n.0);
+    let HistoryPage { entries, head, .. } = page;
     let messages = entries.iter().filter_map(|entry| message(entry, user, numbered)).collect();
     Json(MessagesResponse { messages, more: next.is_some(), next, n: head.0 }).into_response()
 }

@@ -1,37 +1,34 @@
 //! Invitations: links that create accounts on a closed cluster and lead into groups.
 //!
 //! The inviter's mailbox stores the hash of each secret and counts its uses
-//! (`actors/src/mailbox/sign_in/invitations.rs`). The operators share a mailbox without an account.
-//! `uses` has the steps of a use, and `accounts::registration` creates the account between them.
+//! (`actors/src/features/sign_in/`). The operators share a mailbox without an account.
+//! `src/accounts/invitation_use.rs` has the steps of a use.
 
 mod forms;
-pub(super) mod uses;
 
 use std::sync::Arc;
 
 use actors::ids::{GroupId, UserId};
 use actors::message::Refusal;
-use actors::message::group::Info;
-use actors::message::invitation::{Call, Invitation, InvitationId, Stage};
-use actors::message::sign_in::{self as model, Query, Refused};
-use actors::packet::{Answer, Question};
+use actors::message::invitation::{Call, InvitationId};
+use actors::message::sign_in::{self as model, Refused};
+use actors::packet::{ChangeSignIn, GetGroup, GetProfile, ListInvitations};
+use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::{Request, StatusCode};
-use axum::routing::{delete, get};
-use axum::{Json, Router};
-use forms::{CreateInvitationRequest, InvitationPreview, Inviter, NewInvitation};
 use ulid::Ulid;
 use unicode_normalization::UnicodeNormalization;
-use uses::FoundInvitation;
 
 use super::authentication::{Authenticated, Caller};
-use super::links::{self, NewLink, SecretRequest};
-use super::problem::{Code, Problem};
-use super::{Rest, groups, input, sign_in};
+use super::links::{self, LinkKey, NewLink, SecretRequest};
+use super::{Rest, groups};
+use crate::accounts::FoundInvitation;
+use crate::api::{Code, Problem, input};
 use crate::audit;
 use crate::config::Inviters;
 use crate::protocol::{group_links, names};
+use forms::{CreateInvitationRequest, InvitationPreview, Inviter, NewInvitation};
 
 pub use forms::{InvitationList, InvitationState, InvitationSummary, InvitedGroup};
 
@@ -119,8 +116,8 @@ pub(super) async fn preview(
     request: Request<Body>,
 ) -> Result<Json<InvitationPreview>, Problem> {
     let (bytes, _permit) = rest.body(request).await?;
-    let found = FoundInvitation::find(&rest, "secret", &links::secret_in(&bytes)?).await?;
-    found.check()?;
+    let found = find(&rest, "secret", &links::secret_in(&bytes)?).await?;
+    found.check().map_err(links::refused("secret"))?;
     describe(&rest, &found, &found.invitation.groups).await
 }
 
@@ -147,34 +144,74 @@ pub(super) async fn accept(
     request: Request<Body>,
 ) -> Result<Json<InvitationPreview>, Problem> {
     let (bytes, _permit) = rest.body(request).await?;
-    let found = FoundInvitation::find(&rest, "secret", &links::secret_in(&bytes)?).await?;
-    let invitation = &found.invitation;
-    let mut joined = groups_with(&rest, &user, invitation).await?;
-    let needs_use = match invitation.stage_of(&user) {
-        Some(stage) => stage != Stage::Complete,
-        None => found.check().map(|()| joined.len() < invitation.groups.len())?,
-    };
-    if needs_use {
-        found.take(&user, Stage::Accepted).await?;
-        found.complete(&user).await?;
-        joined = groups_with(&rest, &user, invitation).await?;
-    }
+    let found = find(&rest, "secret", &links::secret_in(&bytes)?).await?;
+    let joined = found.accept(&user).await.map_err(links::refused("secret"))?;
     describe(&rest, &found, &joined).await
 }
 
-/// Returns the routes of the admin API.
-pub(super) fn operator_routes() -> Router<Arc<Rest>> {
-    type Shared = State<Arc<Rest>>;
-    let list = async |State(rest): Shared| list_for(&rest, &UserId::of_operators()).await;
-    let create = async |State(rest): Shared, request: Request<Body>| {
-        create_for(&rest, &UserId::of_operators(), request).await
-    };
-    let revoke = async |State(rest): Shared, Path(id): Path<String>| {
-        revoke_for(&rest, &UserId::of_operators(), &id).await
-    };
-    Router::new()
-        .route("/admin/invitations", get(list).post(create))
-        .route("/admin/invitations/{id}", delete(revoke))
+/// Lists the invitations of the operators.
+#[utoipa::path(
+    get,
+    path = "/admin/invitations",
+    operation_id = "list_invitations",
+    tag = "accounts",
+    responses((status = 200, description = "The invitations.", body = InvitationList)),
+)]
+pub(super) async fn list_for_operator(
+    State(rest): State<Arc<Rest>>,
+) -> Result<Json<InvitationList>, Problem> {
+    list_for(&rest, &UserId::of_operators()).await
+}
+
+/// Creates an invitation.
+///
+/// Takes `uses`, `days` and `note` like `POST /v1/invitations`. `groups` has titles, and the first
+/// user creates each group.
+#[utoipa::path(
+    post,
+    path = "/admin/invitations",
+    operation_id = "create_invitation",
+    tag = "accounts",
+    request_body(content = Object, example = json!({"groups": ["Chess club"], "uses": 20})),
+    responses((status = 201, description = "The invitation is valid.", body = NewInvitation)),
+    extensions(("x-codes" = json!(["too_large"]))),
+)]
+pub(super) async fn create_for_operator(
+    State(rest): State<Arc<Rest>>,
+    request: Request<Body>,
+) -> Result<(StatusCode, Json<NewInvitation>), Problem> {
+    create_for(&rest, &UserId::of_operators(), request).await
+}
+
+/// Revokes an invitation of the operators.
+#[utoipa::path(
+    delete,
+    path = "/admin/invitations/{id}",
+    operation_id = "revoke_invitation",
+    tag = "accounts",
+    params(("id" = String, Path, description = "Id of the invitation.")),
+    responses((status = 204, description = "The invitation is revoked.")),
+    extensions(("x-codes" = json!(["not_found"]))),
+)]
+pub(super) async fn revoke_for_operator(
+    State(rest): State<Arc<Rest>>,
+    Path(id): Path<String>,
+) -> Result<StatusCode, Problem> {
+    revoke_for(&rest, &UserId::of_operators(), &id).await
+}
+
+/// Finds the invitation of the secret in `field`. It may be used up or expired.
+pub(super) async fn find<'a>(
+    rest: &'a Rest,
+    field: &'static str,
+    secret: &str,
+) -> Result<FoundInvitation<'a>, Problem> {
+    let refused = links::refused(field);
+    let LinkKey { owner, hash } = LinkKey::parse(secret).map_err(refused)?;
+    if owner.is_user() && rest.inviters != Inviters::Users {
+        return Err(refused(Refused::UnknownLink.into()));
+    }
+    FoundInvitation::find(&rest.accounts, owner, hash).await.map_err(refused)
 }
 
 async fn create_for(
@@ -184,7 +221,7 @@ async fn create_for(
 ) -> Result<(StatusCode, Json<NewInvitation>), Problem> {
     let (bytes, _permit) = rest.body(request).await?;
     let form: CreateInvitationRequest<'_> = input::object(&bytes)?;
-    let ((link, hash), now) = (NewLink::create(rest, "invite", owner), rest.backend.now());
+    let ((link, hash), now) = (NewLink::create(rest, "invite", owner), rest.accounts.backend.now());
     let mut invitation = form.invitation(owner, hash, now)?;
     for group in form.groups()? {
         let group = match owner.is_user() {
@@ -215,12 +252,8 @@ pub(super) async fn summaries(
     rest: &Rest,
     owner: &UserId,
 ) -> Result<Vec<InvitationSummary>, Refusal> {
-    let stored = match sign_in::query(rest, owner, Query::Invitations).await {
-        Ok(Answer::Invitations(stored)) => stored,
-        Ok(_) | Err(Refusal::NotFound) => Vec::new(),
-        Err(refusal) => return Err(refusal),
-    };
-    Ok(stored.iter().map(|one| InvitationSummary::of(one, rest.backend.now())).collect())
+    let stored = rest.accounts.find(owner, ListInvitations).await?.unwrap_or_default();
+    Ok(stored.iter().map(|one| InvitationSummary::of(one, rest.accounts.backend.now())).collect())
 }
 
 async fn revoke_for(rest: &Rest, owner: &UserId, id: &str) -> Result<StatusCode, Problem> {
@@ -236,7 +269,7 @@ async fn revoke_for(rest: &Rest, owner: &UserId, id: &str) -> Result<StatusCode,
 }
 
 async fn change(rest: &Rest, owner: &UserId, call: Call) -> Result<(), Refusal> {
-    sign_in::change(rest, owner, model::Call::Invitation(call)).await
+    rest.accounts.ask(owner, ChangeSignIn { call: Box::new(model::Call::Invitation(call)) }).await
 }
 
 async fn describe(
@@ -245,10 +278,8 @@ async fn describe(
     groups: &[(GroupId, Box<str>)],
 ) -> Result<Json<InvitationPreview>, Problem> {
     let (owner, mut by) = (&found.owner, None);
-    let question = Question::Profile { by: owner.clone() };
-    if owner.is_user()
-        && let Answer::Profile(profile) = rest.backend.ask(owner, question, rest.timeout).await?
-    {
+    if owner.is_user() {
+        let profile = rest.accounts.ask(owner, GetProfile { by: owner.clone() }).await?;
         by = Some(Inviter { user: owner.to_string(), name: profile.name.map(String::from) });
     }
     Ok(Json(InvitationPreview {
@@ -268,7 +299,8 @@ async fn group_of_admin(
 ) -> Result<(GroupId, Box<str>), Problem> {
     let group = input::name("groups", names::group(group))?;
     let refused = |refusal: Refusal| Problem::from(refusal).of("groups");
-    let info = group_info(rest, user, &group).await.map_err(refused)?;
+    let (_, info, _) =
+        rest.accounts.ask(&group, GetGroup { by: user.clone() }).await.map_err(refused)?;
     if !info.members.contains(&(user.clone(), true)) {
         return Err(refused(Refusal::NotAnAdmin));
     }
@@ -281,27 +313,4 @@ fn group_of_operators(title: &str) -> Result<(GroupId, Box<str>), Problem> {
     let hash = group_links::hash(&title.to_lowercase().nfc().collect::<String>());
     let id = Ulid::from_bytes(std::array::from_fn(|at| hash.0[at])).to_string();
     Ok((GroupId::parse(&id[..GROUP_ID_CHARACTERS])?, title))
-}
-
-/// Returns the groups of an invitation that have a user as a member.
-async fn groups_with(
-    rest: &Rest,
-    user: &UserId,
-    invitation: &Invitation,
-) -> Result<Vec<(GroupId, Box<str>)>, Refusal> {
-    let mut joined = Vec::new();
-    for (group, _) in &invitation.groups {
-        match group_info(rest, user, group).await {
-            Ok(info) => joined.push((group.clone(), info.title)),
-            Err(Refusal::NotFound | Refusal::NotAMember) => {}
-            Err(refusal) => return Err(refusal),
-        }
-    }
-    Ok(joined)
-}
-
-async fn group_info(rest: &Rest, by: &UserId, group: &GroupId) -> Result<Info, Refusal> {
-    let question = Question::GroupInfo { by: by.clone() };
-    let answer = rest.backend.ask(&UserId::of_group(group), question, rest.timeout).await?;
-    answer.into_group().map(|(_, info, _)| *info).ok_or(Refusal::Unavailable)
 }

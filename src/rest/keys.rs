@@ -9,9 +9,12 @@ use std::sync::Arc;
 
 use actors::ids::{DeviceId, UserId};
 use actors::message::Refusal;
-use actors::message::keys::{Call, PACKAGE_BYTES_MAX, Package, SINGLE_MAX};
+use actors::message::keys::{PACKAGE_BYTES_MAX, Package, SINGLE_MAX};
 use actors::message::recovery::{is_spare, ordinary_device};
-use actors::packet::{Answer, Question};
+use actors::packet::{
+    AppendToChain, CountPackages, GetChain, ListBlocked, ReplacePackages, ReplaceWithLong,
+    TakePackages, TakeShare,
+};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, Query, State};
@@ -24,9 +27,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
+use super::Rest;
 use super::authentication::Caller;
-use super::problem::{Code, Problem};
-use super::{Rest, input};
+use crate::api::{Code, Problem, input};
 use crate::protocol::schemas::{Device, User};
 use recovery::spares;
 
@@ -187,7 +190,8 @@ pub(super) async fn append(
     if record.is_some() {
         return Err(Problem::field("spare", "needs an entry that adds a spare key"));
     }
-    change(&rest, user, Call::Append(text.as_str().into())).await
+    rest.accounts.ask(user, AppendToChain { entry: text.as_str().into() }).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 /// Replaces the key packages of one of the caller's devices.
@@ -223,11 +227,15 @@ pub(super) async fn replace(
     let ReplaceKeysRequest { single, last, long } = input::object(&bytes)?;
     let single = packages_in(single)?;
     let last = package("last", &input::text("last", last)?)?;
-    let call = match input::optional_text("long", long)? {
-        Some(long) => Call::ReplaceWithLong { device, single, last, long: package("long", &long)? },
-        None => Call::Replace { device, single, last },
-    };
-    change(&rest, &caller.user, call).await
+    let (accounts, user) = (&rest.accounts, &caller.user);
+    match input::optional_text("long", long)? {
+        Some(long) => {
+            let long = package("long", &long)?;
+            accounts.ask(user, ReplaceWithLong { device, single, last, long }).await?
+        }
+        None => accounts.ask(user, ReplacePackages { device, single, last }).await?,
+    }
+    Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 /// Returns how many key packages one of the caller's devices has left.
@@ -249,16 +257,10 @@ pub(super) async fn left(
     let time = time.map_or(Ok(false), |time| time.parse());
     let wants_time = time.map_err(|_| Problem::field("time", "must be `true` or `false`"))?;
     let device = input::name("device", DeviceId::parse(&device))?;
-    let question = Question::KeysLeft(device);
-    let answer = rest.backend.ask(&UserId::of_keys(&user), question, rest.timeout).await;
-    let (left, long) = match answer {
-        Ok(Answer::KeysLeftWithLong(left, long)) => (left, Some(long)),
-        Ok(Answer::KeysLeft(left)) => (left, None),
-        Ok(_) | Err(Refusal::NotFound) => (None, None),
-        Err(refusal) => return Err(refusal.into()),
-    };
+    let (left, long) =
+        rest.accounts.find(&user, CountPackages { device }).await?.unwrap_or_default();
     let (single, last) = (left.unwrap_or(0), left.is_some());
-    let server_time_ms = wants_time.then(|| rest.backend.now().0);
+    let server_time_ms = wants_time.then(|| rest.accounts.backend.now().0);
     Ok(Json(KeysLeftResponse { single, last, long, server_time_ms }).into_response())
 }
 
@@ -290,19 +292,16 @@ pub(super) async fn take(
     rest.rate_limits.keys(&caller.user)?;
     let except = caller.grant.device.filter(|_| user == caller.user);
     let packages = match take_share(&rest, &user, caller.user, except).await {
-        Ok(Answer::KeysWithLong(packages)) => packages,
-        Ok(Answer::Keys(packages)) => {
-            packages.into_iter().map(|(device, package)| (device, package, None)).collect()
-        }
-        Ok(_) | Err(Refusal::NotFound | Refusal::Gone) => Vec::new(),
-        Err(refusal) => return Err(refusal.into()),
+        Err(Refusal::NotFound | Refusal::Gone) => Vec::new(),
+        packages => packages?,
     };
     let key = |(device, package, long): (DeviceId, Package, Option<Package>)| DeviceKey {
         device: device.to_string(),
         package: STANDARD.encode(package),
         long: long.map(|long| STANDARD.encode(long)),
     };
-    let (keys, server_time_ms) = (packages.into_iter().map(key).collect(), rest.backend.now().0);
+    let (keys, server_time_ms) =
+        (packages.into_iter().map(key).collect(), rest.accounts.backend.now().0);
     Ok(Json(TakeKeysResponse { keys, server_time_ms }).into_response())
 }
 
@@ -312,32 +311,21 @@ async fn take_share(
     user: &UserId,
     caller: UserId,
     except: Option<DeviceId>,
-) -> Result<Answer, Refusal> {
+) -> Result<Vec<(DeviceId, Package, Option<Package>)>, Refusal> {
     // A blocked caller gets no refusal, because common groups still need keys.
-    let by = match rest.backend.ask(user, Question::Blocked, rest.timeout).await {
-        Ok(Answer::Blocked(users)) if users.contains(&caller) => None,
-        Ok(_) | Err(Refusal::NotFound) => Some(caller),
-        Err(refusal) => return Err(refusal),
-    };
-    let (owner, request) = (UserId::of_keys(user), rand::rng().random());
-    let ask = |call| rest.backend.ask(&owner, Question::Keys(call), rest.timeout);
-    match ask(Call::TakeShare { request, except: except.clone(), by }).await {
-        Err(Refusal::Upgrading) => ask(Call::Take { request, except }).await,
-        answer => answer,
+    let blocked = rest.accounts.find(user, ListBlocked).await?.unwrap_or_default();
+    let (by, request) = (Some(caller).filter(|it| !blocked.contains(it)), rand::rng().random());
+    match rest.accounts.ask(user, TakeShare { request, except: except.clone(), by }).await {
+        Err(Refusal::Upgrading) => rest.accounts.ask(user, TakePackages { request, except }).await,
+        packages => packages,
     }
 }
 
 async fn entries_of(rest: &Rest, user: &UserId) -> Result<Vec<Box<str>>, Refusal> {
-    match rest.backend.ask(&UserId::of_keys(user), Question::DeviceChain, rest.timeout).await {
-        Ok(Answer::DeviceChain(entries)) => Ok(entries),
-        Ok(_) | Err(Refusal::NotFound | Refusal::Gone) => Ok(Vec::new()),
-        Err(refusal) => Err(refusal),
+    match rest.accounts.ask(user, GetChain).await {
+        Err(Refusal::NotFound | Refusal::Gone) => Ok(Vec::new()),
+        entries => entries,
     }
-}
-
-async fn change(rest: &Rest, user: &UserId, call: Call) -> Result<Response, Problem> {
-    rest.backend.ask(&UserId::of_keys(user), Question::Keys(call), rest.timeout).await?;
-    Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 fn packages_in(raw: Option<&RawValue>) -> Result<Vec<Package>, Problem> {

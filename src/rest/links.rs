@@ -19,8 +19,8 @@ use serde_json::value::RawValue;
 use ulid::Ulid;
 use utoipa::ToSchema;
 
-use super::problem::Problem;
-use super::{Rest, input};
+use super::Rest;
+use crate::api::{Problem, input};
 use crate::protocol::group_links;
 
 /// Maximum lifetime of a link, in days.

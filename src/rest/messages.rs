@@ -17,9 +17,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use super::Rest;
 use super::authentication::Authenticated;
-use super::problem::{Code, Problem};
-use super::{Rest, input};
+use crate::api::{Code, Problem, input};
 use crate::protocol::draft::{Draft, DraftFields, Fault, FieldValue, InvalidField};
 use crate::protocol::schemas::{self, Conv, Mid};
 use crate::traffic_metrics;
@@ -136,7 +136,7 @@ async fn answer(rest: &Rest, from: UserId, request: Request<Body>) -> Result<Res
     rest.rate_limits.message_bytes(&from, bytes.len())?;
     let send = compose(rest.message_body_max, from, key, &bytes)?;
     let to = send.to.clone();
-    let sent = rest.backend.send_once(send, rest.timeout).await;
+    let sent = rest.accounts.backend.send_once(send, rest.accounts.timeout).await;
     let Accepted { mid, seq, at, dup } = sent.map_err(|refusal| match (refusal, &to) {
         (Refusal::NotFound, Conversation::User(user)) => {
             Problem::new(Code::NotFound, format!("no such user: {user}")).of("to")

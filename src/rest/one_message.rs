@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use actors::ids::{Conversation, MessageId, UserId};
-use actors::message::history::HistoryFilter;
-use actors::message::{Entry, EntryKind, Refusal};
-use actors::packet::{Answer, Question};
+use actors::ids::{Conversation, MessageId};
+use actors::message::{EntryKind, Refusal};
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
@@ -13,14 +11,11 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
+use super::Rest;
 use super::authentication::Caller;
-use super::history::{Message, ask, exported};
-use super::problem::{Code, Problem};
-use super::{Rest, input};
+use super::history::{Message, exported};
+use crate::api::{Code, Problem, input};
 use crate::protocol::schemas::Mid;
-
-/// Maximum number of searches for one message. Each search reads some thousand entries of the log.
-const SEARCHES_MAX: usize = 16;
 
 /// Query parameter of the erasure.
 #[derive(Deserialize, IntoParams)]
@@ -49,7 +44,7 @@ pub(super) async fn one(
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
     let mid = input::name("mid", MessageId::parse(&mid))?;
-    let entry = find(&rest, &user, mid).await?;
+    let entry = rest.accounts.message(&user, mid).await?;
     let message = entry.as_ref().and_then(|entry| exported(entry, &user));
     message.map(|message| Json(message).into_response()).ok_or_else(|| no_such_message(mid))
 }
@@ -78,36 +73,17 @@ pub(super) async fn erase(
     if everyone.as_deref() != Some("true") {
         return Err(Problem::field("everyone", "must be `true`"));
     }
-    let conv = match find(&rest, &user, mid).await?.map(|entry| entry.what) {
+    let conv = match rest.accounts.message(&user, mid).await?.map(|entry| entry.what) {
         Some(EntryKind::Sent { conv, .. }) => conv,
         Some(EntryKind::GroupMessage { group, .. }) => Conversation::Group(group),
         Some(_) => return Err(Refusal::MayNotErase.into()),
         None => return Err(no_such_message(mid)),
     };
-    match rest.backend.erase(&user, &conv, mid, rest.timeout).await {
+    match rest.accounts.backend.erase(&user, &conv, mid, rest.accounts.timeout).await {
         Ok(()) => Ok(StatusCode::NO_CONTENT.into_response()),
         Err(Refusal::NotFound) => Err(no_such_message(mid)),
         Err(refusal) => Err(refusal.into()),
     }
-}
-
-/// Returns a message from the user's log.
-pub(super) async fn find(
-    rest: &Rest,
-    user: &UserId,
-    mid: MessageId,
-) -> Result<Option<Entry>, Problem> {
-    let mut wanted = HistoryFilter { mid: Some(mid), limit: 1, ..HistoryFilter::default() };
-    // One search reads a limited part of the log. In a long log, several are needed.
-    for _ in 0..SEARCHES_MAX {
-        let question = Question::History(Box::new(wanted.clone()));
-        match ask(rest, user, question).await? {
-            Some(Answer::Searched { upto, .. }) => wanted.after = Some(upto),
-            Some(Answer::History { entries, .. }) => return Ok(entries.into_iter().next()),
-            _ => break,
-        }
-    }
-    Ok(None)
 }
 
 fn no_such_message(mid: MessageId) -> Problem {

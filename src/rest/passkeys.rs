@@ -7,6 +7,7 @@ use std::sync::Arc;
 use actors::ids::{UserId, millis};
 use actors::message::Refusal;
 use actors::message::sign_in::{Account, Call, Challenge, PASSKEY_MARK, Passkey, Refused};
+use actors::packet::{ChangeSignIn, GetCredentials};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -15,16 +16,13 @@ use axum::http::{Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
-use forms::{
-    AddPasskeyRequest, ChallengeRequest, ChallengeResponse, PasskeyList, PasskeyLoginRequest,
-};
 
+use super::Rest;
 use super::accounts::reset::FoundReset;
 use super::accounts::{self, TokenResponse, registration};
 use super::authentication::Caller;
-use super::middleware::as_sent;
-use super::problem::{Code, Problem};
-use super::{Rest, input, peer_of, sign_in};
+use crate::api::middleware::as_sent;
+use crate::api::{Code, Problem, input, peer_of};
 use crate::audit;
 use crate::auth::is_mark;
 use crate::auth::passkeys::{
@@ -32,6 +30,9 @@ use crate::auth::passkeys::{
 };
 use crate::config::origin_of;
 use crate::http::limited_address;
+use forms::{
+    AddPasskeyRequest, ChallengeRequest, ChallengeResponse, PasskeyList, PasskeyLoginRequest,
+};
 
 pub(super) use forms::{NewPasskey, PasskeyAssertion, PasskeySummary, assertion, attestation};
 
@@ -132,7 +133,7 @@ pub(super) async fn list(
     State(rest): State<Arc<Rest>>,
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let account = sign_in::account(&rest, &user).await?;
+    let account = rest.accounts.ask(&user, GetCredentials).await?;
     let issuer = account.password.as_deref().is_some_and(is_mark);
     let password = !issuer && account.password.is_some_and(|hash| *hash != *PASSKEY_MARK);
     let passkeys = account.passkeys.iter().map(PasskeySummary::of).collect();
@@ -177,7 +178,7 @@ pub(super) async fn add(
     }
     let summary = PasskeySummary::of(&passkey);
     let call = Call::AddPasskey(passkey, challenge, caller.grant.clone());
-    sign_in::change(&rest, user, call).await?;
+    rest.accounts.ask(user, ChangeSignIn { call: Box::new(call) }).await?;
     Ok((StatusCode::CREATED, Json(summary)).into_response())
 }
 
@@ -200,7 +201,7 @@ pub(super) async fn remove(
 ) -> Result<StatusCode, Problem> {
     let (id, domain) = (forms::binary("id", &id)?.into(), rest.relying_party()?.domain().into());
     let call = Call::RemovePasskey { id, domain, takes_passwords: rest.login };
-    sign_in::change(&rest, &user, call).await?;
+    rest.accounts.ask(&user, ChangeSignIn { call: Box::new(call) }).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -211,7 +212,12 @@ pub(super) fn verify_new(
     attestation: Attestation,
 ) -> Result<(Passkey, Challenge), Problem> {
     let party = rest.relying_party()?;
-    Ok(party.verify_new(purpose, attestation, &origins(rest, party), rest.backend.now())?)
+    Ok(party.verify_new(
+        purpose,
+        attestation,
+        &origins(rest, party),
+        rest.accounts.backend.now(),
+    )?)
 }
 
 /// Verifies that a passkey of `user` has answered a challenge, and uses the challenge up. Returns
@@ -222,7 +228,7 @@ pub(super) async fn authenticate(
     assertion: Assertion,
 ) -> Result<Account, Problem> {
     let party = rest.relying_party()?;
-    let account = match sign_in::account(rest, user).await {
+    let account = match rest.accounts.ask(user, GetCredentials).await {
         // The answer must not reveal whether the account exists.
         Err(Refusal::NotFound | Refusal::Gone) => return Err(Refused::UnknownPasskey.into()),
         account => account?,
@@ -231,14 +237,17 @@ pub(super) async fn authenticate(
     let passkey =
         passkey.filter(|known| assertion.user == *user && *known.domain == *party.domain());
     let passkey = passkey.ok_or(Refused::UnknownPasskey)?;
-    let challenge = party.verify(assertion, passkey, &origins(rest, party), rest.backend.now())?;
-    sign_in::change(rest, user, Call::UsePasskey(passkey.id.clone(), challenge)).await?;
-    Ok(account)
+    let challenge =
+        party.verify(assertion, passkey, &origins(rest, party), rest.accounts.backend.now())?;
+    rest.accounts
+        .ask(user, ChangeSignIn { call: Box::new(Call::UsePasskey(passkey.id.clone(), challenge)) })
+        .await?;
+    Ok(*account)
 }
 
 fn begin(rest: &Rest, purpose: Purpose<'_>, known: &[Passkey]) -> Result<Response, Problem> {
     let party = rest.relying_party()?;
-    let ceremony = party.begin(purpose, rest.backend.now())?;
+    let ceremony = party.begin(purpose, rest.accounts.backend.now())?;
     let response = ChallengeResponse {
         state: BASE64.encode(ceremony.state),
         challenge: BASE64.encode(ceremony.challenge),
@@ -254,11 +263,11 @@ fn begin(rest: &Rest, purpose: Purpose<'_>, known: &[Passkey]) -> Result<Respons
 
 /// Returns the account of a user, unless the user belongs to an external issuer.
 async fn local_account(rest: &Rest, user: &UserId) -> Result<Account, Refusal> {
-    let account = sign_in::account(rest, user).await?;
+    let account = rest.accounts.ask(user, GetCredentials).await?;
     if account.password.as_deref().is_some_and(is_mark) {
         return Err(Refused::UserOfIssuer.into());
     }
-    Ok(account)
+    Ok(*account)
 }
 
 /// Returns the origins of the pages that may use passkeys. Other subdomains may belong to others.

@@ -5,10 +5,13 @@
 use std::sync::Arc;
 
 use actors::ids::UserId;
-use actors::message::Refusal;
 use actors::message::people::{BadText, Call, Permitted, Profile, Settings};
 use actors::message::privacy::Update;
-use actors::packet::{Answer, Question};
+use actors::message::{Refusal, privacy};
+use actors::packet::{
+    Address, Block, GetProfile, GetSettings, ListBlocked, SetLastSeen, SetPrivacy, SetProfile,
+    Unblock, Wire,
+};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -17,10 +20,13 @@ use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
 
+use super::Rest;
 use super::authentication::{Authenticated, Caller};
-use super::problem::{Code, Problem};
-use super::{Rest, input};
+use crate::api::problem::of_user;
+use crate::api::{Code, Problem, input};
 use crate::protocol::schemas::{AddedBy, SeenBy, User};
 
 /// New profile values. Missing fields keep their value.
@@ -107,6 +113,16 @@ struct BlockedUsersResponse {
     users: Vec<String>,
 }
 
+/// Returns the routes, with their OpenAPI descriptions.
+pub(super) fn calls() -> OpenApiRouter<Arc<Rest>> {
+    OpenApiRouter::new()
+        .routes(routes!(profile_of))
+        .routes(routes!(profile, describe))
+        .routes(routes!(settings, set))
+        .routes(routes!(blocked))
+        .routes(routes!(block, unblock))
+}
+
 /// Returns the profile of a user.
 ///
 /// If the user has blocked the caller, the profile has only the display name. Fails with 404
@@ -126,8 +142,8 @@ pub(super) async fn profile_of(
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
     let user = input::name("user", UserId::parse(&user))?;
-    let answer = rest.backend.ask(&user, Question::Profile { by }, rest.timeout).await;
-    shown(&user, answer.map_err(|refusal| of_user(refusal, &user))?)
+    let answer = rest.accounts.ask(&user, GetProfile { by }).await;
+    Ok(shown(&user, *answer.map_err(|refusal| of_user(refusal, &user))?))
 }
 
 /// Returns the caller's own profile.
@@ -142,9 +158,8 @@ pub(super) async fn profile(
     State(rest): State<Arc<Rest>>,
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let question = Question::Profile { by: user.clone() };
-    let answer = own(&rest, &user, question).await?;
-    shown(&user, answer.unwrap_or(Answer::Profile(Box::default())))
+    let profile = rest.accounts.find(&user, GetProfile { by: user.clone() }).await?;
+    Ok(shown(&user, *profile.unwrap_or_default()))
 }
 
 /// Changes the caller's profile.
@@ -166,12 +181,12 @@ pub(super) async fn describe(
     request: Request<Body>,
 ) -> Result<Response, Problem> {
     let (bytes, _permit) = rest.body(request).await?;
-    let question = match profile_in(&bytes)? {
+    let profile = match profile_in(&bytes)? {
         // A request without fields only reads the profile.
-        profile if profile.is_empty() => Question::Profile { by: user.clone() },
-        profile => Question::People(Call::Describe(profile)),
+        new if new.is_empty() => rest.accounts.ask(&user, GetProfile { by: user.clone() }).await,
+        profile => rest.accounts.ask(&user, SetProfile { profile }).await,
     };
-    shown(&user, rest.backend.ask(&user, question, rest.timeout).await?)
+    Ok(shown(&user, *profile?))
 }
 
 /// Returns the caller's privacy settings.
@@ -186,8 +201,7 @@ pub(super) async fn settings(
     State(rest): State<Arc<Rest>>,
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let answer = own(&rest, &user, Question::Settings).await?;
-    set_so(answer.unwrap_or(Answer::Settings(Settings::default())))
+    Ok(set_so(rest.accounts.find(&user, GetSettings).await?.unwrap_or_default()))
 }
 
 /// Changes the caller's privacy settings.
@@ -214,8 +228,12 @@ pub(super) async fn set(
         return Err(Problem::field("last_seen", missing));
     };
     rest.rate_limits.setting(&user)?;
-    let question = Question::People(call);
-    set_so(rest.backend.ask(&user, question, rest.timeout).await?)
+    let settings = match call {
+        Call::Privacy(update) => rest.accounts.ask(&user, SetPrivacy { update }).await,
+        Call::LastSeen(users) => rest.accounts.ask(&user, SetLastSeen { users }).await,
+        _ => return Err(Problem::internal()),
+    };
+    Ok(set_so(settings?))
 }
 
 /// Lists the users blocked by the caller.
@@ -230,10 +248,7 @@ pub(super) async fn blocked(
     State(rest): State<Arc<Rest>>,
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let users = match own(&rest, &user, Question::Blocked).await? {
-        Some(Answer::Blocked(users)) => users,
-        _ => Vec::new(),
-    };
+    let users = rest.accounts.find(&user, ListBlocked).await?.unwrap_or_default();
     let users = users.iter().map(UserId::to_string).collect();
     Ok(Json(BlockedUsersResponse { users }).into_response())
 }
@@ -259,11 +274,12 @@ pub(super) async fn block(
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
     let other = input::name("user", UserId::parse(&other))?;
-    let looked_up = rest.backend.unknown_of(vec![other.clone()], rest.timeout).await?;
+    let looked_up =
+        rest.accounts.backend.unknown_of(vec![other.clone()], rest.accounts.timeout).await?;
     if looked_up.is_some() {
         return Err(of_user(Refusal::NotFound, &other));
     }
-    change(&rest, &user, Call::Block(other)).await
+    change(&rest, &user, Block { user: other }).await
 }
 
 /// Unblocks a user.
@@ -285,23 +301,16 @@ pub(super) async fn unblock(
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
     let other = input::name("user", UserId::parse(&other))?;
-    change(&rest, &user, Call::Unblock(other)).await
+    change(&rest, &user, Unblock { user: other }).await
 }
 
-pub(super) async fn change(rest: &Rest, user: &UserId, call: Call) -> Result<Response, Problem> {
-    match rest.backend.ask(user, Question::People(call), rest.timeout).await {
-        Ok(_) => Ok(StatusCode::NO_CONTENT.into_response()),
+pub(super) async fn change<R>(rest: &Rest, user: &UserId, request: R) -> Result<Response, Problem>
+where
+    R: Wire<Owner: Address<Subject = UserId>, Reply = ()>,
+{
+    match rest.accounts.ask(user, request).await {
+        Ok(()) => Ok(StatusCode::NO_CONTENT.into_response()),
         Err(Refusal::Oneself) => Err(Problem::field("user", "must be another user, not yourself")),
-        Err(refusal) => Err(refusal.into()),
-    }
-}
-
-/// Sends a question about the caller to the caller's shard leader. Returns `None` if the caller has
-/// no mailbox.
-async fn own(rest: &Rest, user: &UserId, question: Question) -> Result<Option<Answer>, Problem> {
-    match rest.backend.ask(user, question, rest.timeout).await {
-        Ok(answer) => Ok(Some(answer)),
-        Err(Refusal::NotFound) => Ok(None),
         Err(refusal) => Err(refusal.into()),
     }
 }
@@ -309,34 +318,21 @@ async fn own(rest: &Rest, user: &UserId, question: Question) -> Result<Option<An
 /// Returns whether a caller hides the online status from all users, and therefore sees all users as
 /// offline.
 pub(super) async fn hides(rest: &Rest, user: &UserId) -> Result<bool, Problem> {
-    let settings = own(rest, user, Question::Settings).await?.and_then(Answer::into_settings);
+    let settings = rest.accounts.find(user, GetSettings).await?;
     Ok(settings.is_some_and(|(settings, _)| settings.last_seen == Permitted::Nobody))
 }
 
-/// Converts a refusal into a problem. `NotFound` names the user from the request.
-pub(super) fn of_user(refusal: Refusal, user: &UserId) -> Problem {
-    match refusal {
-        Refusal::NotFound => {
-            Problem::new(Code::NotFound, format!("no such user: {user}")).of("user")
-        }
-        refusal => refusal.into(),
-    }
+fn shown(user: &UserId, Profile { name, about, avatar }: Profile) -> Response {
+    Json(ProfileResponse { user: user.to_string(), name, about, avatar }).into_response()
 }
 
-fn shown(user: &UserId, answer: Answer) -> Result<Response, Problem> {
-    let Answer::Profile(profile) = answer else { return Err(Problem::internal()) };
-    let Profile { name, about, avatar } = *profile;
-    Ok(Json(ProfileResponse { user: user.to_string(), name, about, avatar }).into_response())
-}
-
-fn set_so(answer: Answer) -> Result<Response, Problem> {
-    let (settings, options) = answer.into_settings().ok_or_else(Problem::internal)?;
+fn set_so((settings, options): (Settings, privacy::Options)) -> Response {
     let response = SettingsResponse {
         last_seen: settings.last_seen.as_str(),
         group_add: options.group_add_field(),
         read_receipts: options.read_receipts_field(),
     };
-    Ok(Json(response).into_response())
+    Json(response).into_response()
 }
 
 /// Parses and checks the new profile values of a request body.

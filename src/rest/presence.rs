@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actors::ids::UserId;
-use actors::packet::{Answer, Presence, Question};
+use actors::packet::{GetPresence, Presence};
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::header::CACHE_CONTROL;
@@ -12,8 +12,9 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::authentication::Caller;
-use super::problem::Problem;
-use super::{Rest, input, people};
+use super::{Rest, people};
+use crate::api::problem::of_user;
+use crate::api::{Problem, input};
 use crate::protocol::schemas::User;
 
 /// Online status of a user, as the caller may see it.
@@ -50,11 +51,11 @@ pub(super) async fn get(
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
     let user = input::name("user", UserId::parse(&user))?;
-    let question = Question::Presence { by: by.clone() };
-    let asked = rest.backend.ask(&user, question, rest.timeout);
+    let question = GetPresence { by: by.clone() };
+    let asked = rest.accounts.ask(&user, question);
     let (asked, hides) = tokio::join!(asked, people::hides(&rest, &by));
-    let answer = asked.map_err(|refusal| people::of_user(refusal, &user))?;
-    let Answer::Presence(rows) = answer else { return Err(Problem::internal()) };
+    let rows = asked.map_err(|refusal| of_user(refusal, &user))?;
+
     let Some((_, presence)) = rows.into_iter().next() else { return Err(Problem::internal()) };
     let presence = if hides? && by != user { Presence::default() } else { presence };
     let presence = PresenceResponse {

@@ -1,11 +1,7 @@
-//! Sign-in: tells clients how this cluster lets people in, and asks mailboxes about credentials.
+//! Sign-in: tells clients how this cluster lets people in.
 
 use std::sync::Arc;
 
-use actors::ids::UserId;
-use actors::message::Refusal;
-use actors::message::sign_in::{Account, Call, Query};
-use actors::packet::{Answer, Question};
 use axum::Json;
 use axum::extract::State;
 use serde::Serialize;
@@ -76,22 +72,4 @@ pub(super) async fn options(State(rest): State<Arc<Rest>>) -> Json<SignInOptions
             Inviters::Users => "users",
         },
     })
-}
-
-/// Changes the credentials or links in a mailbox.
-pub(super) async fn change(rest: &Rest, owner: &UserId, call: Call) -> Result<(), Refusal> {
-    rest.backend.ask(owner, Question::ChangeSignIn(Box::new(call)), rest.timeout).await.map(drop)
-}
-
-/// Asks a mailbox about its credentials or links.
-pub(super) async fn query(rest: &Rest, owner: &UserId, query: Query) -> Result<Answer, Refusal> {
-    rest.backend.ask(owner, Question::SignIn(query), rest.timeout).await
-}
-
-/// Returns the credentials of an account.
-pub(super) async fn account(rest: &Rest, user: &UserId) -> Result<Account, Refusal> {
-    match query(rest, user, Query::Account).await? {
-        Answer::Account(account) => Ok(*account),
-        _ => Err(Refusal::Unavailable),
-    }
 }

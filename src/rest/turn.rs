@@ -14,7 +14,7 @@ use utoipa::ToSchema;
 
 use super::Rest;
 use super::authentication::Caller;
-use super::problem::{Code, Problem};
+use crate::api::{Code, Problem};
 use crate::config::{self, Config};
 use crate::relay::Credentials;
 

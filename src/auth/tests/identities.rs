@@ -7,11 +7,12 @@ use std::sync::Mutex;
 use actors::ids::UserId;
 use actors::message::Refusal;
 use actors::message::people::{Call, Profile};
-use actors::packet::{Answer, Question};
+use actors::packet::{Answer, GetPassword, GetProfile, Question, SetProfile};
 use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
 
 use super::{IssuerFixture, Signer, claims, jwks, with};
+use crate::accounts::tests::{done, reply};
 use crate::auth::{Mailboxes, TokenRefused, Tokens, is_mark};
 
 /// A mailbox: password or mark, profile, and whether it was erased.
@@ -48,10 +49,10 @@ impl Shards {
             let Question::Register(password) = question else { return Err(Refusal::NotFound) };
             let new = StoredMailbox { password: Some(password), ..StoredMailbox::default() };
             users.insert(user.to_string(), new);
-            return Ok(Answer::Done);
+            return done();
         };
         match question {
-            Question::Credentials => return Ok(Answer::Credentials(stored.password.clone())),
+            Question::Credentials => return reply::<GetPassword>(stored.password.clone()),
             Question::Register(_) => return Err(Refusal::Taken),
             _ if stored.is_erased => return Err(Refusal::Gone),
             Question::Password { old, new, .. } => {
@@ -62,12 +63,15 @@ impl Shards {
                 stored.password = Some(new);
             }
             Question::Profile { .. } => {
-                return Ok(Answer::Profile(Box::new(stored.profile.clone())));
+                return reply::<GetProfile>(Box::new(stored.profile.clone()));
             }
-            Question::People(Call::Describe(new)) => stored.profile.update(new),
+            Question::People(Call::Describe(new)) => {
+                stored.profile.update(new);
+                return reply::<SetProfile>(Box::new(stored.profile.clone()));
+            }
             question => panic!("{question:?}"),
         }
-        Ok(Answer::Done)
+        done()
     }
 }
 

@@ -11,6 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
 use super::{NOW, SECRET, Signer, claims, jwks};
+use crate::accounts::tests::done;
 use crate::auth::{Mailboxes, NotAdmitted, TokenRefused, Tokens};
 use crate::config::Config;
 
@@ -67,7 +68,7 @@ impl Mailboxes for FreeMailboxes {
         question: Question,
     ) -> std::pin::Pin<Box<dyn Future<Output = Result<Answer, Refusal>> + Send + 'a>> {
         let is_new = matches!(question, Question::Register(_));
-        Box::pin(async move { if is_new { Ok(Answer::Done) } else { Err(Refusal::NotFound) } })
+        Box::pin(async move { if is_new { done() } else { Err(Refusal::NotFound) } })
     }
 }
 

@@ -6,13 +6,14 @@ use std::time::Duration;
 use actors::ids::{BootId, DeviceId, Epoch, NodeId, Number, SessionId, Timestamp, UserId};
 use actors::message::access::{Access, Grant, LoginId, Revocation};
 use actors::message::{Position, Refusal, Resumed};
-use actors::packet::{Answer, LeaderRequest, ShardEvent, ShardRequest};
+use actors::packet::{GetAccess, LeaderRequest, ShardEvent, ShardRequest};
 use actors::router::Inbound;
 use actors::session::Session;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::model::node;
+use crate::accounts::tests::reply;
 use crate::auth::TokenSource;
 use crate::gateway::action::Action;
 use crate::gateway::close_reason::{CloseReason, NotAdmitted};
@@ -107,7 +108,7 @@ impl Bench {
             _ => None,
         });
         if let Some(request) = asked {
-            let answer = Ok(Answer::Access(Box::new(self.access.clone())));
+            let answer = reply::<GetAccess>(Box::new(self.access.clone()));
             let answer = Inbound::Tell(ShardEvent::Answer { request, answer });
             self.connection.inbound(answer, at(ms), &mut actions);
         }

@@ -16,7 +16,8 @@ use actors::message::{
     Accepted, Content, DeviceInfo, Entry, EntryKind, Extra, Position, Refusal, Resumed,
 };
 use actors::packet::{
-    Answer, LeaderRequest, Presence, PresenceRequest, Question, ShardEvent, ShardRequest, Signal,
+    CheckCids, GetAccess, LeaderRequest, ListDevices, Presence, PresenceRequest, Question,
+    ShardEvent, ShardRequest, Signal,
 };
 use actors::router::{Addition, Inbound, NoLeader, NotAdded};
 use futures_util::future::BoxFuture;
@@ -30,6 +31,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::Frame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::{Bytes, Message};
 
+use crate::accounts::tests::{done, reply};
 use crate::auth::TokenSource;
 use crate::gateway::{
     Backend, ConnectionRegistry, Format, GatewayEnv, Limits, TokenRefused, Tokens, VerifiedToken,
@@ -190,19 +192,19 @@ pub(super) fn answers(packet: LeaderRequest, refusal: Option<Refusal>) -> Vec<Sh
                 label: None,
                 connected: true,
             };
-            vec![ShardEvent::Answer { request, answer: Ok(Answer::Devices(vec![info])) }]
+            vec![ShardEvent::Answer { request, answer: reply::<ListDevices>(vec![info]) }]
         }
         ShardRequest::Question { request, question: Question::Reserve { claims, .. } } => {
             let (taken, all) = (vec![false; claims.len()], Some(Vec::new()));
-            vec![ShardEvent::Answer { request, answer: Ok(Answer::Cids { taken, all }) }]
+            vec![ShardEvent::Answer { request, answer: reply::<CheckCids>((taken, all)) }]
         }
         ShardRequest::Question { request, question: Question::RemoveDevice { device, .. } }
             if device.as_str() == "old" =>
         {
-            vec![ShardEvent::Answer { request, answer: Ok(Answer::Done) }]
+            vec![ShardEvent::Answer { request, answer: done() }]
         }
         ShardRequest::Question { request, question: Question::Access } => {
-            vec![ShardEvent::Answer { request, answer: Ok(Answer::Access(Box::default())) }]
+            vec![ShardEvent::Answer { request, answer: reply::<GetAccess>(Box::default()) }]
         }
         ShardRequest::Question { request, .. } => {
             vec![ShardEvent::Answer { request, answer: Err(Refusal::NotFound) }]

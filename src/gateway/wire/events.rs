@@ -6,17 +6,17 @@ use std::time::Duration;
 use actors::ids::{Conversation, DeviceId, MessageId, Number, Seq, Timestamp, UserId, millis};
 use actors::message::people::AccountPart;
 use actors::message::{Accepted, Content, DeviceInfo, Entry, EntryKind, Position, Resumed};
-use actors::packet::{Answer, Presence, Signal};
+use actors::packet::{
+    Answer, GetPresence, GetProfile, GetProgress, GetSettings, ListBlocked, ListDevices,
+    ListGroups, Presence, SendSignal, Signal, Wire,
+};
 
 use super::content::{write_content, written};
-use super::devices;
 use super::group::{self, GroupBody};
 use super::nodes::{self, Greeting};
 use super::people::{self, PeopleBody};
-use super::presence;
-use super::signal;
 use super::writer::Writer;
-use super::{Error, Format};
+use super::{Error, Format, devices, presence, signal};
 
 /// Frame for a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -117,49 +117,20 @@ pub(crate) enum Body {
 
 impl From<Answer> for Body {
     fn from(answer: Answer) -> Self {
-        match answer {
-            Answer::Devices(devices) => Self::Devices(devices),
-            Answer::Groups(groups) => Self::Group(GroupBody::List(groups)),
-            Answer::Progress(members) => Self::Group(GroupBody::Receipts(members)),
-            Answer::Presence(rows) => Self::Presence(rows),
-            Answer::Blocked(users) => Self::People(PeopleBody::Blocked(users)),
-            Answer::Settings(set) => Self::People(PeopleBody::Settings(set, Default::default())),
-            Answer::Privacy(set, options) => Self::People(PeopleBody::Settings(set, options)),
-            Answer::Told(devices) => Self::Told(devices),
-            Answer::Profile(profile) => Self::People(PeopleBody::Profile(profile)),
-            // `Connection::told` adds the members' names to a group. No connection sends the other
-            // questions.
-            Answer::Done
-            | Answer::Group(..)
-            | Answer::GroupAccess(..)
-            | Answer::EncryptedGroup(..)
-            | Answer::Credentials(_)
-            | Answer::DeviceChain(_)
-            | Answer::KeysLeft(_)
-            | Answer::KeysLeftWithLong(..)
-            | Answer::Keys(_)
-            | Answer::KeysWithLong(_)
-            | Answer::Sessions(_)
-            | Answer::Access(_)
-            | Answer::Cids { .. }
-            | Answer::Reserved(_)
-            | Answer::Conversations { .. }
-            | Answer::History { .. }
-            | Answer::Matches(_)
-            | Answer::DirectoryEntry(_)
-            | Answer::Searched { .. }
-            | Answer::Users(..)
-            | Answer::Account(_)
-            | Answer::Invitations(_)
-            | Answer::Uploaders(_)
-            | Answer::Recovery(_)
-            | Answer::Moderation(_)
-            | Answer::Title(_)
-            | Answer::Strangers(_)
-            | Answer::Contacts(_)
-            | Answer::Register(_)
-            | Answer::Backup(_) => Self::Done,
-        }
+        // `Connection::told` adds the members' names to a group. All other replies have no content.
+        ListDevices::reply(answer)
+            .map(Self::Devices)
+            .or_else(|it| ListGroups::reply(it).map(GroupBody::List).map(Self::Group))
+            .or_else(|it| GetProgress::reply(it).map(GroupBody::Receipts).map(Self::Group))
+            .or_else(|it| GetPresence::reply(it).map(Self::Presence))
+            .or_else(|it| ListBlocked::reply(it).map(PeopleBody::Blocked).map(Self::People))
+            .or_else(|it| GetProfile::reply(it).map(PeopleBody::Profile).map(Self::People))
+            .or_else(|it| {
+                GetSettings::reply(it)
+                    .map(|(set, more)| Self::People(PeopleBody::Settings(set, more)))
+            })
+            .or_else(|it| SendSignal::reply(it).map(Self::Told))
+            .unwrap_or(Self::Done)
     }
 }
 

@@ -1,5 +1,6 @@
 //! Discovery: address and limits of the media service. The chat port has it, too.
 
+use std::ops::Deref;
 use std::sync::Arc;
 
 use actors::ids::millis;
@@ -11,9 +12,9 @@ use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
+use crate::api::{Api, Code, Problem, SharedApi};
 use crate::config::{Config, MediaAddress};
 use crate::media::retention;
-use crate::rest::{self, Code, Problem, Rest};
 
 /// Address and limits of the media service.
 #[derive(Debug, Clone, Serialize, ToSchema)]
@@ -45,12 +46,19 @@ impl Information {
 }
 
 /// State of the route.
-type RouteState = (Arc<Rest>, Option<Information>);
+type RouteState = (SharedApi, Option<Information>);
 
 /// Returns the route. `None`: this node runs without the media service.
-pub fn routes(rest: &Arc<Rest>, information: Option<Information>) -> Router {
+pub fn routes(
+    rest: &Arc<impl Deref<Target = Api> + Send + Sync + 'static>,
+    information: Option<Information>,
+) -> Router {
+    routes_of(&(Arc::clone(rest) as SharedApi), information)
+}
+
+pub(in crate::media) fn routes_of(rest: &SharedApi, information: Option<Information>) -> Router {
     let routes = api_routes().split_for_parts().0;
-    rest::in_common(routes, rest).with_state((Arc::clone(rest), information))
+    crate::api::in_common(routes, rest).with_state((Arc::clone(rest), information))
 }
 
 /// The same route with its OpenAPI description, still without state.

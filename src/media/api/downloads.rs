@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::headers::{self, Part};
+use crate::api::{Code, Problem, peer_of};
 use crate::http::remote_address;
 use crate::media::Media;
 use crate::media::policy::limits::{Holder, Transfer};
@@ -29,7 +30,6 @@ use crate::media::replication::download::Download;
 use crate::media::replication::error::StoreError;
 use crate::media::replication::lookup::FileLocation;
 use crate::media::replication::signature;
-use crate::rest::{Code, Problem, peer_of};
 
 /// Headers of all answers with the content of a file. No browser treats the content as a page.
 const SAFE: [(HeaderName, HeaderValue); 5] = [
@@ -98,7 +98,7 @@ pub(crate) async fn get(
             }
             peer_of(&request).and_then(remote_address).map_or(Holder::Link(id), Holder::Address)
         }
-        _ => Holder::User(media.rest.user(wanted).await?),
+        _ => Holder::User(media.api.user(wanted).await?),
     };
     let is_public = !matches!(holder, Holder::User(_));
     // The scan reads the file, too.
@@ -237,7 +237,7 @@ pub(crate) async fn keep(
     Query(KeepCondition { size_max }): Query<KeepCondition>,
     headers: HeaderMap,
 ) -> Result<Json<ExpiryResponse>, Problem> {
-    let user = media.rest.user(&headers).await?;
+    let user = media.api.user(&headers).await?;
     let id = id_of(&id)?;
     let found = media.find(&id).await?.ok_or_else(not_found)?;
     if size_max.is_some_and(|max| found.stored.size > max) {
@@ -284,7 +284,7 @@ pub(crate) async fn link(
     Path(id): Path<String>,
     headers: HeaderMap,
 ) -> Result<Json<SignedLink>, Problem> {
-    media.rest.user(&headers).await?;
+    media.api.user(&headers).await?;
     let id = id_of(&id)?;
     media.find(&id).await?.ok_or_else(not_found)?;
     let (path, until) = signature::link(&media.key, &id, (media.clock)());

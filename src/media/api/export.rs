@@ -14,11 +14,11 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
+use crate::api::{Code, Problem};
 use crate::media::Media;
 use crate::media::replication::backend::PIECE;
 use crate::media::replication::error::StoreError;
 use crate::media::replication::peer_client::Peer;
-use crate::rest::{Code, Problem};
 
 /// List that the answering nodes have made together.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,7 +44,14 @@ pub(crate) fn routes(media: Arc<Media>) -> Router {
         .with_state(media)
 }
 
-/// `GET /admin/backup/directories`: the placement prefixes that have files.
+/// Lists the placement prefixes that have files.
+#[utoipa::path(
+    get,
+    path = "/admin/backup/directories",
+    operation_id = "list_directories",
+    tag = "backup",
+    responses((status = 200, description = "The prefixes.", body = Object)),
+)]
 async fn directories(State(media): State<Arc<Media>>) -> Result<Json<Listing<u16>>, Problem> {
     let (mut summaries, is_complete) =
         media.ask_peers(|peer| async move { peer.summary().await }).await;
@@ -60,8 +67,15 @@ async fn directories(State(media): State<Arc<Media>>) -> Result<Json<Listing<u16
     Ok(Json(Listing { items: used.into_iter().collect(), is_complete }))
 }
 
-/// `GET /admin/backup/directories/{directory}`: its files, also blocked ones and those without a
-/// reachable copy.
+/// Lists the files of a prefix, also blocked ones and those without a reachable copy.
+#[utoipa::path(
+    get,
+    path = "/admin/backup/directories/{directory}",
+    operation_id = "list_directory",
+    tag = "backup",
+    params(("directory" = u16, Path, description = "Placement prefix.")),
+    responses((status = 200, description = "The files.", body = Object)),
+)]
 async fn files(
     State(media): State<Arc<Media>>,
     Path(prefix): Path<u16>,
@@ -82,7 +96,23 @@ async fn files(
     Ok(Json(Listing { items: files.into_iter().collect(), is_complete }))
 }
 
-/// `GET /admin/backup/files/{id}?from=`: up to 1 MiB of a file.
+/// Returns up to 1 MiB of a file.
+#[utoipa::path(
+    get,
+    path = "/admin/backup/files/{id}",
+    operation_id = "read_file",
+    tag = "backup",
+    params(
+        ("id" = String, Path, description = "Id of the file."),
+        ("from" = u64, Query, description = "Offset of the first byte."),
+    ),
+    responses((
+        status = 200,
+        description = "The bytes.",
+        body = Vec<u8>, content_type = "application/octet-stream",
+    )),
+    extensions(("x-codes" = json!(["not_found", "gone"]))),
+)]
 async fn piece(
     State(media): State<Arc<Media>>,
     Path(id): Path<String>,

@@ -5,7 +5,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 
-use crate::rest::{Code, Problem};
+use crate::api::{Code, Problem};
 
 /// Supported version of the tus protocol.
 pub(crate) const VERSION: &str = "1.0.0";

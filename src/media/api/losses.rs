@@ -7,16 +7,17 @@ use axum::http::Method;
 use axum::routing::get;
 use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
+use crate::api::{Code, Problem};
 use crate::media::Media;
 use crate::media::replication::error::StoreError;
-use crate::rest::{Code, Problem};
 
 /// Maximum number of files in an answer. Keeps the answer below 1 MiB.
 const LISTED_MAX: usize = 10_000;
 
 /// Answer of `GET /admin/media/lost` and `DELETE /admin/media/lost`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LostFiles {
     /// Number of files without any copy.
     pub count: u64,
@@ -25,7 +26,7 @@ pub struct LostFiles {
 }
 
 /// File without any copy.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LostFile {
     /// Id of the file.
     pub id: String,
@@ -37,11 +38,34 @@ pub struct LostFile {
 
 /// Returns the calls about lost files. They check no token: the caller adds this.
 pub(crate) fn routes(media: Arc<Media>) -> Router {
-    Router::new().route("/admin/media/lost", get(lost).delete(lost)).with_state(media)
+    Router::new().route("/admin/media/lost", get(list).delete(forget)).with_state(media)
 }
 
-/// Lists the lost files. `DELETE` also leaves them out of later counts.
-async fn lost(State(media): State<Arc<Media>>, method: Method) -> Result<Json<LostFiles>, Problem> {
+/// Lists the lost files.
+#[utoipa::path(
+    get,
+    path = "/admin/media/lost",
+    operation_id = "list_lost_files",
+    tag = "files",
+    responses((status = 200, description = "The lost files.", body = LostFiles)),
+)]
+async fn list(State(media): State<Arc<Media>>) -> Result<Json<LostFiles>, Problem> {
+    lost(&media, Method::GET).await
+}
+
+/// Lists the lost files, and leaves them out of later counts.
+#[utoipa::path(
+    delete,
+    path = "/admin/media/lost",
+    operation_id = "forget_lost_files",
+    tag = "files",
+    responses((status = 200, description = "The lost files.", body = LostFiles)),
+)]
+async fn forget(State(media): State<Arc<Media>>) -> Result<Json<LostFiles>, Problem> {
+    lost(&media, Method::DELETE).await
+}
+
+async fn lost(media: &Arc<Media>, method: Method) -> Result<Json<LostFiles>, Problem> {
     let mut census = media.counter.census.lock().await;
     let counted = media.count(&mut census).await.map_err(|error| {
         Problem::new(Code::Unavailable, format!("the files were not counted: {error}; try again"))

@@ -1,14 +1,9 @@
-//! OpenAPI document of the whole HTTP API. The calls of this module name the address of the media
-//! service.
+//! OpenAPI descriptions of the calls about files.
 
 use serde_json::{Value, json};
 use utoipa::OpenApi;
 
-use super::discovery;
-use super::downloads;
-use super::put;
-use super::tus;
-use crate::rest;
+use super::{discovery, downloads, export, losses, put, takedown, tus};
 
 /// Calls on the media port.
 #[derive(OpenApi)]
@@ -24,24 +19,39 @@ use crate::rest;
 ))]
 struct Calls;
 
-/// Returns the OpenAPI document of all calls for clients.
-#[must_use]
-pub fn openapi() -> Value {
-    let calls = Calls::openapi();
-    let own: Vec<String> = calls.paths.paths.keys().cloned().collect();
-    let mut all = discovery::api_routes().into_openapi();
-    all.merge(calls);
-    let mut document = rest::openapi_with(all);
+/// Calls on the admin listener.
+#[derive(OpenApi)]
+#[openapi(paths(
+    takedown::block,
+    losses::list,
+    losses::forget,
+    export::directories,
+    export::files,
+    export::piece,
+))]
+struct OperatorCalls;
+
+/// Returns the calls for operators.
+pub(crate) fn operator_calls() -> utoipa::openapi::OpenApi {
+    OperatorCalls::openapi()
+}
+
+/// Returns the calls for clients.
+pub(crate) fn client_calls() -> utoipa::openapi::OpenApi {
+    discovery::api_routes().into_openapi().merge_from(Calls::openapi())
+}
+
+/// Lets the calls of the media service in a finished document name its address.
+pub(crate) fn add_servers(document: &mut Value) {
     let servers = json!([{
         "url": "{media}",
         "description": "Media service. `GET /v1/media` returns its address.",
         "variables": {"media": {"default": "http://127.0.0.1:8380"}},
     }]);
-    for path in own {
+    for path in Calls::openapi().paths.paths.keys() {
         let operations = document["paths"][path].as_object_mut();
         for (_, operation) in operations.into_iter().flatten() {
             operation["servers"] = servers.clone();
         }
     }
-    document
 }

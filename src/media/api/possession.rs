@@ -11,13 +11,13 @@ use futures_util::future::join_all;
 use http_body_util::{BodyExt, Limited};
 use tokio::time::timeout;
 
+use crate::api::{Code, Problem};
 use crate::media::Media;
 use crate::media::replication::backend::{Store, Writer};
 use crate::media::replication::download::Download;
 use crate::media::replication::error::{StoreError, blocked};
 use crate::media::replication::lookup::{FileLocation, Search};
 use crate::media::replication::upload::{CompletedUpload, IDLE, OngoingUpload};
-use crate::rest::{Code, Problem};
 
 /// Length of the proof. Shorter files are sent whole.
 const PROOF: u64 = 64 << 10;

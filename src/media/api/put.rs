@@ -12,10 +12,10 @@ use utoipa::ToSchema;
 
 use super::headers::{self, Metadata};
 use super::tus::discard;
+use crate::api::{Code, Problem};
 use crate::media::Media;
 use crate::media::replication::error::blocked;
 use crate::media::replication::lookup::Search;
-use crate::rest::{Code, Problem};
 
 /// Stored file.
 #[derive(Serialize, ToSchema)]
@@ -51,7 +51,7 @@ pub(crate) async fn put(
     request: Request<Body>,
 ) -> Result<(StatusCode, Json<StoredFile>), Problem> {
     let (head, body) = request.into_parts();
-    let user = media.rest.user(&head.headers).await?;
+    let user = media.api.user(&head.headers).await?;
     let sha256 = headers::hex_hash(&hash).ok_or_else(|| {
         let detail = "the path must end with the SHA-256 of the file in 64 hexadecimal digits";
         Problem::new(Code::BadRequest, detail)

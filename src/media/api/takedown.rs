@@ -11,9 +11,9 @@ use axum::routing::put;
 use futures_util::future::join_all;
 use serde::Deserialize;
 
+use crate::api::{Code, Problem};
 use crate::media::Media;
 use crate::media::replication::error::StoreError;
-use crate::rest::{Code, Problem};
 
 /// Query parameters of a block.
 #[derive(Deserialize)]
@@ -28,7 +28,18 @@ pub(crate) fn routes(media: Arc<Media>) -> Router {
     Router::new().route("/admin/media/{id}/blocked", put(block)).with_state(media)
 }
 
-/// `PUT /admin/media/{id}/blocked?everywhere=`
+/// Deletes a file, and refuses its id from then on.
+#[utoipa::path(
+    put,
+    path = "/admin/media/{id}/blocked",
+    operation_id = "block_file",
+    tag = "files",
+    params(
+        ("id" = String, Path, description = "Id of the file."),
+        ("everywhere" = Option<bool>, Query, description = "Answer 503 while a node may have a copy."),
+    ),
+    responses((status = 204, description = "The file is blocked.")),
+)]
 async fn block(
     State(media): State<Arc<Media>>,
     Path(id): Path<String>,

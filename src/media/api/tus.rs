@@ -19,11 +19,11 @@ use rand::Rng;
 
 use super::headers::{self, Metadata};
 use super::possession::proof_begins;
+use crate::api::{Code, Problem};
 use crate::media::Media;
 use crate::media::policy::limits::Transfer;
 use crate::media::policy::quota::End;
 use crate::media::replication::upload::{CompletedUpload, OngoingUpload};
-use crate::rest::{Code, Problem};
 
 /// Bytes of a refused body that are read and discarded. Most clients read an answer only after they
 /// have sent the body.
@@ -113,7 +113,7 @@ pub(crate) async fn create(
 ) -> Result<Response, Problem> {
     let (head, body) = request.into_parts();
     headers::check_version(&head.headers)?;
-    let user = media.rest.user(&head.headers).await?;
+    let user = media.api.user(&head.headers).await?;
     let length = headers::bytes(&head.headers, &headers::UPLOAD_LENGTH, "Upload-Length")?;
     let length = length.ok_or_else(|| Problem::field("Upload-Length", "is missing"))?;
     let Metadata { sha256, sealed } = Metadata::of(&head.headers)?;
@@ -164,7 +164,7 @@ pub(crate) async fn head(
     all: HeaderMap,
 ) -> Result<Response, Problem> {
     headers::check_version(&all)?;
-    let user = media.rest.user(&all).await?;
+    let user = media.api.user(&all).await?;
     let name = media.own(&user, &name)?;
     let progress = match media.finished.get(&name) {
         Some(done) => Progress::done(done),
@@ -224,7 +224,7 @@ pub(crate) async fn patch(
     }
     let offset = headers::bytes(&head.headers, &headers::UPLOAD_OFFSET, "Upload-Offset")?;
     let offset = offset.ok_or_else(|| Problem::field("Upload-Offset", "is missing"))?;
-    let user = media.rest.user(&head.headers).await?;
+    let user = media.api.user(&head.headers).await?;
     let name = media.own(&user, &name)?;
     let progress = match media.finished.get(&name) {
         Some(done) if done.size == offset => Progress::done(done),
@@ -255,7 +255,7 @@ pub(crate) async fn delete(
     all: HeaderMap,
 ) -> Result<StatusCode, Problem> {
     headers::check_version(&all)?;
-    let user = media.rest.user(&all).await?;
+    let user = media.api.user(&all).await?;
     let name = media.own(&user, &name)?;
     media.finished.forget(&name);
     media.cancel(&user, &name).await;

@@ -16,9 +16,9 @@ use actors::files::FileId;
 use actors::ids::UserId;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use crate::api::{Code, Problem};
 use crate::config;
 use crate::http::CONNECTION_DOWNLOADS_MAX;
-use crate::rest::{Code, Problem};
 use crate::shares::{Place, Shares};
 
 /// Time after which a client may repeat a refused transfer.

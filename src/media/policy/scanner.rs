@@ -10,13 +10,13 @@ use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use axum::http::{Request, StatusCode};
 use tokio::sync::OnceCell;
 
+use crate::api::{Code, Problem};
 use crate::http::client::{self, HttpsClient, KeepAlive};
 use crate::media::Media;
 use crate::media::api::headers::MEDIA_ID;
 use crate::media::replication::download::Download;
 use crate::media::replication::error::blocked;
 use crate::media::replication::lookup::FileLocation;
-use crate::rest::{Code, Problem};
 
 /// Time for the answer of the service.
 const WITHIN: Duration = Duration::from_secs(120);

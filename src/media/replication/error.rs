@@ -5,7 +5,7 @@ use std::time::Duration;
 use actors::files::FilesError;
 use serde::{Deserialize, Serialize};
 
-use crate::rest::{Code, Problem};
+use crate::api::{Code, Problem};
 
 /// Reason why a node did not carry out an operation on its files. Nodes send it to each other.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]

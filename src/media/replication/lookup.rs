@@ -11,8 +11,8 @@ use futures_util::future::join_all;
 use super::backend::Store;
 use super::error::blocked;
 use super::peer_client::{Condition, FRESH, Peer};
+use crate::api::{Code, Problem};
 use crate::media::Media;
-use crate::rest::{Code, Problem};
 
 /// Time between two status requests to a node that does not answer. `refresh` skips earlier ones.
 const RETRY_EVERY: Duration = FRESH;

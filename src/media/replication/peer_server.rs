@@ -25,8 +25,8 @@ use super::backend::{PIECE, Store, Writer};
 use super::error::StoreError;
 use super::peer_client::{Finish, NodeStatus, SIGNATURE};
 use super::signature::{self, SignedParts};
+use crate::api::{Code, Problem};
 use crate::media::Media;
-use crate::rest::{Code, Problem};
 
 /// Time in which the next bytes of an upload must arrive. Longer than the same time for clients, so
 /// that a slow client does not end the request between the nodes first.

@@ -16,8 +16,8 @@ use tokio::time::timeout;
 
 use super::backend::{Store, Writer};
 use super::error::StoreError;
+use crate::api::{Code, Problem};
 use crate::media::Media;
-use crate::rest::{Code, Problem};
 
 /// Time in which a client must send the next bytes.
 pub(crate) const IDLE: Duration = Duration::from_secs(30);

@@ -10,11 +10,11 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::inventory::Inventory;
 use super::{AT_ONCE, KEPT, SLACK};
+use crate::api::{Code, Problem};
 use crate::media::Media;
 use crate::media::replication::download::Download;
 use crate::media::replication::error::StoreError;
 use crate::media::replication::lookup::{FileLocation, Search};
-use crate::rest::{Code, Problem};
 
 /// Contents of the lists that were read. Two successive heads share most lists.
 pub(super) type ListCache = BTreeMap<FileId, Vec<u8>>;

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use actors::files::FileId;
 
-use crate::rest::{BACKUP_LINES_MAX, Code, Problem};
+use crate::api::{BACKUP_LINES_MAX, Code, Problem};
 
 /// Maximum number of lists of a head.
 const LISTS_MAX: usize = 4_096;

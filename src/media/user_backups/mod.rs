@@ -20,8 +20,9 @@ use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use super::Media;
+use crate::accounts::Pending;
+use crate::api::{BackupFiles, CheckedFiles, Code, Problem};
 use crate::config;
-use crate::rest::{BackupFiles, CheckedFiles, Code, Pending, Problem};
 use files::{ListCache, ListedFiles, unanswered};
 use inventory::{Inventory, Listed};
 use renewal::Renewal;
@@ -88,7 +89,7 @@ pub(super) fn start(
     let bytes_max = settings.bytes_max;
     let checker =
         Arc::new(Checker { media: Arc::clone(media), threads: threads.clone(), bytes_max });
-    media.rest.set_backup_files(Arc::<Checker>::downgrade(&checker));
+    media.api.backup_files.get_or_init(|| Arc::<Checker>::downgrade(&checker));
     if settings.enabled || settings.keep {
         let renewal = Renewal { media: Arc::clone(media), router };
         threads.spawn(async move {

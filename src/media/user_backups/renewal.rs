@@ -8,15 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors::ids::{ShardId, Timestamp, UserId, millis};
-use actors::message::Refusal;
-use actors::message::recovery::{Call, Head, Query, Reply};
-use actors::packet::{Answer, Question};
+use actors::message::recovery::{Call, Head};
+use actors::packet::{ChangeRecovery, ListDueHeads, ListDueOwners};
 use actors::router::Router;
 
 use super::RENEW_AFTER;
 use super::files::{ListCache, ListedFiles};
+use crate::api::Problem;
 use crate::media::Media;
-use crate::rest::Problem;
 
 /// Time before the first pass, in which the shards elect their leaders.
 const FIRST_AFTER: Duration = Duration::from_secs(30);
@@ -61,10 +60,9 @@ impl Renewal {
         let at = Timestamp((self.media.clock)().0.saturating_sub(delay));
         let (mut after, mut failed) = (None, 0);
         loop {
-            let question = Question::Recovery(Query::DueOwners { at, after });
+            let question = ListDueOwners { at, after };
             // The status reports a shard without a leader, and an older level has no backups.
-            let Ok(Answer::Users(mut owners, more)) =
-                self.router.ask_shard(shard, question, PATIENCE).await
+            let Ok((mut owners, more)) = self.router.request_shard(shard, question, PATIENCE).await
             else {
                 return failed;
             };
@@ -84,8 +82,7 @@ impl Renewal {
     }
 
     async fn renew_user(&self, user: &UserId, at: Timestamp) -> Result<(), Problem> {
-        let reply = self.media.rest.ask_recovery(user, Query::DueHeads(at)).await?;
-        let Some(Reply::DueHeads(heads)) = reply else { return Err(Refusal::Upgrading.into()) };
+        let heads = self.media.api.accounts.ask(user, ListDueHeads { at }).await?;
         let mut result = Ok(());
         for head in heads {
             result = result.and(self.renew_head(user, &head).await);
@@ -104,7 +101,7 @@ impl Renewal {
             tracing::warn!(%user, files = lost, "backup of a user lacks files");
         }
         let call = Call::Renewed { n: head.n, next: files.now.after(RENEW_AFTER) };
-        self.media.rest.change_recovery(user, call).await?;
+        self.media.api.accounts.ask(user, ChangeRecovery { call: Box::new(call) }).await?;
         let result = if lost > 0 { "damaged" } else { "complete" };
         metrics::counter!("rookery_user_backup_renewals_total", "result" => result).increment(1);
         Ok(())

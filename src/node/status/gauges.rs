@@ -3,13 +3,13 @@
 
 use std::fs;
 
-use actors::clock;
 use actors::disk_waits::{self, Operation};
 use actors::facts::Metrics;
 use actors::ids::Timestamp;
 use actors::map::ClusterMap;
 use actors::shard::worker::ShardStatus;
 use actors::store::Journal;
+use actors::{ActorKind, clock};
 use rustix::process::{Resource, getrlimit};
 use rustix::time::{ClockId, clock_gettime};
 
@@ -42,6 +42,11 @@ impl View {
                 let name = self.name(peer.node);
                 metrics::gauge!("rookery_link_rtt_seconds", "peer" => name).set(rtt.as_secs_f64());
             }
+        }
+        for kind in ActorKind::ALL {
+            metrics::gauge!("rookery_actors", "kind" => kind.name()).set(number64(kind.running()));
+            metrics::counter!("rookery_actor_failures_total", "kind" => kind.name())
+                .absolute(kind.failures());
         }
         self.record_shards(own);
         self.record_fitness(&disk);

@@ -21,7 +21,7 @@ use web_push_native::p256::SecretKey;
 use web_push_native::p256::elliptic_curve::sec1::ToEncodedPoint;
 
 use super::Push;
-use crate::push::rules::Answer;
+use crate::push::rules::Reply;
 use crate::push::tests::notice;
 use crate::push::vapid::VapidKey;
 use crate::push::{BadSubscription, WebPush, WebSettings};
@@ -184,7 +184,7 @@ async fn service(known: String, status: u16) -> (String, Arc<Mutex<Vec<String>>>
 async fn older_keys_work_and_ended_subscriptions_are_reported() {
     let old = "an-older-secret-of-the-tokens-of-this-cluster";
     let known = VapidKey::derive(old).unwrap().public;
-    for (status, answer) in [(201, Answer::Status(201, None)), (404, Answer::Status(410, None))] {
+    for (status, answer) in [(201, Reply::Status(201, None)), (404, Reply::Status(410, None))] {
         let (address, keys) = service(known.clone(), status).await;
         let mut settings = settings(&[&address]);
         settings.secrets.push(old.to_owned());

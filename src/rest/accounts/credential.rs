@@ -3,10 +3,10 @@
 use actors::message::sign_in::{Credential, Passkey};
 use serde_json::value::RawValue;
 
-use super::forms::new_password;
+use crate::api::Problem;
+use crate::api::password_field::new_password;
 use crate::auth::NewLogin;
 use crate::auth::passkeys::{Attestation, Purpose};
-use crate::rest::problem::Problem;
 use crate::rest::{Rest, passkeys};
 
 /// Credential as the request has it.

@@ -9,18 +9,13 @@ use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
 use super::credential::NewCredential;
+use crate::api::password_field::{current_password, long_enough, short_enough};
+use crate::api::{Code, Problem, input};
 use crate::auth::NewLogin;
 use crate::auth::passkeys::Assertion;
 use crate::protocol::schemas::{Device, DeviceLabel, User};
 use crate::rest::passkeys::{self, NewPasskey, PasskeyAssertion};
-use crate::rest::problem::{Code, Problem};
-use crate::rest::{input, people};
-
-/// Maximum length of a password, in bytes.
-const PASSWORD_BYTES_MAX: usize = 256;
-/// Minimum length of a new password, in characters. In some alphabets, two characters already have
-/// eight bytes.
-const PASSWORD_CHARACTERS_MIN: usize = 8;
+use crate::rest::people;
 
 /// User name and password of an existing account.
 #[derive(Deserialize, ToSchema)]
@@ -159,20 +154,6 @@ pub(super) fn registration_of(bytes: &[u8]) -> Result<(NewAccount, Option<String
     Ok((new, input::optional_text("invitation", form.invitation)?))
 }
 
-/// Parses the field `password` with an existing password.
-pub(super) fn current_password(raw: Raw<'_>) -> Result<String, Problem> {
-    let password = input::text("password", raw)?;
-    short_enough("password", &password)?;
-    Ok(password)
-}
-
-/// Parses the field `password` with a new password.
-pub(in crate::rest) fn new_password(raw: Raw<'_>) -> Result<String, Problem> {
-    let password = current_password(raw)?;
-    long_enough("password", &password)?;
-    Ok(password)
-}
-
 type Raw<'a> = Option<&'a RawValue>;
 
 /// Parses the fields `device` and `label`.
@@ -206,20 +187,4 @@ pub(in crate::rest) fn change_of(bytes: &[u8]) -> Result<Change, Problem> {
     long_enough("new", &new)?;
     let proof = draft.proof.map(|raw| passkeys::assertion("proof", Some(raw))).transpose()?;
     Ok(Change { old, proof, new, keep_others })
-}
-
-fn short_enough(field: &'static str, password: &str) -> Result<(), Problem> {
-    if password.len() <= PASSWORD_BYTES_MAX { Ok(()) } else { Err(wrong_length(field)) }
-}
-
-fn long_enough(field: &'static str, password: &str) -> Result<(), Problem> {
-    let long = password.chars().count() >= PASSWORD_CHARACTERS_MIN;
-    if long { Ok(()) } else { Err(wrong_length(field)) }
-}
-
-fn wrong_length(field: &'static str) -> Problem {
-    let must = format!(
-        "must have at least {PASSWORD_CHARACTERS_MIN} characters and at most {PASSWORD_BYTES_MAX} bytes"
-    );
-    Problem::field(field, &must)
 }

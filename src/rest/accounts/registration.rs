@@ -2,38 +2,24 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use actors::ids::UserId;
 use actors::message::Refusal;
-use actors::message::invitation::Stage;
-use actors::message::people::{self, Profile};
-use actors::message::sign_in::{Account, Attempt, Call, Credential, Refused, Registration};
-use actors::packet::Question;
+use actors::message::sign_in::{Account, Credential, Refused};
+use actors::packet::GetCredentials;
 use axum::body::Body;
 use axum::extract::State;
 use axum::http::{Request, StatusCode};
 use axum::response::Response;
-use rand::Rng;
 
 use super::credential::NewCredential;
 use super::forms::{NewAccount, RegisterRequest, registration_of};
 use super::{Origin, TokenResponse, judge, log_in};
+use crate::accounts::{FoundInvitation, NotRegistered};
+use crate::api::{Code, Problem};
 use crate::audit;
 use crate::auth::passkeys::Purpose;
-use crate::rest::invitations::uses::FoundInvitation;
-use crate::rest::problem::{Code, Problem};
-use crate::rest::{Rest, passkeys, sign_in};
-
-/// Time from the reservation of a use to the latest creation of its account.
-const CREATE_WITHIN: Duration = Duration::from_secs(60);
-
-/// Step of a registration after which a test can end the process.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RegistrationStep {
-    Reserved,
-    Created,
-}
+use crate::rest::{Rest, invitations, links, passkeys};
 
 /// Creates an account and logs the new user in.
 ///
@@ -87,10 +73,10 @@ pub(in crate::rest) async fn check(
     from: Option<IpAddr>,
 ) -> Result<(), Problem> {
     match permission(rest, user, secret, from).await? {
-        Some(found) => found.check()?,
+        Some(found) => found.check().map_err(NotRegistered::Invitation)?,
         None => rest.rate_limits.name_check(from)?,
     }
-    match sign_in::account(rest, user).await {
+    match rest.accounts.ask(user, GetCredentials).await {
         Err(Refusal::NotFound) => Ok(()),
         other => Err(of_name(other.err().unwrap_or(Refusal::Taken))),
     }
@@ -119,7 +105,7 @@ async fn permission<'a>(
     }
     let Some(secret) = secret else { return Ok(None) };
     rest.rate_limits.may_guess(from)?;
-    FoundInvitation::find(rest, "invitation", secret).await.map(Some)
+    invitations::find(rest, "invitation", secret).await.map(Some)
 }
 
 async fn register_openly(rest: &Rest, new: NewAccount) -> Result<Response, Problem> {
@@ -132,20 +118,20 @@ async fn register_openly(rest: &Rest, new: NewAccount) -> Result<Response, Probl
                 rest.takes_passwords()?;
             }
             let hash = rest.passwords.hash(password).await?;
-            super::create(rest, &user, hash).await.map_err(of_name)?;
+            rest.accounts.create_with_password(&user, hash).await.map_err(of_name)?;
         }
         passkey => {
             let passkey = passkey.prepare(rest, Purpose::Register(&user), &login).await?;
             if let Credential::Passkey(new) = &passkey
-                && let Ok(account) = sign_in::account(rest, &user).await
+                && let Ok(account) = rest.accounts.ask(&user, GetCredentials).await
                 && account.passkeys.iter().any(|known| known.id == new.id)
             {
                 return Err(Refused::UsedChallenge.into());
             }
-            create(rest, &user, passkey, None).await?;
+            rest.accounts.create(&user, passkey, None).await?;
         }
     }
-    describe(rest, &user, profile).await?;
+    rest.accounts.finish_registration(&user, profile, None).await?;
     log_in(rest, &user, login, StatusCode::CREATED).await
 }
 
@@ -155,20 +141,16 @@ async fn register_invited(
     found: &FoundInvitation<'_>,
     origin: &Origin,
 ) -> Result<Response, Problem> {
-    match sign_in::account(rest, &new.user).await {
-        Ok(account) if found.has_created(&account) => {
-            return resume(rest, new, &account, found, origin).await;
-        }
-        Err(Refusal::NotFound) => found.check()?,
-        other => return found.check().and(Err(of_name(other.err().unwrap_or(Refusal::Taken)))),
+    if let Some(account) = rest.accounts.registered(&new.user, found).await? {
+        return resume(rest, new, &account, found, origin).await;
     }
     if found.owner.is_user() {
         rest.rate_limits.invited(origin.address)?;
     }
     let NewAccount { user, credential, profile, login } = new;
     let credential = credential.prepare(rest, Purpose::Register(&user), &login).await?;
-    create(rest, &user, credential, Some(found)).await?;
-    finish(rest, &user, profile, found).await?;
+    rest.accounts.create(&user, credential, Some(found)).await?;
+    rest.accounts.finish_registration(&user, profile, Some(found)).await?;
     log_in(rest, &user, login, StatusCode::CREATED).await
 }
 
@@ -192,65 +174,19 @@ async fn resume(
         }
     };
     if !is_same {
-        return found.check().and(Err(of_name(Refusal::Taken)));
+        found.check().map_err(NotRegistered::Invitation)?;
+        return Err(of_name(Refusal::Taken));
     }
     if account.is_locked {
         return Err(Refusal::Locked.into());
     }
-    finish(rest, &user, profile, found).await?;
+    rest.accounts.finish_registration(&user, profile, Some(found)).await?;
     if !has_password {
         // An attestation has no signature, so it does not prove the possession of the passkey.
         return Err(Refused::UsedChallenge.into());
     }
     login.revocations = account.revocations;
     log_in(rest, &user, login, StatusCode::CREATED).await
-}
-
-/// Reserves a use of the invitation, and creates the account.
-async fn create(
-    rest: &Rest,
-    user: &UserId,
-    credential: Credential,
-    found: Option<&FoundInvitation<'_>>,
-) -> Result<(), Problem> {
-    let until = rest.backend.now().after(CREATE_WITHIN);
-    if let Some(found) = found {
-        found.take(user, Stage::Reserved(until)).await?;
-        reached(rest, RegistrationStep::Reserved);
-    }
-    let invitation = found.map(|found| found.invitation.id());
-    let registration = Registration { attempt: Attempt(rand::rng().random()), invitation };
-    match sign_in::change(rest, user, Call::Register { credential, registration, until }).await {
-        // The node repeats a question whose answer was lost.
-        Err(Refusal::Taken)
-            if sign_in::account(rest, user).await.map_err(of_name)?.registration
-                == Some(registration) => {}
-        created => created.map_err(of_name)?,
-    }
-    reached(rest, RegistrationStep::Created);
-    Ok(())
-}
-
-/// Sets the display name and joins the groups, once: an admin may have removed the user since.
-async fn finish(
-    rest: &Rest,
-    user: &UserId,
-    profile: Profile,
-    found: &FoundInvitation<'_>,
-) -> Result<(), Refusal> {
-    if found.invitation.stage_of(user) == Some(Stage::Complete) {
-        return Ok(());
-    }
-    describe(rest, user, profile).await?;
-    found.complete(user).await
-}
-
-async fn describe(rest: &Rest, user: &UserId, profile: Profile) -> Result<(), Refusal> {
-    if profile.is_empty() {
-        return Ok(());
-    }
-    let question = Question::People(people::Call::Describe(profile));
-    rest.backend.ask(user, question, rest.timeout).await.map(drop)
 }
 
 /// Converts a refusal of the mailbox with the requested name.
@@ -261,8 +197,11 @@ fn of_name(refusal: Refusal) -> Problem {
     }
 }
 
-fn reached(rest: &Rest, step: RegistrationStep) {
-    if rest.abort_after == Some(step) {
-        std::process::abort();
+impl From<NotRegistered> for Problem {
+    fn from(refused: NotRegistered) -> Self {
+        match refused {
+            NotRegistered::Invitation(refusal) => links::refused("invitation")(refusal),
+            NotRegistered::Name(refusal) => of_name(refusal),
+        }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use actors::ids::UserId;
 use actors::message::Refusal;
 use actors::message::sign_in::{Attempt, Call, Refused, ResetLink};
+use actors::packet::{ChangeSignIn, GetCredentials};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -17,14 +18,14 @@ use utoipa::ToSchema;
 
 use super::credential::NewCredential;
 use super::{TokenResponse, device_login, log_in};
+use crate::api::problem::of_user;
+use crate::api::{Problem, input};
 use crate::audit;
 use crate::auth::passkeys::Purpose;
 use crate::protocol::schemas::{Device, DeviceLabel, User};
+use crate::rest::Rest;
 use crate::rest::links::{self, LinkKey, NewLink, SecretRequest};
 use crate::rest::passkeys::NewPasskey;
-use crate::rest::people::of_user;
-use crate::rest::problem::Problem;
-use crate::rest::{Rest, input, operators, sign_in};
 
 /// Default lifetime of a reset link, in days.
 const DAYS: u16 = 1;
@@ -69,16 +70,20 @@ struct ResetPreview {
 }
 
 /// Lifetime of a new reset link.
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 struct Lifetime<'a> {
+    /// Days for which the link is valid, 1 to 90. The default is 1.
     #[serde(borrow)]
+    #[schema(value_type = Option<u16>)]
     days: Option<&'a RawValue>,
 }
 
-#[derive(Serialize)]
+/// New reset link.
+#[derive(Serialize, ToSchema)]
 struct NewResetLink {
     #[serde(flatten)]
     link: NewLink,
+    /// End of the link's validity, in milliseconds since the Unix epoch.
     expires_at: u64,
 }
 
@@ -101,10 +106,10 @@ impl FoundReset {
 
     async fn look_up(rest: &Rest, secret: &str) -> Result<Self, Refusal> {
         let LinkKey { owner: user, hash } = LinkKey::parse(secret)?;
-        let account = sign_in::account(rest, &user).await?;
+        let account = rest.accounts.ask(&user, GetCredentials).await?;
         let link = account.reset.ok_or(Refused::UnknownLink)?;
         audit::about(&user);
-        link.check(hash, rest.backend.now())?;
+        link.check(hash, rest.accounts.backend.now())?;
         if account.is_locked {
             return Err(Refusal::Locked);
         }
@@ -169,42 +174,61 @@ pub(in crate::rest) async fn redeem(
     let credential = credential.prepare(&rest, found.purpose(), &login).await?;
     let attempt = Attempt(rand::rng().random());
     let call = Call::Reset { hash: found.link.hash, attempt, credential, keeps_tokens };
-    let changed = sign_in::change(&rest, &found.user, call).await;
-    rest.access.forget(&found.user);
+    let changed = rest.accounts.revoke(&found.user, ChangeSignIn { call: Box::new(call) }).await;
     changed.map_err(links::refused("secret"))?;
     // The token outlives only the revocation of this reset.
     login.revocations = found.revocations + u32::from(!keeps_tokens);
     log_in(&rest, &found.user, login, StatusCode::OK).await
 }
 
-/// `POST /admin/users/{user}/reset`
+/// Creates a reset link. It replaces the previous one.
+#[utoipa::path(
+    post,
+    path = "/admin/users/{user}/reset",
+    operation_id = "create_reset_link",
+    tag = "accounts",
+    params(("user" = String, Path, description = "Name of the user.")),
+    request_body = Option<Lifetime>,
+    responses((status = 201, description = "The link is valid.", body = NewResetLink)),
+    extensions(("x-codes" = json!(["not_found", "gone"]))),
+)]
 pub(in crate::rest) async fn create(
     State(rest): State<Arc<Rest>>,
     Path(user): Path<String>,
     request: Request<Body>,
 ) -> Result<Response, Problem> {
-    let user = operators::named(&user)?;
+    let user = input::named(&user)?;
     if rest.passkeys.is_none() {
         rest.takes_passwords()?;
     }
     let bytes = input::optional_json(request, rest.body_max).await?;
     let Lifetime { days } = input::object(&bytes)?;
-    let expires_at = links::expiry(days, DAYS, rest.backend.now())?;
+    let expires_at = links::expiry(days, DAYS, rest.accounts.backend.now())?;
     let (link, hash) = NewLink::create(&rest, "reset", &user);
     set(&rest, &user, Some(ResetLink { hash, expires_at, used_by: None })).await?;
     Ok((StatusCode::CREATED, Json(NewResetLink { link, expires_at: expires_at.0 })).into_response())
 }
 
-/// `DELETE /admin/users/{user}/reset`
+/// Ends the reset link.
+#[utoipa::path(
+    delete,
+    path = "/admin/users/{user}/reset",
+    operation_id = "end_reset_link",
+    tag = "accounts",
+    params(("user" = String, Path, description = "Name of the user.")),
+    responses((status = 204, description = "No link is valid.")),
+    extensions(("x-codes" = json!(["not_found", "gone"]))),
+)]
 pub(in crate::rest) async fn end(
     State(rest): State<Arc<Rest>>,
     Path(user): Path<String>,
 ) -> Result<StatusCode, Problem> {
-    set(&rest, &operators::named(&user)?, None).await?;
+    set(&rest, &input::named(&user)?, None).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 async fn set(rest: &Rest, user: &UserId, link: Option<ResetLink>) -> Result<(), Problem> {
-    let changed = sign_in::change(rest, user, Call::SetResetLink(link)).await;
+    let changed =
+        rest.accounts.ask(user, ChangeSignIn { call: Box::new(Call::SetResetLink(link)) }).await;
     changed.map_err(|refusal| of_user(refusal, user))
 }

@@ -15,12 +15,11 @@ use utoipa::ToSchema;
 
 use super::forms::device_login;
 use super::{TokenResponse, admit, record_device};
+use crate::api::{Code, Problem, input, peer_of};
 use crate::auth::{Authorization, AuthorizationCode, SignOn, SignOnRefused};
 use crate::http::limited_address;
 use crate::protocol::schemas::{Device, DeviceLabel, User};
-use crate::rest::authentication::TimedBackend;
-use crate::rest::problem::{Code, Problem};
-use crate::rest::{Rest, input, peer_of};
+use crate::rest::Rest;
 
 /// Maximum length of a code, a ticket or an address, in bytes. Some providers have codes of 2 KB.
 const TEXT_BYTES_MAX: usize = 8_192;
@@ -152,7 +151,7 @@ pub(in crate::rest) async fn exchange(
         redirect_uri: redirect_uri(form.redirect_uri)?,
     };
     let sign_on = SignOn::of(&rest.tokens)?;
-    let login = sign_on.confirm(&code, &TimedBackend(&rest)).await?;
+    let login = sign_on.confirm(&code, &rest.accounts).await?;
     let ticket = SsoTicket { user: login.user.to_string(), ticket: sign_on.ticket(&login)?.token };
     Ok(([(CACHE_CONTROL, "no-store")], Json(ticket)).into_response())
 }
@@ -187,7 +186,7 @@ pub(in crate::rest) async fn redeem(
     if login.device.is_none() {
         return Err(Problem::field("device", "is missing"));
     }
-    let login = SignOn::of(&rest.tokens)?.redeem(&ticket, login, &TimedBackend(&rest)).await?;
+    let login = SignOn::of(&rest.tokens)?.redeem(&ticket, login, &rest.accounts).await?;
     let issued = rest.tokens.renew(&login, rest.token_life, rest.session)?;
     record_device(&rest, &login.user, &issued.grant).await;
     Ok(admit(&login.user, issued, StatusCode::OK))

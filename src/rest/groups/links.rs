@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use actors::ids::UserId;
 use actors::message::Refusal;
 use actors::message::group::Call;
-use actors::message::sign_in::Query;
-use actors::packet::{Answer, Question};
+use actors::packet::{ChangeGroup, GetGroupTitle};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -15,11 +13,11 @@ use axum::response::{IntoResponse, Response};
 
 use super::ask;
 use super::forms::{CreateGroupResponse, EmptyResponse, GroupLinkResponse, JoinGroupRequest};
+use crate::api::{Code, Problem, input};
 use crate::protocol::group_links;
 use crate::protocol::schemas::Group;
 use crate::rest::authentication::{Authenticated, Caller};
-use crate::rest::problem::{Code, Problem};
-use crate::rest::{InvitedGroup, Rest, input, links, sign_in};
+use crate::rest::{InvitedGroup, Rest, links};
 
 /// Creates a link by which users can join a group. Only for admins.
 ///
@@ -91,8 +89,7 @@ pub(in crate::rest) async fn preview(
     let refused = links::refused("secret");
     let link = group_links::read(&links::secret_in(&bytes)?);
     let (group, hash) = link.ok_or(Refusal::NotFound).map_err(refused)?;
-    let answer = sign_in::query(&rest, &UserId::of_group(&group), Query::GroupTitle(hash)).await;
-    let Answer::Title(title) = answer.map_err(refused)? else { return Err(Problem::internal()) };
+    let title = rest.accounts.ask(&group, GetGroupTitle { hash }).await.map_err(refused)?;
     Ok(Json(InvitedGroup { group: group.to_string(), title: title.into() }))
 }
 
@@ -124,9 +121,9 @@ pub(in crate::rest) async fn join(
     let unknown = || Problem::new(Code::NotFound, group_links::UNKNOWN_SECRET).of("secret");
     let (group, hash) = group_links::read(&secret).ok_or_else(unknown)?;
     super::reserve(&rest, &group, &by, &Call::Join(hash)).await?;
-    let call = Question::Group { by, call: Box::new(Call::Join(hash)) };
-    match rest.backend.ask(&UserId::of_group(&group), call, rest.timeout).await {
-        Ok(_) => Ok(Json(CreateGroupResponse { group: group.to_string() }).into_response()),
+    let call = ChangeGroup { by, call: Box::new(Call::Join(hash)) };
+    match rest.accounts.ask(&group, call).await {
+        Ok(()) => Ok(Json(CreateGroupResponse { group: group.to_string() }).into_response()),
         Err(Refusal::NotFound) => Err(unknown()),
         Err(refusal) => Err(refusal.into()),
     }

@@ -8,10 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use crate::api::{Problem, input};
 use crate::protocol::schemas::{Group, User};
-use crate::rest::input;
 use crate::rest::links::{self, NewLink};
-use crate::rest::problem::Problem;
 
 /// Maximum number of groups of an invitation. A registration joins them one after the other.
 const GROUPS_MAX: usize = 8;

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use crate::api::Problem;
 use crate::auth::passkeys::{Assertion, Attestation, user_of};
 use crate::protocol::schemas::{Device, DeviceLabel, User};
-use crate::rest::problem::Problem;
 
 /// Maximum length of a binary value in bytes. The longest id and a long RSA key fit together.
 const BINARY_BYTES_MAX: usize = 4_096;

@@ -43,7 +43,7 @@ async fn router_and_document_have_the_same_calls() {
             let request = Request::builder().method(method).uri(&target).body(Body::empty());
             let reply = stage.ask_of(stage.router.clone(), request.unwrap()).await;
             let status = reply.status;
-            let nowhere = reply.body["detail"] == crate::rest::UNKNOWN_PATH;
+            let nowhere = reply.body["detail"] == crate::api::UNKNOWN_PATH;
             let listed = document["paths"][path].get(method.to_lowercase()).is_some();
             match (status == 405 || nowhere, listed) {
                 (false, false) => complaints.push(format!(

@@ -10,9 +10,10 @@ use axum::{Json, Router};
 use serde_json::{Value, json};
 
 use super::{FakeBackend, Reply, Stage, account, message, stage, stage_with};
+use crate::api::finish;
 use crate::config::Http;
 use crate::http::Peer;
-use crate::rest::{finish, in_common};
+use crate::rest::in_common;
 
 fn getting(path: &str) -> axum::http::request::Builder {
     Request::get(path)
@@ -198,7 +199,7 @@ fn answers(stage: &Stage) -> Router {
         .route("/v1/other", get(async || Json(json!({"chats": [1, 2]}))))
         .route("/v1/export", get(async || ([(header::CONTENT_TYPE, "application/jsonl")], "{}")))
         .route("/v1/public", get(async || ([(header::CACHE_CONTROL, "max-age=9")], Json(1))));
-    finish(in_common(routes, &stage.rest).with_state(stage.rest.clone()))
+    finish(in_common(routes, &(stage.rest.clone() as _)).with_state(stage.rest.clone()))
 }
 
 #[tokio::test]

@@ -18,14 +18,18 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
-use actors::directory::{Matches, Search};
+use actors::directory::{self, Matches, Search};
 use actors::ids::{Conversation, Epoch, MessageId, Seq, Timestamp, UserId};
 use actors::mailbox::rules::Mailbox;
 use actors::message::access::{Access, Revocation};
-use actors::message::moderation::{self, OwnerKind};
+use actors::message::history::HistoryPage;
+use actors::message::moderation::OwnerKind;
 use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
-use actors::packet::{Answer, Presence, Question};
+use actors::packet::{
+    Answer, GetAccess, GetPassword, GetPresence, ListContacts, ListDevices, ListGroups,
+    ListReports, ListSessions, Presence, Question, ReadHistory,
+};
 use actors::router::{Addition, NotAdded, ProfilePurpose, UserPage};
 use axum::Router;
 use axum::body::Body;
@@ -37,7 +41,9 @@ use serde_json::{Value, json};
 use testkit::client::schema_check::{ApiDocument, HttpAnswer};
 use tower::Service;
 
-use super::{Backend, Pending, Rest, Services, Sockets, router};
+use super::{Backend, Rest, Services, Sockets, router};
+use crate::accounts::Pending;
+use crate::accounts::tests::{done, reply};
 use crate::auth::Tokens;
 use crate::config::Config;
 
@@ -53,8 +59,8 @@ struct FakeBackend {
     access: Mutex<BTreeMap<UserId, Access>>,
     /// Mailbox of alice, for profiles, settings and blocking.
     people: Mutex<Mailbox>,
-    /// Answer to questions about stored messages.
-    pages: Option<Answer>,
+    /// Reply to each search for stored messages.
+    page: HistoryPage,
     /// Applies a registration but refuses it as taken, as after a lost answer.
     forgetful: bool,
 }
@@ -70,7 +76,7 @@ impl Default for FakeBackend {
             asks: Ok(()),
             sends: Ok(accepted),
             people: Mutex::new(Mailbox::new(UserId::parse("alice").unwrap(), Epoch(1))),
-            pages: None,
+            page: HistoryPage::default(),
             forgetful: false,
         }
     }
@@ -100,34 +106,34 @@ impl Backend for FakeBackend {
             (Ok(()), Question::Register(_)) if accounts.contains_key(user) => Err(Refusal::Taken),
             (Ok(()), Question::Register(hash)) => {
                 accounts.insert(user.clone(), hash);
-                if self.forgetful { Err(Refusal::Taken) } else { Ok(Answer::Done) }
+                if self.forgetful { Err(Refusal::Taken) } else { done() }
             }
             (Ok(()), Question::Access) => {
                 let access = self.access.lock().unwrap().get(user).cloned().unwrap_or_default();
-                Ok(Answer::Access(Box::new(access)))
+                reply::<GetAccess>(Box::new(access))
             }
             (Ok(()), Question::Revoke(revocation)) => {
                 self.revoke(user, revocation);
-                Ok(Answer::Done)
+                done()
             }
             (Ok(()), Question::Password { old, new, revocation }) => match accounts.get_mut(user) {
                 Some(hash) if *hash == old => {
                     *hash = new;
                     revocation.into_iter().for_each(|revocation| self.revoke(user, revocation));
-                    Ok(Answer::Done)
+                    done()
                 }
                 Some(_) => Err(Refusal::Conflict),
                 None => Err(Refusal::NotFound),
             },
             (Ok(()), Question::Credentials) => match accounts.get(user) {
-                Some(hash) => Ok(Answer::Credentials(Some(hash.clone()))),
+                Some(hash) => reply::<GetPassword>(Some(hash.clone())),
                 None => Err(Refusal::NotFound),
             },
             (Ok(()), Question::Presence { by }) if accounts.contains_key(user) => {
                 // The answer depends on the asking user, so that tests see who asked.
                 let last_seen = (by.as_str() == "alice").then_some(Timestamp(9));
                 let presence = Presence { online: last_seen.is_none(), last_seen };
-                Ok(Answer::Presence(vec![(user.clone(), presence)]))
+                reply::<GetPresence>(vec![(user.clone(), presence)])
             }
             (Ok(()), Question::Presence { .. }) => Err(Refusal::NotFound),
             (Ok(()), question @ (Question::Profile { .. } | Question::People(_)))
@@ -135,12 +141,22 @@ impl Backend for FakeBackend {
                 people::answer(&mut self.people.lock().unwrap(), user, question)
             }
             (Ok(()), Question::History(_) | Question::GroupLog { .. }) => {
-                Ok(self.pages.clone().unwrap_or(Answer::Done))
+                reply::<ReadHistory>(self.page.clone())
             }
-            (Ok(()), Question::Moderation(_)) => {
-                Ok(Answer::Moderation(Box::new(moderation::Reply::Reports(Vec::new()))))
-            }
-            (Ok(()), _) => Ok(Answer::Done),
+            (Ok(()), Question::Moderation(_)) => reply::<ListReports>(Vec::new()),
+            (Ok(()), Question::Devices) => reply::<ListDevices>(Vec::new()),
+            (Ok(()), Question::Sessions) => reply::<ListSessions>(Vec::new()),
+            (Ok(()), Question::Groups) => reply::<ListGroups>(Vec::new()),
+            (Ok(()), Question::Contacts(_)) => reply::<ListContacts>(Vec::new()),
+            (
+                Ok(()),
+                Question::SignIn(_)
+                | Question::Uploaders(_)
+                | Question::DeviceChain
+                | Question::Recovery(_)
+                | Question::Directory(directory::Request::Entry),
+            ) => Err(Refusal::NotFound),
+            (Ok(()), _) => done(),
         };
         Box::pin(async { answer })
     }
@@ -251,7 +267,7 @@ fn stage_with(backend: FakeBackend, change: impl Fn(&mut Config)) -> Stage {
     let backend = Arc::new(backend);
     let rest = Arc::new(Rest::new(&config, backend.clone(), tokens));
     let upgrade = Arc::new(|request: Request<Body>| {
-        let from = super::peer_of(&request).map_or("nowhere".to_owned(), |p| p.to_string());
+        let from = crate::rest::peer_of(&request).map_or("nowhere".to_owned(), |p| p.to_string());
         (StatusCode::IM_A_TEAPOT, from).into_response()
     });
     let document = Bytes::from_static(br#"{"servers": {"node": {"host": "", "protocol": ""}}}"#);

@@ -7,11 +7,12 @@ use axum::http::{Request, header};
 use serde_json::{Value, json};
 
 use super::{Reply, Stage, account, stage, stage_with};
-use crate::rest::operator_routes;
+use crate::admin::account_calls;
 use crate::rest::tests::FakeBackend;
 
 async fn call(stage: &Stage, method: &str, path: &str, body: impl Into<Body>) -> Reply {
-    let routes: Router = crate::rest::finish(operator_routes(stage.rest.clone()));
+    let routes: Router =
+        crate::api::finish(account_calls().split_for_parts().0.with_state(stage.rest.clone()));
     let request = Request::builder().method(method).uri(path);
     let request = request.header(header::CONTENT_TYPE, "application/json").body(body.into());
     stage.ask_of(routes, request.unwrap()).await

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use actors::ids::{DeviceId, Kind, MessageId, Number, Seq, Timestamp, UserId};
+use actors::message::history::HistoryPage;
 use actors::message::{Content, Entry, EntryKind, Extra};
-use actors::packet::Answer;
 use serde_json::{Value, json};
 
 use super::{FakeBackend, Stage, stage_with};
@@ -27,13 +27,14 @@ fn entries_with(ns: &[u64], client: Option<&str>) -> Vec<Entry> {
     ns.iter().map(|n| Entry { n: Number(*n), at: Timestamp(1), what: what(*n) }).collect()
 }
 
-fn stage_of(answer: Answer) -> Stage {
-    stage_with(FakeBackend { pages: Some(answer), ..FakeBackend::default() }, |_| {})
+fn stage_of(page: HistoryPage) -> Stage {
+    stage_with(FakeBackend { page, ..FakeBackend::default() }, |_| {})
 }
 
 #[tokio::test]
 async fn a_page_names_the_next_one_if_there_are_more_messages() {
-    let page = |more| Answer::History { entries: entries(&[4, 6]), head: Number(9), more };
+    let page =
+        |more| HistoryPage { entries: entries(&[4, 6]), head: Number(9), more, searched: None };
     let paths = ["/v1/messages", "/v1/conversations/u:bob/messages", "/v1/groups/club/messages"];
     let stage = stage_of(page(true));
     for path in paths {
@@ -49,8 +50,8 @@ async fn a_page_names_the_next_one_if_there_are_more_messages() {
 
 #[tokio::test]
 async fn an_incomplete_search_can_be_continued() {
-    let (head, upto) = (Number(9), Number(5));
-    let stage = stage_of(Answer::Searched { entries: Vec::new(), head, upto });
+    let (head, searched) = (Number(9), Some(Number(5)));
+    let stage = stage_of(HistoryPage { entries: Vec::new(), head, more: true, searched });
     let page = stage.get("/v1/messages?from=cat", &stage.token).await.body;
     assert_eq!(page, json!({"messages": [], "more": true, "next": 5, "n": 9}));
     let one = stage.get("/v1/messages/01ARZ3NDEKTSV4RRFFQ69G5FAV", &stage.token).await;
@@ -62,7 +63,7 @@ async fn stored_client_data_is_mended_in_pages_and_exports() {
     let client = Some(r#"{"a":"\ud83d","b":[1e400],"c":1,"c":2}"#);
     let mended = json!({"a": "\u{fffd}", "b": [null], "c": 2});
     let entries = entries_with(&[4], client);
-    let stage = stage_of(Answer::History { entries, head: Number(4), more: false });
+    let stage = stage_of(HistoryPage { entries, head: Number(4), ..HistoryPage::default() });
     for path in ["/v1/messages", "/v1/conversations/u:bob/messages", "/v1/groups/club/messages"] {
         let page = stage.get(path, &stage.token).await.body;
         assert_eq!(page["messages"][0]["client"], mended, "{path}: {page}");

@@ -4,12 +4,14 @@ use actors::ids::UserId;
 use actors::mailbox::rules::Mailbox;
 use actors::message::Refusal;
 use actors::message::people::Call;
-use actors::packet::{Answer, Question};
+use actors::message::privacy::Options;
+use actors::packet::{Answer, GetProfile, GetSettings, ListBlocked, Question};
 use axum::body::Body;
 use axum::http::{Method, Request, header};
 use serde_json::{Value, json};
 
 use super::{Reply, Stage, account, stage};
+use crate::accounts::tests::{done, reply};
 
 /// Answers questions like alice's shard leader. Other users have no mailbox.
 pub(super) fn answer(
@@ -32,12 +34,12 @@ pub(super) fn answer(
         }
         question => question,
     };
-    Ok(match question {
-        Question::Blocked => Answer::Blocked(mailbox.blocked()),
-        Question::Settings => Answer::Settings(mailbox.settings()),
-        Question::Profile { by } => Answer::Profile(Box::new(mailbox.profile_for(&by))),
-        _ => Answer::Done,
-    })
+    match question {
+        Question::Blocked => reply::<ListBlocked>(mailbox.blocked()),
+        Question::Settings => reply::<GetSettings>((mailbox.settings(), Options::default())),
+        Question::Profile { by } => reply::<GetProfile>(Box::new(mailbox.profile_for(&by))),
+        _ => done(),
+    }
 }
 
 async fn call(stage: &Stage, method: Method, path: &str, body: Value) -> Reply {

@@ -1,4 +1,6 @@
 //! Commands: the commands and procedures of operators.
+mod actor_tree;
+mod admin_document;
 mod archive;
 mod backup;
 mod command_line;

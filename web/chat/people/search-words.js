@@ -1,4 +1,4 @@
-// Search words: compares names by the rules of `actors/src/directory/words.rs`.
+// Search words: compares names by the rules of `actors/src/features/directory/words.rs`.
 
 import { fold, hasAll } from "../../client/internal.js";
 

@@ -2,7 +2,7 @@
 //!
 //! Each node counts the uploads that pass through it, in memory. An upload can end through another
 //! node, so a node asks the stores about open uploads before it refuses a new one.
-//! A shard counts the total of each account (`actors/src/mailbox/uploaders/usage.rs`).
+//! A shard counts the total of each account (`actors/src/features/uploaders/usage.rs`).
 
 mod rules;
 
@@ -15,12 +15,13 @@ use actors::ids::UserId;
 use actors::message::uploaders::{Charge, ChargeKind};
 use futures_util::future::join_all;
 
+use crate::api::{Code, Problem};
 use crate::config;
 use crate::media::Media;
 use crate::media::replication::upload::OngoingUpload;
-use crate::rest::{Code, Problem};
-pub(crate) use rules::End;
 use rules::{DAY, FILE_COST_MIN, Refusal, Rules};
+
+pub(crate) use rules::End;
 
 /// Maximum number of unfinished uploads of a user, unless `media.uploads_per_user` is higher.
 const OPEN_MAX: u32 = 100;
@@ -97,7 +98,7 @@ impl Media {
         };
         let (bytes, bytes_max) = (size.max(FILE_COST_MIN), self.settings.user_stored_max);
         let charge = Charge { kind, upload: name.short_hash(), bytes, until, bytes_max };
-        Ok(self.rest.charge_file(user, charge).await?)
+        Ok(self.api.accounts.charge_file(user, charge).await?)
     }
 
     /// Deletes an upload, and ends its reservations.

@@ -3,9 +3,10 @@
 use std::sync::{Arc, Weak};
 
 use actors::files::FileId;
-use actors::ids::{Timestamp, UserId};
+use actors::ids::UserId;
 use actors::message::Refusal;
-use actors::message::recovery::{Call, Head, Present, Query, Replaced, Reply};
+use actors::message::recovery::{Call, Head, Present, Replaced};
+use actors::packet::{ChangeRecovery, GetReplaced};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
@@ -16,37 +17,10 @@ use super::forms::{
     WriteBackupResponse,
 };
 use super::{present, rules};
+use crate::api::{BACKUP_LINES_MAX, CheckedFiles, Code, Problem, input};
+use crate::rest::Rest;
 use crate::rest::authentication::{Authenticated, Caller};
 use crate::rest::keys::chain_check::Refused;
-use crate::rest::{Code, Pending, Problem, Rest, input};
-
-/// Maximum number of lines in all lists of a head.
-pub(crate) const BACKUP_LINES_MAX: usize = 65_536;
-
-/// Files of backups. The media service implements this.
-pub(crate) trait BackupFiles: Send + Sync {
-    /// Reads the lists of a new head, and looks for the files that the previous head lacks.
-    fn check(
-        &self,
-        list: FileId,
-        previous: Option<FileId>,
-    ) -> Pending<'_, Result<CheckedFiles, Problem>>;
-
-    /// Gives files later expiry dates. Returns whether all were done within a request's time.
-    fn extend(&self, files: Vec<(FileId, u64)>) -> Pending<'_, bool>;
-}
-
-/// Files of a new head.
-pub(crate) struct CheckedFiles {
-    /// Size of all listed files, in bytes.
-    pub(crate) bytes: u64,
-    /// Files that are gone, or larger than listed.
-    pub(crate) missing: Vec<FileId>,
-    /// Newly listed files that may expire too early, with their sizes.
-    pub(crate) to_extend: Vec<(FileId, u64)>,
-    /// Time at which the newly listed files need a renewal, once those are extended.
-    pub(crate) renew_at: Timestamp,
-}
 
 /// Returns the head of the caller's encrypted backup, and its limits.
 #[utoipa::path(
@@ -124,7 +98,10 @@ pub(super) async fn delete(
     Caller(user, _slot): Caller,
 ) -> Result<StatusCode, Problem> {
     if let Some(head) = present(&rest, &user).await?.and_then(|present| present.backup.head) {
-        rest.change_recovery(&user, Call::Delete(head.n)).await.map_err(problem_of)?;
+        rest.accounts
+            .ask(&user, ChangeRecovery { call: Box::new(Call::Delete(head.n)) })
+            .await
+            .map_err(problem_of)?;
     }
     Ok(StatusCode::NO_CONTENT)
 }
@@ -144,9 +121,9 @@ pub(super) async fn earlier(
     Caller(user, _slot): Caller,
 ) -> Result<Json<EarlierBackups>, Problem> {
     rest.rate_limits.backup(&user)?;
-    let Replaced { heads, chains } = match rest.ask_recovery(&user, Query::Replaced).await? {
-        Some(Reply::Replaced(replaced)) => replaced,
-        _ => Replaced::default(),
+    let Replaced { heads, chains } = match rest.accounts.ask(&user, GetReplaced).await {
+        Err(Refusal::Upgrading) => Replaced::default(),
+        replaced => replaced?,
     };
     let heads = heads.into_iter().rev().map(|old| EarlierHead {
         head: old.head.text.into(),
@@ -173,10 +150,10 @@ async fn store(
             Refused::Moved => problem_of(Refusal::Conflict),
             Refused::Invalid(must) => Problem::field("head", must),
         })?;
-    let files = rest.recovery.files.get().and_then(Weak::upgrade).ok_or_else(|| {
+    let files = rest.backup_files.get().and_then(Weak::upgrade).ok_or_else(|| {
         Problem::new(Code::Unavailable, "this node runs without files; ask another node")
     })?;
-    let (previous, now) = (present.backup.head.as_deref(), rest.backend.now());
+    let (previous, now) = (present.backup.head.as_deref(), rest.accounts.backend.now());
     let CheckedFiles { bytes, missing, to_extend, renew_at } =
         files.check(list, previous.map(|head| head.list.into())).await?;
     let older = to_extend.iter().map(|(_, size)| size).sum();
@@ -193,10 +170,13 @@ async fn store(
     let n = present.backup.n + 1;
     let head = Head { text: text.into(), n, list: list.into(), bytes, stored_at: now, renew_at };
     let call = Call::Write { head, chain: chain.into(), refilled_at };
-    rest.change_recovery(user, call).await.map_err(problem_of)?;
+    rest.accounts.ask(user, ChangeRecovery { call: Box::new(call) }).await.map_err(problem_of)?;
     metrics::counter!("rookery_user_backup_writes_total").increment(1);
     if !to_extend.is_empty() && files.extend(to_extend).await {
-        let _stays_due = rest.change_recovery(user, Call::Renewed { n, next }).await;
+        let _stays_due = rest
+            .accounts
+            .ask(user, ChangeRecovery { call: Box::new(Call::Renewed { n, next }) })
+            .await;
     }
     Ok(WriteBackupResponse { bytes, missing: missing.iter().map(FileId::to_string).collect() })
 }

@@ -6,6 +6,7 @@ use actors::ids::{DeviceId, UserId, millis};
 use actors::message::Refusal;
 use actors::message::recovery::{Call, Present, Spare};
 use actors::message::sign_in::Refused;
+use actors::packet::{ChangeRecovery, GetPassword};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
@@ -14,15 +15,15 @@ use axum::response::Response;
 
 use super::forms::{RecoverRequest, RecoveryChallenge};
 use super::present;
+use crate::api::{Code, Problem, input, peer_of};
 use crate::audit;
 use crate::auth::passkeys::CHALLENGE_LIFE;
 use crate::auth::recovery::Challenges;
 use crate::auth::{access_of, is_mark};
 use crate::http::limited_address;
+use crate::rest::Rest;
 use crate::rest::accounts::{self, TokenResponse};
-use crate::rest::authentication::TimedBackend;
 use crate::rest::keys::chain_check::Keys;
-use crate::rest::{Code, Problem, Rest, input, peer_of};
 
 /// Returns a challenge for a spare key, valid once and for 10 minutes on any node.
 #[utoipa::path(
@@ -37,7 +38,7 @@ use crate::rest::{Code, Problem, Rest, input, peer_of};
 pub(super) async fn challenge(
     State(rest): State<Arc<Rest>>,
 ) -> Result<Json<RecoveryChallenge>, Problem> {
-    let challenge = challenges(&rest)?.issue(rest.backend.now());
+    let challenge = challenges(&rest)?.issue(rest.accounts.backend.now());
     Ok(Json(RecoveryChallenge { challenge, timeout_ms: millis(CHALLENGE_LIFE) }))
 }
 
@@ -73,7 +74,7 @@ pub(super) async fn recover(
     let text = input::text("challenge", form.challenge)?;
     let signature = input::text("signature", form.signature)?;
     audit::about(&user);
-    let challenge = challenges.open(&text, rest.backend.now());
+    let challenge = challenges.open(&text, rest.accounts.backend.now());
     let challenge = challenge.ok_or_else(|| problem_of(Refused::ExpiredChallenge.into()))?;
     let signed = format!("rookery recover 1\nuser {user}\ndevice {device}\nchallenge {text}\n");
 
@@ -87,7 +88,7 @@ pub(super) async fn recover(
     let (name, spare) = found?.ok_or_else(|| problem_of(Refusal::NotFound))?;
     login.revocations = admit(&rest, &user, &spare).await?;
     let call = Call::LogIn { name, device, challenge };
-    rest.change_recovery(&user, call).await.map_err(problem_of)?;
+    rest.accounts.ask(&user, ChangeRecovery { call: Box::new(call) }).await.map_err(problem_of)?;
     metrics::counter!("rookery_spare_key_logins_total").increment(1);
     accounts::log_in(&rest, &user, login, StatusCode::OK).await
 }
@@ -114,11 +115,11 @@ async fn signer(
 
 /// Checks that a spare key may log in. Returns the number of the user's revocations.
 async fn admit(rest: &Rest, user: &UserId, spare: &Spare) -> Result<u32, Problem> {
-    let access = access_of(user, &TimedBackend(rest)).await?;
+    let access = access_of(user, &rest.accounts).await?;
     if access.is_locked() {
         return Err(Refusal::Locked.into());
     }
-    let password = match accounts::stored_password(rest, user).await {
+    let password = match rest.accounts.ask(user, GetPassword).await {
         Err(Refusal::NotFound) => None,
         stored => stored?,
     };

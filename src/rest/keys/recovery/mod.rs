@@ -7,7 +7,7 @@
 //! | path | part |
 //! |---|---|
 //! | `spares.rs`, `login.rs`, `backup.rs` | calls of `docs/clients/http-api.md` |
-//! | `actors/src/mailbox/key_directory/recovery/mod.rs` | replicated records, heads and chains |
+//! | `actors/src/features/keys/recovery.rs` | replicated records, heads and chains |
 //! | `src/media/user_backups/mod.rs` | lists of files, and the renewal of their expiry dates |
 
 mod backup;
@@ -16,12 +16,12 @@ mod login;
 mod rules;
 pub(super) mod spares;
 
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::Arc;
 
 use actors::ids::UserId;
-use actors::message::recovery::{Call, Present, Query, Reply};
-use actors::message::{Refusal, keys};
-use actors::packet::{Answer, Question};
+use actors::message::Refusal;
+use actors::message::recovery::Present;
+use actors::packet::GetRecovery;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -29,7 +29,6 @@ use crate::auth::recovery::Challenges;
 use crate::config::{self, Config};
 use crate::rest::Rest;
 
-pub(crate) use backup::{BACKUP_LINES_MAX, BackupFiles, CheckedFiles};
 pub(in crate::rest) use forms::{BackupSummary, SpareKey};
 
 /// State that the handlers share.
@@ -37,46 +36,17 @@ pub(in crate::rest) struct Recovery {
     settings: config::Backup,
     /// `None` if the cluster has no login of its own.
     challenges: Option<Challenges>,
-    /// Media service of this node, if it runs.
-    files: OnceLock<Weak<dyn BackupFiles>>,
 }
 
 impl Recovery {
     pub(in crate::rest) fn new(config: &Config) -> Self {
         let challenges = Challenges::of(&config.auth);
-        Self { settings: config.backup, challenges, files: OnceLock::new() }
+        Self { settings: config.backup, challenges }
     }
 
     /// Returns whether spare keys can log in.
     pub(in crate::rest) const fn has_login(&self) -> bool {
         self.challenges.is_some()
-    }
-}
-
-impl Rest {
-    /// Connects the media service of this node.
-    pub(crate) fn set_backup_files(&self, files: Weak<dyn BackupFiles>) {
-        self.recovery.files.get_or_init(|| files);
-    }
-
-    /// Asks the key directory of a user. `None` while the cluster has an older level.
-    pub(crate) async fn ask_recovery(
-        &self,
-        user: &UserId,
-        query: Query,
-    ) -> Result<Option<Reply>, Refusal> {
-        let owner = UserId::of_keys(user);
-        match self.backend.ask(&owner, Question::Recovery(query), self.timeout).await {
-            Ok(Answer::Recovery(reply)) => Ok(Some(*reply)),
-            Ok(_) | Err(Refusal::Upgrading) => Ok(None),
-            Err(refusal) => Err(refusal),
-        }
-    }
-
-    /// Changes the spare keys or the backup of a user.
-    pub(crate) async fn change_recovery(&self, user: &UserId, call: Call) -> Result<(), Refusal> {
-        let question = Question::Keys(keys::Call::Recovery(Box::new(call)));
-        self.backend.ask(&UserId::of_keys(user), question, self.timeout).await.map(drop)
     }
 }
 
@@ -107,8 +77,8 @@ pub(in crate::rest) async fn of_user(
 
 /// Returns chain, spare keys and backup of a user. `None` while the cluster has an older level.
 async fn present(rest: &Rest, user: &UserId) -> Result<Option<Present>, Refusal> {
-    Ok(match rest.ask_recovery(user, Query::Present).await? {
-        Some(Reply::Present(present)) => Some(present),
-        _ => None,
-    })
+    match rest.accounts.ask(user, GetRecovery).await {
+        Err(Refusal::Upgrading) => Ok(None),
+        present => present.map(Some),
+    }
 }

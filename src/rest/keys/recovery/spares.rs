@@ -6,6 +6,7 @@ use actors::ids::{DeviceId, UserId};
 use actors::message::Refusal;
 use actors::message::keys::{ChainEntry, hash};
 use actors::message::recovery::{Call, Spare, is_spare};
+use actors::packet::ChangeRecovery;
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -13,11 +14,12 @@ use axum::http::{Request, StatusCode};
 
 use super::forms::{SpareKey, SpareKeyList, StoreSpareKeyRequest};
 use super::{present, rules};
+use crate::api::{Code, Problem, input};
 use crate::auth::{VerifiedToken, access_of};
 use crate::protocol::schemas::Device;
-use crate::rest::authentication::{Caller, TimedBackend};
+use crate::rest::Rest;
+use crate::rest::authentication::Caller;
 use crate::rest::keys::chain_check::Keys;
-use crate::rest::{Code, Problem, Rest, input};
 
 /// Lists the caller's spare keys.
 #[utoipa::path(
@@ -83,12 +85,12 @@ pub(in crate::rest::keys) async fn save(
             .map_err(|must| Problem::field(field, must))?;
     }
     // The cache could lack a revocation that this number includes.
-    let access = access_of(&caller.user, &TimedBackend(rest)).await?;
+    let access = access_of(&caller.user, &rest.accounts).await?;
     access.check(&caller.grant, None)?;
     let chain = hash(chain.last().ok_or(Refusal::ChainMoved)?).into();
     let (record, revocations) = (record.map(Into::into), access.revocations());
     let call = Call::Spare { entry, chain, name, record, revocations };
-    Ok(rest.change_recovery(&caller.user, call).await?)
+    Ok(rest.accounts.ask(&caller.user, ChangeRecovery { call: Box::new(call) }).await?)
 }
 
 /// Refuses an entry that would end a spare key. Older clients write such entries without asking.
@@ -117,7 +119,7 @@ pub(super) async fn describe(
     if spares.is_empty() {
         return Ok(Vec::new());
     }
-    let access = access_of(user, &TimedBackend(rest)).await?;
+    let access = access_of(user, &rest.accounts).await?;
     let keys = spares.into_iter().map(|(name, spare)| {
         let (used_at, used_by) = spare.used.map(|(at, by)| (at.0, by.to_string())).unzip();
         SpareKey {

@@ -1,0 +1,173 @@
+//! Uses of an invitation: repeatable steps across the shards of inviter, newcomer and groups.
+//!
+//! 1. The inviter's mailbox reserves a use for a name, with a deadline.
+//! 2. The newcomer's shard creates the account, only before that deadline.
+//! 3. Inviter and newcomer become contacts, and the groups add the newcomer.
+//! 4. The inviter's mailbox marks the use as complete.
+//!
+//! Promises  an invitation creates at most as many accounts as it has uses.
+//! Fails by  leaving a use reserved. A repeated request continues it. A request that finds no free
+//!           use completes the reservations with an account, and releases the overdue others.
+
+use std::time::Duration;
+
+use actors::ids::{GroupId, Timestamp, UserId};
+use actors::message::group::LinkHash;
+use actors::message::invitation::{Call, Invitation, Stage, Use};
+use actors::message::sign_in::{Account, Refused};
+use actors::message::{Refusal, group, sign_in};
+use actors::packet::{
+    AcceptContact, ChangeGroup, ChangeSignIn, FindInvitation, GetCredentials, GetGroup,
+};
+
+use super::Accounts;
+use crate::audit;
+
+/// Time between the deadline of a reservation and its release. It covers differences of clocks.
+const RELEASE_AFTER: Duration = Duration::from_secs(60);
+/// Maximum number of reservations that one request examines.
+const SETTLED_MAX: usize = 8;
+
+/// Invitation for which a request has the secret, as it was at the beginning of the request.
+pub(crate) struct FoundInvitation<'a> {
+    accounts: &'a Accounts,
+    pub(crate) owner: UserId,
+    pub(crate) invitation: Invitation,
+}
+
+impl<'a> FoundInvitation<'a> {
+    /// Finds the invitation with the hash of a secret. It may be used up or expired.
+    pub(crate) async fn find(
+        accounts: &'a Accounts,
+        owner: UserId,
+        hash: LinkHash,
+    ) -> Result<Self, Refusal> {
+        let invitation = accounts.ask(&owner, FindInvitation { hash }).await?;
+        audit::about_invitation(invitation.id());
+        Ok(Self { accounts, owner, invitation })
+    }
+
+    /// Checks that the invitation is open.
+    pub(crate) fn check(&self) -> Result<(), Refusal> {
+        Ok(self.invitation.check(self.accounts.backend.now())?)
+    }
+
+    /// Lets an existing account join the groups. Returns those that have the user as a member.
+    pub(crate) async fn accept(&self, user: &UserId) -> Result<Vec<(GroupId, Box<str>)>, Refusal> {
+        let joined = self.groups_with(user).await?;
+        let needs_use = match self.invitation.stage_of(user) {
+            Some(stage) => stage != Stage::Complete,
+            None => self.check().map(|()| joined.len() < self.invitation.groups.len())?,
+        };
+        if !needs_use {
+            return Ok(joined);
+        }
+        self.take(user, Stage::Accepted).await?;
+        self.complete(user).await?;
+        self.groups_with(user).await
+    }
+
+    /// Returns whether this invitation has created an account.
+    pub(super) fn has_created(&self, account: &Account) -> bool {
+        account.registration.and_then(|made| made.invitation) == Some(self.invitation.id())
+    }
+
+    /// Takes a use for a user, or keeps the one that the user has.
+    pub(super) async fn take(&self, user: &UserId, stage: Stage) -> Result<(), Refusal> {
+        let mut taken = self.advance(user, stage).await;
+        if taken == Err(Refused::ReservedLink.into()) {
+            for (user, until) in self.reservations() {
+                self.settle(user, until).await?;
+            }
+            taken = self.advance(user, stage).await;
+        }
+        taken
+    }
+
+    /// Adds a user with an account and a use to contacts and groups, and completes the use.
+    pub(super) async fn complete(&self, user: &UserId) -> Result<(), Refusal> {
+        let invited_at = self.invitation.created_at;
+        if self.owner.is_user() {
+            for (owner, other) in [(user, &self.owner), (&self.owner, user)] {
+                skip_if_final(
+                    self.accounts.ask(owner, AcceptContact { user: other.clone() }).await,
+                )?;
+            }
+        }
+        for (group, title) in &self.invitation.groups {
+            let (by, call) = match self.owner.is_user() {
+                true => (self.owner.clone(), group::Call::Admit { user: user.clone(), invited_at }),
+                false => (user.clone(), group::Call::Enter { title: title.clone(), invited_at }),
+            };
+            skip_if_final(
+                self.accounts.ask(group, ChangeGroup { by, call: Box::new(call) }).await,
+            )?;
+        }
+        skip_if_final(self.advance(user, Stage::Complete).await)
+    }
+
+    async fn advance(&self, user: &UserId, stage: Stage) -> Result<(), Refusal> {
+        let call = Call::Advance(self.invitation.id(), Use { user: user.clone(), stage });
+        self.change(call).await
+    }
+
+    async fn change(&self, call: Call) -> Result<(), Refusal> {
+        self.accounts
+            .ask(&self.owner, ChangeSignIn { call: sign_in::Call::Invitation(call).into() })
+            .await
+    }
+
+    /// Returns the groups of the invitation that have a user as a member.
+    async fn groups_with(&self, user: &UserId) -> Result<Vec<(GroupId, Box<str>)>, Refusal> {
+        let mut joined = Vec::new();
+        for (group, _) in &self.invitation.groups {
+            match self.accounts.ask(group, GetGroup { by: user.clone() }).await {
+                Err(Refusal::NotFound | Refusal::NotAMember) => {}
+                found => joined.push((group.clone(), found?.1.title)),
+            }
+        }
+        Ok(joined)
+    }
+
+    /// Returns the oldest reservations with their deadlines.
+    fn reservations(&self) -> Vec<(&UserId, Timestamp)> {
+        let reserved = self.invitation.uses.iter().filter_map(|one| match one.stage {
+            Stage::Reserved(until) => Some((&one.user, until)),
+            Stage::Accepted | Stage::Complete => None,
+        });
+        reserved.take(SETTLED_MAX).collect()
+    }
+
+    /// Completes a reservation that has created its account, or releases one that never can.
+    async fn settle(&self, user: &UserId, until: Timestamp) -> Result<(), Refusal> {
+        let Accounts { backend, timeout, .. } = self.accounts;
+        let is_overdue = backend.now() >= until.after(RELEASE_AFTER);
+        let is_void = match self.accounts.ask(user, GetCredentials).await {
+            Ok(account) if self.has_created(&account) => return self.complete(user).await,
+            Ok(_) => true,
+            Err(Refusal::Gone) => return self.advance(user, Stage::Complete).await,
+            // A former leader may lack the account. `unknown_of` asks a majority.
+            Err(Refusal::NotFound) if is_overdue => {
+                backend.unknown_of(vec![user.clone()], *timeout).await?.is_some()
+            }
+            Err(Refusal::NotFound) => false,
+            Err(refusal) => return Err(refusal),
+        };
+        if is_void {
+            let held = Use { user: user.clone(), stage: Stage::Reserved(until) };
+            self.change(Call::Release(self.invitation.id(), held)).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Skips a step that no repetition can mend: a group is full, or the inviter has lost a right. The
+/// account exists by then, so its user must get a token.
+fn skip_if_final<T>(step: Result<T, Refusal>) -> Result<(), Refusal> {
+    match step {
+        Err(refusal) if refusal.retry() => return Err(refusal),
+        Err(refusal) => tracing::info!(%refusal, "step of an invitation skipped"),
+        Ok(_) => {}
+    }
+    Ok(())
+}
