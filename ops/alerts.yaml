@@ -160,6 +160,12 @@ groups:
         annotations:
           summary: "the mailboxes of {{ $labels.instance }} take {{ $value | humanizePercentage }} of their memory budget"
 
+      - alert: ActorsFail
+        expr: increase(rookery_actor_failures_total[1h]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "an actor of the kind {{ $labels.kind }} has failed on {{ $labels.instance }}: see `rookery actors`"
+
       - alert: VersionsDiffer
         expr: count(count by (version) (rookery_build_info)) > 1
         for: 1d

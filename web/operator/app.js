@@ -1,6 +1,7 @@
 // Operator's page: shows the cluster, its people, their reports or the form for the token. Reads the state of the cluster
 // every second while it is visible. The rest is read only on demand, because the audit log records each request.
 
+import { showActors } from "./actor-tree.js";
 import { adminToken, HttpError, reason, request } from "./admin-api.js";
 import { Chart } from "./chart.js";
 import { byId, setText } from "./element.js";
@@ -81,9 +82,10 @@ function show(latest) {
 async function refresh() {
   clearTimeout(next);
   try {
-    const latest = await get("/admin/cluster");
+    const [latest, trees] = await Promise.all([get("/admin/cluster"), get("/admin/actors")]);
     if (!wantsCluster()) return;
     show(latest);
+    showActors(byId("actors"), trees.nodes);
     setView("content");
   } catch (error) {
     if (!wantsCluster() || (error instanceof HttpError && error.status === 401)) return;

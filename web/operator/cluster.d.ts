@@ -59,3 +59,16 @@ export interface Place {
   replicas: Replica[];
   sessions: { node: string; device: string }[];
 }
+
+export interface NodeActors {
+  name: string;
+  state: string;
+  actors: ActorBranch[];
+}
+
+export interface ActorBranch {
+  kind: string;
+  running: number;
+  restarts: number;
+  children: ActorBranch[];
+}
