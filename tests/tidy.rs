@@ -394,7 +394,7 @@ fn violations(table: &[(&str, &[&str])], shared: &[&str], folder: &str) -> Vec<S
             }
         };
         let known = |other: &str| shared.contains(&other) || table.iter().any(|row| row.0 == other);
-        for other in imports(&text) {
+        for other in imports(without_tests(&text)) {
             if known(&other) && other != module && !allowed.contains(&other.as_str()) {
                 complaints.push(format!("{name}: `{module}` must not import `{other}`"));
             }

@@ -4,8 +4,6 @@ use std::ffi::OsStr;
 use std::time::Duration;
 
 use actors::files::Fault;
-use actors::message::invitation::Call::Advance;
-use actors::message::sign_in::Call;
 use actors::{clock, node as chat};
 use rand::Rng;
 use tokio::signal::unix::{SignalKind, signal};
@@ -37,9 +35,12 @@ const REGISTRATION_FAULT: &str = "ROOKERY_REGISTRATION_FAULT";
 /// Returns whether the process must end after this question.
 #[cfg(debug_assertions)]
 pub(super) fn ends_after(question: &actors::packet::Question) -> bool {
+    use actors::message::invitation;
+    use actors::message::sign_in::Call;
+
     let actors::packet::Question::ChangeSignIn(call) = question else { return false };
     let step = match **call {
-        Call::Invitation(Advance(..)) => "reserved",
+        Call::Invitation(invitation::Call::Advance(..)) => "reserved",
         Call::Register { .. } => "created",
         _ => return false,
     };

@@ -42,6 +42,7 @@ use axum::extract::State;
 use axum::http::Request;
 use axum::response::Response;
 use bytes::Bytes;
+use utoipa::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
@@ -247,7 +248,11 @@ pub(crate) fn operator_routes(rest: Arc<Rest>) -> Router {
 
 /// Returns the calls of operators that share their forms with the calls of clients.
 pub(crate) fn operator_calls() -> OpenApiRouter<Arc<Rest>> {
-    OpenApiRouter::new()
+    #[derive(OpenApi)]
+    #[openapi(components(schemas(account_data::Line<'_>)))]
+    struct Schemas;
+
+    OpenApiRouter::with_openapi(Schemas::openapi())
         .routes(routes!(account_data::export_for_operator))
         .routes(routes!(accounts::reset::create, accounts::reset::end))
         .routes(routes!(invitations::list_for_operator, invitations::create_for_operator))

@@ -74,5 +74,5 @@ async fn an_ordinary_cluster_finds_actors_and_crashes_none() {
     let find = format!("actors --user {}", ann.name);
     answers(&cluster, &find, 0, "\nuser ").await;
     answers(&cluster, &format!("{find} --crash"), 1, "only test clusters").await;
-    answers(&cluster, "actors --user nobody-with-this-name", 1, "no such user").await;
+    answers(&cluster, "actors --user nobody-with-this-name", 4, "no such user").await;
 }
