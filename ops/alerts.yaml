@@ -188,7 +188,10 @@ groups:
           summary: "{{ $labels.instance }} cannot get or renew a certificate"
 
       - alert: CertificateEnds
-        expr: rookery_certificate_end_seconds - time() < 14 * 86400
+        # Nodes renew an automatic certificate when a third of its life is left.
+        expr: >-
+          rookery_certificate_end_seconds - time() < 14 * 86400
+          unless rookery_certificate_end_seconds - time() > rookery_certificate_life_seconds / 4
         for: 1h
         labels: {severity: ticket}
         annotations:

@@ -3,18 +3,27 @@
 # 1. Build and push the image, and write its name below.
 # 2. Copy kubernetes.toml to cluster.toml, set its URLs, and generate its secrets: rookery secrets cluster.toml
 # 3. kubectl create secret generic rookery --from-file=cluster.toml
+# 4. Write your bucket into the CronJob below, and give it its secrets. Keep the backup key elsewhere, too:
+#
+#      kubectl create secret generic rookery-backup --from-literal=ROOKERY_BACKUP_KEY=$(openssl rand -hex 32) \
+#        --from-literal=ROOKERY_BUCKET_KEY_ID=… --from-literal=ROOKERY_BUCKET_SECRET=…
+#
+# 5. Lead an ingress with TLS and WebSockets to the service rookery-clients. It must permit request bodies of any size.
+#
+# Then, for the first account: kubectl exec rookery-0 -- rookery invite
+# For calls, enable the relay of rookery-0 in cluster.toml, with the external address of the service rookery-relay.
 #
 # To add a node, append a [[node]] section for rookery-3 to cluster.toml. Then:
 #
 #   kubectl create secret generic rookery --from-file=cluster.toml --dry-run=client -o yaml | kubectl replace -f -
 #   kubectl scale statefulset rookery --replicas 4
-#   kubectl exec -it rookery-0 -- rookery nodes add rookery-3 --config /etc/rookery/cluster.toml
+#   kubectl exec -it rookery-0 -- rookery nodes add rookery-3
 #
 # The new pod is not ready until it is added. Also change `replicas` below, or the next `kubectl apply` deletes the pod.
 #
 # To remove the last node:
 #
-#   kubectl exec -it rookery-0 -- rookery nodes remove rookery-3 --config /etc/rookery/cluster.toml
+#   kubectl exec -it rookery-0 -- rookery nodes remove rookery-3
 #   kubectl scale statefulset rookery --replicas 3
 #   kubectl delete pvc data-rookery-3
 apiVersion: v1
@@ -38,7 +47,32 @@ spec:
   selector: {app: rookery}
   ports:
     - {name: clients, port: 8080}
+    # For configurations whose `media_url` differs from `url`.
     - {name: files, port: 8380}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: rookery-admin
+spec:
+  selector: {app: rookery}
+  # Each call of a backup should reach the same node.
+  sessionAffinity: ClientIP
+  ports:
+    - {name: admin, port: 8180}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: rookery-relay
+spec:
+  type: LoadBalancer
+  # The relay must see the addresses of its clients.
+  externalTrafficPolicy: Local
+  selector: {statefulset.kubernetes.io/pod-name: rookery-0}
+  ports:
+    - {name: udp, port: 3478, protocol: UDP}
+    - {name: tcp, port: 3478}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -119,3 +153,51 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 20Gi}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: rookery-backup
+spec:
+  schedule: "0 4 * * *"
+  # Set this in a cluster that rehearses a restore. Otherwise it writes to the bucket of the real one.
+  suspend: false
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 3
+      template:
+        spec:
+          restartPolicy: Never
+          automountServiceAccountToken: false
+          securityContext:
+            runAsUser: 10001
+            runAsNonRoot: true
+            fsGroup: 10001
+            seccompProfile: {type: RuntimeDefault}
+          containers:
+            - name: backup
+              image: registry.example.org/rookery:latest
+              command:
+                - rookery
+                - backup
+                - --nightly
+                - --to=s3://BUCKET/FOLDER?endpoint=https://s3.example.org
+                - --keep=14
+                - --config=/etc/rookery/cluster.toml
+                # The admin API accepts no other host names than those of cluster.toml, but any IP address.
+                - --url=http://$(ROOKERY_ADMIN_SERVICE_HOST):8180
+              envFrom:
+                - secretRef: {name: rookery-backup}
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: {drop: [ALL]}
+              volumeMounts:
+                - {name: settings, mountPath: /etc/rookery, readOnly: true}
+                - {name: scratch, mountPath: /var/tmp}
+          volumes:
+            - name: settings
+              secret: {secretName: rookery}
+            - name: scratch
+              emptyDir: {}

@@ -67,6 +67,9 @@ pub struct Event<'a> {
     /// Id of the group that the event concerns.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub group: Option<&'a str>,
+    /// Name of the node that the event concerns.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub machine: Option<&'a str>,
     /// Reason of a refusal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<&'a str>,
@@ -131,6 +134,14 @@ pub fn read(filter: &Filter) -> io::Result<EventPage> {
     let Some(log) = LOG.get() else { return Ok(EventPage::default()) };
     flush();
     reader::read_page(&log.path, filter)
+}
+
+/// Returns the next bytes of the last rotated file and the present one, in this order. Empty at their
+/// end, and without an audit log. Blocks while it reads.
+pub fn read_bytes(from: u64) -> io::Result<Vec<u8>> {
+    let Some(log) = LOG.get() else { return Ok(Vec::new()) };
+    flush();
+    reader::read_bytes(&log.path, from)
 }
 
 /// Handles a request of this client. Its events contain the address.
@@ -308,6 +319,7 @@ mod tests {
         file: None,
         report: None,
         group: None,
+        machine: None,
         reason: None,
     };
 

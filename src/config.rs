@@ -31,7 +31,7 @@ mod tls;
 mod turn;
 mod units;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use actors::ids::NodeId;
@@ -49,13 +49,12 @@ pub(crate) use check::{is_name, not_a_name};
 pub(crate) use http::origin_of;
 pub use http::{DemoAccount, Http};
 pub use media::{Bucket, Media};
-pub use node::{MediaAddress, Node};
+pub use node::{MediaAddress, Node, host_of, host_of_url, port_of_url};
 pub use problem::{ConfigError, Problem, Warning};
 pub use published_secrets::{PUBLISHED_BUCKET_SECRET, PUBLISHED_SECRETS};
 pub use push::Push;
 pub use secret::Secret;
-pub use storage::Storage;
-pub(crate) use storage::disk_size;
+pub use storage::{Storage, disk_size};
 pub use tls::Tls;
 pub use turn::Turn;
 
@@ -112,6 +111,9 @@ pub struct Config {
     /// Settings that are valid but risky; shown by `rookery check`.
     #[serde(skip)]
     pub warnings: Vec<Warning>,
+    /// Absolute path of the file, if the configuration was read from one.
+    #[serde(skip)]
+    pub file: Option<PathBuf>,
 }
 
 /// Settings of the whole cluster.
@@ -132,6 +134,9 @@ pub struct Cluster {
     /// Newest level of rules and formats that this node allows; see `actors::level`.
     #[serde(default = "level_max")]
     pub level_max: u8,
+    /// `host:port` of nodes that have no section in this file.
+    #[serde(default)]
+    pub peers: Vec<String>,
 }
 
 const fn level_max() -> u8 {
@@ -377,7 +382,10 @@ impl Config {
         let file = path.display().to_string();
         let read = std::fs::read_to_string(path).and_then(|text| Ok((text, Bases::of(path)?)));
         match read {
-            Ok((text, bases)) => Self::read(&file, &text, Some(&bases)),
+            Ok((text, bases)) => {
+                let config = Self::read(&file, &text, Some(&bases))?;
+                Ok(Self { file: Some(bases.working.join(path)), ..config })
+            }
             Err(source) => Err(ConfigError::Unreadable { file, source }),
         }
     }
@@ -440,6 +448,18 @@ impl Config {
     /// Returns the nodes with their ids, from 1.
     pub fn ids(&self) -> impl Iterator<Item = (NodeId, &Node)> {
         (1..).map(NodeId).zip(&self.nodes)
+    }
+
+    /// Returns the hosts for which a node needs a certificate, each once. That of `url` is the first.
+    #[must_use]
+    pub fn https_hosts(&self, own: &Node) -> Vec<String> {
+        let mut hosts = own.https_hosts();
+        for host in node::https_hosts(own.node_url.iter().chain(&self.http.former_urls)) {
+            if !hosts.contains(&host) {
+                hosts.push(host);
+            }
+        }
+        hosts
     }
 
     /// Returns the maximum number of passwords hashed at the same time.

@@ -36,6 +36,8 @@
 //! | [`http`] | HTTP transport: listeners, proxies, TLS, and clients for other servers |
 //! | `protocol` | rules that the WebSocket and the HTTP API share: [`codes`], names, message fields |
 //! | `addresses` | public and private network addresses |
+//! | `cipher` | encrypts backups in buckets, and audit logs between nodes |
+//! | `object_storage` | connects to buckets |
 //! | `private_file` | replaces files that can contain secrets |
 //! | `shares` | places that each account or address holds of a common resource |
 //! | `traffic_metrics` | metrics of messages |
@@ -61,6 +63,8 @@ pub mod admin;
 mod api;
 pub mod audit;
 pub mod auth;
+#[doc(hidden)]
+pub mod cipher;
 pub mod config;
 #[doc(hidden)]
 pub mod fuzzing;
@@ -68,6 +72,8 @@ pub mod gateway;
 pub mod http;
 pub mod media;
 pub mod node;
+#[doc(hidden)]
+pub mod object_storage;
 pub mod pages;
 mod previews;
 #[doc(hidden)]

@@ -10,6 +10,8 @@ mod error;
 mod facts;
 mod files;
 mod listeners;
+mod node_directory;
+mod operations;
 mod options;
 mod push;
 mod readiness;
@@ -44,6 +46,7 @@ use certificates::Certificates;
 use drain::NodeDrain;
 use files::Files;
 use listeners::Listeners;
+use operations::Operations;
 use push::Senders;
 use socket_tokens::SocketTokens;
 use status::View;
@@ -79,11 +82,13 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let (me, own) = config.node(name).map(|(id, node)| (id, node.clone()))?;
     let tokens = Tokens::of(&config)?;
     let certificates = Certificates::open(&config, &own)?;
-    let listeners = Listeners::open(&config, &own, certificates.source())?;
+    let relay = relay(&config, &own)?;
+    let inbox = relay.as_ref().map(Relay::inbox);
+    let listeners = Listeners::open(&config, &own, certificates.source(), inbox)?;
     let links = listen(own.cluster_listen)?;
     let files = files::listen(&own)?;
     let recorder = Recorder::install().map_err(other)?;
-    let _relay = relay(&config, &own)?;
+
     let mut senders = Senders::start(&config)?;
     let starting = listeners.answer_while_starting().map_err(other)?;
     let node = tokio::select! {
@@ -100,10 +105,8 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let (sessions_supervisor, _running) = SessionsSupervisor::start(&node, &registry).await?;
     let (sockets, metrics) = (Arc::clone(&registry), recorder.clone());
     let view = View::new(config.clone(), &own, &node, sockets, metrics, certificates.clone());
-    let incarnations = node.store().incarnation_store.clone();
-    let backups = admin::Backups::open(&config, &own, node.router().clone(), incarnations);
+
     let mut background = vec![
-        tokio::spawn(Arc::clone(&backups).keep()),
         tokio::spawn(view.clone().keep(node.store().journal.clone())),
         tokio::spawn(reload_keys(Arc::clone(&tokens), certificates.clone(), reload)),
         tokio::spawn(certificates.keep(node.router().clone())),
@@ -118,13 +121,15 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     view.add_media(files.media());
     let (drain, listening) = NodeDrain::new(&config, &node, &registry, &view);
     let removal = decommission::watch(node.router().clone(), Arc::clone(&drain), own.data.clone());
-    let nodes = admin::Nodes::new(&config, &own, node.router().clone(), view.clone());
-    let (zones, fitness) = (nodes.clone().adopt_first_zones(), drain.clone().follow_fitness());
-    background.extend([tokio::spawn(removal), tokio::spawn(zones), tokio::spawn(fitness)]);
-    let operators = admin::drain_routes(&view, &drain).merge(nodes.routes());
-    let operators = operators.merge(files.operator_routes()).merge(backups.routes());
+    let Operations { tasks, operators, clients } =
+        Operations::start(&config, &own, node.router(), &view, &rest);
+    background.extend([tokio::spawn(removal), tokio::spawn(drain.clone().follow_fitness())]);
+    background.extend(tasks);
+    let operators =
+        operators.merge(admin::drain_routes(&view, &drain)).merge(files.operator_routes());
     let env = gateway_env(&config, &own, &node, &registry, &tokens, senders.web, started);
-    let clients = client_routes(&config, node.router(), env, &view, &rest, &files);
+    let services = clients.merge(files.information(&rest));
+    let clients = client_routes(&config, &own, node.router(), env, &view, &rest, services);
     let routes = (clients, admin_api::routes(&config, &own, node.router(), &view, rest, operators));
     let mut served =
         listeners.serve(&starting, node.runtimes(), routes, listening).map_err(other)?;
@@ -263,11 +268,12 @@ fn gateway_env(
 /// Returns the routes of the client listener: HTTP API, WebSocket and web chat.
 fn client_routes(
     config: &Config,
+    own: &config::Node,
     router: &Router,
     env: Arc<GatewayEnv>,
     view: &Arc<View>,
     rest: &Arc<Rest>,
-    files: &Files,
+    services: Routes,
 ) -> Routes {
     let ready = Arc::clone(view);
     let routes = rest::router(
@@ -280,19 +286,28 @@ fn client_routes(
             }),
             document: gateway::asyncapi().to_string().into(),
         },
-        rest::Services { routes: files.information(rest), openapi: documents::client_api() },
+        rest::Services { routes: services, openapi: documents::client_api() },
     );
     if config.http.chat {
-        routes.merge(pages::router(pages_settings(config, router)))
+        let pages = pages::router(pages_settings(config, own, router, view));
+        routes.merge(pages).merge(node_directory::routes(config, own, view))
     } else {
         routes
     }
 }
 
-fn pages_settings(config: &Config, router: &Router) -> pages::Settings {
+fn pages_settings(
+    config: &Config,
+    own: &config::Node,
+    router: &Router,
+    view: &Arc<View>,
+) -> pages::Settings {
     let demo = config.http.demo_accounts.iter().cloned();
     let bucket = config.media.bucket.as_ref().and_then(config::Bucket::origin);
-    let (router, fixed) = (router.clone(), [config.media.cdn_url.clone(), bucket]);
+    // A stored page must reach the nodes that join later.
+    let later = config.acme.as_ref().map(|_| own.url_of_subdomain("*"));
+    let fixed = [config.media.cdn_url.clone(), bucket, later];
+    let (router, view) = (router.clone(), Arc::clone(view));
     let nodes = move || {
         let map = router.nodes();
         let contacts = || map.nodes.values().map(|member| &member.contact);
@@ -302,6 +317,7 @@ fn pages_settings(config: &Config, router: &Router) -> pages::Settings {
             .chain(media)
             .chain(fixed.iter().flatten())
             .cloned()
+            .chain(view.member_urls().into_iter().filter(|url| contacts().all(|it| it.url != *url)))
             .collect()
     };
     pages::Settings {

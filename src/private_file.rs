@@ -1,9 +1,14 @@
-//! Private files: replaces files that can contain secrets, such as configurations and keys.
+//! Private files: writes files that can contain secrets, such as configurations and keys.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
+
+/// Creates or empties a file that only its owner can read.
+pub fn create(file: &Path) -> io::Result<File> {
+    File::options().write(true).create(true).truncate(true).mode(0o600).open(file)
+}
 
 /// Replaces a file, which only its owner can read then. After a power cut, it has the old or the new
 /// content.

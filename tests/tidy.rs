@@ -59,6 +59,7 @@ const SERVER: &[(&str, &[&str])] = &[
         &[
             "accounts",
             "acme",
+            "addresses",
             "admin",
             "api",
             "audit",
@@ -93,7 +94,20 @@ const SERVER: &[(&str, &[&str])] = &[
         ],
     ),
     ("admin", &["accounts", "api", "audit", "auth", "config", "protocol"]),
-    ("media", &["accounts", "api", "config", "http", "shares", "traffic_metrics"]),
+    (
+        "media",
+        &[
+            "accounts",
+            "api",
+            "audit",
+            "cipher",
+            "config",
+            "http",
+            "object_storage",
+            "shares",
+            "traffic_metrics",
+        ],
+    ),
     (
         "api",
         &["accounts", "audit", "auth", "config", "http", "protocol", "shares", "traffic_metrics"],
@@ -104,6 +118,7 @@ const SERVER: &[(&str, &[&str])] = &[
     ("pages", &[]),
     ("acme", &["config", "http", "private_file"]),
     ("push", &["http"]),
+    ("object_storage", &["config", "http"]),
     ("auth", &["audit", "config", "http"]),
     ("audit", &[]),
     ("http", &["config", "shares", "traffic_metrics"]),
@@ -111,6 +126,7 @@ const SERVER: &[(&str, &[&str])] = &[
     ("traffic_metrics", &["protocol"]),
     ("protocol", &[]),
     ("private_file", &[]),
+    ("cipher", &[]),
     ("addresses", &[]),
     ("config", &[]),
 ];

@@ -50,6 +50,8 @@ pub struct Options {
     pub members: Vec<Contact>,
     /// Whether the cluster is known to exist, so that an empty node waits for one of its nodes.
     pub joins: bool,
+    /// Link addresses of further nodes. With one, an empty node waits instead of creating a cluster.
+    pub peers: Vec<String>,
     /// Secret that all nodes share.
     pub cookie: String,
     /// Whether the links between the nodes are encrypted.

@@ -4,7 +4,7 @@
 //! Promises  of several writes that expect the same version, one succeeds. A write can be repeated.
 //! Never     reads a value, or shows one in a log.
 //! Fails by  dropping the least recently written register when all are in use. So a value must be
-//!           one that its writer can obtain again.
+//!           one that its writer can obtain again, or one that is written regularly.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -10,8 +10,9 @@ use std::time::{Duration, Instant};
 use actors::clock::{self, Clock};
 use actors::cluster::Timing;
 use actors::facts::Facts;
-use actors::ids::{Cid, Conversation, DeviceId, Kind, NodeId, Number, SessionId, ShardId};
-use actors::ids::{Timestamp, UserId};
+use actors::ids::{
+    Cid, Conversation, DeviceId, Kind, NodeId, Number, SessionId, ShardId, Timestamp, UserId,
+};
 use actors::inbox::{Inbox, inbox};
 use actors::level::{KnownLevels, NEWEST};
 use actors::mailbox::rules::{LARGE_GROUP, Policy};
@@ -67,6 +68,7 @@ async fn start_with(
         me: NodeId(1),
         members: vec![Contact { name: "a".into(), dial: address, ..Contact::default() }],
         joins: false,
+        peers: Vec::new(),
         cookie: "secret".into(),
         encrypts: true,
         listener,

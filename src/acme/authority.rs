@@ -4,14 +4,16 @@ use std::io;
 use std::time::Duration;
 
 use actors::message::Refusal;
+use hyper::StatusCode;
 use instant_acme::{
     Account, AuthorizationStatus, ChallengeType, Error, Identifier, NewAccount, NewOrder, Order,
     OrderStatus, Problem, RetryPolicy,
 };
+use rcgen::KeyPair;
 use tokio::time::timeout;
 
-use super::certificate::{Certificate, Unusable};
-use super::rules::{self, ORDER_WITHIN, Record};
+use super::certificate::{self, Certificate, Unusable};
+use super::rules::{self, Cause, ORDER_WITHIN, Record, ValidatedOrder};
 use super::store::Store;
 use super::transport::{Client, Transport};
 use crate::config;
@@ -29,6 +31,7 @@ pub(super) struct Authority {
 /// Order without a certificate.
 pub(super) struct Failed {
     pub(super) error: OrderError,
+    pub(super) cause: Cause,
     /// Pause that the authority has asked for.
     pub(super) retry_after: Duration,
 }
@@ -68,15 +71,59 @@ impl Authority {
     pub(super) async fn order(&self, store: &Store, name: &str) -> Result<Certificate, Failed> {
         let transport = Transport::new(self.client.clone());
         let steps = async {
+            if let Some(certificate) = self.resume(&transport, store, name).await? {
+                return Ok(certificate);
+            }
             let mut order = self.begin(&transport, store, name).await?;
             accept_challenges(&mut order, store, name).await?;
             await_validation(&mut order).await?;
-            let key = order.finalize().await?;
-            let chain = order.poll_certificate(&POLL).await?;
-            Ok::<_, OrderError>(Certificate::parse(name, key + &chain)?)
+            let key = KeyPair::generate().map_err(Unusable::from)?.serialize_pem();
+            let validated = ValidatedOrder { url: order.url().to_owned(), key: key.clone() };
+            store.change_claimed(name, |record| record.validated = Some(validated)).await?;
+            complete(&mut order, name, key).await
         };
         let result = timeout(ORDER_WITHIN, steps).await.unwrap_or(Err(OrderError::TimedOut));
-        result.map_err(|error| Failed { error, retry_after: transport.retry_after() })
+        result.map_err(|error| Failed {
+            cause: cause_of(&error, transport.status()),
+            error,
+            retry_after: transport.retry_after(),
+        })
+    }
+
+    /// Completes the recorded order. Returns `None` without one, or if it can never give a certificate.
+    async fn resume(
+        &self,
+        transport: &Transport,
+        store: &Store,
+        name: &str,
+    ) -> Result<Option<Certificate>, OrderError> {
+        let (_, record) = store.read(name).await?;
+        let Some((validated, known)) = record.validated.zip(record.account) else {
+            return Ok(None);
+        };
+        let account = self.open_account(transport, known).await?;
+        let steps = async {
+            let mut order = account.order(validated.url).await?;
+            if matches!(order.state().status, OrderStatus::Invalid | OrderStatus::Pending) {
+                return Ok(None);
+            }
+            complete(&mut order, name, validated.key).await.map(Some)
+        };
+        match steps.await {
+            Ok(Some(issued)) if issued.end > store.router.agreed() => return Ok(Some(issued)),
+            Err(error) if !ends_order(&error, transport.status()) => return Err(error),
+            Ok(_) | Err(_) => store.change_claimed(name, |record| record.validated = None).await?,
+        }
+        Ok(None)
+    }
+
+    async fn open_account(
+        &self,
+        transport: &Transport,
+        known: rules::Account,
+    ) -> Result<Account, Error> {
+        let builder = Account::builder_with_http(Box::new(transport.clone()));
+        builder.from_parts(known.url, known.key.into(), self.directory().to_owned()).await
     }
 
     /// Creates the order. Creates an account first, unless the authority accepts the recorded one.
@@ -86,13 +133,11 @@ impl Authority {
         store: &Store,
         name: &str,
     ) -> Result<Order, OrderError> {
-        let builder = || Account::builder_with_http(Box::new(transport.clone()));
         let (directory, contact) = (self.directory().to_owned(), self.settings.contact_url());
         let names = [Identifier::Dns(name.to_owned())];
         let (_, record) = store.read(name).await?;
         if let Some(known) = record.account.filter(|known| known.contact == contact) {
-            let account =
-                builder().from_parts(known.url, known.key.into(), directory.clone()).await?;
+            let account = self.open_account(transport, known).await?;
             match account.new_order(&NewOrder::new(&names)).await {
                 Err(Error::Api(problem)) if refuses_account(&problem) => {}
                 order => return Ok(order?),
@@ -104,7 +149,8 @@ impl Authority {
             terms_of_service_agreed: true,
             only_return_existing: false,
         };
-        let (account, credentials) = builder().create(&new, directory, None).await?;
+        let builder = Account::builder_with_http(Box::new(transport.clone()));
+        let (account, credentials) = builder.create(&new, directory, None).await?;
         let key = credentials.private_key().secret_pkcs8_der().to_vec();
         let created = rules::Account { url: account.id().to_owned(), key, contact };
         store.change_claimed(name, |record| record.account = Some(created)).await?;
@@ -112,10 +158,52 @@ impl Authority {
     }
 }
 
+/// Requests the certificate of a validated order, unless that is done, and downloads it.
+async fn complete(order: &mut Order, name: &str, key: String) -> Result<Certificate, OrderError> {
+    if order.state().status == OrderStatus::Ready {
+        order.finalize_csr(&certificate::signing_request(name, &key)?).await?;
+    }
+    let chain = order.poll_certificate(&POLL).await?;
+    Ok(Certificate::parse(name, key + &chain)?)
+}
+
+/// Returns the type of a problem without its prefix (RFC 8555, section 6.7).
+fn kind_of(problem: &Problem) -> Option<&str> {
+    problem.r#type.as_deref()?.rsplit(':').next()
+}
+
 /// Returns whether the authority has deleted or deactivated the account (RFC 8555, section 7.3.6).
 fn refuses_account(problem: &Problem) -> bool {
-    let kind = problem.r#type.as_deref().and_then(|kind| kind.rsplit(':').next());
-    matches!(kind, Some("accountDoesNotExist" | "unauthorized"))
+    matches!(kind_of(problem), Some("accountDoesNotExist" | "unauthorized"))
+}
+
+/// Returns whether a later attempt with the same order would fail, too.
+fn ends_order(error: &OrderError, status: Option<StatusCode>) -> bool {
+    match error {
+        OrderError::Unusable(_) => true,
+        OrderError::Protocol(Error::Api(problem)) if kind_of(problem) == Some("badNonce") => false,
+        _ => {
+            let is_refusal = status.is_some_and(|status| status.is_client_error());
+            is_refusal && cause_of(error, status) == Cause::Authority
+        }
+    }
+}
+
+fn cause_of(error: &OrderError, status: Option<StatusCode>) -> Cause {
+    match error {
+        OrderError::Validation(_) => Cause::Validation,
+        // Let's Encrypt reports its own overload as `rateLimited`, with a status of 503.
+        OrderError::Protocol(Error::Api(problem)) if kind_of(problem) == Some("rateLimited") => {
+            Cause::RateLimit
+        }
+        OrderError::Protocol(_) if status == Some(StatusCode::TOO_MANY_REQUESTS) => {
+            Cause::RateLimit
+        }
+        OrderError::Protocol(_) | OrderError::NoChallenge | OrderError::Unusable(_) => {
+            Cause::Authority
+        }
+        OrderError::Cluster(_) | OrderError::TimedOut => Cause::Other,
+    }
 }
 
 /// Shares the challenge with all nodes, and then asks the authority to validate it.

@@ -5,6 +5,8 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
+const FOLDER: &str = "certificates";
+
 /// File for one name.
 #[derive(Clone)]
 pub(super) struct Cache {
@@ -14,7 +16,7 @@ pub(super) struct Cache {
 
 impl Cache {
     pub(super) fn new(data: &Path, name: &str) -> Self {
-        let folder = data.join("certificates");
+        let folder = data.join(FOLDER);
         Self { file: folder.join(format!("{name}.pem")), folder }
     }
 
@@ -31,4 +33,12 @@ impl Cache {
         };
         tokio::task::spawn_blocking(write).await?
     }
+}
+
+/// Returns the names for which a data directory has a certificate.
+pub(super) fn names(data: &Path) -> Vec<String> {
+    let files = fs::read_dir(data.join(FOLDER)).into_iter().flatten().flatten();
+    files
+        .filter_map(|file| Some(file.file_name().to_str()?.strip_suffix(".pem")?.to_owned()))
+        .collect()
 }

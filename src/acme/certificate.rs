@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actors::ids::Timestamp;
-use rcgen::{CertificateParams, CustomExtension, KeyPair};
+use rcgen::{CertificateParams, CustomExtension, DistinguishedName, KeyPair};
 use rustls::ServerConfig;
 use rustls::client::verify_server_name;
 use rustls::crypto::aws_lc_rs;
@@ -66,6 +66,13 @@ impl Certificate {
         let server = server_config(Arc::new(SingleCertAndKey::from(certified)))?;
         Ok(Self { pem, start, end, server: Arc::new(server) })
     }
+}
+
+/// Returns the request for a certificate with this key, in DER format.
+pub(super) fn signing_request(name: &str, key: &str) -> Result<Vec<u8>, Unusable> {
+    let mut params = CertificateParams::new([name.to_owned()])?;
+    params.distinguished_name = DistinguishedName::new();
+    Ok(params.serialize_request(&KeyPair::from_pem(key)?)?.der().to_vec())
 }
 
 /// Returns the settings for the connection in which the authority validates a name.

@@ -1,6 +1,6 @@
 //! ACME client (RFC 8555): gets and renews the certificates of a node.
 //!
-//! Owns      one certificate for each host in the node's `url` and `media_url`.
+//! Owns      one certificate for each host in the node's URLs, and in `http.former_urls`.
 //! Promises  of all nodes with the same name, one orders at a time, and each answers the challenge.
 //!           A node serves its last certificates from its start, also without the other nodes.
 //! Never     closes a connection for a new certificate.
@@ -13,7 +13,8 @@
 //! 1. The nodes share one `rules::Record` for each name, in a register of shard 0 (`store`).
 //!    `renewal` reads it regularly, and `rules` decides whether an order is due.
 //! 2. The node that first writes its claim into the record places the order (`authority`, through
-//!    `transport`). It adds the account and the challenge to the record.
+//!    `transport`). It adds account and challenge to the record, and later the key. So any node can
+//!    complete the order.
 //! 3. The authority connects to any node with this name (TLS-ALPN-01, RFC 8737). That node reads
 //!    the record, and answers with a certificate that contains the challenge (`challenge`).
 //! 4. The ordering node writes the result into the record. Each node uses the certificate for new
@@ -44,6 +45,8 @@ use authority::Authority;
 use renewal::Renewal;
 use store::Store;
 
+pub use rules::Cause;
+
 /// Certificates of one node.
 pub struct Acme {
     authority: Authority,
@@ -58,12 +61,16 @@ pub struct Acme {
 pub struct Status {
     /// Domain name.
     pub name: String,
+    /// Start of the certificate in use. `None` without one.
+    pub start: Option<Timestamp>,
     /// End of the certificate in use. `None` without one.
     pub end: Option<Timestamp>,
     /// Time of the next order. `None` during an order, and if unknown.
     pub next_order: Option<Timestamp>,
     /// Reason why the last order has failed, or why a due one cannot begin.
     pub error: Option<String>,
+    /// Kind of the error.
+    pub cause: Cause,
 }
 
 /// The CA certificates for the connections to the authority cannot be read.
@@ -80,12 +87,41 @@ pub fn warning(config: &config::Config) -> Option<String> {
     Authority::new(config.acme.as_ref()?).err().map(|error| BadRoots(error).to_string())
 }
 
+/// Returns a warning if a node on this machine has served a domain that it does not serve any more.
+#[must_use]
+pub fn abandoned_name(config: &config::Config) -> Option<String> {
+    config.acme.as_ref()?;
+    let abandoned = |node: &config::Node| {
+        let (served, cached) = (names(config, node), cache::names(&node.data));
+        // Pages do not run under the name of a single node.
+        let is_of_node = |name: &str| name.starts_with(&format!("{}.", node.name));
+        cached.into_iter().find(|name| !served.contains(name) && !is_of_node(name))
+    };
+    let name = config.nodes.iter().find_map(abandoned)?;
+    Some(format!(
+        "the nodes have served {name}, and browsers there keep chats and keys: add it to \
+         http.former_urls, or delete certificates/{name}.pem in the data directory"
+    ))
+}
+
+fn canonical(host: &str) -> String {
+    host.trim_end_matches('.').to_ascii_lowercase()
+}
+
+fn names(config: &config::Config, own: &config::Node) -> Vec<String> {
+    let mut names: Vec<String> = config.https_hosts(own).iter().map(|it| canonical(it)).collect();
+    names.dedup();
+    names
+}
+
 impl Acme {
     /// Reads the last certificates from the data directory.
-    pub fn open(settings: &config::Acme, own: &config::Node) -> Result<Self, BadRoots> {
-        let canonical = |host: &String| host.trim_end_matches('.').to_ascii_lowercase();
-        let mut names: Vec<String> = own.https_hosts().iter().map(canonical).collect();
-        names.dedup();
+    pub fn open(
+        settings: &config::Acme,
+        config: &config::Config,
+        own: &config::Node,
+    ) -> Result<Self, BadRoots> {
+        let names = names(config, own);
         Ok(Self {
             authority: Authority::new(settings)?,
             renewals: names.into_iter().map(|name| Renewal::open(name, &own.data)).collect(),
@@ -104,10 +140,19 @@ impl Acme {
         self.renewals.iter().for_each(Renewal::retry_now);
     }
 
-    /// Returns the state of each certificate.
+    /// Sets whether a name leads to this node. Otherwise the node orders nothing for it, because
+    /// authorities limit failed validations. Returns whether clients can use the name.
+    pub fn set_reachable(&self, name: &str, is_reachable: bool, now: Timestamp) -> bool {
+        let renewal = self.renewals.iter().skip(1).find(|one| one.name() == canonical(name));
+        let Some(renewal) = renewal else { return false };
+        renewal.set_suspended(!is_reachable);
+        is_reachable && renewal.status().end > Some(now)
+    }
+
+    /// Returns the state of the certificate for each name that leads to this node.
     #[must_use]
     pub fn status(&self) -> Vec<Status> {
-        self.renewals.iter().map(Renewal::status).collect()
+        self.renewals.iter().filter(|one| !one.is_suspended()).map(Renewal::status).collect()
     }
 }
 

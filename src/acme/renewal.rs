@@ -16,7 +16,7 @@ use super::authority::{Authority, Failed};
 use super::cache::Cache;
 use super::certificate::Certificate;
 use super::challenge::Responder;
-use super::rules::{self, Claim, Issued, Record, Step, Trigger};
+use super::rules::{self, Cause, Claim, Issued, Record, Step, Trigger};
 use super::store::Store;
 
 /// Longest time between two reads of the record.
@@ -40,8 +40,11 @@ struct State {
     certificate: Option<Certificate>,
     /// Whether the cache has `certificate`.
     is_cached: bool,
+    /// Whether the name does not lead to this node, so that an order would fail.
+    is_suspended: bool,
     next_order: Option<Timestamp>,
     error: Option<String>,
+    cause: Cause,
 }
 
 impl Renewal {
@@ -86,8 +89,21 @@ impl Renewal {
         Status {
             name: self.name.clone(),
             end: state.certificate.as_ref().map(|certificate| certificate.end),
+            start: state.certificate.as_ref().map(|certificate| certificate.start),
             next_order: state.next_order,
+            cause: state.cause,
             error: state.error.clone(),
+        }
+    }
+
+    pub(super) fn is_suspended(&self) -> bool {
+        self.state().is_suspended
+    }
+
+    /// Suspends the orders, or resumes them without the pause after a failure.
+    pub(super) fn set_suspended(&self, is_suspended: bool) {
+        if std::mem::replace(&mut self.state().is_suspended, is_suspended) && !is_suspended {
+            self.retry_now();
         }
     }
 
@@ -116,6 +132,9 @@ impl Renewal {
         authority: &Authority,
         trigger: Trigger,
     ) -> Result<Duration, Refusal> {
+        if self.is_suspended() {
+            return Ok(READ_EVERY);
+        }
         let (version, mut record) = store.read(&self.name).await?;
         let router = &store.router;
         let (me, now) = (router.me(), router.agreed());
@@ -132,7 +151,7 @@ impl Renewal {
             Step::Abandon(node) => {
                 let reason =
                     format!("node {} has not completed its order", router.map().name(node));
-                record.fail(now, &reason, Duration::ZERO);
+                record.fail(now, Cause::Other, &reason, Duration::ZERO);
                 store.write(&self.name, version, &record).await?;
                 tracing::warn!(name = self.name, reason, "certificate order abandoned");
             }
@@ -155,10 +174,12 @@ impl Renewal {
             Ok(Certificate { pem, start, end, .. }) => {
                 self.share(store, Issued { pem, start, end, received: now }).await
             }
-            Err(Failed { error, retry_after }) => {
+            Err(Failed { error, cause, retry_after }) => {
                 let reason = error.to_string();
                 tracing::error!(name, reason, "certificate order failed");
-                store.change_claimed(name, |record| record.fail(now, &reason, retry_after)).await
+                store
+                    .change_claimed(name, |record| record.fail(now, cause, &reason, retry_after))
+                    .await
             }
         }
     }
@@ -206,6 +227,7 @@ impl Renewal {
     fn note_record(&self, record: &Record, step: Step) {
         let mut state = self.state();
         state.error = record.failure.as_ref().map(|failure| failure.reason.clone());
+        state.cause = record.failure.as_ref().map(|failure| failure.cause).unwrap_or_default();
         state.next_order = if let Step::WaitUntil(due) = step { Some(due) } else { None };
     }
 
@@ -226,6 +248,7 @@ impl Renewal {
         if state.certificate.as_ref().is_none_or(is_due) && state.error.as_deref() != Some(reason) {
             tracing::warn!(name = self.name, reason, "certificate order delayed");
             (state.error, state.next_order) = (Some(reason.to_owned()), None);
+            state.cause = Cause::Other;
         }
     }
 

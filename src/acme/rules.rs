@@ -28,6 +28,33 @@ pub(super) struct Record {
     pub(super) claim: Option<Claim>,
     /// Last failure since the last success.
     pub(super) failure: Option<Failure>,
+    /// Order for which the authority may have issued a certificate.
+    #[serde(default)]
+    pub(super) validated: Option<ValidatedOrder>,
+}
+
+/// Order that lacks only its last steps. Authorities issue few certificates, so any node completes it.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct ValidatedOrder {
+    pub(super) url: String,
+    /// Private key of the certificate, in PEM format.
+    pub(super) key: String,
+}
+
+/// Kind of a failed order. It decides the remedy.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Cause {
+    /// The authority has not reached a node under the name.
+    Validation,
+    /// The authority refuses further orders for some time.
+    RateLimit,
+    /// The authority is unreachable, or answers with an error.
+    Authority,
+    /// Any other reason.
+    #[default]
+    #[serde(other)]
+    Other,
 }
 
 /// Account at the authority.
@@ -68,6 +95,8 @@ pub(super) struct Failure {
     /// Pause that the authority has asked for.
     retry_after: Duration,
     pub(super) reason: String,
+    #[serde(default)]
+    pub(super) cause: Cause,
 }
 
 /// Cause of the next attempt after a failure.
@@ -110,16 +139,24 @@ impl Record {
     /// Ends the order with a new certificate.
     pub(super) fn succeed(&mut self, issued: Issued) {
         (self.certificate, self.claim, self.failure) = (Some(issued), None, None);
+        self.validated = None;
     }
 
     /// Ends the order, and keeps the last certificate.
-    pub(super) fn fail(&mut self, now: Timestamp, reason: &str, retry_after: Duration) {
+    pub(super) fn fail(
+        &mut self,
+        now: Timestamp,
+        cause: Cause,
+        reason: &str,
+        retry_after: Duration,
+    ) {
         // The text comes from another server, and goes to a terminal.
         let printable = reason.chars().map(|c| if c.is_control() { ' ' } else { c });
         self.claim = None;
         self.failure = Some(Failure {
             count: self.failure.as_ref().map_or(1, |last| last.count + 1),
             at: now,
+            cause,
             retry_after: retry_after.min(RETRY_AFTER_MAX),
             reason: printable.take(REASON_CHARACTERS_MAX).collect(),
         });
@@ -198,7 +235,7 @@ mod tests {
         while now < day(62) {
             assert_eq!(step(&record, now), Step::Order);
             orders.push(now);
-            record.fail(now, "refused", Duration::ZERO);
+            record.fail(now, Cause::Other, "refused", Duration::ZERO);
             let Step::WaitUntil(next) = step(&record, now) else { panic!("no pause") };
             now = next;
         }
@@ -211,14 +248,14 @@ mod tests {
     fn the_operator_ends_a_pause_unless_the_authority_has_asked_for_it() {
         let mut record = Record::default();
         for _ in PAUSES {
-            record.fail(day(1), "refused", Duration::ZERO);
+            record.fail(day(1), Cause::Other, "refused", Duration::ZERO);
         }
         let now = day(1).after(HOUR);
         let asked = |record: &Record| record.step(now, Trigger::Operator(now), |_| true);
         assert_eq!(asked(&record), Step::Order);
-        record.fail(now, "refused", Duration::ZERO);
+        record.fail(now, Cause::Other, "refused", Duration::ZERO);
         assert_eq!(asked(&record), Step::WaitUntil(now.after(4 * HOUR)), "one order for all nodes");
-        record.fail(day(1), "too many orders", 24 * HOUR);
+        record.fail(day(1), Cause::Other, "too many orders", 24 * HOUR);
         assert_eq!(asked(&record), Step::WaitUntil(day(2)));
     }
 

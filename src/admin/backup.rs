@@ -1,4 +1,4 @@
-//! Backup: gives the shards to `rookery backup`, and remembers the time of the last complete one.
+//! Backup: gives the shards to `rookery backup`, and keeps its schedule and its results.
 //!
 //! The command needs only this node: the router asks the leader of each shard. Each node stores the
 //! time in the file `last-backup` of its data directory, in milliseconds since 1970.
@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use actors::clock;
 use actors::files;
 use actors::ids::{Incarnation, ShardId, Timestamp};
 use actors::message::Refusal;
@@ -15,10 +16,12 @@ use actors::router::Router as Cluster;
 use actors::store::{self, IncarnationStore};
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use axum::routing::{post, put};
+use axum::routing::{get, post, put};
 use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 
+use super::backup_schedule::{BackupRun, BackupSchedule, BackupStatus, NewBackupSchedule};
+use super::json_register::JsonRegister;
 use crate::api::{Code, Problem};
 use crate::config::{Config, Node};
 
@@ -27,6 +30,8 @@ const FILE: &str = "last-backup";
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// Time between two updates of the metric.
 const EVERY: Duration = Duration::from_secs(1);
+/// Time between two reads of the schedule.
+const SCHEDULE_EVERY: Duration = Duration::from_secs(10);
 /// A backup that is further in the future comes from a wrong clock, and would hide all later ones.
 const AHEAD_MAX: Duration = Duration::from_secs(3_600);
 
@@ -54,6 +59,9 @@ pub struct Backups {
     data: PathBuf,
     has_bucket: bool,
     last: Mutex<Option<Timestamp>>,
+    schedule: JsonRegister<BackupSchedule>,
+    /// Last content of `schedule`.
+    known: Mutex<BackupSchedule>,
 }
 
 impl Backups {
@@ -71,7 +79,40 @@ impl Backups {
         let last = text.trim().parse().ok().map(Timestamp);
         last.into_iter().for_each(|at| cluster.report_last_backup(at));
         let has_bucket = config.media.bucket.is_some();
-        Arc::new(Self { name, cluster, incarnations, data, has_bucket, last: Mutex::new(last) })
+        let (schedule, known) = (JsonRegister::new(&cluster, "backup/1"), Mutex::default());
+        let last = Mutex::new(last);
+        Arc::new(Self { name, cluster, incarnations, data, has_bucket, last, schedule, known })
+    }
+
+    /// Returns the state of the backups. The results of other nodes are some seconds old.
+    pub fn status(&self) -> BackupStatus {
+        let last = self.last.lock().unwrap_or_else(PoisonError::into_inner).map(|at| at.0);
+        self.known.lock().unwrap_or_else(PoisonError::into_inner).status(last)
+    }
+
+    /// Reads the schedule regularly. Never returns.
+    pub async fn follow_schedule(self: Arc<Self>) {
+        loop {
+            let _stays_outdated = self.change_schedule(|_, _| {}).await;
+            tokio::time::sleep(clock::until_multiple(SCHEDULE_EVERY)).await;
+        }
+    }
+
+    /// Changes the schedule, and returns it. `change` also gets the time.
+    async fn change_schedule(
+        &self,
+        change: impl Fn(&mut BackupSchedule, u64),
+    ) -> Result<BackupSchedule, Problem> {
+        let restore = self.cluster.origin().map(|origin| format!("{:x}", origin.seed));
+        let changed = self.schedule.update(|schedule| {
+            let now = self.cluster.agreed().0;
+            schedule.note_restore(restore.as_deref(), now);
+            change(schedule, now);
+            Ok(schedule.clone())
+        });
+        let changed = changed.await?;
+        self.known.lock().unwrap_or_else(PoisonError::into_inner).clone_from(&changed);
+        Ok(changed)
     }
 
     /// Returns the calls of a backup. They check no token: the caller adds this.
@@ -80,6 +121,8 @@ impl Backups {
             .route("/admin/backup", post(begin))
             .route("/admin/backup/shards/{shard}", post(step))
             .route("/admin/backup/last", put(complete))
+            .route("/admin/backup/result", post(report))
+            .route("/admin/backup/schedule", get(schedule).put(set_schedule).delete(end_schedule))
             .with_state(Arc::clone(self))
     }
 
@@ -187,4 +230,65 @@ async fn step(
 async fn complete(State(backups): State<Arc<Backups>>, Json(at): Json<Timestamp>) -> StatusCode {
     backups.record(at.min(backups.cluster.agreed())).await;
     StatusCode::NO_CONTENT
+}
+
+/// Records the result of a backup. The first scheduled one starts the schedule.
+#[utoipa::path(
+    post,
+    path = "/admin/backup/result",
+    operation_id = "report_backup",
+    tag = "backup",
+    request_body = BackupRun,
+    responses((status = 204, description = "The result is recorded.")),
+)]
+async fn report(
+    State(backups): State<Arc<Backups>>,
+    Json(run): Json<BackupRun>,
+) -> Result<StatusCode, Problem> {
+    let node = backups.cluster.map().name(backups.cluster.me());
+    let run = |at| BackupRun { at, node: node.clone(), ..run.clone() };
+    backups.change_schedule(|schedule, now| schedule.record(run(now))).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Returns the schedule of the nightly backup, with the secrets of its bucket.
+#[utoipa::path(
+    get,
+    path = "/admin/backup/schedule",
+    operation_id = "show_backup_schedule",
+    tag = "backup",
+    responses((status = 200, description = "The schedule.", body = BackupSchedule)),
+)]
+async fn schedule(State(backups): State<Arc<Backups>>) -> Result<Json<BackupSchedule>, Problem> {
+    backups.change_schedule(|_, _| {}).await.map(Json)
+}
+
+/// Expects nightly backups from now on, and sets their bucket.
+#[utoipa::path(
+    put,
+    path = "/admin/backup/schedule",
+    operation_id = "set_backup_schedule",
+    tag = "backup",
+    request_body = NewBackupSchedule,
+    responses((status = 204, description = "The schedule is set.")),
+)]
+async fn set_schedule(
+    State(backups): State<Arc<Backups>>,
+    Json(NewBackupSchedule { bucket }): Json<NewBackupSchedule>,
+) -> Result<StatusCode, Problem> {
+    backups.change_schedule(|schedule, now| schedule.set(Some(now), bucket.clone())).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Expects no nightly backups any more, and forgets their bucket and its key.
+#[utoipa::path(
+    delete,
+    path = "/admin/backup/schedule",
+    operation_id = "end_backup_schedule",
+    tag = "backup",
+    responses((status = 204, description = "The schedule has ended.")),
+)]
+async fn end_schedule(State(backups): State<Arc<Backups>>) -> Result<StatusCode, Problem> {
+    backups.change_schedule(|schedule, _| schedule.set(None, None)).await?;
+    Ok(StatusCode::NO_CONTENT)
 }

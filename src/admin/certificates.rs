@@ -16,6 +16,9 @@ pub struct CertificateView {
     pub next_order: Option<u64>,
     /// Reason why the last order has failed, or why a due one cannot begin.
     pub error: Option<String>,
+    /// Action for the operator after an error. Omitted otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub action: Option<String>,
 }
 
 impl CertificateView {
@@ -49,10 +52,7 @@ fn of_this_node(view: &ClusterView, certificate: &CertificateView) -> Option<Mis
         (None, _) => (format!("no valid certificate for {name} yet"), "wait a minute".to_owned()),
         (Some(error), end) => {
             let verb = if end.is_some() { "renew the" } else { "get a" };
-            let action = format!(
-                "check that {name} and its port 443 lead to the nodes, and that they reach \
-                 `acme.directory`; SIGHUP repeats the order at once"
-            );
+            let action = certificate.action.clone().unwrap_or_default();
             (format!("cannot {verb} certificate for {name}: {error}"), action)
         }
     };

@@ -3,7 +3,7 @@
 use super::view::{
     ClusterView, MissingView, NodeState, NodeView, Part, ProblemView, ReplicaView, ShardView,
 };
-use super::{certificates, missing_files, unfit_nodes};
+use super::{backup_schedule, certificates, missing_files, unfit_nodes};
 
 /// Returns the reasons why a cluster is incomplete, the most severe first.
 #[must_use]
@@ -48,6 +48,7 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
     all.extend(view.problems.iter().map(different_setting));
     all.extend(view.nodes.iter().filter_map(wrong_certificate));
     all.extend(certificates::missing(view));
+    all.extend(backup_schedule::missing(view));
     all
 }
 

@@ -13,6 +13,7 @@ const ALL: &[(&str, &str)] = &[
     ("rookery_build_info", "Always 1. The label is the version of the program."),
     ("rookery_certificate_end_seconds", "End of the certificate in use, since the Unix epoch."),
     ("rookery_certificate_failing_names", "Names of this node whose last ACME order has failed."),
+    ("rookery_certificate_life_seconds", "Whole life of the automatic certificate in use."),
     ("rookery_certificate_wrong_names", "Names of this node that its certificate file lacks."),
     ("rookery_clock_offset_seconds", "Difference of this clock from the clock of the cluster."),
     ("rookery_connections_refused_total", "HTTP connections above the limit."),

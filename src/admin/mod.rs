@@ -8,8 +8,10 @@
 //! Fails by  showing the last known state of unreachable nodes, marked `down`.
 
 mod actor_tree;
+mod alerts;
 mod audit_log;
 mod backup;
+mod backup_schedule;
 mod certificates;
 mod cluster_problems;
 mod departure;
@@ -17,16 +19,20 @@ mod drain;
 pub(crate) mod explain;
 pub(crate) mod groups;
 mod guard;
+pub mod join;
+mod json_register;
 mod metric_descriptions;
 mod metrics_recorder;
 mod missing_files;
 mod nodes;
 mod nodes_view;
+mod safety;
 mod settled_view;
 #[cfg(test)]
 mod tests;
 mod token;
 mod unfit_nodes;
+mod usage;
 pub(crate) mod users;
 mod view;
 mod zones;
@@ -51,7 +57,11 @@ use guard::{Subject, guard};
 
 pub(crate) use actor_tree::owner_routes as actor_routes;
 pub use actor_tree::{ActorBranch, ActorTrees, ActorView, NodeActors, OwnerActors};
+pub use alerts::{Alerts, AlertsView};
 pub use backup::{BackupView, Backups};
+pub use backup_schedule::{
+    BackupBucket, BackupRun, BackupSchedule, BackupStatus, NewBackupSchedule,
+};
 pub use certificates::CertificateView;
 pub use cluster_problems::{
     at_risk, joining, leaderless, lost_majority, lost_without, missing, needed,
@@ -61,7 +71,9 @@ pub use guard::Guard;
 pub use metrics_recorder::{Recorder, RecorderTaken};
 pub use nodes::Nodes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
+pub use safety::{DomainView, LossView, record_type, warnings};
 pub use token::AdminTokens;
+pub use usage::{UsageView, UserUsage};
 pub use view::{
     BadLinkView, ClusterView, FilesView, LevelView, MetricsView, MissingView, NodeState, NodeView,
     Part, ProblemView, ReplicaView, SessionView, ShardView, UnfitView, WhereQuery, WhereView,
@@ -129,6 +141,7 @@ pub(crate) fn account_calls() -> OpenApiRouter<SharedApi> {
         .routes(routes!(users::remove_device))
         .routes(routes!(explain::explain))
         .routes(routes!(audit_log::list))
+        .routes(routes!(usage::show))
         .routes(routes!(departure::offboard))
         .routes(routes!(departure::list_files, departure::delete_files))
         .routes(routes!(groups::list))
@@ -154,6 +167,14 @@ pub(crate) fn account_calls() -> OpenApiRouter<SharedApi> {
     backup::begin,
     backup::step,
     backup::complete,
+    backup::report,
+    backup::schedule,
+    backup::set_schedule,
+    backup::end_schedule,
+    alerts::list,
+    alerts::add,
+    alerts::remove,
+    join::invite,
 ))]
 struct ClusterCalls;
 
@@ -173,7 +194,8 @@ pub(crate) fn calls() -> utoipa::openapi::OpenApi {
 async fn cluster(State(admin): State<Arc<Admin>>) -> Json<ClusterView> {
     let asked = actors::clock::monotonic();
     admin.observed.count_files().await;
-    Json(settled_view::settled(asked, || admin.observed.cluster()).await)
+    let view = settled_view::settled(asked, || admin.observed.cluster()).await;
+    Json(ClusterView { losses: safety::losses(&view), ..view })
 }
 
 /// Returns shard, leader, replicas and sockets of a user or a group.

@@ -104,25 +104,7 @@ async fn plan(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanV
     extensions(("x-codes" = json!(["conflict"]))),
 )]
 async fn change(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanView>, Problem> {
-    let (map, plan) = nodes.plan(&body).await?;
-    let (version, level) = (map.version, map.level());
-    nodes.cluster.change_map(map, COMMIT_WITHIN).await.map_err(|refusal| match refusal {
-        Refusal::Conflict => outdated(),
-        Refusal::Upgrading => upgrading(level),
-        _ => {
-            let detail = "no answer from the leader of shard 0; see with `rookery nodes` whether \
-                          the change has begun, and otherwise repeat it";
-            Problem::new(Code::Unavailable, detail)
-        }
-    })?;
-    // The next request to this node must see the change.
-    let adopted = async {
-        while nodes.cluster.map().version < version {
-            tokio::time::sleep(POLL).await;
-        }
-    };
-    let _committed_anyway = tokio::time::timeout(COMMIT_WITHIN, adopted).await;
-    Ok(Json(plan))
+    nodes.change(&body).await.map(Json)
 }
 
 impl Nodes {
@@ -189,6 +171,29 @@ impl Nodes {
         let levels = self.cluster.levels();
         let is_known = map.nodes.keys().all(|node| levels.may_know(*node, level));
         if is_known { Ok(()) } else { Err(upgrading(level)) }
+    }
+
+    /// Begins the change that a body requests.
+    pub(super) async fn change(&self, body: &[u8]) -> Result<PlanView, Problem> {
+        let (map, plan) = self.plan(body).await?;
+        let (version, level) = (map.version, map.level());
+        self.cluster.change_map(map, COMMIT_WITHIN).await.map_err(|refusal| match refusal {
+        Refusal::Conflict => outdated(),
+        Refusal::Upgrading => upgrading(level),
+        _ => {
+            let detail = "no answer from the leader of shard 0; see with `rookery nodes` whether \
+                          the change has begun, and otherwise repeat it";
+            Problem::new(Code::Unavailable, detail)
+        }
+    })?;
+        // The next request to this node must see the change.
+        let adopted = async {
+            while self.cluster.map().version < version {
+                tokio::time::sleep(POLL).await;
+            }
+        };
+        let _committed_anyway = tokio::time::timeout(COMMIT_WITHIN, adopted).await;
+        Ok(plan)
     }
 
     /// Returns the next map for the request in a body, and its description.

@@ -36,6 +36,8 @@ fn replicas() -> Vec<ReplicaView> {
 impl StatusSource for FakeNode {
     fn cluster(&self) -> ClusterView {
         let node = NodeView {
+            node_url: None,
+            address: None,
             name: "a".into(),
             url: "http://127.0.0.1:8080".into(),
             admin_url: "http://127.0.0.1:8180".into(),
@@ -131,6 +133,7 @@ async fn the_cluster_is_shown_as_the_protocol_says() {
             "shard": 0, "leader": "a", "term": 3,
             "replicas": [{"node": "a", "applied": 9, "behind": 0}]
         }],
+        "losses": [{"node": "a", "needed": "it is the only machine"}],
         "time": 7
     });
     check("/admin/cluster", 200, expected).await;

@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use super::usage;
 use crate::api::input::named;
 use crate::api::password_field::new_password;
 use crate::api::problem::of_user;
@@ -56,6 +57,9 @@ pub struct Account {
     pub login: LoginBy,
     /// Devices of the user.
     pub devices: Vec<AccountDevice>,
+    /// Total size of the user's files, in bytes. Omitted below level 4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file_bytes: Option<u64>,
 }
 
 /// Device of an account.
@@ -261,7 +265,8 @@ async fn account(api: &Api, user: UserId) -> Result<Account, Problem> {
     let entry = api.accounts.entry(&user).await?;
     let (name, mail) = entry.map(|entry| (entry.summary.name, entry.mail)).unwrap_or_default();
     let (name, mail) = (name.map(String::from), mail.map(|mail| mail.as_str().to_owned()));
-    Ok(Account { user: user.to_string(), name, mail, state, login, devices: devices.collect() })
+    let (devices, file_bytes) = (devices.collect(), usage::file_bytes(&api.accounts, &user).await?);
+    Ok(Account { user: user.to_string(), name, mail, state, login, devices, file_bytes })
 }
 
 /// Sets the password, and revokes all tokens.

@@ -1,12 +1,15 @@
 //! View: response bodies of the admin API.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use actors::ids::{GroupId, UserId};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::backup_schedule::BackupStatus;
 use super::certificates::CertificateView;
+use super::safety::{DomainView, LossView};
 use super::zones::ZoneView;
 
 /// Status of the cluster, as one node knows it.
@@ -49,6 +52,18 @@ pub struct ClusterView {
     /// Certificates of the answering node. Omitted without `[acme]`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificates: Vec<CertificateView>,
+    /// Age and last error of the backups. Omitted by earlier versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupStatus>,
+    /// DNS records of the name that the nodes share. Omitted if they share none with `[acme]`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub domain: Option<DomainView>,
+    /// Effect of the loss of each machine. Omitted by earlier versions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub losses: Vec<LossView>,
+    /// Dangers that do not make the cluster incomplete. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<MissingView>,
     /// Clock of the answering node, in milliseconds since the Unix epoch.
     #[serde(default)]
     pub time: u64,
@@ -173,6 +188,13 @@ pub struct NodeView {
     pub name: String,
     /// URL for clients.
     pub url: String,
+    /// URL that leads to this node only. Omitted until its DNS record and its certificate exist.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node_url: Option<String>,
+    /// IP address for the other nodes. Omitted if they dial a name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub address: Option<IpAddr>,
     /// URL of the admin API.
     pub admin_url: String,
     /// State as known to the answering node.

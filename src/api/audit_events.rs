@@ -64,6 +64,11 @@ const EVENTS: &[(Method, &str, &str)] = &[
     (Method::POST, "/admin/nodes", "change_nodes"),
     (Method::POST, "/admin/actors/crash", "crash_actors"),
     (Method::POST, "/admin/backup", "backup"),
+    (Method::GET, "/admin/backup/schedule", "show_backup_schedule"),
+    (Method::PUT, "/admin/backup/schedule", "set_backup_schedule"),
+    (Method::DELETE, "/admin/backup/schedule", "end_backup_schedule"),
+    (Method::PUT, "/admin/alerts/{user}", "add_alerts"),
+    (Method::DELETE, "/admin/alerts/{user}", "remove_alerts"),
     (Method::PUT, "/admin/users/{user}/mail", "new_mail"),
     (Method::GET, "/admin/audit", "show_audit"),
     (Method::GET, "/admin/users", "list_users"),
@@ -99,7 +104,17 @@ pub(crate) async fn audited(
         let reason = response.extensions().get::<Reason>().map(|reason| reason.0);
         let created = response.extensions().get::<ReportId>().map(ReportId::to_string);
         let report = report.or(created.as_deref());
-        audit::record(Event { by, event, result, device, file, report, group, reason });
+        audit::record(Event {
+            by,
+            event,
+            result,
+            device,
+            file,
+            report,
+            group,
+            machine: None,
+            reason,
+        });
         response
     })
     .await

@@ -12,6 +12,7 @@ use serde_json::value::RawValue;
 
 use super::problem::{Code, Problem};
 use crate::audit;
+use crate::config::{host_of, host_of_url};
 
 /// Header that replaces the field `cid` of a body (draft-ietf-httpapi-idempotency-key-header).
 pub(crate) const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
@@ -214,4 +215,11 @@ pub(crate) fn named(user: &str) -> Result<UserId, Problem> {
     let user = name("user", UserId::parse(user))?;
     audit::about(&user);
     Ok(user)
+}
+
+/// Returns the URL among `urls` at which the client has reached the node.
+pub(crate) fn reached_url<'a>(headers: &HeaderMap, urls: &'a [String]) -> Option<&'a str> {
+    let host = headers.get(axum::http::header::HOST)?.to_str().ok()?;
+    let is_it = |url: &&String| host_of_url(url).eq_ignore_ascii_case(host_of(host));
+    urls.iter().find(is_it).map(String::as_str)
 }

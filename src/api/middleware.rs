@@ -4,8 +4,8 @@ use actors::clock;
 use axum::body::{Body, Bytes};
 use axum::extract::MatchedPath;
 use axum::http::header::{
-    AUTHORIZATION, CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, ETAG, IF_NONE_MATCH, LOCATION,
-    RETRY_AFTER, WWW_AUTHENTICATE,
+    AUTHORIZATION, CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, COOKIE, ETAG, IF_NONE_MATCH,
+    LOCATION, RETRY_AFTER, WWW_AUTHENTICATE,
 };
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Request, StatusCode};
 use axum::middleware::Next;
@@ -77,9 +77,12 @@ fn within_bounds(request: &Request<Body>) -> Result<(), Problem> {
         return Err(Problem::new(Code::TooLarge, detail).status(StatusCode::URI_TOO_LONG));
     }
     let headers = request.headers();
+    // With HTTP/2, browsers send each cookie as a header (RFC 9113, section 8.2.3).
+    let more_cookies = headers.get_all(COOKIE).iter().skip(1).count();
     // Size on the wire: each header has four more bytes, `: ` and the line end.
     let bytes: usize = headers.iter().map(|(name, v)| name.as_str().len() + v.len() + 4).sum();
-    if bytes > HEADERS_BYTES_MAX || headers.len() > HEADERS_MAX {
+    let bytes = bytes - more_cookies * (COOKIE.as_str().len() + 2);
+    if bytes > HEADERS_BYTES_MAX || headers.len() - more_cookies > HEADERS_MAX {
         let detail = format!(
             "too many request headers: at most {HEADERS_MAX} headers with {HEADERS_BYTES_MAX} bytes together are allowed"
         );

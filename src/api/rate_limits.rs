@@ -63,7 +63,8 @@ const INVITED_AT_ONCE: u32 = 100;
 /// Time between two such registrations after the first `INVITED_AT_ONCE`.
 const INVITED_EVERY: Duration = Duration::from_secs(60);
 /// Paths that serve only links and passkeys.
-const GUESSED_PATHS: [&str; 8] = [
+const GUESSED_PATHS: [&str; 9] = [
+    "/nodes/join",
     "/v1/invitations/preview",
     "/v1/invitations/accept",
     "/v1/groups/preview",

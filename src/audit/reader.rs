@@ -69,6 +69,21 @@ pub(super) fn read_page(path: &Path, filter: &Filter) -> io::Result<EventPage> {
     Ok(EventPage { enabled: true, events, next: (position > 0).then_some(position) })
 }
 
+/// Reads up to `WINDOW_BYTES` of the rotated file and the present one. Leaves out a named pipe.
+pub(super) fn read_bytes(path: &Path, mut from: u64) -> io::Result<Vec<u8>> {
+    let rotated = path.with_added_extension("1");
+    for path in [&rotated, path].into_iter().filter(|path| path.is_file()) {
+        let file = File::open(path)?;
+        let length = file.metadata()?.len();
+        if from < length {
+            let mut bytes = vec![0; (length - from).min(WINDOW_BYTES) as usize];
+            return file.read_exact_at(&mut bytes, from).map(|()| bytes);
+        }
+        from -= length;
+    }
+    Ok(Vec::new())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

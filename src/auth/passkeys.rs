@@ -67,6 +67,7 @@ pub(crate) struct Ceremony {
 }
 
 /// Result of `navigator.credentials.create`, with the state of its ceremony.
+#[derive(Clone)]
 pub(crate) struct Attestation {
     pub(crate) state: Vec<u8>,
     pub(crate) client_data: Vec<u8>,
@@ -122,7 +123,12 @@ impl Purpose<'_> {
 impl RelyingParty {
     /// Returns `None` without `auth.passkey_domain`.
     pub(crate) fn of(auth: &Auth) -> Option<Self> {
-        let domain = auth.passkey_domain.as_ref()?.to_ascii_lowercase();
+        Self::at(auth.passkey_domain.as_ref()?, auth)
+    }
+
+    /// Returns the party for the pages of a domain.
+    pub(crate) fn at(domain: &str, auth: &Auth) -> Option<Self> {
+        let domain = domain.to_ascii_lowercase();
         let id = RpId::Domain(AsciiDomain::try_from(domain.clone()).ok()?);
         let keys = std::iter::once(&auth.token_secret).chain(&auth.old_secrets).map(|secret| {
             let secret = hmac::Key::new(HMAC_SHA256, secret.reveal().as_bytes());

@@ -10,13 +10,12 @@ use rookery::admin::{AdminTokens, ClusterView};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use super::default_config::{self, OF_DEV};
 use super::http::{self, Call};
 use super::{Failure, check};
 
 /// Environment variable with the admin token, for machines without the configuration file.
 const TOKEN: &str = "ROOKERY_ADMIN_TOKEN";
-/// Configuration of the cluster that `rookery dev` starts by default.
-const DEV_CONFIG: &str = "data/dev/cluster.toml";
 /// Time in which a running node answers a health check.
 const ALIVE_WITHIN: Duration = Duration::from_secs(3);
 /// Time for a call. Nodes answer within `limits.http_timeout_s`, which is at most 60 s, for each of
@@ -27,7 +26,7 @@ pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(90);
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct AdminOptions {
     /// Configuration file of the cluster, with the addresses of the nodes and the admin token
-    /// [default: data/dev/cluster.toml, the cluster of `rookery dev`].
+    /// [default: ROOKERY_CONFIG, or the file of `rookery dev` or `rookery setup`].
     #[arg(long, global = true)]
     config: Option<PathBuf>,
     /// URL of a node's `admin_listen` address [default: all nodes of the configuration file].
@@ -41,10 +40,11 @@ impl AdminOptions {
         Self { config: Some(config.to_owned()), url: Vec::new() }
     }
 
-    /// Returns the given configuration file, or that of `rookery dev` if it exists.
-    pub(crate) fn config(&self) -> Option<&Path> {
-        let default = Path::new(DEV_CONFIG);
-        self.config.as_deref().or_else(|| default.exists().then_some(default))
+    /// Returns the given configuration file, or the default one. The token of a real server is never
+    /// sent to a given URL unasked.
+    pub(crate) fn config(&self) -> Option<PathBuf> {
+        let fits = |file: &PathBuf| self.url.is_empty() || file == Path::new(OF_DEV);
+        self.config.clone().or_else(|| default_config::find().filter(fits))
     }
 }
 
@@ -86,10 +86,10 @@ pub(crate) struct AdminClient {
 impl AdminClient {
     /// Finds the first node that is ready, or else the first one that runs.
     pub(crate) async fn connect(options: &AdminOptions) -> Result<Self, Failure> {
-        let access = Access::of(options.config(), &options.url)?;
+        let access = Access::of(options.config().as_deref(), &options.url)?;
         if access.urls.is_empty() {
             return Err(Failure::configuration(format!(
-                "no cluster given: {DEV_CONFIG} does not exist; add --config cluster.toml, or set --url \
+                "no cluster given: {OF_DEV} does not exist; add --config cluster.toml, or set --url \
                  and the environment variable {TOKEN}"
             )));
         }

@@ -12,7 +12,8 @@ use clap::Args;
 use rookery::media::Listing;
 
 use super::check::plural;
-use super::file_copy::{self, FileSource};
+use super::file_copy::{self, FileSource, LocalPool};
+use super::place::Place;
 use super::{Failure, Outcome, progress, say, snapshots};
 
 /// Arguments of `rookery archive`.
@@ -45,6 +46,11 @@ struct Disks {
 /// Saves a stopped cluster.
 pub(crate) async fn run(options: Options) -> Outcome {
     let Options { data, to, incomplete, without_shards, json } = options;
+    if let Place::Bucket(_) = Place::of(&to)? {
+        return Err(Failure::configuration(
+            "an archive needs a directory; for a bucket, use `rookery backup`",
+        ));
+    }
     let disk = match install_real_fsync() {
         Ok(()) => DiskTrust::Proven,
         Err(error) => {
@@ -62,7 +68,8 @@ pub(crate) async fn run(options: Options) -> Outcome {
         archive::save(&data, &to, accepted, disk, &mut { read }, &mut { written })?;
     let disks = data.iter().map(|data| Disk::open(data, DiskOptions::default()));
     let mut disks = Disks { disks: disks.collect::<Result<_, _>>()?, has_all_nodes };
-    let copied = file_copy::copy(&mut disks, &mut snapshot, None, false).await?;
+    let mut pool = LocalPool { pool: snapshot.pool(), room: None };
+    let copied = file_copy::copy(&mut disks, &mut pool, &mut snapshot, None, false).await?;
     snapshot.finish()?;
     let names = |shards: &[ShardId]| shards.iter().map(ToString::to_string).collect::<Vec<_>>();
     if json {

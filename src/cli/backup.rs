@@ -1,42 +1,67 @@
-//! `rookery backup`: saves a running cluster to a directory, or checks the backups in it.
+//! `rookery backup`: saves a running cluster to a directory or a bucket, or checks the backups there.
 //!
-//! `actors::archive` describes the steps and the format.
+//! `actors::archive` describes the steps and the format, and `bucket` the encrypted form.
 
 mod cluster;
+mod job;
+mod report;
+pub(crate) mod schedule;
 mod shards;
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use actors::archive::{self, BackupDirectory, Contents, Kind, PruneReport, Snapshot};
+use actors::archive::{self, ArchiveError, Snapshot};
+use actors::clock;
 use clap::Args;
-use rookery::admin::BackupView;
+use rookery::admin::{BackupBucket, BackupRun, BackupSchedule};
 use serde_json::{Value, json};
+use tokio::time::sleep;
 
-use super::admin::AdminOptions;
-use super::check::{self, plural};
-use super::file_copy::{self, CopyReport};
-use super::snapshots::{self, Date};
-use super::{Failure, Outcome, progress, say};
+use super::admin::{AdminClient, AdminOptions};
+use super::backup_source::Source;
+use super::bucket::access;
+use super::place::Place;
+use super::signals::StopSignals;
+use super::{Failure, Outcome, audit_logs, check, progress, say, snapshots};
 use cluster::Cluster;
+use job::Job;
 
 /// Nice value of the command (`setpriority`). A node on the same machine has precedence.
 const NICE: i32 = 10;
-/// Number of missing files whose ids are printed.
-const NAMED_MAX: usize = 5;
+/// Pause of a nightly backup while another one is running.
+const BUSY_PAUSE: Duration = Duration::from_secs(15);
+/// Time of `--every-night` after midnight UTC, in seconds.
+const NIGHT_AT_S: u64 = 4 * 3_600;
+/// Time between two looks of `--every-night` at the node.
+const LOOK_EVERY: Duration = Duration::from_secs(60);
+/// Pause of `--every-night` after a failure.
+const AGAIN_AFTER: Duration = Duration::from_secs(3_600);
 
 /// Arguments of `rookery backup`.
 #[derive(Args)]
 pub(crate) struct Options {
-    /// Directory for all backups of this cluster. Use the same one each time.
-    #[arg(long, value_name = "DIR", required_unless_present = "verify")]
+    /// Directory or bucket for all backups of this cluster, such as s3://BUCKET/FOLDER. Use the same
+    /// one each time [default: the bucket of `rookery setup --backup-to`].
+    #[arg(long, value_name = "DIR")]
     to: Option<PathBuf>,
     /// After a complete backup, delete all but the newest N complete ones [default: keep all].
-    #[arg(long, value_name = "N", requires = "to", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     keep: Option<u16>,
-    /// Read the backups in DIR, and compare them with their checksums. Needs no cluster. With --to
-    /// instead of DIR: read the new backup back, and copy damaged files again.
+    /// Read the backups in DIR, and compare them with their checksums. Needs no cluster. Without
+    /// DIR: read the new backup back, and copy damaged files again.
     #[arg(long, value_name = "DIR", num_args = 0..=1)]
     verify: Option<Option<PathBuf>>,
+    /// Make the backup that `rookery status` watches. The bucket of the cluster replaces --to, and
+    /// one machine writes there each night. A backup to a directory is read back.
+    #[arg(long)]
+    nightly: bool,
+    /// Keep running, and make the nightly backup each day at 04:00 UTC. Ends if no node answers.
+    #[arg(long)]
+    every_night: bool,
+    /// Expect no nightly backups any more, and forget their bucket and its key. Deletes no backup.
+    #[arg(long, conflicts_with_all = ["to", "keep", "verify", "nightly", "every_night"])]
+    off: bool,
     /// Maximum speed in MiB a second, so that the chat stays quick.
     #[arg(long, value_name = "MIB", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
     speed: u32,
@@ -47,124 +72,192 @@ pub(crate) struct Options {
     admin: AdminOptions,
 }
 
+impl Options {
+    const fn is_nightly(&self) -> bool {
+        self.nightly || self.every_night
+    }
+
+    fn tell(&self, text: &str, json: Value) {
+        if self.json { say(json) } else { say(text) }
+    }
+}
+
+/// Place of one backup.
+enum Destination {
+    Directory(PathBuf),
+    Bucket(BackupBucket),
+}
+
 /// Saves the cluster, or checks its backups.
 pub(crate) async fn run(options: Options) -> Outcome {
     // Without the lower priority, the command still works.
     let _ = rustix::process::setpriority_process(None, NICE);
-    match (&options.to, &options.verify) {
-        (Some(to), None | Some(None)) => save(to, &options).await,
-        (None, Some(Some(dir))) => verify(dir, options.json),
-        _ => Err(Failure::configuration(
-            "name one directory: `--to DIR` saves the cluster, `--verify DIR` only checks backups",
+    if let Some(Some(place)) = &options.verify {
+        if options.to.is_some() || options.keep.is_some() || options.is_nightly() {
+            return Err(Failure::configuration(
+                "name one directory: `--to DIR` saves the cluster, `--verify DIR` only checks backups",
+            ));
+        }
+        let source = Source::open(place, known_bucket(&options, place).await.as_ref()).await?;
+        return verify(&source, options.json).await.map_err(|failure| source.explained(failure));
+    }
+    if options.off {
+        schedule::end(&AdminClient::connect(&options.admin).await?).await?;
+        let text = "no nightly backup is expected any more. The next one would start the watch again, \
+                    so run on each machine: systemctl disable --now rookery-backup.timer";
+        options.tell(text, json!({"done": "off"}));
+        return Ok(());
+    }
+    let to = options.to.as_deref().map(Place::of).transpose()?;
+    let listen = || {
+        StopSignals::listen()
+            .map_err(|error| Failure::new(format!("cannot handle signals: {error}")))
+    };
+    if !options.every_night {
+        return save(&options, to.as_ref(), &mut listen()?).await;
+    }
+    // Each listener gets each signal, so this one also learns of a signal that has ended a backup.
+    let (mut stop, mut pause) = (listen()?, until_night());
+    loop {
+        let at = snapshots::Date(clock::wall().after(pause));
+        options.tell(&format!("next backup: {at}"), json!({"next_at": at.0.0}));
+        tokio::select! { waited = wait(&options.admin, pause) => waited?,
+            () = stop.received() => return Ok(()),
+        }
+        let saved = save(&options, to.as_ref(), &mut listen()?).await;
+        pause = saved.map_or_else(
+            |failure| {
+                failure.lines().for_each(|line| eprintln!("{line}"));
+                AGAIN_AFTER
+            },
+            |()| until_night(),
+        );
+    }
+}
+
+/// Waits, unless no node answers. The container of the command must then restart, because it has lost
+/// the network of a restarted node.
+async fn wait(admin: &AdminOptions, pause: Duration) -> Outcome {
+    let end = clock::monotonic() + pause;
+    while clock::monotonic() < end {
+        sleep(LOOK_EVERY).await;
+        AdminClient::connect(admin).await?;
+    }
+    Ok(())
+}
+
+fn until_night() -> Duration {
+    Duration::from_secs(86_400 - (clock::wall().0 / 1_000 + 86_400 - NIGHT_AT_S) % 86_400)
+}
+
+/// Returns the bucket of a running cluster, if a command names a bucket and can ask for its secrets.
+async fn known_bucket(options: &Options, place: &Path) -> Option<BackupBucket> {
+    let Ok(Place::Bucket(_)) = Place::of(place) else { return None };
+    schedule::read(&AdminClient::connect(&options.admin).await.ok()?).await.ok()??.bucket
+}
+
+/// Writes one backup, and records its result.
+async fn save(options: &Options, to: Option<&Place>, stop: &mut StopSignals) -> Outcome {
+    let mut cluster = Cluster::connect(&options.admin, u64::from(options.speed) << 20).await?;
+    let uses_schedule = options.is_nightly() || to.is_none();
+    loop {
+        let schedule = match to {
+            _ if uses_schedule => schedule::read(cluster.node()).await?,
+            Some(Place::Bucket(_)) => schedule::read(cluster.node()).await.ok().flatten(),
+            _ => None,
+        };
+        let schedule = schedule.unwrap_or_default();
+        if options.is_nightly()
+            && let Some(node) = schedule::done_by(cluster.node(), &schedule).await
+        {
+            let text =
+                format!("node {node} has made this night's backup; `rookery backup` makes another");
+            options.tell(&text, json!({"done_by": node}));
+            return Ok(());
+        }
+        let destination = destination(to, &schedule, uses_schedule)?;
+        let to_bucket = matches!(destination, Destination::Bucket(_));
+        let outcome = match save_in(&destination, &mut cluster, options, stop).await {
+            Ok(true) => Ok(()),
+            Err(failure) => Err(failure),
+            Ok(false) => {
+                let busy = Failure::from(ArchiveError::Busy(match destination {
+                    Destination::Directory(dir) => dir,
+                    Destination::Bucket(bucket) => bucket.url.into(),
+                }));
+                tokio::select! {
+                    () = sleep(BUSY_PAUSE), if options.is_nightly() => continue,
+                    () = stop.received(), if options.is_nightly() => return Err(busy),
+                    else => return Err(busy),
+                }
+            }
+        };
+        // The operator sees the failure of a command at once, but a success makes up for a failed night.
+        let scheduled = options.is_nightly() || uses_schedule && outcome.is_ok();
+        let run = BackupRun { scheduled, to_bucket, ..BackupRun::default() };
+        schedule::report(cluster.node(), run, &outcome).await;
+        return outcome;
+    }
+}
+
+fn destination(
+    to: Option<&Place>,
+    schedule: &BackupSchedule,
+    uses_schedule: bool,
+) -> Result<Destination, Failure> {
+    match (schedule.active_bucket().filter(|_| uses_schedule), to) {
+        (Some(bucket), _) => Ok(Destination::Bucket(bucket.clone())),
+        (None, Some(Place::Directory(dir))) => Ok(Destination::Directory(dir.clone())),
+        (None, Some(Place::Bucket(address))) => {
+            access::resolve(address, schedule.active_bucket(), None).map(Destination::Bucket)
+        }
+        (None, None) => Err(Failure::configuration(
+            "the cluster has no bucket in use\n  to do: add --to DIR, or set one with `rookery setup \
+             --backup-to URL`. After `rookery setup`, `systemctl start rookery-backup` works, too",
         )),
     }
 }
 
-async fn save(to: &Path, options: &Options) -> Outcome {
-    let mut cluster = Cluster::connect(&options.admin, u64::from(options.speed) << 20).await?;
-    let BackupView { cluster: name, shards, incarnation, time, .. } = cluster.begin().await?;
-    let backups = BackupDirectory::open(to, &name)?;
-    let dir = backups.unfinished();
-    let saved = shards::copy(&mut cluster, &dir, shards).await?;
-    let (kind, time, files, config) = (Kind::Backup, Some(time), None, None);
-    let contents =
-        Contents { cluster: name, shards, incarnation, kind, time, files, config, saved };
-    let mut snapshot = Snapshot { dir, contents };
-    // With --url, the default file can belong to another cluster.
-    let is_own = |file: &&Path| {
-        check::load(file).is_ok_and(|it| it.cluster.name == snapshot.contents.cluster)
+/// Writes and prints one backup. Returns `false` if another one is running at the destination.
+async fn save_in(
+    destination: &Destination,
+    cluster: &mut Cluster,
+    options: &Options,
+    stop: &mut StopSignals,
+) -> Result<bool, Failure> {
+    let config = options.admin.config().and_then(|file| check::load(&file).ok());
+    let is_local = matches!(destination, Destination::Directory(_));
+    let verifies = options.verify.is_some() || options.is_nightly() && is_local;
+    let mut job = Job { cluster, config, keep: options.keep, verifies };
+    let saved = match destination {
+        Destination::Directory(dir) => job.save_in_directory(dir, stop).await?,
+        Destination::Bucket(bucket) => job.save_in_bucket(bucket, stop).await?,
     };
-    if let Some(file) = options.admin.config().filter(is_own) {
-        let unreadable = |error| Failure::new(format!("{}: {error}", file.display()));
-        snapshot.save_config(&std::fs::read(file).map_err(unreadable)?)?;
+    let Some(saved) = saved else { return Ok(false) };
+    let incompleteness = report::incompleteness(&saved);
+    if incompleteness.is_none()
+        && let Err(failure) =
+            cluster.complete(saved.snapshot.contents.time.unwrap_or_default()).await
+    {
+        eprintln!("warning: the metric of the backup's age stays: {}", failure.message);
     }
-    let earlier = backups.newest()?;
-    let copied =
-        file_copy::copy(&mut cluster, &mut snapshot, earlier, options.verify.is_some()).await?;
-    if options.verify.is_some() {
-        archive::verify_parts(&snapshot, &mut progress::line("checking", "shards"))?;
-    }
-    let time = time.unwrap_or_default();
-    backups.publish(&mut snapshot, &Date(time).name_after(&archive::backups_in(to)?))?;
-    let mut pruned = PruneReport::default();
-    if snapshot.contents.has_all_files() {
-        if let Err(failure) = cluster.complete(time).await {
-            eprintln!("warning: the metric of the backup's age stays: {}", failure.message);
-        }
-        if let Some(keep) = options.keep {
-            pruned = backups.prune(keep.into(), &snapshot)?;
-        }
-    }
-    report(&snapshot, &copied, &pruned, options.json);
-    incompleteness(&snapshot, &copied).map_or(Ok(()), |text| Err(Failure::new(text)))
+    report::print(&saved, options.json);
+    incompleteness.map_or(Ok(true), |text| Err(Failure::new(text)))
 }
 
-fn report(snapshot: &Snapshot, copied: &CopyReport, pruned: &PruneReport, json: bool) {
-    for dir in &pruned.larger {
-        eprintln!(
-            "warning: {} stays, because it has more than twice the accounts and groups of the \
-             cluster; delete it by hand if this loss is intended",
-            dir.display()
-        );
-    }
-    if let Some(damage) = &pruned.damage {
-        eprintln!("warning: no old file was deleted, because {damage}");
-    }
-    if copied.repaired > 0 {
-        eprintln!(
-            "warning: {} damaged in the backup, and copied again",
-            plural(copied.repaired, "file")
-        );
-    }
-    if json {
-        let mut report = snapshots::json(snapshot);
-        let missing: Vec<String> = copied.missing.iter().map(ToString::to_string).collect();
-        let deleted: Vec<_> = pruned.deleted.iter().map(|dir| dir.to_string_lossy()).collect();
-        report["new_files"] = copied.new.into();
-        report["missing_files"] = missing.into();
-        report["deleted"] = deleted.into();
-        return say(report);
-    }
-    let Snapshot { dir, contents } = snapshot;
-    say(format_args!("saved {} to {}", snapshots::summary(contents), dir.display()));
-    say(format_args!("{} new", plural(copied.new, "file")));
-    if contents.config.is_none() {
-        say("cluster.toml is not included: add --config to save it");
-    }
-    if !pruned.deleted.is_empty() {
-        say(format_args!("{} deleted", plural(pruned.deleted.len(), "old backup")));
-    }
-    if contents.has_all_files() {
-        say("the backup is complete");
-    }
-}
-
-/// Returns the reason why a backup is incomplete, with the remedy.
-fn incompleteness(snapshot: &Snapshot, copied: &CopyReport) -> Option<String> {
-    if snapshot.contents.has_all_files() {
-        return None;
-    }
-    let named: Vec<String> =
-        copied.missing.iter().take(NAMED_MAX).map(ToString::to_string).collect();
-    let what = match copied.missing.len() {
-        0 => "files may be missing, because nodes do not answer or run without files".to_owned(),
-        count => format!("no node gave {}, such as {}", plural(count, "file"), named.join(" ")),
-    };
-    Some(format!(
-        "the backup has all messages, but is incomplete: {what}\n  \
-         to do: run `rookery status`, follow its advice, and repeat the backup. No old backup was deleted"
-    ))
-}
-
-/// Checks all backups in a directory. Fails if one is damaged, or if the newest is incomplete.
-fn verify(dir: &Path, json: bool) -> Outcome {
+/// Checks all backups of a source. Fails if one is damaged, or if the newest is incomplete.
+async fn verify(source: &Source, json: bool) -> Outcome {
     let mut all = Vec::new();
-    for dir in snapshots::all_in(dir)? {
-        let (snapshot, name) = (Snapshot::open(&dir)?, format!("checking {}", dir.display()));
+    for dir in &source.all {
+        let snapshot = source.fetch(dir).await?;
+        let name = format!("checking {}", source.shown(&snapshot).dir.display());
         archive::verify_parts(&snapshot, &mut progress::line(&name, "shards"))?;
+        audit_logs::verify(dir)?;
+        source.release_shards(dir);
         all.push(snapshot);
     }
-    archive::verify_files(&all, &mut progress::line("checking", "files"))?;
+    source.verify_files(&all).await?;
+    let all: Vec<Snapshot> = all.iter().map(|snapshot| source.shown(snapshot)).collect();
     if json {
         say(json!({"verified": all.iter().map(snapshots::json).collect::<Vec<Value>>()}));
     }

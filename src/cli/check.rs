@@ -1,5 +1,6 @@
 //! `rookery check`: validates a configuration file.
 
+use std::io::ErrorKind;
 use std::path::Path;
 
 use rookery::auth::Tokens;
@@ -12,7 +13,10 @@ use super::{Failure, Outcome, say};
 
 /// Reads a configuration as a node does. Errors name file, line and key.
 pub(crate) fn load(path: &Path) -> Result<Config, Failure> {
-    Config::load(path).map_err(|error| Failure::configuration(error.to_string()))
+    let is_private =
+        std::fs::File::open(path).is_err_and(|it| it.kind() == ErrorKind::PermissionDenied);
+    let remedy = if is_private { "\n  to do: run the command with sudo" } else { "" };
+    Config::load(path).map_err(|error| Failure::configuration(format!("{error}{remedy}")))
 }
 
 /// Prints warnings and a summary of the configuration, or fails with its errors.
@@ -26,6 +30,7 @@ pub(crate) fn run(path: &Path, json: bool) -> Outcome {
     warnings.extend(pages::warning(config.http.chat_files.as_deref()));
     warnings.extend(tls::warning(&config));
     warnings.extend(rookery::acme::warning(&config));
+    warnings.extend(rookery::acme::abandoned_name(&config));
     for warning in &warnings {
         eprintln!("warning: {warning}");
     }
@@ -47,4 +52,12 @@ pub(crate) fn run(path: &Path, json: bool) -> Outcome {
 /// Returns a count with its noun: `1 node`, `3 nodes`.
 pub(crate) fn plural(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// Returns a size in bytes as `12 MiB` or `40 GiB`.
+pub(crate) fn size(bytes: u64) -> String {
+    match bytes.div_ceil(1 << 20) {
+        mib @ ..10_240 => format!("{mib} MiB"),
+        mib => format!("{} GiB", mib >> 10),
+    }
 }

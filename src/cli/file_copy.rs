@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use actors::archive::{FileListWriter, FilePool, Snapshot};
+use actors::archive::{ArchiveError, FileListWriter, FilePool, Snapshot};
 use actors::files::{DIRECTORIES, FileId, Stored};
 use bytes::Bytes;
 use rookery::media::Listing;
 
-use super::{Failure, progress};
+use super::room::Room;
+use super::{Failure, Outcome, progress};
 
 /// Files of a running or a stopped cluster.
 pub(crate) trait FileSource {
@@ -17,6 +18,75 @@ pub(crate) trait FileSource {
     async fn list(&mut self, prefix: u16) -> Result<Listing<(FileId, Stored)>, Failure>;
     /// Returns the next bytes of a file, or `None` if no node gives them.
     async fn read(&mut self, id: &FileId, from: u64) -> Result<Option<Bytes>, Failure>;
+}
+
+/// Pool that receives the files.
+pub(crate) trait FileStore {
+    /// Returns whether a file is there with the right size. Does not read it.
+    async fn has(&mut self, id: &FileId, stored: &Stored) -> Result<bool, Failure>;
+    /// Reads a file, and returns whether it has its true content.
+    async fn is_undamaged(&mut self, id: &FileId, stored: &Stored) -> Result<bool, Failure>;
+    /// Copies a file. Returns whether the source gave its true content.
+    async fn add(
+        &mut self,
+        id: &FileId,
+        stored: &Stored,
+        source: &mut impl FileSource,
+    ) -> Result<bool, Failure>;
+    /// Makes the new files with this placement prefix durable.
+    fn flush(&mut self, prefix: u16) -> Outcome;
+}
+
+/// Pool in a directory.
+pub(crate) struct LocalPool {
+    pub(crate) pool: FilePool,
+    /// `None` if no node runs that needs space.
+    pub(crate) room: Option<Room>,
+}
+
+impl FileStore for LocalPool {
+    async fn has(&mut self, id: &FileId, stored: &Stored) -> Result<bool, Failure> {
+        Ok(self.pool.has(id, stored))
+    }
+
+    async fn is_undamaged(&mut self, id: &FileId, stored: &Stored) -> Result<bool, Failure> {
+        Ok(self.pool.check(id, stored).is_ok())
+    }
+
+    async fn add(
+        &mut self,
+        id: &FileId,
+        stored: &Stored,
+        source: &mut impl FileSource,
+    ) -> Result<bool, Failure> {
+        let (mut new, mut at) = (self.pool.begin()?, 0);
+        while at < stored.size {
+            let piece = source.read(id, at).await?.filter(|piece| !piece.is_empty());
+            let Some(piece) = piece else { break };
+            self.room.iter().try_for_each(|room| room.require(stored.size - at))?;
+            new.add(&piece)?;
+            at += piece.len() as u64;
+        }
+        Ok(new.finish(id, stored)?)
+    }
+
+    fn flush(&mut self, prefix: u16) -> Outcome {
+        Ok(self.pool.flush(prefix)?)
+    }
+}
+
+/// Returns the size of the files that a pool lacks, in bytes.
+pub(crate) async fn lacking_bytes(
+    source: &mut impl FileSource,
+    pool: &FilePool,
+) -> Result<u64, Failure> {
+    let mut bytes = 0;
+    for prefix in source.directories().await?.items {
+        let files = source.list(prefix).await?.items.into_iter();
+        bytes +=
+            files.filter(|(id, stored)| !pool.has(id, stored)).map(|(_, it)| it.size).sum::<u64>();
+    }
+    Ok(bytes)
 }
 
 /// Result of a copy.
@@ -30,17 +100,17 @@ pub(crate) struct CopyReport {
     pub(crate) missing: Vec<FileId>,
 }
 
-/// Copies the files that the snapshot's pool lacks, and writes its list. Where nodes do not answer, the
+/// Copies the files that the pool lacks, and writes the snapshot's list. Where nodes do not answer, the
 /// list keeps the files of the `earlier` backup. With `verifies`, reads each file of the pool instead of
 /// trusting its size.
 pub(crate) async fn copy(
     source: &mut impl FileSource,
+    pool: &mut impl FileStore,
     snapshot: &mut Snapshot,
     earlier: Option<Snapshot>,
     verifies: bool,
 ) -> Result<CopyReport, Failure> {
-    let mut copier =
-        Copier { source, pool: snapshot.pool(), verifies, copied: CopyReport::default() };
+    let mut copier = Copier { source, pool, verifies, copied: CopyReport::default() };
     let mut list = FileListWriter::create(&snapshot.dir)?;
     let mut earlier = earlier.as_ref().map(Snapshot::file_list).transpose()?;
     let used = copier.source.directories().await?;
@@ -54,8 +124,12 @@ pub(crate) async fn copy(
             show(done as u64 + 1, used.items.len() as u64);
         }
         if let Some(earlier) = earlier.as_mut().filter(|_| !is_listed) {
-            let mut kept = earlier.directory(prefix)?;
-            kept.retain(|(id, stored)| stored.blocked || copier.has(id, stored));
+            let mut kept = Vec::new();
+            for (id, stored) in earlier.directory(prefix)? {
+                kept.extend(
+                    (stored.blocked || copier.has(&id, &stored).await?).then_some((id, stored)),
+                );
+            }
             Stored::merge_into(&mut files, kept);
         }
         files.iter().try_for_each(|(id, stored)| list.add(id, stored))?;
@@ -65,14 +139,14 @@ pub(crate) async fn copy(
     Ok(copier.copied)
 }
 
-struct Copier<'a, S> {
+struct Copier<'a, S, P> {
     source: &'a mut S,
-    pool: FilePool,
+    pool: &'a mut P,
     verifies: bool,
     copied: CopyReport,
 }
 
-impl<S: FileSource> Copier<'_, S> {
+impl<S: FileSource, P: FileStore> Copier<'_, S, P> {
     /// Copies the files with this placement prefix. Returns those that are saved.
     async fn directory(&mut self, prefix: u16) -> Result<Listing<(FileId, Stored)>, Failure> {
         let (before, mut listed) = (self.copied.new, self.source.list(prefix).await?);
@@ -90,40 +164,29 @@ impl<S: FileSource> Copier<'_, S> {
         Ok(listed)
     }
 
-    fn has(&self, id: &FileId, stored: &Stored) -> bool {
-        self.pool.has(id, stored) && (!self.verifies || self.pool.check(id, stored).is_ok())
+    async fn has(&mut self, id: &FileId, stored: &Stored) -> Result<bool, Failure> {
+        Ok(self.pool.has(id, stored).await?
+            && (!self.verifies || self.pool.is_undamaged(id, stored).await?))
     }
 
     /// Copies the files that the pool lacks. Returns those that no node gives.
     async fn files(&mut self, files: &[(FileId, Stored)]) -> Result<Vec<FileId>, Failure> {
         let mut failed = Vec::new();
         for (id, stored) in files.iter().filter(|(_, stored)| !stored.blocked) {
-            if self.has(id, stored) {
+            if self.has(id, stored).await? {
                 continue;
             }
-            let is_there = self.pool.has(id, stored);
-            if !self.file(id, stored).await? {
+            let is_there = self.pool.has(id, stored).await?;
+            if !self.pool.add(id, stored, self.source).await? {
                 failed.push(*id);
                 continue;
             }
-            if self.verifies {
-                self.pool.check(id, stored)?;
+            if !self.has(id, stored).await? {
+                return Err(ArchiveError::DamagedContent(id.to_string().into()).into());
             }
             self.copied.new += 1;
             self.copied.repaired += usize::from(is_there);
         }
         Ok(failed)
-    }
-
-    /// Copies one file. Returns whether the nodes gave its true content.
-    async fn file(&mut self, id: &FileId, stored: &Stored) -> Result<bool, Failure> {
-        let (mut new, mut at) = (self.pool.begin()?, 0);
-        while at < stored.size {
-            let piece = self.source.read(id, at).await?.filter(|piece| !piece.is_empty());
-            let Some(piece) = piece else { break };
-            new.add(&piece)?;
-            at += piece.len() as u64;
-        }
-        Ok(new.finish(id, stored)?)
     }
 }

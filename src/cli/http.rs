@@ -28,6 +28,13 @@ impl Pool {
         Self { plain: client::plain(KeepAlive::Default), secure: Arc::default() }
     }
 
+    /// Returns a client for `https://` that requires the certificate for `name` at each address.
+    pub(crate) fn for_name(name: &str) -> Result<Self, super::Failure> {
+        let secure =
+            client::https_for(name).map_err(|error| super::Failure::new(error.to_string()))?;
+        Ok(Self { secure: Arc::new(secure.into()), ..Self::new() })
+    }
+
     fn request(&self, request: Request<Full<Bytes>>) -> io::Result<ResponseFuture> {
         if request.uri().scheme_str() == Some("http") {
             return Ok(self.plain.request(request));

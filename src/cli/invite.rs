@@ -108,7 +108,14 @@ fn show(invite: &Invite, created: Value) -> Outcome {
         eprintln!("invitation {id} for {}, valid for {left}:", plural(uses.into(), "account"));
     }
     say(&link.url);
-    if invite.admin.config().map(check::load).transpose()?.is_some_and(|it| !it.http.chat) {
+    if invite
+        .admin
+        .config()
+        .as_deref()
+        .map(check::load)
+        .transpose()?
+        .is_some_and(|it| !it.http.chat)
+    {
         eprintln!("warning: browsers can open this link only with `chat = true` in [http]");
     }
     Ok(())

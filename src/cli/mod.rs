@@ -10,8 +10,12 @@
 mod actor_tree;
 mod admin;
 mod archive;
+mod audit_logs;
 mod backup;
+mod backup_source;
+mod bucket;
 mod check;
+mod default_config;
 mod dev;
 mod drain;
 mod explain;
@@ -24,10 +28,13 @@ mod manual;
 mod moderation;
 mod node;
 mod nodes;
+mod place;
 mod processes;
 mod progress;
 mod restore;
 mod restore_data;
+mod room;
+mod scratch;
 mod secrets;
 mod setup;
 mod signals;
@@ -38,10 +45,13 @@ mod user;
 mod watch;
 
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Args, Parser, Subcommand};
+use tokio::runtime::Builder;
+
+use default_config::or_default;
 
 /// Failure of a command: error message and exit code.
 #[derive(Debug)]
@@ -73,6 +83,16 @@ impl Failure {
             true => line.to_owned(),
             false => format!("error: {line}"),
         })
+    }
+}
+
+/// Returns the conversion of an error with a file.
+pub(crate) fn cannot(verb: &str, path: &Path) -> impl FnOnce(std::io::Error) -> Failure {
+    move |error| {
+        Failure::new(format!(
+            "cannot {verb} {}: {error}; correct this, and repeat the command",
+            path.display()
+        ))
     }
 }
 
@@ -115,8 +135,12 @@ enum Command {
     /// First checks the name, the ports, the clock and the disk. Ends with a link by which people
     /// join. Can be repeated, and never overwrites secrets. With this command you accept the terms of
     /// the certificate authority, by default Let's Encrypt.
-    #[command(after_help = "Example: rookery setup chat.example.org")]
-    Setup(setup::Options),
+    #[command(after_help = "Examples:\n  \
+        rookery setup chat.example.org\n  \
+        rookery setup chat.example.org --join TOKEN\n  \
+        rookery setup --backup-to 's3://chat/backups?endpoint=https://s3.example.org'\n  \
+        rookery setup --restore 's3://chat/backups?endpoint=https://s3.example.org'")]
+    Setup(Box<setup::Options>),
     /// Run one node of a cluster in the foreground.
     ///
     /// Logs to standard error. The environment variable RUST_LOG sets the log level, such as
@@ -130,8 +154,11 @@ enum Command {
     /// Report every error and warning in a configuration file.
     #[command(after_help = "Example: rookery check cluster.toml")]
     Check {
-        /// Configuration file.
-        config: PathBuf,
+        /// Configuration file [default: ROOKERY_CONFIG, or that of `rookery dev` or `rookery setup`].
+        file: Option<PathBuf>,
+        /// The same as FILE.
+        #[arg(long, conflicts_with = "file")]
+        config: Option<PathBuf>,
         /// Print the result as JSON.
         #[arg(long)]
         json: bool,
@@ -161,8 +188,11 @@ enum Command {
     ///
     /// The chat goes on meanwhile. Only new files are copied. Exits with 0 only if the backup is
     /// complete. Without --config, set --url and the environment variable ROOKERY_ADMIN_TOKEN.
+    /// A bucket needs ROOKERY_BUCKET_KEY_ID, ROOKERY_BUCKET_SECRET and ROOKERY_BACKUP_KEY, unless it
+    /// is that of `rookery setup --backup-to`.
     #[command(after_help = "Examples:\n  \
         rookery backup --config cluster.toml --to /var/backups/rookery --keep 14\n  \
+        rookery backup --to 's3://chat/backups?endpoint=https://s3.example.org'\n  \
         rookery backup --verify /var/backups/rookery")]
     Backup(backup::Options),
     /// Save a stopped cluster from the data directories of its nodes.
@@ -180,11 +210,11 @@ enum Command {
         after_help = "Example: rookery restore /var/backups/rookery --config cluster.toml --name a"
     )]
     Restore(restore::Options),
-    /// Show the nodes and shards of a running cluster.
+    /// Show the nodes and shards of a running cluster, and which losses it survives.
     ///
     /// Exits with 1 if no node answers, if a shard lacks its leader or a replica, if a file lacks a
-    /// copy, if a node is unfit or a link is bad, if settings differ between the nodes, or if a
-    /// certificate is for another name.
+    /// copy, if a node is unfit or a link is bad, if settings differ between the nodes, if a
+    /// certificate is for another name, or if the nightly backup has failed or is overdue.
     #[command(after_help = "Examples:\n  \
         rookery status --url http://127.0.0.1:8180\n  \
         rookery status --watch --config cluster.toml\n  \
@@ -339,7 +369,7 @@ struct RestoreData {
 #[derive(Args)]
 struct Status {
     /// URL of a node's `admin_listen` address. Can be repeated: the first node that answers is used
-    /// [default: the nodes of `rookery dev`].
+    /// [default: the nodes of `rookery dev` or `rookery setup`].
     #[arg(long)]
     url: Vec<String>,
     /// Configuration file of the cluster, with the addresses of the nodes and the admin token. The
@@ -360,9 +390,10 @@ struct Status {
 
 #[derive(Args)]
 struct Token {
-    /// Configuration file of the cluster. Its `auth.token_secret` signs the token.
+    /// Configuration file of the cluster. Its `auth.token_secret` signs the token [default: as
+    /// for `rookery check`].
     #[arg(long)]
-    config: PathBuf,
+    config: Option<PathBuf>,
     /// Name of the user.
     #[arg(long)]
     user: String,
@@ -378,14 +409,19 @@ struct Token {
 pub(crate) fn main() -> ExitCode {
     let outcome = match Arguments::parse().command {
         Command::Dev(dev) => run_dev(dev),
-        Command::Setup(options) => block_on(setup::run(options)),
+        Command::Setup(options) => block_on(setup::run(*options)),
         Command::Node(node) => node::run(&node.config, &node.name, node.exit_with_stdin),
-        Command::Check { config, json } => check::run(&config, json),
+        Command::Check { file, config, json } => {
+            or_default(file.or(config).as_deref()).and_then(|file| check::run(&file, json))
+        }
         Command::Secrets { config, json } => secrets::run(&config, json),
         Command::RestoreData(RestoreData { config, name, list, data, json }) => {
             restore_data::run(&config, &name, data.as_deref(), list, json)
         }
-        Command::Backup(options) => block_on(backup::run(options)),
+        // A thread of its own renews the lock of a bucket while the command waits for the disk.
+        Command::Backup(options) => {
+            run_in(Builder::new_multi_thread().worker_threads(1), backup::run(options))
+        }
         Command::Archive(options) => block_on(archive::run(options)),
         Command::Restore(options) => block_on(restore::run(options)),
         Command::Status(status) => block_on(status::run(status)),
@@ -394,7 +430,8 @@ pub(crate) fn main() -> ExitCode {
         Command::Files(options) => block_on(files::run(options)),
         Command::Explain(options) => block_on(explain::run(options)),
         Command::Actors(options) => block_on(actor_tree::run(options)),
-        Command::Token(token) => token::run(&token.config, &token.user, token.days, token.json),
+        Command::Token(token) => or_default(token.config.as_deref())
+            .and_then(|file| token::run(&file, &token.user, token.days, token.json)),
         Command::Invite(invite) => block_on(invite::run(invite)),
         Command::User(user) => block_on(user::run(user)),
         Command::Reports(options) => block_on(moderation::reports::run(options)),
@@ -426,7 +463,11 @@ fn run_dev(dev: Dev) -> Outcome {
 
 /// Runs an asynchronous command.
 fn block_on(command: impl Future<Output = Outcome>) -> Outcome {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    run_in(&mut Builder::new_current_thread(), command)
+}
+
+fn run_in(runtime: &mut Builder, command: impl Future<Output = Outcome>) -> Outcome {
+    let runtime = runtime.enable_all().build();
     let runtime = runtime
         .map_err(|error| Failure::new(format!("cannot start the async runtime: {error}")))?;
     runtime.block_on(command)

@@ -27,7 +27,8 @@ pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
     for warning in &config.warnings {
         tracing::warn!("{warning}");
     }
-    if let Some(warning) = pages::warning(config.http.chat_files.as_deref()) {
+    let chat = pages::warning(config.http.chat_files.as_deref());
+    for warning in chat.into_iter().chain(rookery::acme::abandoned_name(&config)) {
         tracing::warn!("{warning}");
     }
     if let Some(path) = &config.admin.audit_log {

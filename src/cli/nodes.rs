@@ -14,6 +14,7 @@ use tokio::time::sleep;
 
 use super::admin::{AdminClient, AdminOptions, parse};
 use super::check::plural;
+use super::setup::node_invitation;
 use super::{Failure, Outcome, say};
 
 /// Time between two looks at a running change.
@@ -42,6 +43,12 @@ enum Command {
     /// List the nodes, as without a command.
     #[command(after_help = "Example: rookery nodes list --json --config cluster.toml")]
     List,
+    /// Print the command that makes a new machine a node of a server from `rookery setup`.
+    ///
+    /// The command works for an hour, on one machine. The first invitation needs root: it makes the
+    /// node on this machine listen for others, and restarts it.
+    #[command(after_help = "Examples:\n  rookery nodes invite\n  rookery nodes invite b")]
+    Invite(node_invitation::Options),
     /// Add nodes that wait for it.
     ///
     /// First start each new node with an empty data directory. Its cluster.toml needs the same
@@ -136,10 +143,12 @@ struct ChangeOptions {
 /// Runs the command.
 pub(crate) async fn run(Options { command, json, admin }: Options) -> Outcome {
     let client = AdminClient::connect(&admin).await?;
+    let print = |line: &str| say(line);
     let none = NodesChange::default();
     let (change, how) = match command {
         None | Some(Command::List) => return list(&client, json).await,
-        Some(Command::Wait) => return follow(client, 0, json).await,
+        Some(Command::Invite(options)) => return node_invitation::run(options, &admin, json).await,
+        Some(Command::Wait) => return follow(client, 0, print, json).await,
         Some(Command::Add { nodes, how }) => (NodesChange { add: nodes, ..none }, how),
         Some(Command::Remove { nodes, how }) => (NodesChange { remove: nodes, ..none }, how),
         Some(Command::Replace { nodes, by, how }) => {
@@ -171,7 +180,7 @@ pub(crate) async fn run(Options { command, json, admin }: Options) -> Outcome {
     );
     match how.no_wait {
         true => Ok(()),
-        false => follow(client, plan.version + 1, json).await,
+        false => follow(client, plan.version + 1, print, json).await,
     }
 }
 
@@ -227,7 +236,12 @@ impl PeakProgress {
 
 /// Shows the progress until the map has this version, no change is running, and all files have
 /// their copies. Asks the other nodes if the first one stops.
-async fn follow(mut client: AdminClient, version: u64, json: bool) -> Outcome {
+pub(crate) async fn follow(
+    mut client: AdminClient,
+    version: u64,
+    print: impl Fn(&str),
+    json: bool,
+) -> Outcome {
     let (mut urls, mut shown, mut heard) = (Vec::new(), String::new(), clock::monotonic());
     let (mut furthest, mut moved) = (PeakProgress::default(), clock::monotonic());
     loop {
@@ -236,7 +250,7 @@ async fn follow(mut client: AdminClient, version: u64, json: bool) -> Outcome {
                 view.shards_in_place = furthest.update(view.version, view.shards_in_place);
                 let line = if json { json!(view).to_string() } else { text::progress(&view) };
                 if view.version >= version && line != shown {
-                    say(&line);
+                    print(&line);
                     moved = clock::monotonic();
                 }
                 if view.version >= version && !view.is_unfinished() {

@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use actors::archive::{self, Contents, FilePool, Kind, Restore, Snapshot, Target};
+use actors::archive::{Contents, FilePool, Kind, Restore, Snapshot, Target};
 use actors::files::{DIRECTORIES, FileId, Stored};
 use actors::ids::NodeId;
 use actors::map::ClusterMap;
@@ -15,17 +15,18 @@ use futures_util::{StreamExt as _, stream};
 use rookery::config::{Config, Node};
 use rookery::media::Import;
 
+use super::backup_source::Source;
 use super::check::{self, plural};
 use super::snapshots::{self, Date};
-use super::{Failure, Outcome, progress, say};
+use super::{Failure, Outcome, audit_logs, progress, say};
 
 /// Number of files that are written at the same time. Each waits for several flushes.
 const FILES_AT_ONCE: usize = 8;
 
 /// Arguments of `rookery restore`.
-#[derive(Args)]
+#[derive(Args, Default)]
 pub(crate) struct Options {
-    /// Directory of the backups, of which the newest is taken. Or one backup in it, or an archive.
+    /// Directory or bucket of the backups, of which the newest is taken. Or one backup in it, or an archive.
     #[arg(required_unless_present = "from", conflicts_with = "from")]
     dir: Option<PathBuf>,
     /// The same as DIR.
@@ -57,12 +58,37 @@ pub(crate) struct Options {
 /// Writes the data directories of some nodes.
 pub(crate) async fn run(options: Options) -> Outcome {
     let dir = options.dir.as_ref().or(options.from.as_ref()).cloned().unwrap_or_default();
-    let from = newest(&dir)?;
-    let has_written_config = write_config(&from, &options.config)?;
-    // Without it, opening the store names the remedy.
-    let _without_effect = install_real_fsync();
+    let source = Source::open(&dir, None).await?;
+    restore(&source, &options).await.map_err(|failure| source.explained(failure))
+}
+
+/// Writes the data directory of the only node in a configuration, from a checked backup. Returns the
+/// lines for the operator.
+pub(crate) async fn only_node(
+    source: &Source,
+    from: &Snapshot,
+    config: &Path,
+    without_damaged_files: bool,
+) -> Result<Vec<String>, Failure> {
+    let options =
+        Options { config: config.to_owned(), without_damaged_files, ..Options::default() };
     let mut targets = Vec::new();
-    let config = match prepare(&from, &options, &mut targets) {
+    let config = reserve(from, &options, &mut targets)?;
+    write(source, from, &config, targets, &options).await?;
+    Ok([consequences(&from.contents, false), write_audit_logs(from, &config)].concat())
+}
+
+async fn restore(source: &Source, options: &Options) -> Outcome {
+    let from = source.newest().await?;
+    let has_written_config = write_config(&from, &options.config)?;
+
+    let mut targets = Vec::new();
+    // The reservation comes first. After an interrupted check, no node may start as a new cluster.
+    let prepared = async {
+        let config = reserve(&from, options, &mut targets)?;
+        source.verify(&from, options.without_damaged_files).await.map(|()| config)
+    };
+    let config = match prepared.await {
         Ok(config) => config,
         Err(failure) => {
             targets.into_iter().rev().try_for_each(Target::release)?;
@@ -78,15 +104,10 @@ pub(crate) async fn run(options: Options) -> Outcome {
     if saved != wanted {
         eprintln!("cluster.shards changes from {saved} to {wanted}; use {wanted} on all nodes");
     }
-    for target in &targets {
-        target.write_shards(&from, &mut progress::line(&target.node().node, "shards"))?;
-        write_files(&from, &config, target, &options).await?;
-    }
-    let mut restored = Vec::new();
-    for target in targets {
-        restored.push((target.node().node.clone(), target.dir().to_owned()));
-        target.finish(&from)?;
-    }
+    let restored: Vec<_> =
+        targets.iter().map(|it| (it.node().node.clone(), it.dir().to_owned())).collect();
+    write(source, &from, &config, targets, options).await?;
+    let (logs, from) = (write_audit_logs(&from, &config), source.shown(&from));
     if options.json {
         let mut report = snapshots::json(&from);
         report["restored"] = restored.iter().map(|(name, _)| name.as_str()).collect();
@@ -107,7 +128,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     for (name, dir) in &restored {
         say(format_args!("node {name} restored to {}", dir.display()));
     }
-    consequences(&from.contents, options.keep_epochs).into_iter().for_each(say);
+    consequences(&from.contents, options.keep_epochs).into_iter().chain(logs).for_each(say);
     let names = config.nodes.iter().map(|node| node.name.as_str());
     let others: Vec<&str> =
         names.filter(|it| restored.iter().all(|(name, _)| name != it)).collect();
@@ -119,25 +140,6 @@ pub(crate) async fn run(options: Options) -> Outcome {
         )),
     }
     Ok(())
-}
-
-/// Opens the newest backup in a directory. Refuses that of a cluster which had lost its data.
-fn newest(dir: &Path) -> Result<Snapshot, Failure> {
-    let mut all = snapshots::all_in(dir)?;
-    let newest = Snapshot::open(&all.pop().unwrap_or_default())?;
-    // Damage in an earlier backup does not matter.
-    let mut earlier = all.iter().rev().filter_map(|dir| Snapshot::open(dir).ok());
-    match earlier.find(|it| it.contents.is_much_larger_than(&newest.contents)) {
-        None => Ok(newest),
-        Some(larger) => Err(Failure::configuration(format!(
-            "the newest backup has far fewer accounts than an earlier one; name one of these folders\n  \
-             {}: {}\n  {}: {}",
-            larger.dir.display(),
-            snapshots::summary(&larger.contents),
-            newest.dir.display(),
-            snapshots::summary(&newest.contents),
-        ))),
-    }
 }
 
 /// Writes the saved configuration, unless the file exists. Returns whether it did.
@@ -170,14 +172,14 @@ fn warn_of_other_secrets(from: &Snapshot, config: &Config) -> Outcome {
     Ok(())
 }
 
-/// Reserves the data directories, and checks the whole snapshot.
-///
-/// The reservation comes first. After an interrupted check, no node may start as a new cluster.
-fn prepare(
+/// Reserves the data directories.
+fn reserve(
     from: &Snapshot,
     options: &Options,
     targets: &mut Vec<Target>,
 ) -> Result<Config, Failure> {
+    // Without it, opening the store names the remedy.
+    let _without_effect = install_real_fsync();
     let config = check::load(&options.config)?;
     let names = names(options, &config)?;
     let seed = (names.len() == config.nodes.len()).then(|| StoreId::draw().0);
@@ -202,14 +204,27 @@ fn prepare(
         let to = Restore { node, replicas, seed, keeps_epochs: options.keep_epochs, disk };
         targets.push(Target::reserve(&own.data, to, from)?);
     }
-    archive::verify_parts(from, &mut progress::line("checking", "shards"))?;
-    if !options.without_damaged_files {
-        archive::verify_files(
-            std::slice::from_ref(from),
-            &mut progress::line("checking", "files"),
-        )?;
-    }
     Ok(config)
+}
+
+async fn write(
+    source: &Source,
+    from: &Snapshot,
+    config: &Config,
+    targets: Vec<Target>,
+    options: &Options,
+) -> Outcome {
+    for target in &targets {
+        target.write_shards(from, &mut progress::line(&target.node().node, "shards"))?;
+        write_files(source, from, config, target, options).await?;
+    }
+    Ok(targets.into_iter().try_for_each(|target| target.finish(from))?)
+}
+
+/// Writes the saved audit logs beside the new one. Returns a line about each.
+fn write_audit_logs(from: &Snapshot, config: &Config) -> Vec<String> {
+    let files = config.admin.audit_log.iter().flat_map(|log| audit_logs::restore(&from.dir, log));
+    files.map(|file| format!("an audit log up to the backup is in {}", file.display())).collect()
 }
 
 fn replicas(config: &Config) -> u16 {
@@ -235,6 +250,7 @@ fn names(options: &Options, config: &Config) -> Result<Vec<String>, Failure> {
 
 /// Writes the files that a node stores. With a bucket, the first node writes all files there.
 async fn write_files(
+    source: &Source,
     from: &Snapshot,
     config: &Config,
     target: &Target,
@@ -259,17 +275,26 @@ async fn write_files(
     let (mut list, mut show) = (from.file_list()?, progress::line(&target.node().node, "files"));
     let (mut done, total) = (0, from.contents.files.unwrap_or_default().count);
     for prefix in 0..DIRECTORIES {
-        let mut files = list.directory(prefix)?;
+        let files = list.directory(prefix)?;
         let before = done;
         done += files.iter().filter(|(_, stored)| !stored.blocked).count() as u64;
         if FileLayout::default().storage_nodes(prefix, &nodes, copies).contains(&me) {
-            if options.without_damaged_files {
-                files.retain(|(id, stored)| stored.blocked || is_undamaged(&pool, id, stored));
-            }
-            let add = async |(id, stored)| import.add(id, stored, &pool.path(&id)).await;
+            let add = async |(id, stored): (FileId, Stored)| {
+                let content = pool.path(&id);
+                source.provide(&id, &stored, &content).await?;
+                if !options.without_damaged_files
+                    || stored.blocked
+                    || is_undamaged(&pool, &id, &stored)
+                {
+                    let added = import.add(id, stored, &content).await;
+                    added.map_err(|error| Failure::new(format!("{error}; repeat the command")))?;
+                }
+                source.release(&content);
+                Outcome::Ok(())
+            };
             let mut added = stream::iter(files).map(add).buffer_unordered(FILES_AT_ONCE);
             while let Some(added) = added.next().await {
-                added.map_err(|error| Failure::new(format!("{error}; repeat the command")))?;
+                added?;
             }
         }
         if done > before {
@@ -295,7 +320,8 @@ fn consequences(contents: &Contents, keeps_epochs: bool) -> Vec<String> {
             "everything after {time} is undone on the nodes: messages, files, new accounts, passwords, \
              locks, logouts, removed devices, deletions and blocked files"
         ),
-        "repeat later locks, logouts and deletions: the audit log names them".to_owned(),
+        "repeat later locks, logouts and deletions: the audit logs of the old nodes name them"
+            .to_owned(),
         "invitations and reset links end: make new ones with `rookery invite`".to_owned(),
         "devices keep the messages that they have".to_owned(),
     ];

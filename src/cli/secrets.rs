@@ -58,7 +58,7 @@ fn replaced(text: &str) -> (String, Vec<usize>) {
 }
 
 /// Replaces a file atomically. Keeps its owner and its permissions.
-fn write(file: &Path, text: &str) -> io::Result<()> {
+pub(crate) fn write(file: &Path, text: &str) -> io::Result<()> {
     let file = fs::canonicalize(file)?;
     let before = fs::metadata(&file)?;
     rookery::private_file::replace_with(&file, text.as_bytes(), |new| {

@@ -1,13 +1,19 @@
-//! `rookery setup`: from a domain name to a running node with a certificate and an invitation.
+//! `rookery setup`: from a domain name to a running node: the first one, a further one (`join`), or
+//! one from a backup (`restoration`).
 //!
 //! Promises  a failed check changes nothing; a repetition completes the missing steps.
-//! Never     overwrites a configuration, a unit or data.
+//! Never     overwrites a configuration or data.
 
 mod checks;
 mod configuration;
 mod domain;
 mod first_start;
+mod join;
 mod layout;
+mod nightly_backup;
+pub(crate) mod node_invitation;
+mod port_test;
+mod restoration;
 mod service;
 
 use std::fmt::Display;
@@ -15,19 +21,43 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 use clap::Args;
+use rookery::admin::join::JoinToken;
+use serde::Serialize;
 use serde_json::json;
 
-use super::{Outcome, invite, say};
+use super::admin::AdminClient;
+use super::{Failure, Outcome, invite, say};
+use checks::Circumstances;
 use configuration::Configuration;
 use domain::Domain;
 use first_start::GROUP;
 use layout::{Layout, quoted};
+use restoration::Restoration;
 
 /// Arguments of `rookery setup`.
 #[derive(Args)]
 pub(crate) struct Options {
     /// Name under which people reach this machine, such as chat.example.org.
+    #[arg(value_name = "DOMAIN", required_unless_present_any = ["restore", "backup_to"])]
+    given: Option<Domain>,
+    /// The given domain, or that of the backup.
+    #[arg(skip)]
     domain: Domain,
+    /// Make this machine a further node, with the token of `rookery nodes invite`.
+    #[arg(long, value_name = "TOKEN", conflicts_with_all = ["restore", "backup_to", "acme_directory", "contact"])]
+    join: Option<JoinToken>,
+    /// Bucket for the encrypted nightly backups, such as s3://BUCKET/FOLDER?endpoint=URL, or `local`
+    /// for none. Asks for the access key, unless ROOKERY_BUCKET_KEY_ID and ROOKERY_BUCKET_SECRET
+    /// have it. Without DOMAIN, changes only this.
+    #[arg(long, value_name = "URL")]
+    backup_to: Option<String>,
+    /// Bring a lost server back from the backups in this bucket or directory, as a cluster of one.
+    /// Asks for the backup key, unless ROOKERY_BACKUP_KEY has it.
+    #[arg(long, value_name = "SOURCE")]
+    restore: Option<PathBuf>,
+    /// Leave out photos and other files that are damaged in the backup, instead of refusing it.
+    #[arg(long, requires = "restore")]
+    without_damaged_files: bool,
     /// Only run the checks, and print the steps.
     #[arg(long)]
     dry_run: bool,
@@ -75,54 +105,115 @@ impl Options {
 }
 
 /// Checks the machine, and carries out the missing steps.
-pub(crate) async fn run(options: Options) -> Outcome {
+pub(crate) async fn run(mut options: Options) -> Outcome {
     if rookery::IS_UNOPTIMISED {
         eprintln!(
             "warning: this build is unoptimised and several times slower; for a server, install a \
              package or use `cargo build --release`"
         );
     }
+    let restoration = Restoration::open(&options).await?;
+    options.domain = match (&restoration, &options.given) {
+        (Some(restoration), given) => restoration.domain(given.as_ref())?,
+        (None, Some(given)) => given.clone(),
+        (None, None) => return nightly_backup::change(&options).await,
+    };
     let layout = Layout::of(&options)?;
-    let configuration = Configuration::prepare(&options, &layout)?;
-    let was_running = first_start::is_running(&configuration).await;
-    checks::run(&options, &configuration, was_running).await?;
-    let is_running = was_running || (layout.root.is_some() && !options.dry_run);
-    let mut invitation = None;
-    if options.dry_run {
-        describe(&options, &layout, &configuration);
-    } else {
-        configuration.store(&options, &layout)?;
-        if let Some(root) = &layout.root {
-            service::install(root, &layout, &configuration.node().name, was_running)?;
-            options.tell(format!(
-                "ok  service enabled; backup every night to {}",
-                layout.backups.display()
-            ));
-        }
-        if is_running {
-            invitation = finish(&options, &layout, &configuration, was_running).await?;
-        } else {
-            explain_start(&options, &layout, &configuration);
-        }
-    }
+    let report = match &options.join {
+        Some(token) => join::run(&options, &layout, token).await?,
+        None => first_node(&options, &layout, restoration.as_ref()).await?,
+    };
     if options.json {
-        let (config, url) = (layout.config.to_string_lossy(), options.domain.url());
-        say(json!({"config": config, "url": url, "running": is_running, "invitation": invitation}));
+        let mut report = json!(report);
+        (report["config"], report["url"]) =
+            (layout.config.to_string_lossy().into(), options.domain.url().into());
+        say(report);
     }
     Ok(())
+}
+
+/// Result of a setup.
+#[derive(Default, Serialize)]
+struct Report {
+    running: bool,
+    /// Link of the first invitation.
+    invitation: Option<String>,
+    backup_key: Option<String>,
+}
+
+/// Sets up a cluster of one node, empty or from a backup.
+async fn first_node(
+    options: &Options,
+    layout: &Layout,
+    restoration: Option<&Restoration>,
+) -> Result<Report, Failure> {
+    let configuration = match (Configuration::find(options, layout)?, restoration) {
+        (found, Some(restoration)) => restoration.configuration(found, options, layout)?,
+        (Some(found), None) => found,
+        (None, None) => Configuration::first(options, layout)?,
+    };
+    let was_running = first_start::is_running(&configuration).await;
+    let circumstances = Circumstances {
+        is_running: was_running,
+        needs_name: !was_running && restoration.is_none(),
+        cluster_time: None,
+        data_bytes: restoration.map_or(0, |it| it.bytes_for(configuration.node())),
+    };
+    checks::run(options, &configuration, &circumstances).await?;
+    let known = match restoration {
+        _ if was_running => nightly_backup::bucket_of(&layout.config).await,
+        restoration => restoration.and_then(Restoration::bucket),
+    };
+    let destination = nightly_backup::choose(options, known.as_ref()).await?;
+    if options.dry_run {
+        describe(options, layout, &configuration);
+        return Ok(Report { running: was_running, ..Report::default() });
+    }
+    match restoration {
+        Some(restoration) => restoration.write(options, layout, &configuration).await?,
+        None => configuration.store(options, layout)?,
+    }
+    if !start(options, layout, &configuration, was_running)? {
+        return Ok(Report::default());
+    }
+    let admin = first_start::wait_for("/readyz", &layout.config, configuration.node()).await?;
+    let backup_key =
+        nightly_backup::schedule(options, layout.root.as_deref(), &admin, destination).await?;
+    finish(options, layout, &configuration, &admin, was_running).await?;
+    Ok(Report { running: true, invitation: invite_first(options, &admin).await?, backup_key })
+}
+
+/// Installs the service, or says how to start the node. Returns whether the node runs.
+fn start(
+    options: &Options,
+    layout: &Layout,
+    configuration: &Configuration,
+    was_running: bool,
+) -> Result<bool, Failure> {
+    match &layout.root {
+        Some(root) => {
+            service::install(root, layout, &configuration.node().name, was_running)?;
+            options.tell("ok  service enabled");
+        }
+        None if !was_running => explain_start(options, layout, configuration),
+        None => {}
+    }
+    Ok(was_running || layout.root.is_some())
 }
 
 /// Prints the steps of a real run.
 fn describe(options: &Options, layout: &Layout, configuration: &Configuration) {
     let verb = if configuration.is_new() { "write" } else { "keep" };
     options.tell(format!("would {verb} {}", layout.config.display()));
+    if let Some(source) = &options.restore {
+        options.tell(format!("would restore the newest backup in {}", source.display()));
+    }
     if layout.root.is_some() {
         options.tell(format!(
             "would start the service rookery@{} as the user rookery",
             configuration.node().name
         ));
-        options.tell(format!("would back up every night to {}", layout.backups.display()));
-        options.tell("would wait for the certificate, and print the first invitation");
+        options.tell("would back up every night, and wait for the certificate");
     } else {
         options.tell("would print the commands that start the node and back it up");
     }
@@ -137,24 +228,24 @@ fn explain_start(options: &Options, layout: &Layout, configuration: &Configurati
         "no service was installed. Start the node, and keep it running:\n  \
          {program} node --config {config} --name {}\n\
          for a backup every night, add this line with `crontab -e`:\n  \
-         0 4 * * * {program} backup --config {config} --to {backups} --keep 14 --verify\n\
-         then repeat this setup: it waits for the certificate, and prints the first invitation",
+         0 4 * * * {program} backup --config {config} --nightly --to {backups} --keep 14\n\
+         then repeat this setup, which takes the remaining steps",
         configuration.node().name
     ));
 }
 
-/// Waits for the node and its certificate. Returns the link of the first invitation.
+/// Waits for the certificate of a running node, and prints its addresses.
 async fn finish(
     options: &Options,
     layout: &Layout,
     configuration: &Configuration,
+    admin: &AdminClient,
     was_running: bool,
-) -> Result<Option<String>, super::Failure> {
+) -> Outcome {
     let node = configuration.node();
-    let admin = first_start::ready(layout, node).await?;
     if configuration.config.acme.is_some() {
         let service = (was_running && layout.root.is_some()).then_some(node.name.as_str());
-        let end = first_start::certificate(&admin, service).await?;
+        let end = first_start::certificate(admin, service).await?;
         options.tell(format!("ok  certificate until {end}, renews itself"));
     }
     let calls = node.turn_listen.map(|turn| format!(", calls on {} (UDP and TCP)", turn.port()));
@@ -164,10 +255,13 @@ async fn finish(
         calls.unwrap_or_default()
     ));
     options.tell(format!("ok  operator's page at {}", node.admin_url()));
-    let Some(link) = first_start::invitation(&admin, options.uses).await? else {
-        let config = quoted(&layout.config);
-        options
-            .tell(format!("invite more people: rookery invite --group {GROUP} --config {config}"));
+    Ok(())
+}
+
+/// Prints the first invitation, unless the server has an account. Returns its link.
+async fn invite_first(options: &Options, admin: &AdminClient) -> Result<Option<String>, Failure> {
+    let Some(link) = first_start::invitation(admin, options.uses).await? else {
+        options.tell(format!("invite more people: rookery invite --group {GROUP}"));
         return Ok(None);
     };
     invite::show_qr_code(&link);

@@ -1,5 +1,7 @@
 //! `rookery status`: shows nodes, shards, leaders, replication lag and client sockets of a cluster.
 
+mod safety;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -7,14 +9,14 @@ use bytes::Bytes;
 use hyper::{Method, StatusCode};
 pub(crate) use rookery::admin::leaderless;
 use rookery::admin::{
-    ClusterView, LevelView, MissingView, NodeState, NodeView, ReplicaView, ShardView, joining,
-    lost_without, missing, needed, zone_lines,
+    ClusterView, LevelView, MissingView, NodeState, NodeView, ReplicaView, ShardView, UsageView,
+    joining, lost_without, missing, needed, zone_lines,
 };
 
 use super::admin::Access;
 use super::check::plural;
 use super::http::Call;
-use super::{Failure, Outcome, Status, http, say, watch};
+use super::{Failure, Outcome, Status, check, default_config, http, say, watch};
 
 /// Admin addresses of the nodes of `rookery dev`.
 const DEV_URLS: [&str; 3] =
@@ -32,17 +34,26 @@ pub(crate) struct Answer {
 
 impl Answer {
     /// Returns the lines of the table, with the replication lag that the leaders report.
-    pub(crate) async fn table(&self, token: Option<&str>) -> Vec<String> {
+    pub(crate) async fn table(
+        &self,
+        token: Option<&str>,
+        usage: Option<&UsageView>,
+    ) -> Vec<String> {
         let mut view = self.view.clone();
         ask_leaders(&mut view, &self.url, token).await;
-        table(&view, &self.url)
+        table(&view, &self.url, usage)
     }
 }
 
 /// Prints the status reported by the first node that answers. Fails if the cluster is incomplete, or
 /// if a node must not stop.
 pub(crate) async fn run(options: Status) -> Outcome {
-    let Access { urls, token } = Access::of(options.config.as_deref(), &options.url)?;
+    // Without a readable file, the default addresses still answer.
+    let default = || {
+        default_config::find().filter(|file| options.url.is_empty() && check::load(file).is_ok())
+    };
+    let Access { urls, token } =
+        Access::of(options.config.clone().or_else(default).as_deref(), &options.url)?;
     let token = token.as_deref();
     let urls: Vec<&str> = match &*urls {
         [] => DEV_URLS.to_vec(),
@@ -64,7 +75,8 @@ pub(crate) async fn run(options: Status) -> Outcome {
     if options.json {
         say(String::from_utf8_lossy(&answer.body).trim_end());
     } else {
-        answer.table(token).await.into_iter().for_each(say);
+        let usage = safety::usage(&answer.view, &answer.url, token).await;
+        answer.table(token, usage.as_ref()).await.into_iter().for_each(say);
     }
     match complaints(&answer.view).as_slice() {
         [] => Ok(()),
@@ -191,7 +203,7 @@ fn behind(view: &ClusterView) -> BTreeMap<&str, u64> {
     behind
 }
 
-fn table(view: &ClusterView, url: &str) -> Vec<String> {
+fn table(view: &ClusterView, url: &str, usage: Option<&UsageView>) -> Vec<String> {
     let behind = behind(view);
     let (_, filling) = joining(view);
     let mut rows = vec![
@@ -249,6 +261,7 @@ fn table(view: &ClusterView, url: &str) -> Vec<String> {
     lines.extend(file_lines(view));
     lines.extend(zone_lines(view));
     lines.extend(view.certificates.iter().map(|certificate| certificate.summary(view.time)));
+    lines.extend(safety::lines(view, usage));
     if view.changing {
         lines.push("a change of the nodes is running: `rookery nodes wait` follows it".to_owned());
     }
@@ -349,11 +362,11 @@ mod tests {
         assert_eq!(leaderless(&view), 1);
         assert!(complaints(&view)[0].starts_with("1 shard without a leader"));
         let lost = "shards without a leader: 7".to_owned();
-        assert!(!table(&view, "here").contains(&lost), "no list if all shards lack a leader");
+        assert!(!table(&view, "here", None).contains(&lost), "no list if all shards lack a leader");
         let mut view = view;
         let led = cluster("up", json!("a"), json!(0)).shards.remove(0);
         view.shards.push(ShardView { shard: 8, ..led });
-        assert!(table(&view, "here").contains(&lost));
+        assert!(table(&view, "here", None).contains(&lost));
     }
 
     #[test]
@@ -388,7 +401,7 @@ mod tests {
         let mut line = |next: Option<u8>, waits_for: &[&str]| {
             let waits_for = waits_for.iter().copied().map(str::to_owned).collect();
             view.level = Some(LevelView { current: 1, next, waits_for });
-            table(&view, "here").pop().unwrap()
+            table(&view, "here", None).pop().unwrap()
         };
         assert_eq!(line(None, &[]), "level 1");
         let waits = "level 1; 2 waits for b (older version or cluster.level_max), c (down)";
@@ -403,7 +416,7 @@ mod tests {
                          to do: start node c, or restore its network connection; stop no other \
                          node until then";
         assert_eq!(complaints(&view), [complaint]);
-        let row = table(&view, "here").into_iter().find(|row| row.starts_with("c ")).unwrap();
+        let row = table(&view, "here", None).into_iter().find(|row| row.starts_with("c ")).unwrap();
         assert!(
             row.split_whitespace().nth(4) == Some("-"),
             "the lag of an unreachable replica is unknown: {row}"
@@ -417,7 +430,7 @@ mod tests {
         let complaint = "still copying data to node c: 1 shard has too few replicas\n  \
                          to do: wait until the copy is complete, and stop no node until then";
         assert_eq!(complaints(&view), [complaint]);
-        let row = table(&view, "here").into_iter().find(|row| row.starts_with("c ")).unwrap();
+        let row = table(&view, "here", None).into_iter().find(|row| row.starts_with("c ")).unwrap();
         assert_eq!(row.split_whitespace().nth(4), Some("copying"), "{row}");
     }
 
@@ -425,10 +438,10 @@ mod tests {
     fn terms_that_nobody_knows_are_not_numbers() {
         let mut view = cluster("up", Value::Null, json!(null));
         let known = "1 shard, 0 with a leader, Raft terms 4 to 4".to_owned();
-        assert!(table(&view, "here").contains(&known));
+        assert!(table(&view, "here", None).contains(&known));
         view.shards[0].term = 0;
         let unknown = "1 shard, 0 with a leader, Raft terms unknown".to_owned();
-        assert!(table(&view, "here").contains(&unknown));
+        assert!(table(&view, "here", None).contains(&unknown));
     }
 
     #[test]

@@ -11,11 +11,13 @@ use actors::clock;
 use actors::ids::{DeviceId, Timestamp, UserId};
 use clap::{Args, Subcommand};
 use hyper::Method;
+use rookery::admin::AlertsView;
 use rookery::rest::{Account, AccountDevice, AccountList, AccountState, LoginBy};
 use serde_json::json;
 
 use self::password::{NewPassword, PasswordOptions};
 use super::admin::{AdminClient, AdminOptions, parse};
+use super::check::size;
 use super::status::align;
 use super::{Failure, Outcome, say};
 
@@ -108,6 +110,16 @@ enum UserCommand {
     /// interruption, repeat the command.
     #[command(after_help = "Example: rookery user delete alice --files")]
     Delete(departure::Delete),
+    /// Send a user the problems of `rookery status` as chat messages, or list who gets them.
+    #[command(after_help = "Example: rookery user alerts alice")]
+    Alerts {
+        /// Name of the user.
+        #[arg(value_parser = super::invite::typed_user)]
+        user: Option<String>,
+        /// End the alerts for this user.
+        #[arg(long, requires = "user")]
+        off: bool,
+    },
     /// List the devices of a user, or remove one.
     #[command(after_help = "Example: rookery user devices alice --remove old-phone")]
     Devices {
@@ -154,6 +166,7 @@ async fn execute(client: &AdminClient, command: UserCommand, json: bool) -> Outc
         UserCommand::Logout { user } => {
             change(client, &user, "logout", "logged out on all devices", json).await?;
         }
+        UserCommand::Alerts { user, off } => alerts(client, user, off, json).await?,
         UserCommand::Export(export) => export.run(client, json).await?,
         UserCommand::Offboard(offboard) => offboard.run(client, json).await?,
         UserCommand::Delete(delete) => delete.run(client, json).await?,
@@ -181,6 +194,21 @@ async fn change(client: &AdminClient, user: &str, action: &str, done: &str, json
     Ok(())
 }
 
+async fn alerts(client: &AdminClient, user: Option<String>, off: bool, json: bool) -> Outcome {
+    let Some(user) = user else {
+        let AlertsView { users } = parse(client.call(Method::GET, "/admin/alerts", None).await?)?;
+        users
+            .into_iter()
+            .for_each(|user| if json { say(json!({"user": user})) } else { say(user) });
+        return Ok(());
+    };
+    let (method, done) =
+        if off { (Method::DELETE, "gets no alerts") } else { (Method::PUT, "gets alerts") };
+    client.call(method, &format!("/admin/alerts/{user}"), None).await?;
+    report(json, &user, done, None);
+    Ok(())
+}
+
 /// Returns the path of a user in the admin API. Names need no percent encoding.
 pub(super) fn path_of(user: &str) -> Result<String, Failure> {
     Ok(format!("/admin/users/{}", valid(user)?))
@@ -203,8 +231,10 @@ fn report(json: bool, user: &str, done: &str, password: Option<&String>) {
 }
 
 async fn list(client: &AdminClient, words: &str, json: bool) -> Outcome {
-    let mut rows =
-        vec![["user", "state", "login", "devices", "last seen", "mail", "name"].map(str::to_owned)];
+    let mut rows = vec![
+        ["user", "state", "login", "devices", "last seen", "files", "mail", "name"]
+            .map(str::to_owned),
+    ];
     let words: String = form_urlencoded::byte_serialize(words.as_bytes()).collect();
     let mut path = format!("/admin/users?q={words}");
     loop {
@@ -223,7 +253,7 @@ async fn list(client: &AdminClient, words: &str, json: bool) -> Outcome {
     Ok(())
 }
 
-fn row(account: &Account) -> [String; 7] {
+fn row(account: &Account) -> [String; 8] {
     let last = account.devices.iter().map(|device| device.last_seen_ms).max();
     let is_connected = account.devices.iter().any(|device| device.connected);
     [
@@ -232,6 +262,7 @@ fn row(account: &Account) -> [String; 7] {
         login(account.login).to_owned(),
         account.devices.len().to_string(),
         if is_connected { "connected".to_owned() } else { last.map_or("-".to_owned(), ago) },
+        account.file_bytes.map_or_else(|| "-".to_owned(), size),
         account.mail.as_deref().unwrap_or("-").to_owned(),
         account.name.as_deref().unwrap_or("-").to_owned(),
     ]
@@ -264,6 +295,9 @@ fn describe(account: &Account) {
     }
     say(format_args!("state    {}", state(account.state)));
     say(format_args!("login    {}", login(account.login)));
+    if let Some(bytes) = account.file_bytes {
+        say(format_args!("files    {}", size(bytes)));
+    }
     say(format_args!("devices  {}", account.devices.len()));
     for line in devices(&account.devices) {
         say(format_args!("  {line}"));

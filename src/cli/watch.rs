@@ -44,7 +44,7 @@ pub(crate) async fn run(urls: &[&str], token: Option<&str>, json: bool) -> Outco
             say(String::from_utf8_lossy(&answer.body).trim_end());
             continue;
         }
-        let mut lines = answer.table(token).await;
+        let mut lines = answer.table(token, None).await;
         lines.push(String::new());
         lines.extend(rates(&answer.view, &mut before));
         say(format_args!("{clear}{}\n", lines.join("\n")));

@@ -79,6 +79,9 @@ fn cluster(findings: &mut Findings, config: &Config, page: &Page<'_>) {
             format!("each shard is stored on {only} instead of {replicas}: there are no more");
         findings.unwise("cluster.replicas", what);
     }
+    for peer in cluster.peers.iter().filter(|peer| !is_dialable(peer)) {
+        findings.wrong("cluster.peers", format!("must be a list of host:port, not {peer:?}"));
+    }
     let cookie = cluster.cookie.reveal();
     if cookie.is_empty() {
         if nodes > 1 || config.nodes.iter().any(|node| node.expects_peers) {
@@ -185,6 +188,13 @@ fn one_node(findings: &mut Findings, key: &str, node: &Node) {
             node.url
         );
         findings.wrong(format!("{key}.url"), what);
+    }
+    if let Some(url) = node.node_url.as_ref().filter(|url| !is_url(url) || **url == node.url) {
+        let what = format!(
+            "must be a URL that leads to this node only, such as \"https://a.chat.example.org\", \
+             not {url:?}"
+        );
+        findings.wrong(format!("{key}.node_url"), what);
     }
     if node.data.as_os_str().is_empty() {
         findings.wrong(format!("{key}.data"), "must be a directory, not \"\"");

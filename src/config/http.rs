@@ -19,6 +19,8 @@ const PRIVATE: [&str; 6] =
 pub struct Http {
     /// Origins whose web pages may call the HTTP API (CORS); `*` allows all.
     pub cors_origins: Vec<String>,
+    /// Earlier values of `url` that the nodes still serve.
+    pub former_urls: Vec<String>,
     /// Addresses and networks of proxies that may name the address of a client.
     pub trusted_proxies: Vec<String>,
     /// Start of the address of a group's link. The secret of the link follows.
@@ -52,6 +54,7 @@ impl Default for Http {
     fn default() -> Self {
         Self {
             cors_origins: Vec::new(),
+            former_urls: Vec::new(),
             trusted_proxies: PRIVATE.map(str::to_owned).to_vec(),
             group_link_url: None,
             chat: false,
@@ -68,7 +71,8 @@ impl Http {
     /// others.
     #[must_use]
     pub fn origins(&self, nodes: &[Node]) -> Vec<String> {
-        let chats = nodes.iter().filter(|_| self.chat).map(|node| origin_of(&node.url));
+        let urls = nodes.iter().map(|node| &node.url).chain(&self.former_urls);
+        let chats = urls.filter(|_| self.chat).map(|url| origin_of(url));
         self.cors_origins.iter().cloned().chain(chats).collect()
     }
 

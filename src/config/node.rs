@@ -29,6 +29,8 @@ pub struct Node {
     pub cluster_dial: String,
     /// URL at which clients reach this node, without a slash at the end.
     pub url: String,
+    /// URL that leads to this node only, if several nodes share `url`. No slash at the end.
+    pub node_url: Option<String>,
     /// Addresses of the media service. `None` if the default port cannot be used: the node then runs
     /// without media.
     pub media: Option<MediaAddress>,
@@ -72,6 +74,7 @@ struct NodeText {
     cluster_listen: Option<SocketAddr>,
     cluster_dial: Option<String>,
     url: Option<String>,
+    node_url: Option<String>,
     media_listen: Option<SocketAddr>,
     media_url: Option<String>,
     media_dial: Option<String>,
@@ -108,6 +111,7 @@ impl From<NodeText> for Node {
             url: url.trim_end_matches('/').to_owned(),
             media,
             redirect_listen: text.redirect_listen,
+            node_url: text.node_url.map(|url| url.trim_end_matches('/').to_ascii_lowercase()),
             name: text.name,
             zone: text.zone.map(|zone| zone.trim().to_ascii_lowercase()),
             listen: text.listen,
@@ -131,7 +135,8 @@ fn reachable(listen: SocketAddr, host: &str) -> String {
 }
 
 /// Returns the host of `host:port`. IPv6 addresses keep their brackets.
-pub(super) fn host_of(authority: &str) -> &str {
+#[must_use]
+pub fn host_of(authority: &str) -> &str {
     match authority.rsplit_once(':') {
         Some((host, port)) if !port.ends_with(']') => host,
         _ => authority,
@@ -139,9 +144,25 @@ pub(super) fn host_of(authority: &str) -> &str {
 }
 
 /// Returns the host of a URL.
-pub(super) fn host_of_url(url: &str) -> &str {
+#[must_use]
+pub fn host_of_url(url: &str) -> &str {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     host_of(rest.split('/').next().unwrap_or_default())
+}
+
+/// Returns the port of an `https` URL.
+#[must_use]
+pub fn port_of_url(url: &str) -> u16 {
+    let port = super::origin_of(url).rsplit(':').next().and_then(|port| port.parse().ok());
+    port.unwrap_or(443)
+}
+
+/// Returns the hosts of the URLs with `https`. IPv6 addresses have no brackets.
+pub(super) fn https_hosts<'a>(urls: impl Iterator<Item = &'a String>) -> Vec<String> {
+    let hosts = urls.filter(|url| url.starts_with("https://")).map(|url| host_of_url(url));
+    let mut hosts: Vec<String> = hosts.map(|host| host.trim_matches(['[', ']']).into()).collect();
+    hosts.dedup();
+    hosts
 }
 
 impl Node {
@@ -150,6 +171,12 @@ impl Node {
     pub fn admin_url(&self) -> String {
         let scheme = if self.encrypts_admin { "https" } else { "http" };
         format!("{scheme}://{}", self.admin_listen)
+    }
+
+    /// Returns `url` with another label before its host.
+    #[must_use]
+    pub fn url_of_subdomain(&self, label: &str) -> String {
+        self.url.replacen("://", &format!("://{label}."), 1)
     }
 
     /// Returns the host at which clients reach the relay. IPv6 addresses have brackets.
@@ -178,15 +205,10 @@ impl Node {
         }
     }
 
-    /// Returns the hosts at which clients expect a certificate. IPv6 addresses have no brackets.
+    /// Returns the hosts of `url` and `media_url` at which clients expect a certificate.
     #[must_use]
     pub fn https_hosts(&self) -> Vec<String> {
-        let urls = std::iter::once(&self.url).chain(self.media.as_ref().map(|media| &media.url));
-        let hosts = urls.filter(|url| url.starts_with("https://")).map(|url| host_of_url(url));
-        let mut hosts: Vec<String> =
-            hosts.map(|host| host.trim_matches(['[', ']']).into()).collect();
-        hosts.dedup();
-        hosts
+        https_hosts(std::iter::once(&self.url).chain(self.media.as_ref().map(|media| &media.url)))
     }
 
     /// Changes the default addresses for files: clients use `url`, and the media port is only in the

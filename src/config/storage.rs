@@ -56,6 +56,7 @@ impl Storage {
 }
 
 /// Returns the size of the disk of a directory, in bytes.
-pub(crate) fn disk_size(data: &Path) -> Option<u64> {
+#[must_use]
+pub fn disk_size(data: &Path) -> Option<u64> {
     rustix::fs::statvfs(data).ok().map(|disk| disk.f_blocks.saturating_mul(disk.f_frsize))
 }

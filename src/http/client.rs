@@ -8,12 +8,14 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use hyper::body::Body;
-use hyper_rustls::{ConfigBuilderExt, HttpsConnector, HttpsConnectorBuilder};
+use hyper_rustls::{
+    ConfigBuilderExt, FixedServerNameResolver, HttpsConnector, HttpsConnectorBuilder,
+};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::{Builder, Client};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
-use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
 
 /// Client for `https://` and `http://`, with request bodies of type `B`.
@@ -40,16 +42,26 @@ pub enum KeepAlive {
 /// # Errors
 /// This machine has no CA certificates.
 pub fn https<B: Body<Data: Send> + Send>(keep_alive: KeepAlive) -> io::Result<HttpsClient<B>> {
-    static MACHINE: OnceLock<ClientConfig> = OnceLock::new();
-    let settings = match MACHINE.get() {
-        Some(settings) => settings,
-        None => {
-            let loaded = tls()?.with_native_roots().map_err(no_certificates)?;
-            MACHINE.get_or_init(|| loaded.with_no_client_auth())
-        }
-    };
-    let connector = HttpsConnectorBuilder::new().with_tls_config(settings.clone());
+    let connector = HttpsConnectorBuilder::new().with_tls_config(machine_settings()?);
     Ok(builder(keep_alive).build(connector.https_or_http().enable_http1().build()))
+}
+
+/// Returns a client like [`https`] that requires the certificate for `name` from each address, and
+/// never sends without encryption.
+pub fn https_for<B: Body<Data: Send> + Send>(name: &str) -> io::Result<HttpsClient<B>> {
+    let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
+    let connector = HttpsConnectorBuilder::new().with_tls_config(machine_settings()?).https_only();
+    let connector = connector.with_server_name_resolver(FixedServerNameResolver::new(name));
+    Ok(builder(KeepAlive::Off).build(connector.enable_http1().build()))
+}
+
+fn machine_settings() -> io::Result<ClientConfig> {
+    static MACHINE: OnceLock<ClientConfig> = OnceLock::new();
+    if let Some(settings) = MACHINE.get() {
+        return Ok(settings.clone());
+    }
+    let loaded = tls()?.with_native_roots().map_err(no_certificates)?;
+    Ok(MACHINE.get_or_init(|| loaded.with_no_client_auth()).clone())
 }
 
 /// Returns a client that checks servers only with the CA certificates in a PEM file.

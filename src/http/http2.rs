@@ -70,6 +70,8 @@ where
     });
     let connection = http2::Builder::new(streams.clone())
         .max_concurrent_streams(STREAMS_MAX)
+        // A page can cancel all its requests before the node has read one of them.
+        .max_pending_accept_reset_streams(STREAMS_MAX as usize)
         .max_header_list_size(HEAD_BYTES_MAX as u32)
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)

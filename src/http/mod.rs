@@ -25,5 +25,6 @@ pub(crate) use http2::CONNECTION_DOWNLOADS_MAX;
 pub use proxies::TrustedProxies;
 pub(crate) use proxies::{limited_address, remote_address};
 pub use server::{
-    ListenerStage, Peer, ServerSettings, bind, bind_for_clients, bind_for_files, serve,
+    ListenerStage, Peer, RelayInbox, ServerSettings, Stream, bind, bind_for_clients,
+    bind_for_files, serve,
 };

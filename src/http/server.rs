@@ -20,7 +20,7 @@ use hyper_util::rt::TokioIo;
 #[cfg(target_os = "linux")]
 use socket2::SockRef;
 use socket2::{Domain, Protocol, Socket, Type};
-use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
@@ -63,6 +63,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Time after which a connection is closed if the client reads nothing of the sent data. hyper has
 /// no such timeout and would keep the answer in memory for ever.
 pub(super) const STALLED: Duration = Duration::from_secs(30);
+/// First byte of the STUN requests with which clients of the relay begin (RFC 8489, section 5).
+const STUN_FIRST_BYTE: u8 = 0;
 /// Answer to a connection above the limit.
 const FULL: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nRetry-After: 5\r\nConnection: close\r\n\
     Content-Type: application/problem+json\r\nContent-Length: 207\r\n\r\n\
@@ -101,7 +103,17 @@ pub struct ServerSettings {
     pub unencrypted: Option<Router>,
     /// Service for files that shares the port.
     pub files: FileServiceSlot,
+    /// Relay for calls that shares the port. It gets the encrypted connections that speak STUN.
+    pub relay: Option<RelayInbox>,
 }
+
+/// Connection in both directions.
+pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
+
+/// Queue of connections for the relay, with the addresses of their clients.
+pub type RelayInbox = mpsc::Sender<(Box<dyn Stream>, SocketAddr)>;
 
 impl ServerSettings {
     /// Buffer size for small requests and answers.
@@ -294,7 +306,7 @@ async fn connection(
         return refuse_surplus(&stream);
     };
     let stream = ClientStream::new(stream, ahead);
-    let ServerSettings { proxies, buffer_max, tls, unencrypted, .. } = settings;
+    let ServerSettings { proxies, buffer_max, tls, unencrypted, relay, .. } = settings;
     let (timer, upgrades) = (stream.timer(HEAD_TIMEOUT), stream.upgrade_flag());
     let http1 = Http1 { idle_timeout, buffer_max, timer, upgrades };
     let handler = Handler { peer, permit, router, proxies, dispatcher, stage };
@@ -306,6 +318,13 @@ async fn connection(
             return http1.serve(stream, Handler { router, ..handler }, leave).await;
         }
         let mut stream = handshake::accept(&*tls, stream).await?;
+        if let Some(relay) = relay.filter(|_| stream.get_ref().1.alpn_protocol().is_none())
+            && timeout(patience, stream.fill_buf()).await??.first() == Some(&STUN_FIRST_BYTE)
+        {
+            return relay
+                .try_send((Box::new(stream), peer))
+                .map_err(|_| io::Error::other("relay busy"));
+        }
         match stream.get_ref().1.alpn_protocol() {
             None | Some(handshake::HTTP_1) => http1.serve(stream, handler, leave).await,
             Some(handshake::HTTP_2) => Box::pin(http2::serve(stream, handler, patience, leave))

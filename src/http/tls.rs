@@ -203,7 +203,8 @@ impl CertificateSource for Tls {
 #[must_use]
 pub fn warning(config: &config::Config) -> Option<String> {
     let files = config.tls.as_ref()?;
-    let mut hosts: Vec<String> = config.nodes.iter().flat_map(config::Node::https_hosts).collect();
+    let mut hosts: Vec<String> =
+        config.nodes.iter().flat_map(|node| config.https_hosts(node)).collect();
     hosts.sort();
     hosts.dedup();
     let error = match read(files, &aws_lc_rs::default_provider()) {

@@ -86,6 +86,7 @@ use axum::middleware::from_fn_with_state;
 use axum::routing::{get, head, post};
 
 use crate::api::SharedApi;
+use crate::cipher::Cipher;
 use crate::config::{self, Config};
 use api::{downloads, export, headers, losses, put, takedown, tus};
 use bucket::Bucket;
@@ -131,6 +132,7 @@ pub struct Media {
     disk: Disk,
     bucket: Option<Arc<Bucket>>,
     key: MediaKey,
+    audit_cipher: Cipher,
     clock: ClusterClock,
     peers: Arc<Peers>,
     limits: Limits,
@@ -172,8 +174,8 @@ pub enum NotOpened {
     #[error(transparent)]
     Files(#[from] FilesError),
     /// The bucket cannot be used as configured.
-    #[error(transparent)]
-    Bucket(#[from] bucket::BadBucket),
+    #[error("[media.bucket] cannot be used: {0}")]
+    Bucket(#[from] crate::object_storage::BadBucket),
     /// The service in `media.scan_url` needs encrypted connections.
     #[error("media.scan_url cannot be used: {0}; install the package ca-certificates")]
     Scanner(std::io::Error),
@@ -194,6 +196,7 @@ pub struct TestFaults {
 pub fn operator_routes(media: Arc<Media>) -> Router {
     takedown::routes(Arc::clone(&media))
         .merge(export::routes(Arc::clone(&media)))
+        .merge(api::audit_logs::routes(Arc::clone(&media)))
         .merge(losses::routes(media))
 }
 
@@ -257,6 +260,7 @@ impl Media {
             expiry_clock,
             faults,
             key,
+            audit_cipher: Cipher::new(config.cluster.cookie.reveal().as_bytes(), "audit log 1"),
             clock,
             api: rest,
             settings,

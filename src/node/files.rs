@@ -70,7 +70,9 @@ impl Files {
         };
         let clock = router.clone();
         let clock = Arc::new(move || clock.agreed());
-        let information = Information::new(config, address);
+        // Any machine can answer at a shared `url`, also a dead one.
+        let alias = own.node_url.clone().filter(|_| address.url == own.url);
+        let information = Information::new(config, address).with_alias(alias);
         let (me, cluster) = (router.me(), router.clone());
         let nodes = Arc::new(move || cluster.nodes());
         let (cluster, rest) = (router.clone(), Arc::clone(rest));

@@ -17,7 +17,8 @@ use tokio::task::JoinHandle;
 use super::{NodeError, listen, redirect};
 use crate::config::{self, Config};
 use crate::http::{
-    self, CertificateSource, ConnectionLimit, ListenerStage, ServerSettings, TrustedProxies,
+    self, CertificateSource, ConnectionLimit, ListenerStage, RelayInbox, ServerSettings,
+    TrustedProxies,
 };
 use crate::rest::{self};
 
@@ -60,6 +61,7 @@ impl Listeners {
         config: &Config,
         node: &config::Node,
         tls: Option<Arc<dyn CertificateSource>>,
+        relay: Option<RelayInbox>,
     ) -> Result<Self, NodeError> {
         let clients = ServerSettings {
             connections: ConnectionLimit::new(config.limits.connections_max),
@@ -68,6 +70,7 @@ impl Listeners {
             proxies: TrustedProxies::new(config.http.proxy_networks()),
             buffer_max: ServerSettings::SMALL,
             tls: tls.clone(),
+            relay,
             files: Arc::default(),
             unencrypted: None,
         };
@@ -78,6 +81,7 @@ impl Listeners {
             proxies: TrustedProxies::default(),
             buffer_max: ServerSettings::SMALL,
             tls: tls.filter(|_| node.encrypts_admin),
+            relay: None,
             files: Arc::default(),
             unencrypted: None,
         };

@@ -69,6 +69,7 @@ pub(super) fn of(
         me,
         members: config.nodes.iter().map(config::Node::contact).collect(),
         joins,
+        peers: config.cluster.peers.clone(),
         cookie: config.cluster.cookie.reveal().to_owned(),
         encrypts: config.link.encrypted,
         listener,

@@ -1,6 +1,7 @@
 //! Cluster status: state of the cluster as known to this node, for the admin API and metrics.
 
 mod client_urls;
+mod domain;
 mod empty_disks;
 mod files;
 mod fitness;
@@ -8,7 +9,6 @@ mod gauges;
 mod outages;
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -28,13 +28,14 @@ use super::drain::Probes;
 use super::readiness::{NotReady, Readiness, ShardObservation};
 use crate::accounts::Pending;
 use crate::admin::{
-    self, ClusterView, LevelView, NodeState, NodeView, ProblemView, Recorder, ReplicaView,
+    self, Backups, ClusterView, LevelView, NodeState, NodeView, ProblemView, Recorder, ReplicaView,
     SessionView, ShardView, StatusSource, WhereQuery, WhereView,
 };
 use crate::config::Config;
 use crate::gateway::ConnectionRegistry;
 use crate::media::Media;
 use client_urls::Announced;
+use domain::Lookups;
 use outages::Outages;
 
 /// Time between two updates from the workers.
@@ -54,13 +55,17 @@ pub(super) struct View {
     router: Router,
     workers: chat::Workers,
     registry: Arc<ConnectionRegistry>,
-    /// Data directory of this node.
-    data: PathBuf,
+    /// Section of this node in the configuration.
+    node: crate::config::Node,
+    backups: Arc<Backups>,
+    lookups: Mutex<Lookups>,
     own: RwLock<Vec<ShardStatus>>,
     readiness: Mutex<Readiness>,
     probes: Mutex<Probes>,
     outages: Mutex<Outages>,
     announced: Mutex<Announced>,
+    /// Last `node_url` of each node. That of a node without a link stays.
+    node_urls: Mutex<BTreeMap<NodeId, Option<String>>>,
     certificates: Certificates,
     recorder: Recorder,
     /// Last selected metrics of this node.
@@ -81,26 +86,35 @@ impl View {
         certificates: Certificates,
     ) -> Arc<Self> {
         let (router, workers) = (node.router().clone(), node.workers().clone());
+        let incarnations = node.store().incarnation_store.clone();
         let view = Self {
+            backups: Backups::open(&config, own, router.clone(), incarnations),
             config,
             me: router.me(),
             router,
             workers,
             registry,
-            data: own.data.clone(),
+            node: own.clone(),
+            lookups: Mutex::default(),
             own: RwLock::default(),
             readiness: Mutex::default(),
             probes: Mutex::default(),
             outages: Mutex::default(),
             announced: Mutex::default(),
+            node_urls: Mutex::default(),
             recorder,
             certificates,
             metrics: Mutex::default(),
             media: OnceLock::new(),
             started: clock::wall(),
         };
+        view.begin_lookups();
         view.publish_urls();
         Arc::new(view)
+    }
+
+    pub(super) const fn backups(&self) -> &Arc<Backups> {
+        &self.backups
     }
 
     /// Updates the status and the clock of the gateway every second. Never returns.
@@ -201,6 +215,8 @@ impl View {
         let mut view = NodeView {
             name: node.name.clone(),
             url: node.contact.url.clone(),
+            node_url: self.node_url(id),
+            address: domain::address_of(node),
             admin_url: node.contact.admin_url.clone(),
             state: NodeState::Down,
             empty: false,
@@ -332,6 +348,7 @@ impl StatusSource for View {
             level: self.level(),
             problems: self.problems(),
             certificates: self.certificates.views(),
+            backup: Some(self.backups.status()),
             time: clock::wall().0,
             ..ClusterView::default()
         };
@@ -341,6 +358,8 @@ impl StatusSource for View {
         view.files = self.files(&map, &view.nodes);
         admin::add_zones(&mut view, &map, &self.router.configured_zones());
         view.missing = admin::missing(&view);
+        view.domain.clone_from(&lock(&self.lookups).domain);
+        view.warnings = admin::warnings(&view);
         lock(&self.outages).add_to(&mut view);
         view
     }

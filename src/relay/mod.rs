@@ -1,4 +1,5 @@
-//! Relay: STUN (RFC 8489) and TURN (RFC 8656) for calls. Clients use UDP or TCP, and peers UDP.
+//! Relay: STUN (RFC 8489) and TURN (RFC 8656) for calls. Clients use UDP, TCP, or TLS on the
+//! port of the chat. Peers use UDP.
 //!
 //! Owns      the port `turn_listen`, one UDP port for each allocation, and one thread.
 //! Promises  a datagram without valid credentials leaves no state; each user has a limit of
@@ -24,16 +25,21 @@ mod wire;
 use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 
 use crate::config::{self, Config};
+use crate::http::RelayInbox;
 
 pub use crate::addresses::{is_of_this_machine, is_public};
 pub(crate) use credentials::Credentials;
 
+/// Maximum number of encrypted connections that wait for the relay.
+const WAITING_MAX: usize = 256;
+
 /// Running relay. Stops when it is dropped.
 #[derive(Debug)]
 pub struct Relay {
+    inbox: RelayInbox,
     _stop: oneshot::Sender<()>,
 }
 
@@ -45,9 +51,10 @@ impl Relay {
         tcp.set_nonblocking(true)?;
         let (config, node) = (config.clone(), node.clone());
         let (stop, stopped) = oneshot::channel();
+        let (inbox, encrypted) = mpsc::channel(WAITING_MAX);
         let serve = async move {
             tokio::select! {
-                ended = server::serve(&config, &node, udp, tcp) => ended,
+                ended = server::serve(&config, &node, udp, tcp, encrypted) => ended,
                 _dropped = stopped => Ok(()),
             }
         };
@@ -57,6 +64,12 @@ impl Relay {
                 tracing::error!(%error, "relay for calls failed: restart the node");
             }
         })?;
-        Ok(Self { _stop: stop })
+        Ok(Self { inbox, _stop: stop })
+    }
+
+    /// Returns the queue for connections that arrive at the port of the chat.
+    #[must_use]
+    pub fn inbox(&self) -> RelayInbox {
+        self.inbox.clone()
     }
 }

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
+use crate::addresses::is_of_this_machine;
+
 /// Time between two look-ups. The address of a home network can change each day.
 const LOOKUP_EVERY: Duration = Duration::from_secs(60);
 
@@ -22,7 +24,9 @@ async fn look_up(host: String, address: watch::Sender<Option<IpAddr>>) {
     loop {
         match tokio::net::lookup_host((host.as_str(), 0)).await {
             Ok(found) => {
-                address.send_replace(found.map(|found| found.ip()).min());
+                // Several machines can share the name.
+                let rank = |ip: &IpAddr| (ip.is_ipv6(), !is_of_this_machine(*ip), *ip);
+                address.send_replace(found.map(|found| found.ip()).min_by_key(rank));
             }
             Err(error) => tracing::warn!(
                 host,

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use actors::{clock, rate_limit};
 use socket2::SockRef;
-use tokio::net::{TcpListener, TcpStream, UdpSocket};
+use tokio::net::{TcpListener, UdpSocket};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use turn_types::AddressFamily;
@@ -23,7 +23,7 @@ use super::tcp::{self, Connections};
 use super::wire::{self, PACKET_MAX, Request, Success};
 use super::{Credentials, public_address};
 use crate::config::{self, Config};
-use crate::http::limited_address;
+use crate::http::{Stream, limited_address};
 
 /// Maximum number of events that wait for the loop.
 const EVENTS_MAX: usize = 256;
@@ -35,6 +35,8 @@ const SOURCE_SLOTS: usize = 4_096;
 const RESPONSE_COST: Duration = Duration::from_millis(10);
 /// Burst of such responses, as time at their steady rate.
 const RESPONSE_BURST: Duration = Duration::from_secs(5);
+/// Number of ports that the system may choose until one is even.
+const PORT_ATTEMPTS_MAX: usize = 32;
 
 /// Event of a TCP connection or of the port of an allocation.
 pub(super) enum Event {
@@ -71,6 +73,7 @@ pub(super) async fn serve(
     node: &config::Node,
     udp: std::net::UdpSocket,
     listener: std::net::TcpListener,
+    mut encrypted: mpsc::Receiver<(Box<dyn Stream>, SocketAddr)>,
 ) -> io::Result<()> {
     let settings = config.turn.clone().unwrap_or_default();
     let limits = Limits {
@@ -105,7 +108,8 @@ pub(super) async fn serve(
                 server.handle_packet(Client::Udp(from), &buffer[..length])
             }
             Some(event) = inbox.recv() => server.handle(event),
-            (stream, from) = tcp::accept(&listener) => server.connect(stream, from),
+            (stream, from) = tcp::accept(&listener) => server.connect(Box::new(stream), from),
+            Some((stream, from)) = encrypted.recv() => server.connect(stream, from),
             _ = second.tick() => {
                 server.expire();
                 Ok(())
@@ -120,7 +124,7 @@ impl Server {
         clock::monotonic() - self.started
     }
 
-    fn connect(&mut self, stream: TcpStream, from: SocketAddr) -> Result<(), Refusal> {
+    fn connect(&mut self, stream: Box<dyn Stream>, from: SocketAddr) -> Result<(), Refusal> {
         self.connections.add(stream, from, self.now()).then_some(()).ok_or(Refusal::Capacity)
     }
 
@@ -200,13 +204,16 @@ impl Server {
     ) -> Result<Success, Refusal> {
         let now = self.now();
         match Request::of(request)? {
-            Request::Allocate(family) => {
+            Request::Allocate { family, needs_even_port } => {
                 let public = self.public.borrow().ok_or(Refusal::Capacity)?;
                 if family.is_some_and(|family| (family == AddressFamily::IPV4) != public.is_ipv4())
                 {
                     return Err(Refusal::Family);
                 }
                 let open = || Port::open(self.local, public, self.events.clone()).ok();
+                let fits =
+                    |(at, _): &(SocketAddr, Port)| !needs_even_port || at.port().is_multiple_of(2);
+                let open = || std::iter::from_fn(open).take(PORT_ATTEMPTS_MAX).find(fits);
                 let id = request.transaction_id().into();
                 let relayed = self.rules.allocate(client, user, id, now, open)?;
                 Ok(Success::Allocated { relayed, client: client.address() })

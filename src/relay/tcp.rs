@@ -1,18 +1,17 @@
-//! TCP connections of clients, for networks that block UDP.
+//! TCP and TLS connections of clients, for networks that block UDP.
 
 use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::tcp::{ReadHalf, WriteHalf};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader, ReadHalf, WriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 
 use super::server::{Event, Task};
 use super::wire::PACKET_MAX;
-use crate::http::limited_address;
+use crate::http::{Stream, limited_address};
 
 /// Time within which a new connection must have an allocation.
 const GRACE: Duration = Duration::from_secs(10);
@@ -42,7 +41,7 @@ impl Connections {
     }
 
     /// Serves a new connection. Returns `false` if a limit has closed it.
-    pub(super) fn add(&mut self, stream: TcpStream, from: SocketAddr, now: Duration) -> bool {
+    pub(super) fn add(&mut self, stream: Box<dyn Stream>, from: SocketAddr, now: Duration) -> bool {
         let same_source =
             self.open.keys().filter(|other| limited_address(**other) == limited_address(from));
         if self.open.len() >= self.max || same_source.count() >= PER_SOURCE_MAX {
@@ -73,20 +72,22 @@ impl Connections {
 pub(super) async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
     loop {
         match listener.accept().await {
-            Ok(accepted) => return accepted,
+            Ok((stream, from)) => {
+                let _only_slower = stream.set_nodelay(true);
+                return (stream, from);
+            }
             Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
         }
     }
 }
 
 async fn serve(
-    mut stream: TcpStream,
+    stream: Box<dyn Stream>,
     from: SocketAddr,
     packets: mpsc::Receiver<Vec<u8>>,
     events: mpsc::Sender<Event>,
 ) {
-    let _only_slower = stream.set_nodelay(true);
-    let (reader, writer) = stream.split();
+    let (reader, writer) = tokio::io::split(stream);
     tokio::select! {
         _ended = read(reader, from, &events) => {}
         _ended = write(writer, packets) => {}
@@ -96,7 +97,7 @@ async fn serve(
 
 /// Splits the stream into packets. `TurnTcpBuffer` of the library has no limit and no padding.
 async fn read(
-    reader: ReadHalf<'_>,
+    reader: ReadHalf<Box<dyn Stream>>,
     from: SocketAddr,
     events: &mpsc::Sender<Event>,
 ) -> io::Result<()> {
@@ -116,10 +117,14 @@ async fn read(
     }
 }
 
-async fn write(mut writer: WriteHalf<'_>, mut packets: mpsc::Receiver<Vec<u8>>) -> io::Result<()> {
+async fn write(
+    mut writer: WriteHalf<Box<dyn Stream>>,
+    mut packets: mpsc::Receiver<Vec<u8>>,
+) -> io::Result<()> {
     while let Some(mut packet) = packets.recv().await {
         packet.resize(packet.len().next_multiple_of(4), 0);
         writer.write_all(&packet).await?;
+        writer.flush().await?;
     }
     Ok(())
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use rand::Rng;
 use turn_types::AddressFamily;
 use turn_types::attribute::{
-    ChannelNumber, Data, Lifetime, RequestedAddressFamily, RequestedTransport, XorPeerAddress,
-    XorRelayedAddress,
+    ChannelNumber, Data, EvenPort, Lifetime, RequestedAddressFamily, RequestedTransport,
+    XorPeerAddress, XorRelayedAddress,
 };
 use turn_types::channel::ChannelData;
 use turn_types::message::{ALLOCATE, CHANNEL_BIND, CREATE_PERMISSION, DATA, REFRESH};
@@ -29,7 +29,8 @@ pub(super) const PACKET_MAX: usize = 2_048;
 const REALM: &str = "rookery";
 
 /// Attributes of requests that the relay understands.
-const KNOWN: [AttributeType; 9] = [
+const KNOWN: [AttributeType; 10] = [
+    EvenPort::TYPE,
     Username::TYPE,
     Realm::TYPE,
     Nonce::TYPE,
@@ -43,7 +44,7 @@ const KNOWN: [AttributeType; 9] = [
 
 /// Request of TURN.
 pub(super) enum Request {
-    Allocate(Option<AddressFamily>),
+    Allocate { family: Option<AddressFamily>, needs_even_port: bool },
     Refresh,
     Release,
     Permit(Vec<IpAddr>),
@@ -63,7 +64,13 @@ impl Request {
             ALLOCATE => match message.attribute::<RequestedTransport>() {
                 Ok(transport) if transport.protocol() == RequestedTransport::UDP => {
                     let family = message.attribute::<RequestedAddressFamily>().ok();
-                    Ok(Self::Allocate(family.map(|family| family.family())))
+                    let even_port = message.attribute::<EvenPort>().ok();
+                    // The relay reserves no second port.
+                    if even_port.as_ref().is_some_and(EvenPort::requested) {
+                        return Err(Refusal::Capacity);
+                    }
+                    let family = family.map(|family| family.family());
+                    Ok(Self::Allocate { family, needs_even_port: even_port.is_some() })
                 }
                 Ok(_) => Err(Refusal::Transport),
                 Err(_) => Err(Refusal::Malformed),

@@ -49,7 +49,7 @@ use utoipa_axum::routes;
 use crate::api::{Api, SharedApi, finish, health, in_common, with_cors};
 use crate::auth::Tokens;
 use crate::auth::passkeys::RelyingParty;
-use crate::config::{Config, Inviters};
+use crate::config::{Config, Inviters, host_of_url};
 use crate::protocol::group_links::GroupLinks;
 use crate::push::WebPush;
 use documents::Documents;
@@ -85,6 +85,8 @@ pub struct Rest {
     all_known: bool,
     inviters: Inviters,
     passkeys: Option<RelyingParty>,
+    /// Parties for the hosts of `http.former_urls`.
+    former_passkeys: Vec<RelyingParty>,
     /// URL at which people open the pages of this node.
     chat_url: String,
     token_life: Duration,
@@ -112,6 +114,7 @@ impl Rest {
     pub fn new(config: &Config, backend: Arc<dyn Backend>, tokens: Arc<Tokens>) -> Self {
         let limits = &config.limits;
         let auth = &config.auth;
+        let former_hosts = config.http.former_urls.iter().map(|url| host_of_url(url));
         let session = if auth.session.is_zero() { Duration::MAX } else { auth.session };
         Self {
             api: Api::new(config, backend, tokens),
@@ -120,6 +123,7 @@ impl Rest {
             all_known: auth.all_known,
             inviters: auth.invite,
             passkeys: RelyingParty::of(auth),
+            former_passkeys: former_hosts.filter_map(|host| RelyingParty::at(host, auth)).collect(),
             chat_url: String::new(),
             token_life: auth.token_life.min(session),
             session: auth.session,

@@ -11,8 +11,8 @@ use actors::packet::{ChangeSignIn, GetCredentials};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
-use axum::http::header::AUTHORIZATION;
-use axum::http::{Request, StatusCode};
+use axum::http::header::{AUTHORIZATION, HOST, ORIGIN};
+use axum::http::{HeaderMap, Request, StatusCode};
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
@@ -28,7 +28,7 @@ use crate::auth::is_mark;
 use crate::auth::passkeys::{
     Assertion, Attestation, CHALLENGE_LIFE, CeremonyFailed, Purpose, RelyingParty, handle_of,
 };
-use crate::config::origin_of;
+use crate::config::{host_of_url, origin_of};
 use crate::http::limited_address;
 use forms::{
     AddPasskeyRequest, ChallengeRequest, ChallengeResponse, PasskeyList, PasskeyLoginRequest,
@@ -58,29 +58,29 @@ pub(super) async fn challenge(
     State(rest): State<Arc<Rest>>,
     request: Request<Body>,
 ) -> Result<Response, Problem> {
-    rest.relying_party()?;
+    let party = rest.party_of_page(request.headers())?;
     let (from, headers) = (peer_of(&request).map(limited_address), request.headers().clone());
     let (bytes, _permit) = rest.body(request).await?;
     let form: ChallengeRequest<'_> = input::object(&bytes)?;
     match input::text("purpose", form.purpose)?.as_str() {
-        "login" if !headers.contains_key(AUTHORIZATION) => begin(&rest, Purpose::Login, &[]),
+        "login" if !headers.contains_key(AUTHORIZATION) => begin(&rest, party, Purpose::Login, &[]),
         "login" => {
             let user = rest.user(&headers).await?;
-            begin(&rest, Purpose::Login, &local_account(&rest, &user).await?.passkeys)
+            begin(&rest, party, Purpose::Login, &local_account(&rest, &user).await?.passkeys)
         }
         "add" => {
             let user = rest.user(&headers).await?;
-            begin(&rest, Purpose::Add(&user), &local_account(&rest, &user).await?.passkeys)
+            begin(&rest, party, Purpose::Add(&user), &local_account(&rest, &user).await?.passkeys)
         }
         "register" => {
             let user = input::name("user", UserId::parse(&input::text("user", form.user)?))?;
             let secret = input::optional_text("invitation", form.invitation)?;
             registration::check(&rest, &user, secret.as_deref(), from).await?;
-            begin(&rest, Purpose::Register(&user), &[])
+            begin(&rest, party, Purpose::Register(&user), &[])
         }
         "reset" => {
             let found = FoundReset::find(&rest, &input::text("secret", form.secret)?).await?;
-            begin(&rest, found.purpose(), &[])
+            begin(&rest, party, found.purpose(), &[])
         }
         _ => Err(Problem::field("purpose", "must be `login`, `register`, `add` or `reset`")),
     }
@@ -211,13 +211,12 @@ pub(super) fn verify_new(
     purpose: Purpose<'_>,
     attestation: Attestation,
 ) -> Result<(Passkey, Challenge), Problem> {
-    let party = rest.relying_party()?;
-    Ok(party.verify_new(
-        purpose,
-        attestation,
-        &origins(rest, party),
-        rest.accounts.backend.now(),
-    )?)
+    let verify = |party: &RelyingParty| {
+        let now = rest.accounts.backend.now();
+        party.verify_new(purpose, attestation.clone(), &origins(rest, party), now)
+    };
+    let former = |failed| rest.former_passkeys.iter().find_map(|it| verify(it).ok()).ok_or(failed);
+    Ok(verify(rest.relying_party()?).or_else(former)?)
 }
 
 /// Verifies that a passkey of `user` has answered a challenge, and uses the challenge up. Returns
@@ -227,16 +226,16 @@ pub(super) async fn authenticate(
     user: &UserId,
     assertion: Assertion,
 ) -> Result<Account, Problem> {
-    let party = rest.relying_party()?;
+    let mut parties = std::iter::once(rest.relying_party()?).chain(&rest.former_passkeys);
     let account = match rest.accounts.ask(user, GetCredentials).await {
         // The answer must not reveal whether the account exists.
         Err(Refusal::NotFound | Refusal::Gone) => return Err(Refused::UnknownPasskey.into()),
         account => account?,
     };
     let passkey = account.passkeys.iter().find(|known| *known.id == *assertion.id);
-    let passkey =
-        passkey.filter(|known| assertion.user == *user && *known.domain == *party.domain());
-    let passkey = passkey.ok_or(Refused::UnknownPasskey)?;
+    let passkey = passkey.filter(|_| assertion.user == *user).ok_or(Refused::UnknownPasskey)?;
+    let party = parties.find(|party| *party.domain() == *passkey.domain);
+    let party = party.ok_or(Refused::UnknownPasskey)?;
     let challenge =
         party.verify(assertion, passkey, &origins(rest, party), rest.accounts.backend.now())?;
     rest.accounts
@@ -245,8 +244,12 @@ pub(super) async fn authenticate(
     Ok(*account)
 }
 
-fn begin(rest: &Rest, purpose: Purpose<'_>, known: &[Passkey]) -> Result<Response, Problem> {
-    let party = rest.relying_party()?;
+fn begin(
+    rest: &Rest,
+    party: &RelyingParty,
+    purpose: Purpose<'_>,
+    known: &[Passkey],
+) -> Result<Response, Problem> {
     let ceremony = party.begin(purpose, rest.accounts.backend.now())?;
     let response = ChallengeResponse {
         state: BASE64.encode(ceremony.state),
@@ -279,6 +282,16 @@ fn origins(rest: &Rest, party: &RelyingParty) -> Vec<String> {
 }
 
 impl Rest {
+    /// Returns the party for the page that has sent a request. A page at a former name keeps its own.
+    pub(super) fn party_of_page(&self, headers: &HeaderMap) -> Result<&RelyingParty, Problem> {
+        let present = self.relying_party()?;
+        let page = headers.get(ORIGIN).or(headers.get(HOST)).and_then(|page| page.to_str().ok());
+        let host = host_of_url(page.unwrap_or_default());
+        let is_covered = format!(".{host}").ends_with(&format!(".{}", present.domain()));
+        let former = self.former_passkeys.iter().find(|party| party.domain() == host);
+        Ok(former.filter(|_| !is_covered).unwrap_or(present))
+    }
+
     fn relying_party(&self) -> Result<&RelyingParty, Problem> {
         let detail =
             "passkeys are disabled on this cluster (`auth.passkey_domain`); use a password";

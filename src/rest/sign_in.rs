@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use axum::http::HeaderMap;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -57,8 +58,11 @@ struct PasskeyOptions {
     responses((status = 200, description = "Settings of this cluster.", body = SignInOptions)),
     security(()),
 )]
-pub(super) async fn options(State(rest): State<Arc<Rest>>) -> Json<SignInOptions> {
-    let domain = rest.passkeys.as_ref().map(|party| party.domain().to_owned());
+pub(super) async fn options(
+    State(rest): State<Arc<Rest>>,
+    headers: HeaderMap,
+) -> Json<SignInOptions> {
+    let domain = rest.party_of_page(&headers).ok().map(|party| party.domain().to_owned());
     Json(SignInOptions {
         registration: rest.open_registration,
         password: rest.login,

@@ -11,6 +11,7 @@ import { isBackFromProvider, watchSessionEnd } from "./account/sign-on.js";
 import { keepStories } from "./stories/inbox.js";
 import { TalkList } from "./list/talk-list.js";
 import { isMissingModule, offerReload, toastError } from "./ui/toast.js";
+import { guideToServer } from "./ui/server.js";
 import { skeleton } from "./ui/placeholders.js";
 import { cancelColumn, sideColumn } from "./ui/side-column.js";
 
@@ -95,6 +96,7 @@ const chat = openChat({
   },
 });
 chat.on("undone", (_, refusal) => toastError(refusal));
+guideToServer(chat);
 keepStories(chat);
 watchSessionEnd(chat);
 
@@ -114,6 +116,7 @@ function layout() {
     viewing
       .then(() => import("./list/storage-line.js"))
       .then(({ StorageLine }) => line.append(Object.assign(new StorageLine(), { chat }))),
+    viewing.then(() => import("./list/moved-line.js")).then(({ showMove }) => void showMove(line)),
     viewing.then(() => import("./recovery/backup-line.js")).then(({ BackupLine }) => line.append(new BackupLine())),
     viewing
       .then(() => import("./recovery/backup-offer.js"))

@@ -154,6 +154,8 @@ export class Wire {
   #isTried = false;
   /** @type {any} Open socket, or the attempt to open one. */
   #socket;
+  /** Name of the node that has greeted last. */
+  #node = "";
   #watchdog = new Watchdog();
   /** Cancels the attempt to replace a silent socket. @type {(() => void) | undefined} */
   #cancelStandby;
@@ -206,6 +208,11 @@ export class Wire {
     return this.#now() - Math.min(this.rules.wake(), this.#watchdog.wake);
   }
 
+  /** Begins a running attempt to connect again, with the present addresses. */
+  redial() {
+    this.#socket?.repeat?.();
+  }
+
   /** Sends a message, and repeats it until a node answers. @param {Letter} letter */
   send(letter) {
     const answer = this.#answers.wait(letter.cid);
@@ -238,9 +245,14 @@ export class Wire {
       this.#release(true);
       socket?.close?.();
     } else if (effect.do === "prefer") this.#session.nodes.prefer(effect.url);
-    else if (effect.do === "learn") this.#session.nodes.learn(effect.urls);
-    else {
-      if (effect.do === "tell" && effect.frame.ev === "nodes") this.#session.nodes.replace(effect.frame.d.urls);
+    else if (effect.do === "learn") {
+      this.#session.nodes.learn(effect.urls);
+      this.#session.nodes.focus(this.#node);
+    } else {
+      if (effect.do === "tell" && effect.frame.ev === "nodes") {
+        this.#session.nodes.replace(effect.frame.d.urls);
+        this.#session.nodes.focus(this.#node);
+      }
       this.#listener(effect);
     }
   }
@@ -278,7 +290,7 @@ export class Wire {
 
   /** @param {boolean} renew */
   async #dial(renew) {
-    const attempt = (this.#socket = { close() {} });
+    const attempt = (this.#socket = { close() {}, repeat() {} });
     /** @param {Fault} [fault] */
     const fail = (fault) => {
       if (this.#socket !== attempt) return;
@@ -288,12 +300,16 @@ export class Wire {
     try {
       const token = await this.#session.get(renew && this.#isTried ? "refused" : "start");
       if (this.#socket !== attempt) return;
-      attempt.close = this.#race(this.#session.nodes.urls, (winner) => {
-        if (!winner) return fail();
-        this.#isTried = true;
-        this.#adopt(winner);
-        this.run((rules) => rules.dialed(token));
-      });
+      attempt.repeat = () => {
+        attempt.close();
+        attempt.close = this.#race(this.#session.nodes.urls, (winner) => {
+          if (!winner) return fail();
+          this.#isTried = true;
+          this.#adopt(winner);
+          this.run((rules) => rules.dialed(token));
+        });
+      };
+      attempt.repeat();
     } catch (error) {
       // Without a fault, the function of the application has failed. It is called again later.
       const { fault, message } = /** @type {Refusal} */ (error);
@@ -310,7 +326,10 @@ export class Wire {
       const frame = JSON.parse(data);
       trace?.("in", frame);
       if (this.#socket !== socket) return;
-      if (frame.ev === "hello") this.clockAhead = Date.now() - frame.d.server_time_ms || 0;
+      if (frame.ev === "hello") {
+        this.clockAhead = Date.now() - frame.d.server_time_ms || 0;
+        this.#node = frame.d.node;
+      }
       this.#cancelStandby?.();
       this.run((rules) => {
         rules.arrived(frame);

@@ -43,6 +43,8 @@ export class Nodes {
 
   #isDirect = false;
   #given;
+  /** Domain of several nodes with names of their own. It is tried last. */
+  #shared = "";
   /** End of the requests to each node, with the time until which the node is avoided. @type {Map<string, { end: AbortController, until: number }>} */
   #requests = new Map();
 
@@ -65,7 +67,7 @@ export class Nodes {
   /** Selects the address of a new connection, and ends the requests to the silent ones that it has replaced. @param {string} url @param {string[]} silent */
   reached(url, silent) {
     const at = Math.max(this.urls.indexOf(url), 0);
-    this.urls = [...new Set([url, ...this.urls.slice(at), ...this.urls])];
+    this.#arrange([url, ...this.urls.slice(at), ...this.urls]);
     for (const left of silent) {
       const { end } = this.#requestsTo(left);
       this.#requests.set(left, { end, until: Date.now() + AVOIDED_FOR });
@@ -106,8 +108,29 @@ export class Nodes {
   #extend(known, more) {
     // A client that uses https never changes to http. Pages could not do that either.
     const [scheme] = known[0].split("/");
-    this.urls = [...new Set([...known, ...more.filter((url) => url.startsWith(scheme))])];
+    this.#arrange([...known, ...more.filter((url) => url.startsWith(scheme))]);
     for (const listener of this.listeners) listener([]);
+  }
+
+  /** @param {string[]} urls */
+  #arrange([first, ...others]) {
+    const isShared = (/** @type {string} */ url) => Number(url === this.#shared);
+    this.urls = [...new Set([first, ...others.sort((a, b) => isShared(a) - isShared(b))])];
+  }
+
+  /**
+   * Uses the own name of the connected node, if the present address is a domain that several nodes share. Requests to
+   * the domain could reach a dead machine.
+   *
+   * @param {string} node
+   */
+  focus(node) {
+    const [shared, ...others] = this.urls;
+    const own = shared.replace("://", `://${node}.`);
+    if (!others.includes(own)) return;
+    this.#isDirect = true;
+    this.#shared = shared;
+    this.#extend([own, ...this.urls], []);
   }
 
   /** Selects the address that follows the present connection. @param {string} url */
@@ -143,8 +166,10 @@ export class Nodes {
       body = JSON.stringify(rest);
     } else path += `?${new URLSearchParams(rest)}`;
     const isSafe = method !== "POST" || rest.cid || /r$|n$/.test(template);
-    for (let attempt = 0; ; attempt++) {
-      const url = this.urls[attempt % this.urls.length];
+    for (let attempt = 0, turn = 0, present = ""; ; attempt++) {
+      // A node that the client has just reached is the best next choice.
+      if (present !== this.urls[0]) [present, turn] = [this.urls[0], 0];
+      const url = this.urls[turn++ % this.urls.length];
       /** @type {Fault} */
       let fault;
       const left = options?.signal ?? this.signalOf(url);

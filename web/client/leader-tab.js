@@ -58,6 +58,7 @@ export class Leader {
 
   /** Tells the other tabs which node answers, and stores the addresses for the next start. @param {string[]} silent */
   #shareNodes = (silent) => {
+    if (silent.length) this.#wire?.redial();
     const { urls } = this.#chat.nodes;
     this.#chat.post({ nodes: { urls, silent } });
     const row = this.#data.session;

@@ -6,6 +6,8 @@ export interface Cluster {
   shards: Shard[];
   level?: { current: number; next?: number; waits_for?: string[] };
   missing?: Missing[];
+  warnings?: Missing[];
+  backup?: { last?: number | null; failure?: { node: string; error?: string | null } | null };
   files?: { copies?: number; stored?: number };
   time: number;
 }

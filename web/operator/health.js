@@ -27,6 +27,21 @@ function tolerance({ nodes, shards, files }) {
 }
 
 /**
+ * Returns sentences about the dangers that do not make the cluster incomplete, and about the backup.
+ *
+ * @param {Cluster} cluster
+ */
+function notes({ warnings = [], backup, time }) {
+  const all = warnings.map(({ text, action }) => `${sentence(text)} ${sentence(action ?? "")}`);
+  if (!backup) return all;
+  // Whole hours keep screen readers from reading the text again and again.
+  const hours = Math.floor((time - (backup.last ?? time)) / 3_600_000);
+  const age = hours > 0 ? `${plural(hours, "hour")} old` : "less than an hour old";
+  const failure = backup.failure ? ` A backup on node ${backup.failure.node} failed: ${backup.failure.error}` : "";
+  return [...all, (backup.last ? `The last backup is ${age}.` : "There is no backup yet.") + failure];
+}
+
+/**
  * Returns the age of a trouble. Both times are from the clock of the node, which may differ from the clock here.
  *
  * @param {Cluster} cluster
@@ -75,7 +90,7 @@ export class Health {
   show(cluster, now) {
     const electing = election(cluster);
     const missing = (cluster.missing ?? []).filter(({ part }) => !(electing && part === "leaders"));
-    const state = JSON.stringify([electing, missing.map(({ text }) => text)]);
+    const state = JSON.stringify([electing, missing.map(({ text }) => text), notes(cluster)]);
     if (state !== this.#shown) {
       this.#shown = state;
       this.#ages = [];
@@ -83,6 +98,7 @@ export class Health {
         ...(missing.length > 0
           ? this.#incomplete(cluster, missing)
           : [el("h1", { text: "The cluster is complete." }), el("p", { text: electing ?? tolerance(cluster) })]),
+        ...notes(cluster).map((text) => el("p", { text })),
       );
     }
     this.element.className = missing.length === 0 ? "good" : missing[0].part === "leaders" ? "bad" : "warning";

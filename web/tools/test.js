@@ -17,6 +17,7 @@ const web = fileURLToPath(new URL("../", import.meta.url));
 const FOLDERS = ["tests", "e2ee/tests", "client/tests", "chat/tests", "operator/tests", "tools/tests"];
 /** Files that take longest, in this order. They start first, so that all processes end at about the same time. */
 const LONGEST = [
+  "servers/three-machines",
   "walk/walk",
   "encryption",
   "language",

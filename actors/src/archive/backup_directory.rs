@@ -47,11 +47,16 @@ pub fn backups_in(dir: &Path) -> Result<Vec<PathBuf>, ArchiveError> {
     if has_parts(dir)? {
         return Ok(vec![dir.to_owned()]);
     }
-    let fits = |(found, form): (u8, u8)| found == form || form == b'0' && found.is_ascii_digit();
-    let is_backup =
-        |name: &&String| name.len() == NAME.len() && name.bytes().zip(NAME.bytes()).all(fits);
-    let dirs = names.iter().filter(is_backup).map(|name| dir.join(name));
+
+    let dirs = names.iter().filter(|name| is_backup_name(name)).map(|name| dir.join(name));
     dirs.filter_map(|dir| has_parts(&dir).map(|has| has.then_some(dir)).transpose()).collect()
+}
+
+/// Returns whether a text has the form of a backup's name.
+#[must_use]
+pub fn is_backup_name(name: &str) -> bool {
+    let fits = |(found, form): (u8, u8)| found == form || form == b'0' && found.is_ascii_digit();
+    name.len() == NAME.len() && name.bytes().zip(NAME.bytes()).all(fits)
 }
 
 /// Returns whether a path has parts of a backup. Fails if it cannot be read, because a restore
@@ -140,6 +145,13 @@ impl BackupDirectory {
             Err(error) => return Err(error),
         }
         Ok(pruned)
+    }
+
+    /// Removes the unfinished backup, and the files that only it has.
+    pub fn abandon(&self) -> Result<(), ArchiveError> {
+        remove(&self.unfinished())?;
+        FilePool::within(&self.dir).abandon()?;
+        self.delete_unused_files()
     }
 
     fn delete_unused_files(&self) -> Result<(), ArchiveError> {

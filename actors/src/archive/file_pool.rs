@@ -24,7 +24,7 @@ pub(super) const POOL: &str = "files";
 /// Name of the file that is being written.
 const UNFINISHED: &str = "unfinished";
 /// Name of a snapshot's list.
-const LIST: &str = "file-list";
+pub(super) const LIST: &str = "file-list";
 
 /// Directory with the content of files.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -90,6 +90,11 @@ impl FilePool {
         create_directory(&self.0)?;
         let out = create_file(&self.0.join(UNFINISHED))?;
         Ok(NewFile { pool: self, out, hash: Context::new(&SHA256), unflushed: 0 })
+    }
+
+    /// Deletes a file that was begun and not finished.
+    pub(super) fn abandon(&self) -> Result<(), ArchiveError> {
+        remove(&self.0.join(UNFINISHED))
     }
 
     /// Makes the names of the new files with this placement prefix durable.

@@ -20,6 +20,7 @@
 //! shard-<n>       all keys and values of one shard
 //! log-<n>         log entries after them; only in a backup
 //! cluster.toml    configuration; only in a backup
+//! audit-<node>.gz audit log of a node, with the checksum of gzip; only in a backup
 //! file-list       id and description of each file, in the order of the ids
 //! files/<ab>/<id> content of a file; for a backup, in the directory above
 //! ```
@@ -54,15 +55,18 @@ use crate::file_system;
 use crate::ids::ShardId;
 use crate::store::{DiskTrust, StoreError, StoreOptions};
 
-pub use backup_directory::{BackupDirectory, PruneReport, backups_in};
+pub use backup_directory::{BackupDirectory, PruneReport, backups_in, is_backup_name};
 pub use consistent_cut::consistent_cut;
 pub use file_pool::{FileList, FileListWriter, FilePool};
 pub use offline_archive::{Loss, OfflineArchive, save};
-pub use restore::{Restore, Target};
+pub use restore::{Restore, Target, is_restored};
 pub(crate) use restore_state::{RestoreState, RestoredCluster};
 pub use shard_copy::ShardCopy;
 pub use table_of_contents::{Contents, Kind, SavedFiles, SavedShard, Snapshot};
 pub use verification::{verify_files, verify_parts};
+
+/// Parts that describe a backup and name its files. `BackupDirectory` needs no others.
+pub const INDEX_PARTS: [&str; 2] = [table_of_contents::CONTENTS, file_pool::LIST];
 
 /// Function that gets the numbers of finished and of all shards or files.
 pub type Progress<'a> = &'a mut dyn FnMut(u64, u64);

@@ -59,6 +59,12 @@ pub struct Target {
     created: Vec<PathBuf>,
 }
 
+/// Returns whether a data directory comes from a finished restore.
+pub fn is_restored(dir: &Path) -> Result<bool, ArchiveError> {
+    let state = RestoreState::read(dir)?;
+    Ok(matches!(state, Some(RestoreState::Written(_) | RestoreState::Started(_))))
+}
+
 impl Target {
     /// Reserves a data directory. It must be empty, or have an earlier attempt that no node has used.
     pub fn reserve(dir: &Path, mut to: Restore, from: &Snapshot) -> Result<Self, ArchiveError> {

@@ -93,6 +93,8 @@ pub const ZONE: Field<String> = Field::new(29);
 pub const DISK_SPACE: Field<DiskSpace> = Field::new(30);
 /// Fitness report of the node, and those of nodes that the receiver cannot reach.
 pub const FITNESS: Field<Reports> = Field::new(33);
+/// URL that leads clients to this node only. Missing until the node has confirmed it.
+pub const NODE_URL: Field<Option<String>> = Field::new(34);
 
 /// Metrics by name and labels, with the time at which they were read.
 pub type Metrics = (Timestamp, Vec<(String, f64)>);

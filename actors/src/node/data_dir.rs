@@ -96,7 +96,7 @@ async fn reopen(
     let is_listed = |member: &&Member| options.members.iter().any(|it| member.is_called(&it.name));
     let missing = map.nodes.values().filter(|member| member.role.stays() && !is_listed(member));
     let missing: Vec<&str> = missing.map(|member| member.name.as_str()).collect();
-    if !missing.is_empty() {
+    if !missing.is_empty() && options.peers.is_empty() {
         tracing::warn!(
             missing = missing.join(", "),
             "the configuration lacks nodes of the cluster: add their [[node]] sections, so that this \
@@ -147,12 +147,13 @@ async fn wait(
     located: &DataDir,
 ) -> Result<Option<(NodeId, ClusterMap)>, StartError> {
     let mut addresses = dials(&located.map, options.me);
+    addresses.extend(options.peers.iter().cloned());
     if addresses.is_empty() {
         return Ok(None);
     }
     let (lookup, contact) = (Lookup::new(&options.cookie)?, options.contact());
     let (mut has_cluster, mut request) = (
-        options.joins,
+        options.joins || !options.peers.is_empty(),
         Request { cluster: options.cluster.clone(), grown_from: None, waiting: None },
     );
     for round in 0_u64.. {

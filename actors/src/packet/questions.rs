@@ -116,6 +116,7 @@ questions! {
         (recovery::Query::DueHeads(at)) => recovery::ListDueHeads { at },
         (recovery::Query::DueOwners { at, after }) => recovery::ListDueOwners { at, after };
     Actors { crash: bool }: { crash } => queue::FindActors { crash } -> Actors;
+    FileUsage: {} => uploaders::GetFileUsage {} -> Bytes;
 }
 
 /// Sender of a `Question`, who receives its answer.
@@ -240,6 +241,8 @@ pub enum Answer {
     EncryptedGroup(GroupId, Box<group::Info>, group::Access),
     /// Actors of a user or a group. Since level 4.
     Actors(Vec<ActorStatus>),
+    /// Size of the files of an account. Since level 4.
+    Bytes(u64),
 }
 
 impl Answer {

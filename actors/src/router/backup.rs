@@ -49,6 +49,12 @@ impl Router {
         let _set_once = self.0.origin.set(origin);
     }
 
+    /// Returns the restore from which this node's data comes.
+    #[must_use]
+    pub fn origin(&self) -> Option<Origin> {
+        self.0.origin.get().copied()
+    }
+
     /// Answers a restored node that asks for the origin. A node without data does not answer.
     pub(super) fn answer_origin(&self, request: &[u8]) -> Option<Vec<u8>> {
         codec::open::<()>(remote_lookup::ORIGIN, request).ok()?;

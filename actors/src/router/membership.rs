@@ -200,6 +200,17 @@ impl Router {
         }
     }
 
+    /// Tells the other nodes which URL leads clients to this node only.
+    pub fn report_node_url(&self, url: &Option<String>) {
+        self.add_facts(&Facts::default().with(facts::NODE_URL, url));
+    }
+
+    /// Returns the URL that a linked node has reported, if any. `None` without a link.
+    #[must_use]
+    pub fn node_url_of(&self, node: NodeId) -> Option<Option<String>> {
+        self.read_facts(node, |facts| facts.get(facts::NODE_URL).flatten())
+    }
+
     /// Records the map and the progress that a node has reported.
     pub(super) fn hear_membership(&self, from: NodeId, facts: &Facts) {
         if let Some(map) = facts.get(facts::MAP) {

@@ -110,6 +110,7 @@ async fn start(data: &tempfile::TempDir) -> Node {
         me: NodeId(1),
         members: vec![Contact { name: "a".into(), dial, ..Contact::default() }],
         joins: false,
+        peers: Vec::new(),
         cookie: "secret".into(),
         encrypts: true,
         listener,

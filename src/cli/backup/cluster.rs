@@ -60,6 +60,11 @@ impl Cluster {
         })
     }
 
+    /// Returns the node that has answered last.
+    pub(super) const fn node(&self) -> &AdminClient {
+        &self.node
+    }
+
     /// Begins a backup. The node records this in its audit log.
     pub(super) async fn begin(&mut self) -> Result<BackupView, Failure> {
         let view = self.call(Method::POST, "/admin/backup", None, ANSWER_WITHIN).await?;

@@ -11,6 +11,7 @@ use actors::packet::backup::{Reply, Step};
 
 use super::cluster::Cluster;
 use crate::cli::admin::other_version;
+use crate::cli::room::Room;
 use crate::cli::{Failure, progress};
 
 /// Time between two reads of all logs. The leaders keep the entries in memory meanwhile.
@@ -26,6 +27,7 @@ const SEARCH_AGAIN: Duration = Duration::from_millis(50);
 struct Copies<'a> {
     cluster: &'a mut Cluster,
     dir: &'a Path,
+    room: &'a Room,
     /// Shards whose checkpoint is complete, and whose log has no gap.
     whole: BTreeMap<ShardId, ShardCopy>,
     followed: Instant,
@@ -36,8 +38,10 @@ pub(super) async fn copy(
     cluster: &mut Cluster,
     dir: &Path,
     shards: u16,
+    room: &Room,
 ) -> Result<Vec<SavedShard>, Failure> {
-    let mut copies = Copies { cluster, dir, whole: BTreeMap::new(), followed: clock::monotonic() };
+    let mut copies =
+        Copies { cluster, dir, room, whole: BTreeMap::new(), followed: clock::monotonic() };
     let (mut show, mut reads, mut searches) = (progress::line("saving", "shards"), 0, 0);
     loop {
         if reads > READS_MAX * u32::from(shards) || searches > SEARCHES_MAX {
@@ -91,6 +95,7 @@ impl Copies<'_> {
                     Reply::Gone => return Ok(()),
                     _ => return Err(unexpected()),
                 };
+            self.room.require(0)?;
             copy.add_pairs(&pairs)?;
             (after, is_read) = (pairs.last().map(|(key, _)| key.clone()), is_last);
             self.follow_all_if_due().await?;
@@ -117,6 +122,7 @@ impl Copies<'_> {
             let after = copy.end();
             match self.cluster.step(shard, Step::Log { after, upto }).await? {
                 Reply::Log { entries, applied } => {
+                    self.room.require(0)?;
                     copy.add_entries(&entries)?;
                     upto = upto.min(applied);
                     if copy.end() >= upto || copy.end() == after {

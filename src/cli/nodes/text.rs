@@ -2,7 +2,7 @@
 
 use rookery::admin::{MemberState, MemberView, NodesView, PlanView};
 
-use crate::cli::check::plural;
+use crate::cli::check::{plural, size};
 use crate::cli::status::align;
 
 /// Returns the table of the nodes, and the state of the cluster.
@@ -186,13 +186,6 @@ fn failures(nodes: usize) -> String {
     match nodes {
         0 => "no failed node".to_owned(),
         nodes => plural(nodes, "failed node"),
-    }
-}
-
-fn size(bytes: u64) -> String {
-    match bytes.div_ceil(1 << 20) {
-        mib @ ..10_240 => format!("{mib} MiB"),
-        mib => format!("{} GiB", mib >> 10),
     }
 }
 

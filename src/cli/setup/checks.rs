@@ -29,21 +29,39 @@ const ROOM_MIN: u64 = 256 << 20;
 /// Finding of a passed check, or cause and remedy of a failed one.
 type Verdict = Result<String, String>;
 
+/// Facts that decide the checks.
+pub(super) struct Circumstances {
+    pub(super) is_running: bool,
+    /// Whether the domain must lead to this machine, and to no other.
+    pub(super) needs_name: bool,
+    /// Time of the cluster that the machine joins, in milliseconds since the Unix epoch.
+    pub(super) cluster_time: Option<u64>,
+    /// Size of the data that the node starts with, in bytes.
+    pub(super) data_bytes: u64,
+}
+
 /// Runs all checks, and reports all failures at once.
 pub(super) async fn run(
     options: &Options,
     configuration: &Configuration,
-    is_running: bool,
+    circumstances: &Circumstances,
 ) -> Outcome {
     let (config, node) = (&configuration.config, configuration.node());
+    let reference = match circumstances.cluster_time {
+        Some(time) => Some(time / 1_000),
+        None => authority_time(config).await,
+    };
+    let name = match circumstances.cluster_time {
+        Some(_) => None,
+        None => Some(name(options, node).await).filter(|it| it.is_ok() || circumstances.needs_name),
+    };
     let verdicts = [
-        name(options, node).await,
-        if is_running { Ok("the node is running".into()) } else { ports(node) },
-        judge_clock(authority_time(config).await, clock::wall().0 / 1_000),
-        disk(&node.data, config.media.free_min + ROOM_MIN),
+        if circumstances.is_running { Ok("the node is running".into()) } else { ports(node) },
+        judge_clock(reference, clock::wall().0 / 1_000),
+        disk(&node.data, config.media.free_min + ROOM_MIN + circumstances.data_bytes),
     ];
     let mut failures = Vec::new();
-    for verdict in verdicts {
+    for verdict in name.into_iter().chain(verdicts) {
         match verdict {
             Ok(finding) => options.tell(format!("ok  {finding}")),
             Err(failure) => failures.push(failure),
@@ -88,7 +106,7 @@ fn judge_name(
         ));
     }
     if let Some(ip) = found.iter().find(|ip| !leads_here(**ip)) {
-        let record = if ip.is_ipv4() { "A" } else { "AAAA" };
+        let record = rookery::admin::record_type(*ip);
         return Err(format!(
             "{name} points to {ip}, which is no address of this machine\n  to do: correct the {record} \
              record. If a router or a cloud forwards that address to this machine, add --behind-nat"
@@ -140,11 +158,11 @@ async fn authority_time(config: &Config) -> Option<u64> {
     Some(time.duration_since(UNIX_EPOCH).ok()?.as_secs())
 }
 
-fn judge_clock(authority_s: Option<u64>, now_s: u64) -> Verdict {
+fn judge_clock(reference_s: Option<u64>, now_s: u64) -> Verdict {
     let shown = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(now_s));
-    let fault = match authority_s.map(|time| time.abs_diff(now_s)) {
+    let fault = match reference_s.map(|time| time.abs_diff(now_s)) {
         Some(..=CLOCK_ERROR_MAX_S) => return Ok("the clock is right".into()),
-        Some(error) => format!("{} minutes from the time of the certificate authority", error / 60),
+        Some(error) => format!("{} minutes from the time of other servers", error / 60),
         None if now_s < EARLIEST_S => "in the past".into(),
         None => return Ok(format!("the clock shows {shown} (not compared)")),
     };

@@ -1,5 +1,6 @@
 //! Configuration: the file that `setup` finds or writes.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::path::Path;
@@ -8,15 +9,26 @@ use rookery::config::{Config, Node};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use socket2::{Domain, Socket, Type};
+use toml_edit::{Array, DocumentMut, Item, TomlError, value};
 
 use super::Options;
 use super::domain::HTTPS;
-use super::layout::{self, Layout, cannot};
+use super::layout::{self, Layout};
+use crate::cli::default_config::SETUP_MARK;
 use crate::cli::secrets::secret;
-use crate::cli::{Failure, Outcome, check};
+use crate::cli::{Failure, Outcome, cannot, check};
 
-/// Name of the copy of `--acme-root`. The service cannot read home directories.
-const ROOT_CERTIFICATE: &str = "acme-root.pem";
+/// Settings that name a file, each with the name of its copy beside the configuration.
+const COPIES: [(&str, &str); 3] = [
+    (ROOT_CERTIFICATE, "acme-root.pem"),
+    ("auth.issuer.jwks", "issuer-keys.json"),
+    ("auth.issuer.public_key", "issuer-key.pem"),
+];
+const ROOT_CERTIFICATE: &str = "acme.root_certificate";
+/// Name of the first node.
+pub(super) const FIRST: &str = "a";
+/// Difference between the ports of `listen` and `cluster_listen`.
+const LINK_PORT: u16 = 200;
 /// Standard port of STUN and TURN.
 const TURN_PORT: u16 = 3478;
 
@@ -25,39 +37,70 @@ pub(super) struct Configuration {
     pub(super) config: Config,
     /// Text to write; `None` if the file exists.
     text: Option<String>,
-    /// Content of `--acme-root`.
-    root_certificate: Option<Vec<u8>>,
+    /// Names and content of the files to write beside it.
+    copies: Vec<(&'static str, Vec<u8>)>,
+}
+
+/// Part of a machine in its cluster.
+pub(super) struct Membership<'a> {
+    pub(super) name: &'a str,
+    /// Address at which other machines reach this one. `None` for a single node.
+    pub(super) address: Option<IpAddr>,
+    pub(super) peers: &'a [String],
+}
+
+impl Membership<'_> {
+    pub(super) const SINGLE: Self = Self { name: FIRST, address: None, peers: &[] };
 }
 
 impl Configuration {
-    /// Reads the file of an earlier run, or composes a new one. Writes nothing.
-    pub(super) fn prepare(options: &Options, layout: &Layout) -> Result<Self, Failure> {
+    /// Reads the file of an earlier run, if there is one.
+    pub(super) fn find(options: &Options, layout: &Layout) -> Result<Option<Self>, Failure> {
         let (file, url) = (layout.config.display(), options.domain.url());
         let root_certificate = options.acme_root.as_deref().map(read_certificate).transpose()?;
         let found = layout.config.exists().then(|| check::load(&layout.config)).transpose()?;
-        if let Some(config) = found.filter(|config| !is_unused_example(config)) {
-            let urls: Vec<&str> = config.nodes.iter().map(|node| node.url.as_str()).collect();
-            if urls != [url.as_str()] {
-                return Err(Failure::configuration(format!(
-                    "{file} is for {}, not for one node at {url}\n  to do: edit that file. If it has never worked, \
+        let Some(config) = found.filter(|config| !is_unused_example(config)) else {
+            return Ok(None);
+        };
+        let urls: Vec<&str> = config.nodes.iter().map(|node| node.url.as_str()).collect();
+        if urls != [url.as_str()] {
+            return Err(Failure::configuration(format!(
+                "{file} is for {}, not for one node at {url}\n  to do: edit that file. If it has never worked, \
                      stop the node, move the file and {} away, and repeat the command",
-                    urls.join(", "),
-                    config.nodes[0].data.display()
-                )));
-            }
-            if let Some(setting) = contradicted(&config, options, root_certificate.as_deref()) {
-                return Err(Failure::configuration(format!(
-                    "`{setting}` in {file} differs from the option of this command\n  to do: edit \
-                     that setting, restart the node, and repeat the command"
-                )));
-            }
-            return Ok(Self { config, text: None, root_certificate: None });
+                urls.join(", "),
+                config.nodes[0].data.display()
+            )));
         }
-        if fs::read_dir(&layout.data).is_ok_and(|mut entries| entries.next().is_some()) {
+        if let Some(setting) = contradicted(&config, options, root_certificate.as_deref()) {
+            return Err(Failure::configuration(format!(
+                "`{setting}` in {file} differs from the option of this command\n  to do: edit \
+                     that setting, restart the node, and repeat the command"
+            )));
+        }
+        Ok(Some(Self { config, text: None, copies: Vec::new() }))
+    }
+
+    /// Composes the file of a new cluster.
+    pub(super) fn first(options: &Options, layout: &Layout) -> Result<Self, Failure> {
+        Self::adapt(&new_cluster(options), BTreeMap::new(), &Membership::SINGLE, options, layout)
+    }
+
+    /// Composes the file for this machine from that of another one. `files` has the content of the
+    /// files that it names, by their settings. Writes nothing.
+    pub(super) fn adapt(
+        text: &str,
+        mut files: BTreeMap<String, Vec<u8>>,
+        own: &Membership<'_>,
+        options: &Options,
+        layout: &Layout,
+    ) -> Result<Self, Failure> {
+        let data = layout.data_of(own.name);
+        if fs::read_dir(&data).is_ok_and(|mut entries| entries.next().is_some()) {
             return Err(Failure::configuration(format!(
                 "{} has data, but its configuration is missing\n  to do: copy cluster.toml from a \
-                 backup to {file}, or move the data away",
-                layout.data.display()
+                 backup to {}, or move the data away",
+                data.display(),
+                layout.config.display()
             )));
         }
         if !(1..=65_000).contains(&options.listen.map_or(options.domain.port, |at| at.port())) {
@@ -65,11 +108,42 @@ impl Configuration {
                 "use --listen with a port from 1 up to 65000: the node also needs some above it",
             ));
         }
-        let text = compose(options, layout);
+        let wrong = |error: TomlError| Failure::configuration(error.message().to_owned());
+        let mut file: DocumentMut = text.parse().map_err(wrong)?;
+        let section: DocumentMut = node_section(options, layout, own).parse().map_err(wrong)?;
+        file["node"] = section["node"].clone();
+        let peers = (!own.peers.is_empty()).then(|| own.peers.iter().collect::<Array>());
+        *item(&mut file, "cluster.peers") = peers.map_or(Item::None, value);
+        *item(&mut file, "admin.audit_log") = value(&*layout.audit_log.to_string_lossy());
+        *item(&mut file, "http.chat_files") = Item::None;
+        for (key, given) in
+            [("acme.directory", &options.acme_directory), ("acme.contact", &options.contact)]
+        {
+            given.iter().for_each(|given| *item(&mut file, key) = value(given));
+        }
+        if let Some(root) = &options.acme_root {
+            files.insert(ROOT_CERTIFICATE.to_owned(), read_certificate(root)?);
+        }
+        let mut copies = Vec::new();
+        for (key, name) in COPIES {
+            if let Some(content) = files.remove(key) {
+                *item(&mut file, key) = value(name);
+                copies.push((name, content));
+            }
+        }
+        let text = file.to_string();
         let config = Config::parse("the new configuration", &text).map_err(|error| {
             Failure::configuration(format!("{error}\n  to do: correct the options of this command"))
         })?;
-        Ok(Self { config, text: Some(text), root_certificate })
+        let root = config.acme.as_ref().and_then(|acme| acme.root_certificate.as_ref());
+        if root
+            .is_some_and(|root| copies.is_empty() && !layout.config.with_file_name(root).exists())
+        {
+            return Err(Failure::configuration(
+                "this cluster has a private certificate authority\n  to do: add --acme-directory and --acme-root",
+            ));
+        }
+        Ok(Self { config, text: Some(text), copies })
     }
 
     pub(super) fn node(&self) -> &Node {
@@ -95,11 +169,12 @@ impl Configuration {
             fs::rename(file, &aside).map_err(cannot("move", file))?;
             options.tell(format!("ok  moved the unused example to {}", aside.display()));
         }
-        if let Some(certificate) = &self.root_certificate {
-            layout::write(&file.with_file_name(ROOT_CERTIFICATE), certificate, 0o644)?;
+        // The service cannot read home directories.
+        for (name, content) in &self.copies {
+            layout::write(&file.with_file_name(name), content, 0o644)?;
         }
         layout::write(file, text.as_bytes(), 0o600)?;
-        options.tell(format!("ok  wrote {} with new secrets", file.display()));
+        options.tell(format!("ok  wrote {}", file.display()));
         Ok(())
     }
 }
@@ -140,37 +215,70 @@ fn is_unused_example(config: &Config) -> bool {
     config.cluster.name == "example" && config.nodes.iter().all(is_unused)
 }
 
-fn compose(options: &Options, layout: &Layout) -> String {
-    let listen = options.listen.unwrap_or_else(|| (all_addresses(), options.domain.port).into());
-    let at = |port| SocketAddr::new(listen.ip(), port);
-    let is_standard = listen.port() == HTTPS;
-    let can_redirect = is_standard && TcpListener::bind(at(80)).is_ok();
+/// Returns the settings of a new cluster, without those of its node.
+pub(super) fn new_cluster(options: &Options) -> String {
     [
-        "# Written by `rookery setup`. All settings: docs/operate/configuration.md.\n[cluster]\n",
+        SETUP_MARK,
+        " All settings: docs/operate/configuration.md.\n[cluster]\n",
         &setting("name", "chat"),
         // A cookie of its own stays the same when the cluster grows, and so do the ids of files.
         &setting("cookie", secret()),
-        "\n[[node]]\n",
-        &setting("name", "a"),
-        &setting("url", options.domain.url()),
-        &setting("listen", listen),
-        &optional("redirect_listen", can_redirect.then(|| at(80))),
-        &optional("admin_listen", is_standard.then_some("127.0.0.1:8180")),
-        &setting("turn_listen", at(options.turn_port.unwrap_or(TURN_PORT))),
-        &optional("turn_address", options.address),
-        &setting("data", layout.data.display()),
         "\n[auth]\n",
         &setting("token_secret", secret()),
         &setting("passkey_domain", &options.domain.name),
         "invite = \"users\"\ndirectory = true\n\n[admin]\n",
         &setting("token", secret()),
-        &setting("audit_log", layout.audit_log.display()),
         "\n[http]\nchat = true\n\n# This section accepts the terms of the certificate authority.\n[acme]\n",
-        &optional("directory", options.acme_directory.as_ref()),
-        &optional("contact", options.contact.as_ref()),
-        &optional("root_certificate", options.acme_root.as_ref().map(|_| ROOT_CERTIFICATE)),
     ]
     .concat()
+}
+
+fn node_section(options: &Options, layout: &Layout, own: &Membership<'_>) -> String {
+    let listen = options.listen.unwrap_or_else(|| (all_addresses(), options.domain.port).into());
+    let at = |port| SocketAddr::new(listen.ip(), port);
+    let is_standard = listen.port() == HTTPS;
+    let can_redirect = is_standard && TcpListener::bind(at(80)).is_ok();
+    let for_peers =
+        own.address.map(|address| peer_settings(own.name, &options.domain, listen, address));
+    [
+        "\n[[node]]\n",
+        &setting("name", own.name),
+        &setting("url", options.domain.url()),
+        &setting("listen", listen),
+        &optional("redirect_listen", can_redirect.then(|| at(80))),
+        &optional("admin_listen", is_standard.then_some("127.0.0.1:8180")),
+        &setting("turn_listen", at(options.turn_port.unwrap_or(TURN_PORT))),
+        &optional("turn_address", options.address.filter(|_| own.address.is_none())),
+        &setting("data", layout.data_of(own.name).display()),
+        &for_peers.into_iter().flatten().map(|(key, text)| setting(key, text)).collect::<String>(),
+    ]
+    .concat()
+}
+
+pub(super) const fn link_port(listen: SocketAddr) -> u16 {
+    listen.port().saturating_add(LINK_PORT)
+}
+
+/// Returns the settings with which a node shares its domain with others.
+pub(super) fn peer_settings(
+    name: &str,
+    domain: &super::Domain,
+    listen: SocketAddr,
+    address: IpAddr,
+) -> [(&'static str, String); 4] {
+    let port = link_port(listen);
+    let own = super::Domain { name: format!("{name}.{}", domain.name), port: domain.port };
+    [
+        ("node_url", own.url()),
+        ("turn_address", address.to_string()),
+        ("cluster_listen", SocketAddr::new(listen.ip(), port).to_string()),
+        ("cluster_dial", SocketAddr::new(address, port).to_string()),
+    ]
+}
+
+/// Returns the place of a setting such as `admin.token`. `Item::None` removes the setting.
+pub(super) fn item<'a>(file: &'a mut DocumentMut, key: &str) -> &'a mut Item {
+    key.split('.').fold(file.as_item_mut(), |table, name| &mut table[name])
 }
 
 fn setting(key: &str, value: impl ToString) -> String {

@@ -1,18 +1,28 @@
 //! Domain: the public name of a server, as people type or paste it.
 
+use std::net::IpAddr;
 use std::str::FromStr;
+
+use rookery::admin::record_type;
 
 /// Default port of https.
 pub(super) const HTTPS: u16 = 443;
 
 /// DNS name in lower case, and the port that browsers use.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Domain {
     pub(super) name: String,
     pub(super) port: u16,
 }
 
 impl Domain {
+    /// Returns the lines of a zone file that lead this name, and that of a node, to its machine.
+    pub(super) fn records(&self, node: &str, address: IpAddr) -> [String; 2] {
+        let (name, record) = (&self.name, format!("{}  {address}", record_type(address)));
+        let indent = " ".repeat(node.len() + 1);
+        [format!("  {indent}{name}.  {record}"), format!("  {node}.{name}.  {record}")]
+    }
+
     pub(super) fn url(&self) -> String {
         match self.port {
             HTTPS => format!("https://{}", self.name),

@@ -1,5 +1,6 @@
 //! First start: waits for the node and its certificate, and creates the first invitation.
 
+use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
 use actors::clock;
@@ -10,7 +11,7 @@ use rookery::rest::NewLink;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::{Configuration, Layout, service};
+use super::{Configuration, service};
 use crate::cli::admin::{AdminClient, AdminOptions};
 use crate::cli::{Failure, http, invite};
 
@@ -44,14 +45,21 @@ pub(super) async fn is_running(configuration: &Configuration) -> bool {
     answer.is_ok_and(|(status, _)| !status.is_client_error())
 }
 
-/// Waits until the node serves clients.
-pub(super) async fn ready(layout: &Layout, node: &Node) -> Result<AdminClient, Failure> {
-    let url = node.admin_url();
+/// Returns whether the node passes a health check, such as `/readyz`.
+pub(super) async fn passes(node: &Node, check: &str) -> bool {
+    http::get(&node.admin_url(), check, ANSWER_WITHIN)
+        .await
+        .is_ok_and(|(status, _)| status.is_success())
+}
+
+/// Waits until the node of a configuration file passes a health check.
+pub(super) async fn wait_for(
+    check: &str,
+    config: &Path,
+    node: &Node,
+) -> Result<AdminClient, Failure> {
     let wait = async {
-        while !http::get(&url, "/readyz", ANSWER_WITHIN)
-            .await
-            .is_ok_and(|(status, _)| status.is_success())
-        {
+        while !passes(node, check).await {
             sleep(PAUSE).await;
         }
     };
@@ -62,7 +70,7 @@ pub(super) async fn ready(layout: &Layout, node: &Node) -> Result<AdminClient, F
             node.name
         ))
     })?;
-    AdminClient::connect(&AdminOptions::of_file(&layout.config)).await
+    AdminClient::connect(&AdminOptions::of_file(config)).await
 }
 
 /// Waits for the certificate, and returns its end. `service` names a node that has run as a service
@@ -74,35 +82,34 @@ pub(super) async fn certificate(
     let state = async || admin.cluster().await.map(|view| view.certificates.into_iter().next());
     let mut outdated = None;
     if let Some(node) = service
-        && let Some(CertificateView { end: None, error: Some(_), next_order, .. }) = state().await?
+        && let Some(CertificateView { end, error: Some(_), next_order, .. }) = state().await?
+        && end <= Some(clock::wall().0)
     {
         service::reload(node)?;
         outdated = next_order;
     }
     let deadline = clock::monotonic() + DEADLINE;
-    let cause = loop {
+    let last = loop {
         let is_final =
             |next: u64| Some(next) != outdated && next > clock::wall().0 + RETRY_WITHIN_MS;
         match state().await? {
-            Some(CertificateView { end: Some(end), .. }) => {
+            Some(CertificateView { end: Some(end), .. }) if end > clock::wall().0 => {
                 return Ok(httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(end)));
             }
-            Some(CertificateView { error: Some(error), next_order: Some(next), .. })
+            Some(view @ CertificateView { error: Some(_), next_order: Some(next), .. })
                 if is_final(next) =>
             {
-                break error;
+                break Some(view);
             }
-            state if clock::monotonic() > deadline => {
-                break state
-                    .and_then(|state| state.error)
-                    .unwrap_or_else(|| "the order is not complete".into());
-            }
+            state if clock::monotonic() > deadline => break state,
             _ => sleep(PAUSE).await,
         }
     };
+    let (cause, action) = last.map(|view| (view.error, view.action)).unwrap_or_default();
     Err(Failure::new(format!(
-        "no certificate yet: {cause}\n  to do: let TCP port 443 of the domain through all firewalls and \
-         routers to this node, and repeat the command. The node keeps running and trying"
+        "no certificate yet: {}\n  to do: {}. Then repeat the command. The node keeps running and trying",
+        cause.as_deref().unwrap_or("the order is not complete"),
+        action.as_deref().unwrap_or("wait some minutes"),
     )))
 }
 

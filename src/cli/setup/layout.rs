@@ -1,12 +1,14 @@
 //! Layout: the paths of an installation, as a service of the system or in one directory.
 
 use std::fs::{DirBuilder, File, Permissions};
-use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use super::Options;
-use crate::cli::{Failure, Outcome};
+use crate::cli::{Failure, Outcome, cannot};
+
+/// Configuration of a service, below the root of the system.
+pub(super) const SERVICE_CONFIG: &str = "etc/rookery/cluster.toml";
 
 /// Absolute paths of an installation.
 pub(super) struct Layout {
@@ -15,12 +17,23 @@ pub(super) struct Layout {
     /// The running program.
     pub(super) program: PathBuf,
     pub(super) config: PathBuf,
+    /// Data directory, or with a service the directory above it.
     pub(super) data: PathBuf,
     pub(super) audit_log: PathBuf,
     pub(super) backups: PathBuf,
 }
 
+/// Returns the root of the system, if a configuration is that of a service.
+pub(super) fn root_of(config: &Path) -> Option<&Path> {
+    config.ancestors().nth(3).filter(|_| config.ends_with(SERVICE_CONFIG))
+}
+
 impl Layout {
+    /// Returns the data directory of a node.
+    pub(super) fn data_of(&self, node: &str) -> PathBuf {
+        if self.root.is_some() { self.data.join(node) } else { self.data.clone() }
+    }
+
     pub(super) fn of(options: &Options) -> Result<Self, Failure> {
         let can_install =
             rustix::process::geteuid().is_root() && Path::new("/run/systemd/system").is_dir();
@@ -31,8 +44,8 @@ impl Layout {
         let base = std::path::absolute(base).map_err(cannot("find", base))?;
         let paths = match root {
             Some(_) => [
-                "etc/rookery/cluster.toml",
-                "var/lib/rookery/a",
+                SERVICE_CONFIG,
+                "var/lib/rookery",
                 "var/log/rookery/audit.jsonl",
                 "var/backups/rookery",
             ],
@@ -52,16 +65,6 @@ pub(super) fn write(file: &Path, content: &[u8], mode: u32) -> Outcome {
     created
         .and_then(|()| rookery::private_file::replace_with(file, content, set_mode))
         .map_err(cannot("write", file))
-}
-
-/// Returns the conversion of an error with a file.
-pub(super) fn cannot(verb: &str, path: &Path) -> impl FnOnce(io::Error) -> Failure {
-    move |error| {
-        Failure::new(format!(
-            "cannot {verb} {}: {error}; correct this, and repeat the command",
-            path.display()
-        ))
-    }
 }
 
 /// Returns a path as one word of a shell.

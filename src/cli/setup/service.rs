@@ -1,24 +1,22 @@
 //! Service: user, program and units of systemd for the node and its nightly backup.
 
 use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::layout::{self, Layout, cannot};
-use crate::cli::{Failure, Outcome};
+use super::layout::{self, Layout};
+use crate::cli::{Failure, Outcome, cannot};
 
 /// Path of the program in the packages and in their units.
 const PACKAGED: &str = "/usr/bin/rookery";
 /// Unit of the node, with its path. The packages have their own.
 const NODE_UNIT: (&str, &str) =
     ("etc/systemd/system/rookery@.service", include_str!("../../../packaging/rookery@.service"));
+const BACKUP_UNIT: &str = "etc/systemd/system/rookery-backup.service";
 /// Other files, with their paths.
 const FILES: [(&str, &str); 3] = [
-    (
-        "etc/systemd/system/rookery-backup.service",
-        include_str!("../../../packaging/rookery-backup.service"),
-    ),
+    (BACKUP_UNIT, include_str!("../../../packaging/rookery-backup.service")),
     (
         "etc/systemd/system/rookery-backup.timer",
         include_str!("../../../packaging/rookery-backup.timer"),
@@ -44,6 +42,13 @@ pub(super) fn install(root: &Path, layout: &Layout, node: &str, is_running: bool
     give(&layout.config, "root:rookery", 0o640)?;
     fs::create_dir_all(&layout.backups).map_err(cannot("create", &layout.backups))?;
     give(&layout.backups, "rookery:rookery", 0o700)?;
+    if !is_running {
+        // Root has written restored data, and may have copied backups here.
+        let written = [&*layout.backups, &layout.data, layout.audit_log.parent().unwrap_or(root)];
+        for dir in written.into_iter().filter(|dir| dir.exists()) {
+            run("chown", &["-R", "rookery:rookery", &dir.to_string_lossy()])?;
+        }
+    }
     let program = install_program(root, &layout.program, is_running)?;
     let has_unit = program == Path::new(PACKAGED)
         && root.join("usr/lib/systemd/system/rookery@.service").exists();
@@ -57,6 +62,29 @@ pub(super) fn install(root: &Path, layout: &Layout, node: &str, is_running: bool
     run("systemctl", &["enable", "--now", &format!("rookery@{node}"), "rookery-backup.timer"])
 }
 
+/// Lets the backup unit of an earlier version use the schedule. Other edits of the unit stay.
+pub(super) fn use_schedule(root: &Path) -> Outcome {
+    let path = root.join(BACKUP_UNIT);
+    let Some(text) = fs::read_to_string(&path).ok().filter(|text| !text.contains("--nightly"))
+    else {
+        return Ok(());
+    };
+    let text = text
+        .replace("rookery backup --", "rookery backup --nightly --")
+        .replace(" --verify\n", "\n");
+    layout::write(&path, text.as_bytes(), 0o644)?;
+    run("systemctl", &["daemon-reload"])
+}
+
+/// Makes root the owner of a directory, so that it can restore data below it.
+pub(super) fn take_over(dir: &Path) -> Outcome {
+    if dir.exists() { run("chown", &["root", &dir.to_string_lossy()]) } else { Ok(()) }
+}
+
+pub(super) fn restart(node: &str) -> Outcome {
+    run("systemctl", &["restart", &format!("rookery@{node}")])
+}
+
 /// Makes a node repeat a failed order of its certificate.
 pub(super) fn reload(node: &str) -> Outcome {
     run("systemctl", &["reload", &format!("rookery@{node}")])
@@ -66,6 +94,14 @@ pub(super) fn reload(node: &str) -> Outcome {
 /// home directories. The program of a running node stays: its replacement is an upgrade.
 fn install_program(root: &Path, own: &Path, is_running: bool) -> Result<PathBuf, Failure> {
     let copy = root.join("usr/local/bin/rookery");
+    if own == Path::new(PACKAGED) && copy.is_file() && !copy.is_symlink() {
+        // Units from before the package name the copy, and the search path prefers it.
+        let link = copy.with_extension("link");
+        let _usually_missing = fs::remove_file(&link);
+        symlink(own, &link)
+            .and_then(|()| fs::rename(&link, &copy))
+            .map_err(cannot("replace", &copy))?;
+    }
     if own == Path::new(PACKAGED) || own == copy {
         return Ok(own.to_owned());
     }

@@ -28,7 +28,13 @@ pub(super) fn check(findings: &mut Findings, config: &Config) {
             format!("must be one mail address, such as \"ann@example.org\", not {contact:?}");
         findings.wrong("acme.contact", what);
     }
+    for (i, url) in (1..).zip(&config.http.former_urls).filter(|(_, url)| is_url(url)) {
+        public_url(findings, acme, format!("http.former_urls[{i}]"), url);
+    }
     for (i, node) in (1..).zip(&config.nodes) {
+        if let Some(url) = node.node_url.as_ref().filter(|url| is_url(url)) {
+            public_url(findings, acme, format!("node[{i}].node_url"), url);
+        }
         public_url(findings, acme, format!("node[{i}].url"), &node.url);
         if let Some(media) = node.media.as_ref().filter(|media| media.url != node.url) {
             public_url(findings, acme, format!("node[{i}].media_url"), &media.url);

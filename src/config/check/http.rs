@@ -16,6 +16,10 @@ pub(super) fn check(findings: &mut Findings, http: &Http) {
             findings.wrong(format!("http.cors_origins[{i}]"), what);
         }
     }
+    for (i, url) in (1..).zip(&http.former_urls).filter(|(_, url)| !is_url(url)) {
+        let what = format!("must be a URL such as \"https://old.example.org\", not {url:?}");
+        findings.wrong(format!("http.former_urls[{i}]"), what);
+    }
     for (i, proxy) in (1..).zip(&http.trusted_proxies) {
         if network(proxy).is_none() {
             let what = format!(

@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use crate::api::{Api, Code, Problem, SharedApi};
+use crate::api::{Api, Code, Problem, SharedApi, input};
 use crate::config::{Config, MediaAddress};
 use crate::media::retention;
 
@@ -26,6 +26,9 @@ pub struct Information {
     size_max: u64,
     /// Time for which a file is kept after its upload, in milliseconds.
     keep_ms: u64,
+    /// URL that leads to the files of this node only.
+    #[serde(skip)]
+    alias: Option<String>,
 }
 
 impl Information {
@@ -36,7 +39,13 @@ impl Information {
             url: address.url.as_str().into(),
             size_max: config.media.size_max,
             keep_ms: millis(retention(config)),
+            alias: None,
         }
+    }
+
+    /// Lets clients that have reached this URL use it for files, too.
+    pub(crate) fn with_alias(self, alias: Option<String>) -> Self {
+        Self { alias, ..self }
     }
 
     /// Returns the URL of a path of the media service.
@@ -83,7 +92,11 @@ async fn information(
     headers: HeaderMap,
 ) -> Result<Json<Information>, Problem> {
     rest.user(&headers).await?;
-    information.map(Json).ok_or_else(|| {
+    let for_client = |all: Information| match input::reached_url(&headers, all.alias.as_slice()) {
+        Some(url) => Json(Information { url: url.into(), ..all }),
+        None => Json(all),
+    };
+    information.map(for_client).ok_or_else(|| {
         let detail = "this node runs without the media service; ask another node";
         Problem::new(Code::Unavailable, detail)
     })

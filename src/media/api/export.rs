@@ -31,8 +31,8 @@ pub struct Listing<T> {
 
 /// Position in a file.
 #[derive(Deserialize)]
-struct Offset {
-    from: u64,
+pub(in crate::media) struct Offset {
+    pub(in crate::media) from: u64,
 }
 
 /// Returns the calls of a backup. They check no token: the caller adds this.

@@ -1,5 +1,6 @@
 //! Media API: the HTTP calls about files, for clients and for operators.
 
+pub(super) mod audit_logs;
 pub(super) mod discovery;
 pub(super) mod downloads;
 pub(super) mod export;

@@ -28,6 +28,7 @@ struct Calls;
     export::directories,
     export::files,
     export::piece,
+    super::audit_logs::piece,
 ))]
 struct OperatorCalls;
 

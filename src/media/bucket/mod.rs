@@ -11,7 +11,6 @@
 //! different contents never share a name, except records. A lost update of a record can only shorten
 //! the time for which a file is kept, and its client is told the shorter time with the next `keep`.
 
-mod connector;
 mod inventory;
 mod records;
 mod uploads;
@@ -27,17 +26,12 @@ use actors::ids::Timestamp;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
 use hyper::Method;
-use object_store::aws::AmazonS3Builder;
-use object_store::azure::MicrosoftAzureBuilder;
-use object_store::gcp::GoogleCloudStorageBuilder;
-use object_store::multipart::MultipartStore;
 use object_store::path::Path;
-use object_store::signer::Signer;
-use object_store::{ObjectStore, ObjectStoreExt, PutMode, RetryConfig};
+use object_store::{ObjectStoreExt, PutMode};
 
 use crate::config;
 use crate::media::replication::error::StoreError;
-use connector::Connector;
+use crate::object_storage::{self, Backend, BadBucket};
 use uploads::OpenUpload;
 
 /// Milliseconds of a day.
@@ -50,22 +44,6 @@ const GRACE: u64 = 1;
 const SIGNED_FOR: Duration = Duration::from_secs(6 * 3_600);
 /// Time in which a short object or a piece of a file must arrive, with repeated requests.
 const WITHIN: Duration = Duration::from_secs(240);
-
-/// Object storage with all that uploads need.
-trait Backend: ObjectStore + MultipartStore + Signer {}
-
-impl<S: ObjectStore + MultipartStore + Signer> Backend for S {}
-
-/// The bucket cannot be used as configured.
-#[derive(Debug, thiserror::Error)]
-pub enum BadBucket {
-    /// The settings do not fit the kind of bucket.
-    #[error("[media.bucket] is wrong: {0}")]
-    Settings(#[from] object_store::Error),
-    /// No encrypted connections are possible.
-    #[error("cannot read the CA certificates of this machine: {0}")]
-    Certificates(#[from] std::io::Error),
-}
 
 /// Files in a bucket.
 pub(super) struct Bucket {
@@ -82,45 +60,7 @@ pub(super) struct Bucket {
 impl Bucket {
     /// Prepares the connections. Does not connect.
     pub(super) fn new(settings: &config::Bucket) -> Result<Self, BadBucket> {
-        let connector = Connector::new()?;
-        let config::Bucket { url, key_id, secret, endpoint, region, .. } = settings;
-        let secret = secret.reveal();
-        // By default, clients would wait for minutes while the bucket does not answer.
-        let retry = RetryConfig {
-            max_retries: 3,
-            retry_timeout: Duration::from_secs(30),
-            ..RetryConfig::default()
-        };
-        let scheme = url.split_once("://").map_or("", |(scheme, _)| scheme);
-        let backend: Arc<dyn Backend> = match scheme {
-            "gs" => {
-                let builder = GoogleCloudStorageBuilder::new().with_url(url);
-                let builder = builder.with_service_account_key(secret).with_retry(retry);
-                Arc::new(builder.with_http_connector(connector).build()?)
-            }
-            "az" => {
-                let builder = MicrosoftAzureBuilder::new().with_url(url).with_account(key_id);
-                let builder = builder.with_access_key(secret).with_retry(retry);
-                let builder = builder.with_http_connector(connector);
-                let builder = match endpoint {
-                    Some(endpoint) => builder.with_endpoint(endpoint.clone()).with_allow_http(true),
-                    None => builder,
-                };
-                Arc::new(builder.build()?)
-            }
-            _ => {
-                let builder = AmazonS3Builder::new().with_url(url).with_region(region);
-                let builder = builder.with_access_key_id(key_id).with_secret_access_key(secret);
-                let builder = builder.with_retry(retry).with_http_connector(connector);
-                let builder = match endpoint {
-                    Some(endpoint) => builder.with_endpoint(endpoint).with_allow_http(true),
-                    None => builder,
-                };
-                Arc::new(builder.build()?)
-            }
-        };
-        let folder = url.splitn(4, '/').nth(3).unwrap_or_default();
-        let folder = Path::parse(folder).map_err(object_store::Error::from)?;
+        let (backend, folder) = object_storage::open(settings)?;
         Ok(Self {
             backend,
             folder,

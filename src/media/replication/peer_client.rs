@@ -278,7 +278,7 @@ impl Peer {
         self.ask(Method::POST, &target, json(&stored), SOON).await
     }
 
-    /// Reads bytes of an upload (`uploads/…`) or a file (`files/…`).
+    /// Reads bytes of an upload (`uploads/…`), a file (`files/…`) or the audit log (`audit`).
     pub(crate) async fn read(
         &self,
         what: &str,

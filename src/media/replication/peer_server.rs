@@ -27,6 +27,7 @@ use super::peer_client::{Finish, NodeStatus, SIGNATURE};
 use super::signature::{self, SignedParts};
 use crate::api::{Code, Problem};
 use crate::media::Media;
+use crate::media::api::{audit_logs, export};
 
 /// Time in which the next bytes of an upload must arrive. Longer than the same time for clients, so
 /// that a slow client does not end the request between the nodes first.
@@ -72,6 +73,7 @@ pub(crate) fn routes(media: &Arc<Media>) -> Router {
         .route("/nodes/files/{id}/remember", post(remember))
         .route("/nodes/catalogue/{directory}", get(catalogue))
         .route("/nodes/summary", get(summary))
+        .route("/nodes/audit/bytes", get(audit_log))
         .route("/nodes/directories/{directory}", get(list))
         .layer(DefaultBodyLimit::max(JSON_MAX))
         .route_layer(from_fn_with_state(Arc::clone(media), only_nodes))
@@ -93,6 +95,13 @@ async fn only_nodes(
         return Problem::new(Code::Forbidden, detail).into_response();
     }
     next.run(request).await
+}
+
+async fn audit_log(
+    State(media): State<Arc<Media>>,
+    Query(export::Offset { from }): Query<export::Offset>,
+) -> Result<Vec<u8>, PeerRefusal> {
+    audit_logs::sealed(&media, from).await.map_err(PeerRefusal)
 }
 
 async fn status(State(media): State<Arc<Media>>) -> Json<NodeStatus> {

@@ -68,6 +68,11 @@ impl Peers {
         Arc::clone(layout)
     }
 
+    /// Returns the node with this name, which can be this one.
+    pub(crate) fn find(&self, name: &str) -> Option<NodeId> {
+        (self.nodes)().find(name)
+    }
+
     /// Returns one peer.
     pub(crate) fn get(&self, node: NodeId) -> Option<Arc<Peer>> {
         self.all().get(&node).cloned()

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use actors::ids::NodeId;
+
 use super::{View, lock};
 use crate::admin::NodeState;
 
@@ -18,7 +20,8 @@ impl View {
     /// Updates the addresses for new connections, and tells open ones of a change of the nodes.
     pub(super) fn publish_urls(&self) {
         let map = self.router.nodes();
-        let url = |node| Some(Arc::<str>::from(map.nodes.get(&node)?.contact.url.as_str()));
+        let shared = |node| Some(map.nodes.get(&node)?.contact.url.clone());
+        let url = |node| self.node_url(node).or_else(|| shared(node)).map(Arc::<str>::from);
         let usable: Vec<Arc<str>> = url(self.me).into_iter().chain(self.elsewhere()).collect();
         let members: Arc<[Arc<str>]> = map.staying().into_iter().filter_map(url).collect();
         let mut announced = lock(&self.announced);
@@ -39,6 +42,22 @@ impl View {
             .others(self.me)
             .filter(|(id, _)| map.stays(*id) && !self.yields_clients(*id))
             .map(|(id, node)| self.node(id, node));
-        views.filter(|view| view.state == NodeState::Up).map(|view| view.url.into()).collect()
+        let running = views.filter(|view| view.state == NodeState::Up);
+        running.map(|view| view.node_url.unwrap_or(view.url).into()).collect()
+    }
+
+    /// Returns the client URLs of all nodes that stay in the cluster.
+    pub(in crate::node) fn member_urls(&self) -> Vec<String> {
+        lock(&self.announced).members.iter().map(ToString::to_string).collect()
+    }
+
+    /// Returns the URL that leads to one node only, if clients can use it.
+    pub(super) fn node_url(&self, node: NodeId) -> Option<String> {
+        if node == self.me {
+            return lock(&self.lookups).node_url.clone();
+        }
+        let (reported, mut known) = (self.router.node_url_of(node), lock(&self.node_urls));
+        known.extend(reported.map(|url| (node, url)));
+        known.get(&node).cloned().flatten()
     }
 }

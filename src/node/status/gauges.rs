@@ -95,7 +95,7 @@ impl View {
         }
         let budget = self.config.storage.memory_budget;
         metrics::gauge!("rookery_memory_budget_bytes").set(number64(budget));
-        if let Ok(disk) = rustix::fs::statvfs(&self.data) {
+        if let Ok(disk) = rustix::fs::statvfs(&self.node.data) {
             let bytes = |blocks: u64| number64(blocks.saturating_mul(disk.f_frsize));
             metrics::gauge!("rookery_disk_free_bytes").set(bytes(disk.f_bavail));
             metrics::gauge!("rookery_disk_size_bytes").set(bytes(disk.f_blocks));

@@ -153,6 +153,7 @@ impl Backend for FakeBackend {
                 Ok(()),
                 Question::Uploaders(_)
                 | Question::DeviceChain
+                | Question::FileUsage
                 | Question::Directory(directory::Request::Entry),
             ) => Err(Refusal::NotFound),
             (Ok(()), _) => done(),

@@ -67,6 +67,7 @@ fn served_with(
     let (stage, listening) = watch::channel(ListenerStage::Open);
     let proxies = proxies.iter().map(|network| network.parse().unwrap()).collect();
     let settings = ServerSettings {
+        relay: None,
         connections: ConnectionLimit::new(connections_max),
         idle_timeout,
         idle_timeout_direct: idle_timeout,

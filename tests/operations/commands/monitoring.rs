@@ -14,9 +14,10 @@ const DASHBOARD: &str = include_str!("../../../ops/dashboard.json");
 const HANDBOOK: &str = include_str!("../../../docs/operate/monitoring.md");
 
 /// Metrics that appear only with `[tls]`, or after a backup.
-const OPTIONAL: [&str; 3] = [
+const OPTIONAL: [&str; 4] = [
     "rookery_certificate_wrong_names",
     "rookery_certificate_end_seconds",
+    "rookery_certificate_life_seconds",
     "rookery_backup_age_seconds",
 ];
 

@@ -1,5 +1,5 @@
 //! Setup: `rookery setup` in a temporary directory. Its authority is a reserved port of loopback, and
-//! the tools of the system are scripts. `web/tests/calls/call-after-setup.test.js` has an authority.
+//! the tools of the system are scripts. `web/tests/servers/` has an authority.
 
 use std::fs;
 use std::net::{TcpListener, UdpSocket};
@@ -124,7 +124,9 @@ fn a_repetition_keeps_the_secrets() {
     let config: toml::Table = text.parse().unwrap();
     assert!(!output.contains(config["auth"]["token_secret"].as_str().unwrap()));
     assert_eq!(machine.mode("cluster.toml"), 0o600);
-    machine.expect("check cluster.toml --json", 0, &["\"warnings\":[]"]);
+    for arguments in ["check cluster.toml", "check --config cluster.toml", "check"] {
+        machine.expect(&format!("{arguments} --json"), 0, &["\"warnings\":[]"]);
+    }
     machine.setup("chat.test --dir . --json", 0, &["ok  kept", "\"running\":false"]);
     machine.setup("chat.test --dir . --contact a@chat.test", 2, &["`acme.contact` in", "differs"]);
     machine.setup("other.test --dir .", 2, &["is for https://chat.test"]);
@@ -166,15 +168,11 @@ async fn a_single_node_needs_no_cookie_and_grows_to_three() {
     machine.write("cluster.toml", &text.replace("cookie =", "# cookie ="));
     let mut single = machine.start("a");
     machine.ready().await;
-    machine.expect(
-        "invite --note kept --config cluster.toml",
-        0,
-        &["https://chat.test/chat/#invite/"],
-    );
+    machine.expect("invite --note kept", 0, &["https://chat.test/chat/#invite/"]);
     machine.setup(
         "chat.test --dir .",
         1,
-        &["the node is running", "no certificate yet", "port 443"],
+        &["the node is running", "no certificate yet", "acme.directory"],
     );
     single.signal(rustix::process::Signal::TERM);
     single.ended(PATIENCE).await.unwrap();

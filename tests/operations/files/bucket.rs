@@ -9,9 +9,9 @@ use http_body_util::Full;
 use hyper::{Method, Request};
 use serde_json::json;
 use testkit::client::files::{
-    File, MIB, ask, copies, create, offset, patch, resume, stored_offset, upload,
+    File, MIB, ask, copies, create, offset, patch, resume, serves_files, stored_offset, upload,
+    uploads,
 };
-use testkit::client::files::{serves_files, uploads};
 use testkit::client::web::{self, Answer};
 use testkit::cluster::Cluster;
 use testkit::cluster::commands::done;
@@ -21,9 +21,9 @@ use testkit::deadline::eventually;
 use crate::ROOKERY;
 
 /// Mock of an object storage. Ends with the test.
-pub(super) struct Storage {
+pub(crate) struct Storage {
     process: Child,
-    address: SocketAddr,
+    pub(crate) address: SocketAddr,
     _ports: Block,
 }
 
@@ -36,7 +36,7 @@ impl Drop for Storage {
 
 impl Storage {
     /// Starts the mock, if it is installed, with the empty bucket `files`.
-    pub(super) async fn start() -> Option<Self> {
+    pub(crate) async fn start() -> Option<Self> {
         let ports = Block::reserve();
         let free = SocketAddr::from((Ipv4Addr::LOCALHOST, ports.port()));
         let program = std::env::var("MOTO_SERVER").unwrap_or_else(|_| "moto_server".to_owned());

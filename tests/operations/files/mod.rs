@@ -1,5 +1,5 @@
 //! Files: their transfers and copies, buckets, caches, and the backups of users.
-mod bucket;
+pub(crate) mod bucket;
 mod cache_and_scanner;
 mod copies;
 mod plain_bucket;

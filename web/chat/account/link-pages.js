@@ -2,7 +2,8 @@
 
 import { t, tNodes } from "../i18n/translation.js";
 import { copyLink } from "../people/invite-links.js";
-import { causeOf, deadLinkText, invitationTitle, loadPreview, server } from "../people/link-preview.js";
+import { causeOf, deadLinkText, invitationTitle, loadPreview } from "../people/link-preview.js";
+import { server } from "../ui/server.js";
 import { bdi, el } from "../ui/element.js";
 import { addressOf, finishLink, recordProgress } from "../ui/pending-link.js";
 import { isInstalled, isIos } from "../ui/platform.js";

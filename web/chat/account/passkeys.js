@@ -3,7 +3,8 @@
 // Requests get single fields of a credential, never its `toJSON()`: that contains the result of the PRF extension, a secret.
 
 import { prfExtension, prfOf } from "../../e2ee/recovery/prf.js";
-import { causeOf, server } from "../people/link-preview.js";
+import { causeOf } from "../people/link-preview.js";
+import { server } from "../ui/server.js";
 
 /** @import { Calls, Chat, Login } from "../../client/rookery.js" */
 /** @typedef {Calls["POST /v1/passkeys/challenge"]["ok"]} Challenge */

@@ -1,6 +1,7 @@
 // Single sign-on: the button that leads to the identity provider, and the return from there.
 
-import { Nodes, Refusal } from "../../client/internal.js";
+import { Refusal } from "../../client/internal.js";
+import { server } from "../ui/server.js";
 import { t, tNodes } from "../i18n/translation.js";
 import { bdi, el } from "../ui/element.js";
 import { errorOf } from "./sign-in-errors.js";
@@ -21,7 +22,6 @@ import { textButton } from "./sign-in-fields.js";
 const FLOW = "sign-on";
 const REDIRECT_URI = `${location.origin}/chat/`;
 
-const nodes = new Nodes(location.origin);
 /** Answer of the provider, until the sign-in page takes it. It is read before other modules read the address. */
 let answer = takeAnswer();
 /** @type {Place | undefined} */
@@ -65,7 +65,7 @@ export function signOnButton(page, { sso }) {
 
 /** @param {Chat} chat @param {boolean} isSecondAccount */
 async function openProvider(chat, isSecondAccount) {
-  const { url, state, verifier } = await nodes.call("POST /v1/sso/start", { redirect_uri: REDIRECT_URI });
+  const { url, state, verifier } = await server.call("POST /v1/sso/start", { redirect_uri: REDIRECT_URI });
   const hash = isSecondAccount ? "" : location.hash;
   sessionStorage.setItem(FLOW, JSON.stringify({ state, verifier, hash, place, isSecondAccount }));
   // Without a prompt, the provider would choose the previous account again.
@@ -95,11 +95,11 @@ async function completeSignOn(chat, { query, flow }) {
   const code = query.get("code");
   if (!code) throw providerError(query);
   const { verifier } = flow;
-  const { user, ticket } = await nodes.call("POST /v1/sso/code", { code, verifier, redirect_uri: REDIRECT_URI });
+  const { user, ticket } = await server.call("POST /v1/sso/code", { code, verifier, redirect_uri: REDIRECT_URI });
   if (place && !location.hash && (place.user ?? user) === user) history.replaceState(null, "", place.hash);
   await chat.signIn({
     user,
-    issue: async (device) => (await nodes.call("POST /v1/sso/token", { ticket, ...device })).token,
+    issue: async (device) => (await server.call("POST /v1/sso/token", { ticket, ...device })).token,
   });
 }
 

@@ -1,14 +1,11 @@
 // Link preview: asks a node who invites to what, and gives the answer or the refusal in words. It uses nothing up.
 
-import { Nodes } from "../../client/internal.js";
 import { listNodes, t, tNodes } from "../i18n/translation.js";
 import { bdi } from "../ui/element.js";
+import { server } from "../ui/server.js";
 
 /** @import { PendingLink } from "../ui/pending-link.js" */
 /** @typedef {{ by?: { user: string, name?: string | null } | null, groups: { group: string, title: string }[] }} Preview */
-
-/** Makes the calls that need no token. */
-export const server = new Nodes(location.origin);
 
 /** Returns the word by which a node tells refusals with the same code apart. @param {unknown} error @returns {string | undefined} */
 export const causeOf = (error) => Object(error).fault?.reason;

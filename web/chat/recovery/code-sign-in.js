@@ -6,6 +6,7 @@ import { faultOf, textButton, userField } from "../account/sign-in-fields.js";
 import { userFrom } from "../account/user-names.js";
 import { t } from "../i18n/translation.js";
 import { causeOf } from "../people/link-preview.js";
+import { reachServer } from "../ui/server.js";
 import { CodeField } from "./code-field.js";
 import { REASONS } from "./errors.js";
 import { signInAndRecover } from "./new-device.js";
@@ -25,7 +26,7 @@ export function showCodeSignIn(page) {
     if (fault) return page.showError(...fault);
     const { code } = field;
     void page.run(
-      async () => signInAndRecover(page.chat, await codeLogin(location.origin, user, code), { code }),
+      async () => signInAndRecover(page.chat, await codeLogin((await reachServer()).urls, user, code), { code }),
       explain,
     );
   };

@@ -1,5 +1,7 @@
 // Sign-in options: the ways in which this server lets people in, loaded once for each page.
 
+import { reachServer } from "./server.js";
+
 /**
  * Answer of `GET /v1/sign-in`.
  *
@@ -35,7 +37,8 @@ export function signInOptions() {
 
 /** @returns {Promise<SignInOptions>} */
 async function loadOptions() {
-  const answer = await fetch("/v1/sign-in", { signal: AbortSignal.timeout(WAIT_MS) });
+  const [url] = (await reachServer()).urls;
+  const answer = await fetch(`${url}/v1/sign-in`, { signal: AbortSignal.timeout(WAIT_MS) });
   if (!answer.ok) throw new Error(`GET /v1/sign-in: status ${answer.status}`);
   return answer.json();
 }

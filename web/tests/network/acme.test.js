@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFile, rm, stat } from "node:fs/promises";
-import { createServer as createHttpsServer } from "node:https";
+import { createServer as createHttpsServer, request as forwardRequest } from "node:https";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
@@ -159,6 +159,42 @@ test("three nodes share one certificate, and renew it after the ordering node is
   assert.ok(alone && alone !== first, "without a majority, the first connection gets the renewed certificate");
 });
 
+test("an issued certificate is fetched after a failed download and a restart", OPTIONS, async (context) => {
+  const site = await createSite(context);
+  const pebble = await startPebble({ tlsPort: site.port });
+  context.after(pebble.stop);
+  const { certificate, key } = await writeCertificate(site.folder);
+  let [isBroken, finalized] = [true, 0];
+  const target = {
+    host: "127.0.0.1",
+    port: new URL(pebble.directory).port,
+    ca: await readFile(pebble.rootCertificate),
+  };
+  const proxy = createHttpsServer({ cert: await readFile(certificate), key: await readFile(key) }, (asked, answer) => {
+    const { url: path = "", method, headers } = asked;
+    if (path.startsWith("/finalize")) finalized++;
+    if (isBroken && path.startsWith("/cert")) return void answer.writeHead(502).end("<h1>Bad gateway</h1>");
+    asked.pipe(
+      forwardRequest({ ...target, path, method, headers }, (got) =>
+        got.pipe(answer.writeHead(got.statusCode ?? 0, got.headers)),
+      ),
+    );
+  });
+  await once(proxy.listen(site.port + 1, "127.0.0.1"), "listening");
+  context.after(() => proxy.close());
+  await site.configure(
+    [URL_LINE],
+    `[acme]\ndirectory = "https://127.0.0.1:${site.port + 1}/dir"\nroot_certificate = "fullchain.pem"`,
+  );
+  await site.start(0);
+  assert.match(await eventually(async () => (await stateOf(site))?.error), /answers with 502/);
+  await site.node(0).stop();
+  isBroken = false;
+  await site.start(0);
+  await nextSerial([site.port]);
+  assert.equal(finalized, 1);
+});
+
 test("the status has the reason of a failed validation", OPTIONS, async (context) => {
   const site = await createSite(context);
   const pebble = await startPebble({ tlsPort: site.port + 1 });
@@ -191,7 +227,10 @@ test("the pause that an authority asks for outlasts a restart", OPTIONS, async (
   for (let starts = 0; starts < 2; starts++) {
     await site.start(0);
     await eventually(async () => (await stateOf(site))?.next_order);
-    assert.match((await site.command("status")).text, /not issued yet, next order in 3 days.*too many accounts/s);
+    assert.match(
+      (await site.command("status")).text,
+      /not issued yet, next order in 3 days.*too many accounts.*rate limit.*again at \w+, \d+/s,
+    );
     await site.node(0).stop();
   }
   assert.equal(refusals, 1);

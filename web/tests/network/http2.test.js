@@ -78,6 +78,19 @@ test("HTTP/2 has limits, and closes only connections without a request", OPTIONS
   assert.ok(file.bytes.equals(await buffer(paused)));
 });
 
+test("a connection survives many cookies, and a page that cancels all its requests", OPTIONS, async (context) => {
+  const { site, session } = await startNode(context);
+  const cookie = Array.from({ length: 150 }, (_, index) => `cookie${index}=value`);
+  assert.equal((await request(session, "GET", "/healthz", { cookie })).status, 200);
+  // The stopped node finds all requests and their resets at once.
+  site.node(0).child.kill("SIGSTOP");
+  const streams = Array.from({ length: 90 }, () => session.request({ ":path": "/healthz" }).on("error", () => {}));
+  await new Promise(setImmediate);
+  await Promise.all(streams.map((stream) => new Promise((resolve) => stream.close(constants.NGHTTP2_CANCEL, resolve))));
+  site.node(0).child.kill("SIGCONT");
+  assert.equal((await request(session, "GET", "/healthz")).status, 200);
+});
+
 test("a request that its client cancels is completed and audited", OPTIONS, async (context) => {
   const { site, session } = await startNode(context, '[admin]\naudit_log = "audit.log"');
   const stream = session.request({ ":method": "POST", ":path": "/v1/register", "content-type": "application/json" });

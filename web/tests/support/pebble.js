@@ -15,7 +15,7 @@ import { lacking, startServer, writeCertificate } from "./programs.js";
 export const skip = lacking("pebble", "pebble-challtestsrv", "openssl");
 
 /** Turns off Pebble's random delays, refusals and reuse of validations. */
-const PREDICTABLE = { PEBBLE_VA_NOSLEEP: "1", PEBBLE_WFE_NONCEREJECT: "0", PEBBLE_AUTHZREUSE: "0" };
+export const PREDICTABLE = { PEBBLE_VA_NOSLEEP: "1", PEBBLE_WFE_NONCEREJECT: "0", PEBBLE_AUTHZREUSE: "0" };
 
 /**
  * Starts the authority.

@@ -50,6 +50,10 @@ requests! {
         propose_then(change, move |view| Ok(view.any()?.uploaders(&Request::File(file))))
     };
 
+    /// Gets the total size of a user's files, in bytes.
+    GetFileUsage {} -> u64, to FileUsage, level 4,
+        |view| reply(view.any()?.uploaders.usage.total());
+
     /// Changes the total size of a user's files.
     ChargeFile { charge: Box<Charge> } -> (), to FileUsage, level LEVEL, |view| {
         match view.features.and_then(|all| all.result_of_charge(&charge)) {

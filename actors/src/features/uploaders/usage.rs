@@ -88,7 +88,7 @@ impl FileUsage {
         self.rows().map(|row| row.until)
     }
 
-    fn total(&self) -> u64 {
+    pub(super) fn total(&self) -> u64 {
         self.rows().map(|row| row.bytes).sum()
     }
 

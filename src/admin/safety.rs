@@ -1,0 +1,179 @@
+//! Safety: the machines whose loss the chat survives, and the DNS records that endanger this.
+
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::cluster_problems::{leaderless, needed};
+use super::view::{ClusterView, MissingView, NodeState, NodeView, Part};
+use crate::config::host_of_url;
+
+/// DNS records of the name that the nodes share, as the answering node finds them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DomainView {
+    /// The name.
+    pub name: String,
+    /// Whether the answering node has a `node_url`.
+    pub has_node_names: bool,
+    /// Addresses of the name. Empty if the lookup has failed.
+    #[schema(value_type = Vec<String>)]
+    pub addresses: Vec<IpAddr>,
+    /// Addresses at which no server accepts connections.
+    #[schema(value_type = Vec<String>)]
+    pub silent: Vec<IpAddr>,
+}
+
+/// Effect of the loss of one machine.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct LossView {
+    /// Name of the node.
+    pub node: String,
+    /// Reason why the chat does not survive the loss. Omitted if it does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub needed: Option<String>,
+}
+
+impl DomainView {
+    fn leads_to(&self, node: &NodeView) -> bool {
+        node.address.is_some_and(|address| self.addresses.contains(&address))
+    }
+
+    /// Returns whether the records name the machines, and no load balancer.
+    fn is_direct(&self, view: &ClusterView) -> bool {
+        view.nodes.iter().any(|node| self.leads_to(node))
+    }
+}
+
+/// Returns the type of the DNS record for an address.
+#[must_use]
+pub const fn record_type(address: IpAddr) -> &'static str {
+    if address.is_ipv4() { "A" } else { "AAAA" }
+}
+
+/// Returns the effect of the loss of each machine.
+pub(super) fn losses(view: &ClusterView) -> Vec<LossView> {
+    let loss = |node: &NodeView| LossView { node: node.name.clone(), needed: reason(view, node) };
+    view.nodes.iter().map(loss).collect()
+}
+
+fn reason(view: &ClusterView, node: &NodeView) -> Option<String> {
+    if view.nodes.len() == 1 {
+        return Some("it is the only machine".to_owned());
+    }
+    let is_missed = node.state != NodeState::Down || node.cut_off || leaderless(view) > 0;
+    if let Some((reason, _)) = needed(view, &node.name).filter(|_| is_missed) {
+        return Some(reason);
+    }
+    let others =
+        || view.nodes.iter().filter(|it| it.name != node.name && it.state == NodeState::Up);
+    let has_relay = |node: &NodeView| node.metric("rookery_relay_allocations").is_some();
+    if !view.certificates.is_empty() && others().all(|other| other.url != node.url) {
+        return Some(format!("no other running machine serves {}", node.url));
+    }
+    if let Some(domain) = &view.domain {
+        if domain.is_direct(view) && !others().any(|other| domain.leads_to(other)) {
+            return Some(format!(
+                "no DNS record of {} leads to another running machine",
+                domain.name
+            ));
+        }
+        if domain.has_node_names && others().all(|other| other.node_url.is_none()) {
+            return Some(
+                "browsers cannot leave it, because no other machine has a name".to_owned(),
+            );
+        }
+    }
+    (has_relay(node) && !others().any(has_relay)).then(|| "only it relays calls".to_owned())
+}
+
+/// Returns the DNS records that are dead or missing.
+#[must_use]
+pub fn warnings(view: &ClusterView) -> Vec<MissingView> {
+    let Some(domain) = &view.domain else { return Vec::new() };
+    let (name, mut all) = (&domain.name, Vec::new());
+    let mut add = |nodes: &[&str], text, action| {
+        all.push(MissingView::new(Part::Settings, nodes, text, action));
+    };
+    for address in &domain.addresses {
+        let node = view.nodes.iter().find(|node| node.address == Some(*address));
+        let is_down = node.is_some_and(|node| node.state == NodeState::Down && !node.cut_off);
+        if is_down || domain.silent.contains(address) {
+            let text = format!(
+                "the DNS record of {name} with {address} leads to no running node: new visitors \
+                 wait, and the certificate may not be renewed"
+            );
+            let action = "start that machine and open its port, or remove the record".to_owned();
+            add(node.map(|node| node.name.as_str()).as_slice(), text, action);
+        }
+    }
+    let is_judged = |node: &&NodeView| {
+        domain.has_node_names && node.state == NodeState::Up && host_of_url(&node.url) == name
+    };
+    for (node, address) in
+        view.nodes.iter().filter(is_judged).filter_map(|it| Some((it, it.address?)))
+    {
+        let (own, record) = (&node.name, format!("{} {address}", record_type(address)));
+        if domain.is_direct(view) && !domain.leads_to(node) {
+            let text = format!("{name} has no DNS record for node {own}");
+            add(&[own], text, format!("add the record `{name} {record}`"));
+        }
+        if node.node_url.is_none() {
+            let text =
+                format!("node {own} has no name of its own yet, so browsers cannot choose it");
+            let action = format!("add the record `{own}.{name} {record}`, and wait some minutes");
+            add(&[own], text, action);
+        }
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Returns three machines, of which those with these numbers have DNS records.
+    fn cluster(records: &[u8]) -> ClusterView {
+        let node = |(n, name): (u8, &str)| {
+            json!({"name": name, "state": "up", "leads": 0, "sessions": 0, "admin_url": "",
+                   "url": "https://chat.test", "address": format!("11.0.0.{n}"),
+                   "node_url": records.contains(&n).then_some("https://own.chat.test")})
+        };
+        let nodes: Vec<_> = (1..).zip(["a", "b", "c"]).map(node).collect();
+        let replicas = ["a", "b", "c"].map(|name| json!({"node": name}));
+        let addresses: Vec<String> = records.iter().map(|n| format!("11.0.0.{n}")).collect();
+        let domain = json!({"name": "chat.test", "has_node_names": true, "addresses": addresses, "silent": []});
+        let shards = [json!({"shard": 0, "leader": "a", "term": 1, "replicas": replicas})];
+        let view = json!({"cluster": "x", "nodes": nodes, "shards": shards, "domain": domain});
+        serde_json::from_value(view).unwrap()
+    }
+
+    fn needed_nodes(view: &ClusterView) -> String {
+        losses(view).into_iter().filter_map(|loss| loss.needed.and(Some(loss.node))).collect()
+    }
+
+    #[test]
+    fn a_machine_is_needed_until_the_others_have_records() {
+        let view = cluster(&[1]);
+        assert_eq!(needed_nodes(&view), "a");
+        let actions: String = warnings(&view).into_iter().map(|it| it.action).collect();
+        assert!(
+            actions.contains("`chat.test A 11.0.0.2`")
+                && actions.contains("`c.chat.test A 11.0.0.3`")
+        );
+        let view = cluster(&[1, 2, 3]);
+        assert_eq!((needed_nodes(&view), warnings(&view)), (String::new(), Vec::new()));
+    }
+
+    #[test]
+    fn the_record_of_a_dead_or_removed_machine_is_reported() {
+        let mut view = cluster(&[1, 2, 3, 9]);
+        view.nodes[2].state = NodeState::Down;
+        view.domain.as_mut().unwrap().silent = vec![[11, 0, 0, 9].into()];
+        assert_eq!(needed_nodes(&view), "ab");
+        let texts: Vec<String> = warnings(&view).into_iter().map(|it| it.text).collect();
+        assert!(texts.len() == 2 && texts[0].contains("11.0.0.3") && texts[1].contains("11.0.0.9"));
+    }
+}

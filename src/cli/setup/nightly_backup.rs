@@ -1,0 +1,129 @@
+//! Nightly backup: chooses its bucket, and tells the nodes.
+
+use std::path::Path;
+
+use rookery::admin::BackupBucket;
+use serde_json::json;
+
+use super::{Options, layout, service};
+use crate::cli::admin::{AdminClient, AdminOptions};
+use crate::cli::backup::schedule;
+use crate::cli::bucket::{self, access};
+use crate::cli::place::Place;
+use crate::cli::secrets::secret;
+use crate::cli::{Failure, Outcome, cannot, default_config, say};
+
+/// Destination that the command sets.
+pub(super) enum Destination {
+    Unchanged,
+    Local,
+    Bucket(BackupBucket),
+}
+
+/// Returns the bucket of a running cluster.
+pub(super) async fn bucket_of(config: &Path) -> Option<BackupBucket> {
+    let admin = AdminClient::connect(&AdminOptions::of_file(config)).await.ok()?;
+    schedule::read(&admin).await.ok()??.bucket
+}
+
+/// Checks the destination of `--backup-to`. The key of a `known` bucket stays.
+pub(super) async fn choose(
+    options: &Options,
+    known: Option<&BackupBucket>,
+) -> Result<Destination, Failure> {
+    let Some(given) = &options.backup_to else { return Ok(Destination::Unchanged) };
+    let address = match Place::of(given.as_ref())? {
+        Place::Bucket(address) => address,
+        Place::Directory(_) if given == "local" => return Ok(Destination::Local),
+        Place::Directory(_) => {
+            return Err(Failure::configuration(
+                "--backup-to needs a bucket, such as s3://BUCKET/FOLDER, or the word `local`",
+            ));
+        }
+    };
+    let key = known.map_or_else(secret, |known| known.key.clone());
+    let access = access::resolve(&address, known, Some(key))?;
+    bucket::check(&access, !options.dry_run).await?;
+    options.tell(format!("ok  {} can be reached", access.url));
+    Ok(Destination::Bucket(access))
+}
+
+/// Sets the destination, and starts the watch if a timer runs below `root`. Returns the key of a bucket
+/// that was set or given up.
+pub(super) async fn schedule(
+    options: &Options,
+    root: Option<&Path>,
+    admin: &AdminClient,
+    destination: Destination,
+) -> Result<Option<String>, Failure> {
+    let present = match (schedule::read(admin).await?, &destination) {
+        (Some(present), _) => present,
+        (None, Destination::Unchanged) => return Ok(None),
+        (None, _) => return Err(super::node_invitation::earlier_version()),
+    };
+    root.map(service::use_schedule).transpose()?;
+    let bucket = match &destination {
+        Destination::Unchanged if root.is_none() && present.since.is_none() => return Ok(None),
+        Destination::Unchanged => present.bucket.clone(),
+        Destination::Local => None,
+        Destination::Bucket(bucket) => Some(bucket.clone()),
+    };
+    let is_unchanged = matches!(destination, Destination::Unchanged);
+    if !is_unchanged || present.since.is_none() {
+        schedule::set(admin, bucket.clone()).await?;
+    }
+    options.tell(match &bucket {
+        Some(bucket) if is_unchanged && present.paused => format!(
+            "ok  backup every night to this disk. Nothing goes to the bucket, because this may be a \
+             rehearsal. If this is the real server now: rookery setup --backup-to {}",
+            bucket.url
+        ),
+        Some(bucket) => format!("ok  encrypted backup every night to {}; `rookery backup` makes one now", bucket.url),
+        None => "ok  backup every night to this disk; `rookery setup --backup-to URL` sets a bucket".to_owned(),
+    });
+    let bucket = match (destination, present.bucket) {
+        (Destination::Bucket(new), None) if present.since.is_some() => {
+            options.tell(
+                "backups on the disks are no longer replaced: delete them once the bucket has one",
+            );
+            new
+        }
+        (Destination::Bucket(new), _) => new,
+        (Destination::Local, Some(old)) => {
+            options.tell(format!("the nodes have forgotten {} and its key", old.url));
+            old
+        }
+        _ => return Ok(None),
+    };
+    options.tell(format!(
+        "keep these two lines and the bucket's access key away from the server. Without them, nobody \
+         can restore:\n  backup key: {}\n  rookery setup --restore '{}'",
+        bucket.key,
+        access::address(&bucket)
+    ));
+    Ok(Some(bucket.key))
+}
+
+/// Changes only the destination of a running cluster.
+pub(super) async fn change(options: &Options) -> Outcome {
+    let given = match (&options.root, &options.dir) {
+        (Some(root), _) => Some(root.join(layout::SERVICE_CONFIG)),
+        (None, dir) => dir.as_ref().map(|dir| dir.join("cluster.toml")),
+    };
+    let config = default_config::or_default(given.as_deref())?;
+    let config = std::path::absolute(&config).map_err(cannot("find", &config))?;
+    let admin = AdminClient::connect(&AdminOptions::of_file(&config)).await?;
+    let known = schedule::read(&admin).await?.and_then(|present| present.bucket);
+    let destination = choose(options, known.as_ref()).await?;
+    let key = match options.dry_run {
+        true => {
+            options.tell("nothing was changed");
+            None
+        }
+        false => schedule(options, layout::root_of(&config), &admin, destination).await?,
+    };
+    if options.json {
+        say(json!({"config": config.to_string_lossy(), "running": true, "backup_key": key}));
+    }
+    Ok(())
+}

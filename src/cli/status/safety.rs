@@ -1,0 +1,74 @@
+//! Safety: the lines of `rookery status` about losses, backups, disks and reports.
+
+use hyper::Method;
+use rookery::admin::{
+    BackupRun, BackupStatus, ClusterView, LossView, NodeView, UsageView, leaderless,
+};
+
+use crate::cli::check::{plural, size};
+use crate::cli::http::{self, Call};
+use crate::cli::user::ago;
+
+/// Time for the search of the largest accounts.
+const USAGE_WITHIN: std::time::Duration = std::time::Duration::from_secs(5);
+
+/// Asks a node for the open reports and the largest accounts. They need the token and all shards.
+pub(super) async fn usage(view: &ClusterView, url: &str, token: Option<&str>) -> Option<UsageView> {
+    let token = Some(token.filter(|_| leaderless(view) == 0)?);
+    let call = Call { method: Method::GET, path: "/admin/usage", token, body: None };
+    serde_json::from_slice(&http::send(url, call, USAGE_WITHIN).await.ok()?.1).ok()
+}
+
+pub(super) fn lines(view: &ClusterView, usage: Option<&UsageView>) -> Vec<String> {
+    let loss = |LossView { node, needed }: &LossView| match needed {
+        None => format!("the chat survives the loss of {node}"),
+        Some(reason) => format!("the chat does not survive the loss of {node}: {reason}"),
+    };
+    let mut lines: Vec<String> = view.losses.iter().map(loss).collect();
+    lines.extend(view.backup.iter().flat_map(backup_lines));
+    lines.extend(view.nodes.iter().filter_map(disk_line));
+    lines.extend(usage.into_iter().flat_map(usage_lines));
+    lines.extend(
+        view.warnings.iter().map(|it| format!("warning: {}\n  to do: {}", it.text, it.action)),
+    );
+    lines
+}
+
+fn backup_lines(backup: &BackupStatus) -> Vec<String> {
+    let nightly = match (&backup.bucket, backup.overdue_at) {
+        (_, None) => "no nightly backup is set".to_owned(),
+        (Some(bucket), _) if backup.paused => format!(
+            "since the restore, nightly backups stay on this disk; `rookery setup --backup-to {bucket}` \
+             uses the bucket again"
+        ),
+        (Some(bucket), _) => format!("every night to {bucket}"),
+        (None, _) => "every night, to the place that its command names".to_owned(),
+    };
+    let last =
+        format!("last backup: {}; {nightly}", backup.last.map_or_else(|| "none".to_owned(), ago));
+    let failure = backup.failure.as_ref().map(|BackupRun { at, node, error, .. }| {
+        format!("a backup on {node} failed {}: {}", ago(*at), error.as_deref().unwrap_or_default())
+    });
+    std::iter::once(last).chain(failure).collect()
+}
+
+fn disk_line(node: &NodeView) -> Option<String> {
+    let bytes = |name| node.metric(name).map(|bytes| size(bytes as u64));
+    let (free, whole) = (bytes("rookery_disk_free_bytes")?, bytes("rookery_disk_size_bytes")?);
+    let files =
+        bytes("rookery_media_stored_bytes").map(|files| format!("; photos and files take {files}"));
+    Some(format!("disk of {}: {free} of {whole} free{}", node.name, files.unwrap_or_default()))
+}
+
+fn usage_lines(UsageView { open_reports, largest, complete }: &UsageView) -> Vec<String> {
+    let hint = if *open_reports > 0 { ": see `rookery reports`" } else { "" };
+    let mut lines = vec![format!("{}{hint}", plural(*open_reports, "open report"))];
+    if !largest.is_empty() {
+        let users: Vec<String> =
+            largest.iter().map(|it| format!("{} {}", it.user, size(it.bytes))).collect();
+        let limit =
+            if *complete { "" } else { " (not all accounts compared; see `rookery user list`)" };
+        lines.insert(0, format!("most files: {}{limit}", users.join(", ")));
+    }
+    lines
+}

@@ -1,0 +1,45 @@
+//! Operations: the services of a node for its operator: nodes, joins, backups and alerts.
+
+use std::sync::Arc;
+
+use actors::router::Router;
+use axum::Router as Routes;
+use tokio::task::JoinHandle;
+
+use super::status::View;
+use crate::admin::join::Joins;
+use crate::admin::{Alerts, Nodes};
+use crate::config::{self, Config};
+use crate::rest::Rest;
+
+/// Running services.
+pub(super) struct Operations {
+    pub(super) tasks: Vec<JoinHandle<()>>,
+    /// Calls for the admin listener.
+    pub(super) operators: Routes,
+    /// Calls for the client listener.
+    pub(super) clients: Routes,
+}
+
+impl Operations {
+    pub(super) fn start(
+        config: &Config,
+        own: &config::Node,
+        router: &Router,
+        view: &Arc<View>,
+        rest: &Arc<Rest>,
+    ) -> Self {
+        let nodes = Nodes::new(config, own, router.clone(), view.clone());
+        let joins = Joins::new(config, own, router, Arc::clone(&nodes), rest.clone());
+        let (backups, alerts) = (view.backups(), Alerts::new(router, rest.clone(), view.clone()));
+        let operators = backups.routes().merge(alerts.routes()).merge(joins.operator_routes());
+        let tasks = vec![
+            tokio::spawn(Arc::clone(backups).keep()),
+            tokio::spawn(Arc::clone(backups).follow_schedule()),
+            tokio::spawn(alerts.keep()),
+            tokio::spawn(Arc::clone(&nodes).adopt_first_zones()),
+            tokio::spawn(Arc::clone(view).watch_domain()),
+        ];
+        Self { tasks, operators: operators.merge(nodes.routes()), clients: joins.client_routes() }
+    }
+}
