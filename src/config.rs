@@ -42,7 +42,7 @@ use paths::Bases;
 
 pub use acme::Acme;
 pub use admin::Admin;
-pub use auth::{Auth, Inviters, Issuer};
+pub use auth::{Admission, Auth, Inviters, Issuer};
 pub use backup::Backup;
 pub use check::is_log_filter;
 pub(crate) use check::{is_name, not_a_name};

@@ -19,9 +19,10 @@ use actors::message::{Refusal, group, sign_in};
 use actors::packet::{
     AcceptContact, ChangeGroup, ChangeSignIn, FindInvitation, GetCredentials, GetGroup,
 };
+use futures_util::future::BoxFuture;
 
 use super::Accounts;
-use crate::audit;
+use crate::{audit, auth};
 
 /// Time between the deadline of a reservation and its release. It covers differences of clocks.
 const RELEASE_AFTER: Duration = Duration::from_secs(60);
@@ -170,4 +171,15 @@ fn skip_if_final<T>(step: Result<T, Refusal>) -> Result<(), Refusal> {
         Ok(_) => {}
     }
     Ok(())
+}
+
+impl auth::Invitation for FoundInvitation<'_> {
+    /// The account of a single sign-on does not name its invitation, so its use cannot be a
+    /// reservation, which `settle` would release. `accept` completes it.
+    fn take_use<'a>(&'a self, name: &'a UserId) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(async move {
+            self.check()?;
+            self.take(name, Stage::Accepted).await
+        })
+    }
 }

@@ -71,7 +71,7 @@ pub use guard::Guard;
 pub use metrics_recorder::{Recorder, RecorderTaken};
 pub use nodes::Nodes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
-pub use safety::{DomainView, LossView, record_type, warnings};
+pub use safety::{DomainView, LossView, admission_warning, record_type, warnings};
 pub use token::AdminTokens;
 pub use usage::{UsageView, UserUsage};
 pub use view::{

@@ -1,4 +1,4 @@
-//! Safety: the machines whose loss the chat survives, and the DNS records that endanger this.
+//! Safety: the machines whose loss the chat survives, and the settings that endanger the chat.
 
 use std::net::IpAddr;
 
@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 
 use super::cluster_problems::{leaderless, needed};
 use super::view::{ClusterView, MissingView, NodeState, NodeView, Part};
-use crate::config::host_of_url;
+use crate::config::{Auth, host_of_url};
 
 /// DNS records of the name that the nodes share, as the answering node finds them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -126,6 +126,15 @@ pub fn warnings(view: &ClusterView) -> Vec<MissingView> {
         }
     }
     all
+}
+
+/// Returns a warning if single sign-on opens a closed server.
+#[must_use]
+pub fn admission_warning(auth: &Auth) -> Option<MissingView> {
+    let text = "everybody who can sign in at the identity provider gets an account";
+    let action = "choose these people in [auth.issuer.admit], or set `everybody = true` there";
+    auth.lacks_admission()
+        .then(|| MissingView::new(Part::Settings, &[], text.to_owned(), action.to_owned()))
 }
 
 #[cfg(test)]

@@ -280,9 +280,10 @@ impl From<TokenRefused> for Problem {
             TokenRefused::Expired => {
                 "Bearer error=\"invalid_token\", error_description=\"expired\""
             }
-            TokenRefused::Invalid | TokenRefused::Unfit | TokenRefused::Early => {
-                "Bearer error=\"invalid_token\""
-            }
+            TokenRefused::Invalid
+            | TokenRefused::Unfit
+            | TokenRefused::Stranger
+            | TokenRefused::Early => "Bearer error=\"invalid_token\"",
         };
         let problem = Self::new(Code::Unauthenticated, refused.to_string());
         Self { challenge: Some(challenge), ..problem }

@@ -26,10 +26,17 @@ impl Endpoints {
     }
 
     /// Returns the scopes to request. Some providers refuse a scope that they do not list.
-    pub(super) fn scope(&self) -> String {
+    pub(super) fn scope(&self, optional: &[String]) -> String {
         let is_offered =
             |scope: &&str| *scope == "openid" || is_listed(self.scopes_supported.as_deref(), scope);
-        ["openid", "profile", "email"].into_iter().filter(is_offered).collect::<Vec<_>>().join(" ")
+        let mut scopes: Vec<_> =
+            ["openid", "profile", "email"].into_iter().filter(is_offered).collect();
+        for scope in self.scopes_supported.iter().flatten() {
+            if optional.contains(scope) && !scopes.contains(&scope.as_str()) {
+                scopes.push(scope);
+            }
+        }
+        scopes.join(" ")
     }
 
     /// Returns whether the provider takes the client secret in the header `Authorization`.
@@ -96,7 +103,7 @@ mod tests {
 
     #[test]
     fn only_offered_scopes_are_requested() {
-        let scope = |offered| with("scopes_supported", offered).unwrap().scope();
+        let scope = |offered| with("scopes_supported", offered).unwrap().scope(&[]);
         assert_eq!(scope(Value::Null), "openid profile email");
         assert_eq!(scope(json!(["email", "phone"])), "openid email");
     }

@@ -24,6 +24,8 @@ use actors::packet::{
 };
 use futures_util::future::BoxFuture;
 
+use super::TokenRefused;
+use super::admission::{Entry, Invitation, NotSettled};
 use super::issuer_names::Identity;
 use super::readable_names;
 
@@ -57,8 +59,16 @@ impl dyn Mailboxes + '_ {
 /// Owners of mailboxes, as far as this node knows them.
 #[derive(Default)]
 pub(super) struct Identities {
-    /// Names of the issuer's users, by their marks, and whether the mailbox has the mark.
-    known: Mutex<BTreeMap<Box<str>, (UserId, bool)>>,
+    /// Results of the last lookups, by the marks of the users.
+    known: Mutex<BTreeMap<Box<str>, Known>>,
+}
+
+/// Result of a lookup.
+enum Known {
+    /// The mailbox has the user's mark, so the result is final.
+    Marked(UserId),
+    Unmarked(UserId),
+    Stranger,
 }
 
 /// Owner of a mailbox.
@@ -73,60 +83,78 @@ enum Owner {
 }
 
 impl Identities {
-    fn known(&self) -> MutexGuard<'_, BTreeMap<Box<str>, (UserId, bool)>> {
+    fn known(&self) -> MutexGuard<'_, BTreeMap<Box<str>, Known>> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the name of a user whose mailbox is known.
-    pub(super) fn name(&self, identity: &Identity) -> Option<UserId> {
-        self.known().get(&identity.mark).map(|(name, _)| name.clone())
-    }
-
-    /// Returns the name of a user. Creates the mailbox and its profile at the first time.
-    pub(super) async fn settle(
-        &self,
-        identity: &Identity,
-        mailboxes: &dyn Mailboxes,
-    ) -> Result<UserId, Refusal> {
-        if let Some((name, true)) = self.known().get(&identity.mark) {
-            return Ok(name.clone());
-        }
-        let (name, owner) = find(identity, mailboxes).await?;
-        if matches!(owner, Owner::New) {
-            describe(&name, identity, mailboxes).await;
-        }
+    fn remember(&self, identity: &Identity, result: Known) {
         let mut known = self.known();
         if known.len() >= KNOWN_MAX {
             known.clear();
         }
-        let is_marked = !matches!(owner, Owner::Unmarked);
-        known.insert(identity.mark.clone(), (name.clone(), is_marked));
+        known.insert(identity.mark.clone(), result);
+    }
+
+    /// Returns the name of a user whose mailbox is known.
+    pub(super) fn name(&self, identity: &Identity) -> Result<UserId, TokenRefused> {
+        match self.known().get(&identity.mark) {
+            Some(Known::Marked(name) | Known::Unmarked(name)) => Ok(name.clone()),
+            Some(Known::Stranger) if !identity.is_admitted => Err(TokenRefused::Stranger),
+            _ => Err(TokenRefused::NoMailbox),
+        }
+    }
+
+    /// Returns the name of a user. Creates the mailbox and its profile at the first time, if the
+    /// user's claims or the invitation admit that.
+    pub(super) async fn settle(
+        &self,
+        identity: &Identity,
+        invitation: Option<&dyn Invitation>,
+        mailboxes: &dyn Mailboxes,
+    ) -> Result<UserId, NotSettled> {
+        if let Some(Known::Marked(name)) = self.known().get(&identity.mark) {
+            return Ok(name.clone());
+        }
+        let found = find(identity, Entry::new(identity.is_admitted, invitation), mailboxes).await;
+        if matches!(found, Err(NotSettled::Stranger)) {
+            self.remember(identity, Known::Stranger);
+        }
+        let (name, owner) = found?;
+        if matches!(owner, Owner::New) {
+            describe(&name, identity, mailboxes).await;
+        }
+        let known = if matches!(owner, Owner::Unmarked) { Known::Unmarked } else { Known::Marked };
+        self.remember(identity, known(name.clone()));
         Ok(name)
     }
 }
 
 /// Finds or creates the mailbox of a user.
-async fn find(identity: &Identity, mailboxes: &dyn Mailboxes) -> Result<(UserId, Owner), Refusal> {
+async fn find(
+    identity: &Identity,
+    entry: Entry<'_>,
+    mailboxes: &dyn Mailboxes,
+) -> Result<(UserId, Owner), NotSettled> {
     let mut unmarked = Vec::new();
     for name in &identity.names {
         match mailboxes.request(name, GetPassword).await {
             Ok(Some(mark)) if mark == identity.mark => return Ok((name.clone(), Owner::Same)),
             Ok(None) => unmarked.push(name.clone()),
             Ok(Some(_)) | Err(Refusal::NotFound) => {}
-            Err(refusal) => return Err(refusal),
+            Err(refusal) => return Err(refusal.into()),
         }
     }
     let recorded = read_record(identity, mailboxes).await?;
     if recorded.is_none() {
         let names = if identity.is_recorded { &unmarked } else { &identity.names };
-        match claim_first(names, identity, mailboxes).await {
-            Err(Refusal::Gone) if identity.is_recorded => {}
+        match claim_first(names, identity, entry, mailboxes).await {
+            Err(NotSettled::Mailbox(Refusal::Gone)) if identity.is_recorded => {}
             claimed => return claimed,
         }
     }
-    match follow_record(recorded, identity, mailboxes).await {
-        Err(Refusal::Upgrading) if identity.readable.is_empty() => {
-            claim_first(&identity.names, identity, mailboxes).await
+    match follow_record(recorded, identity, entry, mailboxes).await {
+        Err(NotSettled::Mailbox(Refusal::Upgrading)) if identity.readable.is_empty() => {
+            claim_first(&identity.names, identity, entry, mailboxes).await
         }
         found => found,
     }
@@ -136,16 +164,17 @@ async fn find(identity: &Identity, mailboxes: &dyn Mailboxes) -> Result<(UserId,
 async fn follow_record(
     mut recorded: Option<UserId>,
     identity: &Identity,
+    entry: Entry<'_>,
     mailboxes: &dyn Mailboxes,
-) -> Result<(UserId, Owner), Refusal> {
+) -> Result<(UserId, Owner), NotSettled> {
     for _ in 0..ATTEMPTS_MAX {
         if let Some(name) = &recorded {
-            match create(name, identity, mailboxes).await? {
+            match create(name, identity, entry, mailboxes).await? {
                 Owner::Other => {}
                 owner => return Ok((name.clone(), owner)),
             }
         }
-        let new = free_name(identity, mailboxes).await?.as_str().into();
+        let new = free_name(identity, entry, mailboxes).await?.as_str().into();
         let question = match &recorded {
             None => CreateAccount { password: new }.into(),
             Some(old) => ChangePassword { old: old.as_str().into(), new, revocation: None }.into(),
@@ -153,11 +182,11 @@ async fn follow_record(
         match mailboxes.ask(&identity.record(), question).await {
             // Another login of this user may have been faster. Its name then counts.
             Ok(_) | Err(Refusal::Taken | Refusal::Conflict) => {}
-            Err(refusal) => return Err(refusal),
+            Err(refusal) => return Err(refusal.into()),
         }
         recorded = read_record(identity, mailboxes).await?;
     }
-    Err(Refusal::Unavailable)
+    Err(Refusal::Unavailable.into())
 }
 
 async fn read_record(
@@ -172,34 +201,40 @@ async fn read_record(
 }
 
 /// Returns the best name that belongs to nobody else.
-async fn free_name(identity: &Identity, mailboxes: &dyn Mailboxes) -> Result<UserId, Refusal> {
+async fn free_name(
+    identity: &Identity,
+    entry: Entry<'_>,
+    mailboxes: &dyn Mailboxes,
+) -> Result<UserId, NotSettled> {
     let mut names = readable_names::with_numbers(&identity.readable);
     names.extend_from_slice(&identity.names);
     for name in names {
         match mailboxes.request(&name, GetPassword).await {
-            Err(Refusal::NotFound) => return Ok(name),
+            Err(Refusal::NotFound) => return entry.pass(&name).await.map(|()| name),
             // A restore can bring an account back without its record.
             Ok(Some(mark)) if mark == identity.mark => return Ok(name),
             Ok(_) => {}
-            Err(refusal) => return Err(refusal),
+            Err(refusal) => return Err(refusal.into()),
         }
     }
-    Err(Refusal::Gone)
+    Err(Refusal::Gone.into())
 }
 
 /// Creates a user's mailbox. An existing one without the user's mark belongs to somebody else.
 async fn create(
     name: &UserId,
     identity: &Identity,
+    entry: Entry<'_>,
     mailboxes: &dyn Mailboxes,
-) -> Result<Owner, Refusal> {
+) -> Result<Owner, NotSettled> {
     let (mark, owner) = match mailboxes.request(name, GetPassword).await {
         Err(Refusal::NotFound) => {
+            entry.pass(name).await?;
             match mailboxes.request(name, CreateAccount { password: identity.mark.clone() }).await {
                 Ok(_) => return Ok(Owner::New),
                 // Also the answer to a repeated question.
                 Err(Refusal::Taken) => (mailboxes.request(name, GetPassword).await?, Owner::New),
-                Err(refusal) => return Err(refusal),
+                Err(refusal) => return Err(refusal.into()),
             }
         }
         mark => (mark?, Owner::Same),
@@ -211,39 +246,44 @@ async fn create(
 async fn claim_first(
     names: &[UserId],
     identity: &Identity,
+    entry: Entry<'_>,
     mailboxes: &dyn Mailboxes,
-) -> Result<(UserId, Owner), Refusal> {
+) -> Result<(UserId, Owner), NotSettled> {
     for name in names {
-        match claim(name, identity, mailboxes).await? {
+        match claim(name, identity, entry, mailboxes).await? {
             Owner::Other => {}
             owner => return Ok((name.clone(), owner)),
         }
     }
-    Err(Refusal::Gone)
+    Err(Refusal::Gone.into())
 }
 
 /// Marks a mailbox as that of a user, unless it belongs to somebody else.
 async fn claim(
     name: &UserId,
     identity: &Identity,
+    entry: Entry<'_>,
     mailboxes: &dyn Mailboxes,
-) -> Result<Owner, Refusal> {
+) -> Result<Owner, NotSettled> {
     let owner = |mark: &str| if *mark == *identity.mark { Owner::Same } else { Owner::Other };
     // The second attempt follows if a login by socket creates the mailbox at the same time.
     for _ in 0..2 {
         let new = identity.mark.clone();
         let question = match mailboxes.request(name, GetPassword).await {
-            Err(Refusal::NotFound) => CreateAccount { password: new }.into(),
+            Err(Refusal::NotFound) => {
+                entry.pass(name).await?;
+                CreateAccount { password: new }.into()
+            }
             Ok(None) => ChangePassword { old: Box::default(), new, revocation: None }.into(),
             Ok(Some(mark)) => return Ok(owner(&mark)),
-            Err(refusal) => return Err(refusal),
+            Err(refusal) => return Err(refusal.into()),
         };
         match mailboxes.ask(name, question).await {
             Ok(_) => return Ok(Owner::New),
             // An erased account, which keeps its name.
             Err(Refusal::Gone) => return Ok(Owner::Other),
             Err(Refusal::Taken | Refusal::Conflict) => {}
-            Err(refusal) => return Err(refusal),
+            Err(refusal) => return Err(refusal.into()),
         }
     }
     Ok(mailboxes.request(name, GetPassword).await?.map_or(Owner::Unmarked, |mark| owner(&mark)))

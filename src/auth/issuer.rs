@@ -17,13 +17,15 @@ use super::key_source::KeySource;
 use super::provider::Provider;
 use super::refusals::Cause;
 use super::tokens::header_of;
-use super::{RateLimiter, readable_names};
+use super::{RateLimiter, admission, readable_names};
 use crate::config;
 
 /// Number of times that tokens with an unknown key can reload the keys at once.
 const ASKED_AT_ONCE: u32 = 5;
 /// Time between two such reloads after the first `ASKED_AT_ONCE`.
 const ASKED_EVERY: Duration = Duration::from_secs(30);
+/// Time for which a request with an access token waits for the keys. It holds a request slot.
+const ASKED_WITHIN: Duration = Duration::from_secs(8);
 /// Time until the next attempt while there are no keys.
 const RETRY: Duration = Duration::from_secs(5);
 
@@ -67,6 +69,8 @@ pub(super) struct Issuer {
     /// Held while a token with an unknown key reloads the keys, so that others wait for the result.
     reloading: tokio::sync::Mutex<()>,
     reloads: RateLimiter,
+    /// Limits the log lines about requests that have waited in vain.
+    timeouts: RateLimiter,
 }
 
 impl Issuer {
@@ -89,6 +93,7 @@ impl Issuer {
             seen: Mutex::new(seen),
             reloading: tokio::sync::Mutex::default(),
             reloads: RateLimiter::new(ASKED_EVERY, ASKED_AT_ONCE),
+            timeouts: RateLimiter::new(ASKED_EVERY, 1),
         })
     }
 
@@ -116,7 +121,7 @@ impl Issuer {
         now: Timestamp,
     ) -> Result<Map<String, Value>, Cause> {
         let header = header_of(token)?;
-        self.prepare(&header, now).await;
+        self.load_unknown_key(&header, now).await;
         let claims = self.signed_claims(token, &header)?;
         self.judge(&claims, Some(client_id), now).map_err(|cause| match cause {
             Cause::OtherAudience { found, expected } => Cause::OtherClient { found, expected },
@@ -145,17 +150,22 @@ impl Issuer {
         }
         Ok(Identity {
             is_recorded: !sources.is_empty(),
+            is_admitted: self
+                .settings
+                .admit
+                .as_ref()
+                .is_none_or(|rule| admission::admits(rule, claims)),
             readable: readable_names::of_claims(sources.into_iter().filter_map(text)),
             mail: text("email").filter(|_| !is_unverified).map(Into::into),
             ..Identity::new(text("iss").unwrap_or_default(), subject, self.profile(claims))
         })
     }
 
-    /// Returns whether a claim for the user name, the display name or the mail address is missing.
+    /// Returns whether a claim for the names, the mail address or the admission is missing.
     pub(super) fn lacks_details(&self, claims: &Map<String, Value>) -> bool {
         let others = [self.settings.name_claim.as_str(), "email", "email_verified"];
-        let mut wanted = self.settings.user_name_claims().into_iter().chain(others);
-        wanted.any(|claim| !claims.contains_key(claim))
+        let wanted = self.settings.user_name_claims().into_iter().chain(others);
+        wanted.chain(self.settings.admission_claims()).any(|claim| !claims.contains_key(claim))
     }
 
     /// Returns the claims of a token with a valid signature.
@@ -241,9 +251,19 @@ impl Issuer {
         }
     }
 
-    /// Reloads the keys from their address if a token names a key that is not known. Waits for the
-    /// result.
+    /// Loads the key of an access token, if that is necessary. Waits for a limited time.
     pub(super) async fn prepare(&self, header: &Header, now: Timestamp) {
+        let loaded = tokio::time::timeout(ASKED_WITHIN, self.load_unknown_key(header, now)).await;
+        if loaded.is_err() && self.timeouts.take(&(), now).is_ok() {
+            self.log(&ReloadOutcome::Kept(format!(
+                "no answer within {} s",
+                ASKED_WITHIN.as_secs()
+            )));
+        }
+    }
+
+    /// Reloads the keys from their address if a token names a key that is not known.
+    async fn load_unknown_key(&self, header: &Header, now: Timestamp) {
         let lacks = || self.keys().of(header.alg, header.kid.as_deref()).next().is_none();
         if !self.source.is_remote() || !lacks() {
             return;

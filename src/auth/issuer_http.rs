@@ -11,8 +11,9 @@ use hyper::{Request, Response};
 use super::issuer_keys::BYTES_MAX;
 use crate::http::client::{self, HttpsClient, KeepAlive};
 
-/// Time in which a server must answer. Requests of users wait for it.
-const TIMEOUT: Duration = Duration::from_secs(4);
+/// Time in which a server must answer. On a small machine, a provider needs seconds to check the
+/// client secret.
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// HTTP client for an issuer. Its errors are texts for the operator's log.
 pub(super) struct IssuerHttp(HttpsClient<Full<Bytes>>);

@@ -24,6 +24,8 @@ pub(super) struct Identity {
     pub(super) readable: Vec<UserId>,
     /// Whether a new mailbox needs a name record, because the user's tokens can yield different names.
     pub(super) is_recorded: bool,
+    /// Whether the claims give the user a new account without an invitation.
+    pub(super) is_admitted: bool,
     /// Mail address, unless the issuer calls it unverified.
     pub(super) mail: Option<Box<str>>,
     /// Text that marks a mailbox as that of this user.
@@ -42,7 +44,15 @@ impl Identity {
         let derived = UserId::parse(&derived(subject, hash.as_ref())).ok();
         let names = plain.into_iter().chain(derived).collect();
         let mark = mark.into();
-        Self { names, readable: Vec::new(), is_recorded: false, mail: None, mark, profile }
+        Self {
+            names,
+            readable: Vec::new(),
+            is_recorded: false,
+            is_admitted: true,
+            mail: None,
+            mark,
+            profile,
+        }
     }
 
     /// Returns the owner of the mailbox that stores this user's name.

@@ -13,6 +13,7 @@
 //!           user has no leader.
 
 mod access_cache;
+mod admission;
 mod claims;
 mod discovery;
 mod identities;
@@ -40,6 +41,7 @@ pub(crate) fn fuzz(bytes: &[u8]) -> bool {
 }
 
 pub use access_cache::{AccessCache, access_of};
+pub use admission::Invitation;
 pub use identities::{Mailboxes, is_mark};
 pub use issuer_keys::KeysRefused;
 pub use known_addresses::KnownAddresses;

@@ -33,6 +33,9 @@ use crate::config::{self, Secret};
 /// Maximum number of requests of one step that wait for the provider. Each has one connection.
 const WAITING_MAX: usize = 64;
 
+/// Maximum length of the provider's description of an error in the log, in characters.
+const DESCRIPTION_MAX: usize = 400;
+
 /// Beginning of a flow.
 pub struct Authorization {
     /// Address of the provider's login page, with all parameters.
@@ -77,6 +80,11 @@ pub enum SignOnRefused {
     /// The ticket is not valid.
     #[error("the ticket is unknown, used or expired; start the login again")]
     Ticket,
+    /// The user has no account, and gets none.
+    #[error(
+        "this user has no account here, and `auth.issuer.admit` permits no new one; ask for an invitation"
+    )]
+    Stranger,
     /// The account is locked or deleted, or its mailbox cannot be opened.
     #[error(transparent)]
     Mailbox(#[from] Refusal),
@@ -87,6 +95,8 @@ pub(super) struct Provider {
     address: String,
     client_id: String,
     client_secret: Option<Secret>,
+    /// Claims that admit users. Some providers send one only for the scope of the same name.
+    admission_claims: Vec<String>,
     http: IssuerHttp,
     /// Slots of `start`. A burst of new flows must not fail those that are nearly complete.
     starts: Semaphore,
@@ -100,6 +110,20 @@ struct TokenAnswer {
     id_token: Option<String>,
     access_token: Option<String>,
     error: Option<String>,
+    error_description: Option<String>,
+}
+
+impl TokenAnswer {
+    /// Returns the provider's reason for the log. It may repeat the request, so `secrets` are removed.
+    fn reason(&self, secrets: &[String]) -> String {
+        let texts: Vec<&str> = [&self.error, &self.error_description]
+            .into_iter()
+            .flatten()
+            .map(String::as_str)
+            .collect();
+        let text = secrets.iter().fold(texts.join(": "), |text, secret| text.replace(secret, "…"));
+        format!("{:?}", Quoted::new(&text, DESCRIPTION_MAX))
+    }
 }
 
 impl Provider {
@@ -113,6 +137,7 @@ impl Provider {
             address: address.clone(),
             client_id: client_id.clone(),
             client_secret: settings.client_secret.clone(),
+            admission_claims: settings.admission_claims().map(str::to_owned).collect(),
             http: IssuerHttp::new().map_err(malformed)?,
             starts: Semaphore::new(WAITING_MAX),
             exchanges: Semaphore::new(WAITING_MAX),
@@ -128,7 +153,7 @@ impl Provider {
             ("response_type", "code"),
             ("client_id", &self.client_id),
             ("redirect_uri", redirect_uri),
-            ("scope", &endpoints.scope()),
+            ("scope", &endpoints.scope(&self.admission_claims)),
             ("state", &state),
             ("nonce", &nonce_of(&verifier)),
             ("code_challenge", &hash_text(&verifier)),
@@ -139,13 +164,14 @@ impl Provider {
         Ok(Authorization { url: format!("{page}{separator}{query}"), state, verifier })
     }
 
-    /// Ends a flow: uses the code up, and returns the user who has logged in.
+    /// Ends a flow: uses the code up, and returns the user who has logged in. The second value is
+    /// the outage for which claims are missing.
     pub(super) async fn identify(
         &self,
         code: &AuthorizationCode,
         issuer: &Issuer,
         now: impl Fn() -> Timestamp,
-    ) -> Result<Identity, SignOnRefused> {
+    ) -> Result<(Identity, Option<SignOnRefused>), SignOnRefused> {
         let _slot = self.exchanges.try_acquire().map_err(|_| SignOnRefused::Busy)?;
         let endpoints = self.discover().await?;
         let answer = self.exchange(code, &endpoints).await?;
@@ -157,17 +183,17 @@ impl Provider {
         }
         let identity = issuer.identity(&claims).map_err(unfit)?;
         let endpoint = endpoints.userinfo_endpoint.filter(|_| issuer.lacks_details(&claims));
-        let Some((url, token)) = endpoint.zip(answer.access_token) else { return Ok(identity) };
-        match self.user_info(&url, &token).await {
-            Ok(mut details) if details.get("sub") == claims.get("sub") => {
-                details.extend(claims);
-                issuer.identity(&details).map_err(unfit)
+        let Some((url, token)) = endpoint.zip(answer.access_token) else {
+            return Ok((identity, None));
+        };
+        let details = self.user_info(&url, &token).await;
+        match details.map_err(|why| SignOnRefused::Provider(format!("{url}: {why}"))) {
+            Ok(details) if details.get("sub") == claims.get("sub") => {
+                Ok((issuer.identity(&merged(claims, details)).map_err(unfit)?, None))
             }
             // A short outage must not give a new user an unreadable name for ever.
-            Err(why) if identity.readable.is_empty() => {
-                Err(SignOnRefused::Provider(format!("{url}: {why}")))
-            }
-            Ok(_) | Err(_) => Ok(identity),
+            Err(outage) if identity.readable.is_empty() => Err(outage),
+            other => Ok((identity, other.err())),
         }
     }
 
@@ -201,17 +227,27 @@ impl Provider {
         let failed = |why: String| SignOnRefused::Provider(format!("{url}: {why}"));
         let response = self.http.send(head, form(&fields)).await.map_err(failed)?;
         let answer: TokenAnswer = serde_json::from_slice(response.body()).unwrap_or_default();
+        let reason = answer.reason(&self.secrets_of(code));
         match answer.error.as_deref() {
             None if response.status().is_success() && answer.id_token.is_some() => Ok(answer),
-            Some("invalid_grant") => Err(SignOnRefused::Code(format!("{url}: invalid_grant"))),
-            Some(error) if !is_temporary(response.status()) => {
-                Err(SignOnRefused::Settings(format!(
-                    "{url}: {:?}; compare auth.issuer.client_id and client_secret with the provider",
-                    Quoted::from(error)
-                )))
+            None => Err(failed(format!("no ID token: {}", unexpected(&response)))),
+            Some("invalid_grant") => Err(SignOnRefused::Code(format!("{url}: {reason}"))),
+            Some(_) if is_temporary(response.status()) => {
+                Err(failed(format!("{}: {reason}", unexpected(&response))))
             }
-            _ => Err(failed(format!("no ID token: {}", unexpected(&response)))),
+            Some(_) => Err(SignOnRefused::Settings(format!(
+                "{url}: {reason}; compare auth.issuer.client_id and client_secret with the provider"
+            ))),
         }
+    }
+
+    /// Returns the secrets of an exchange in each form. The caller chooses the last two, so their
+    /// removal must not break the others.
+    fn secrets_of(&self, code: &AuthorizationCode) -> Vec<String> {
+        let forms =
+            |secret: &str| [basic(&self.client_id, secret), encoded(secret), secret.to_owned()];
+        let own = self.client_secret.iter().flat_map(|secret| forms(secret.reveal()));
+        own.chain([code.verifier.clone(), code.code.clone()]).collect()
     }
 
     /// Returns the claims of the UserInfo endpoint, or none if the provider withholds them. Many
@@ -226,6 +262,24 @@ impl Provider {
     }
 }
 
+/// Adds the claims of the UserInfo endpoint to those of the ID token. Neither source can call the
+/// address of the other one verified.
+fn merged(mut claims: Map<String, Value>, mut details: Map<String, Value>) -> Map<String, Value> {
+    let mail = |all: &Map<String, Value>| Some(all.get("email")?.as_str()?.to_lowercase());
+    let about_another = match (mail(&claims), mail(&details)) {
+        (None, Some(_)) => Some(&mut claims),
+        (Some(used), Some(other)) if used != other => Some(&mut details),
+        _ => None,
+    };
+    if let Some(all) = about_another {
+        all.retain(|claim, value| {
+            claim != "email_verified" || *value == false || *value == "false"
+        });
+    }
+    details.extend(claims);
+    details
+}
+
 fn unfit(cause: Cause) -> SignOnRefused {
     let why = format!("ID token refused: {cause}");
     if cause == Cause::NoKeys { SignOnRefused::Provider(why) } else { SignOnRefused::Settings(why) }
@@ -237,8 +291,11 @@ fn is_temporary(status: StatusCode) -> bool {
 
 /// Returns the header with the client's credentials. Both are encoded (RFC 6749, section 2.3.1).
 fn basic(id: &str, secret: &str) -> String {
-    let encoded = |text: &str| form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
     format!("Basic {}", STANDARD.encode(format!("{}:{}", encoded(id), encoded(secret))))
+}
+
+fn encoded(text: &str) -> String {
+    form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }
 
 fn form(fields: &[(&str, &str)]) -> String {

@@ -32,6 +32,11 @@ pub enum TokenRefused {
     /// The token is not valid yet (`nbf`).
     #[error("the token is not valid yet; check the clock of its issuer")]
     Early,
+    /// The issuer's user has no account, and gets none.
+    #[error(
+        "this user has no account here, and `auth.issuer.admit` permits no new one; ask the operator"
+    )]
+    Stranger,
     /// The mailbox of the issuer's user could not be looked up.
     #[error("the mailbox of this user cannot be opened at the moment; try again in a few seconds")]
     NoMailbox,
@@ -71,7 +76,14 @@ pub(super) struct Quoted(String);
 
 impl From<&str> for Quoted {
     fn from(text: &str) -> Self {
-        let mut shown: String = text.chars().take(SHOWN_MAX).collect();
+        Self::new(text, SHOWN_MAX)
+    }
+}
+
+impl Quoted {
+    /// Keeps at most `max` characters.
+    pub(super) fn new(text: &str, max: usize) -> Self {
+        let mut shown: String = text.chars().take(max).collect();
         if shown.len() < text.len() {
             shown.push('…');
         }
@@ -122,6 +134,8 @@ pub(super) enum Cause {
     OtherClient { found: Quoted, expected: String },
     #[error("its claim `email_verified` is false, and auth.issuer.user_claim is \"email\"")]
     UnverifiedMail,
+    #[error("its user has no account, and its claims match nothing in auth.issuer.admit")]
+    Stranger,
     #[error("its claim `sub` is no user name: {0:?}")]
     BadUser(Quoted),
     #[error("it has expired {} s ago", .ago.as_secs())]

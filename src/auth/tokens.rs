@@ -17,6 +17,7 @@ use jsonwebtoken::errors::{Error, ErrorKind};
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation};
 use rand::Rng;
 
+use super::admission::NotSettled;
 use super::claims::{Claims, login_of};
 use super::identities::{Identities, Mailboxes};
 use super::issuer::{Issuer, IssuerClaims};
@@ -294,7 +295,7 @@ impl Tokens {
     pub fn verify(&self, token: &str) -> Result<VerifiedToken, TokenRefused> {
         let (mut verified, identity) = self.examine_and_log(token, (self.clock)())?;
         if let Some(identity) = identity {
-            verified.user = self.identities.name(&identity).ok_or(TokenRefused::NoMailbox)?;
+            verified.user = self.identities.name(&identity)?;
         }
         Ok(verified)
     }
@@ -330,7 +331,7 @@ impl Tokens {
         issuer.prepare(&header, (self.clock)()).await;
         if let Ok(foreign) = issuer.verify_at(token, &header, (self.clock)()) {
             // If this fails, `verify` refuses the token.
-            let _unknown = self.identities.settle(&foreign.identity, mailboxes).await;
+            let _unknown = self.identities.settle(&foreign.identity, None, mailboxes).await;
         }
     }
 
@@ -352,7 +353,14 @@ impl Tokens {
         }
         let (mut verified, identity) = self.examine_and_log(token, (self.clock)())?;
         if let Some(identity) = identity {
-            verified.user = self.identities.settle(&identity, mailboxes).await?;
+            verified.user = match self.identities.settle(&identity, None, mailboxes).await {
+                Ok(user) => user,
+                Err(NotSettled::Mailbox(refusal)) => return Err(refusal.into()),
+                Err(NotSettled::Stranger) => {
+                    self.refusals.add(&Cause::Stranger, (self.clock)());
+                    return Err(TokenRefused::Stranger.into());
+                }
+            };
         }
         Ok(verified)
     }

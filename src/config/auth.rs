@@ -1,5 +1,6 @@
 //! Auth: the sections `[auth]` and `[auth.issuer]` of `cluster.toml`.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -60,6 +61,13 @@ pub enum Inviters {
 }
 
 impl Auth {
+    /// Returns whether single sign-on gives accounts to all, although nothing says that this is meant.
+    #[must_use]
+    pub fn lacks_admission(&self) -> bool {
+        let admits_all = |issuer: &Issuer| issuer.client_id.is_some() && issuer.admit.is_none();
+        !self.open_registration && self.issuer.as_ref().is_some_and(admits_all)
+    }
+
     /// Returns the URL at which people open the pages of a node. Browsers refuse passkeys at an IP
     /// address, so the domain `localhost` replaces the loopback address.
     #[must_use]
@@ -115,6 +123,22 @@ pub struct Issuer {
     pub session: Duration,
     /// Claims for the user name of a new account, best first; `None` selects the default.
     pub user_name_claims: Option<Vec<String>>,
+    /// Users who get a new account; `None` admits all.
+    pub admit: Option<Admission>,
+}
+
+/// Users of the issuer who get a new account. One match is enough.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Admission {
+    /// Whether all get one, because the provider has only the operator's people.
+    pub everybody: bool,
+    /// Whether those get one who have opened an invitation.
+    pub invited: bool,
+    /// Domains of verified mail addresses.
+    pub mail_domains: Vec<String>,
+    /// Accepted values, by the name of a claim.
+    pub claims: BTreeMap<String, Vec<String>>,
 }
 
 impl Issuer {
@@ -123,6 +147,11 @@ impl Issuer {
     pub fn reload_every(&self) -> Duration {
         let is_file = self.jwks.is_some() || self.public_key.is_some();
         self.reload.unwrap_or(Duration::from_secs(if is_file { 30 } else { 600 }))
+    }
+
+    /// Returns the names of the claims in `admit.claims`.
+    pub fn admission_claims(&self) -> impl Iterator<Item = &str> {
+        self.admit.iter().flat_map(|admit| admit.claims.keys()).map(String::as_str)
     }
 
     /// Returns the name of the provider on the sign-in page.

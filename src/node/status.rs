@@ -360,6 +360,7 @@ impl StatusSource for View {
         view.missing = admin::missing(&view);
         view.domain.clone_from(&lock(&self.lookups).domain);
         view.warnings = admin::warnings(&view);
+        view.warnings.extend(admin::admission_warning(&self.config.auth));
         lock(&self.outages).add_to(&mut view);
         view
     }

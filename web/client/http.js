@@ -4,6 +4,8 @@
 
 /** Time after which a call without an answer is repeated at another node. All times are in milliseconds. */
 const TIMEOUT = 15_000;
+/** The same for a step of a single sign-on, in which the node asks the identity provider up to five times. */
+const SIGN_ON_TIMEOUT = 110_000;
 /** Time for which calls avoid a node that was left for its silence. */
 const AVOIDED_FOR = 30_000;
 
@@ -175,7 +177,7 @@ export class Nodes {
       const left = options?.signal ?? this.signalOf(url);
       const end = new AbortController();
       const abort = () => end.abort();
-      const timer = setTimeout(abort, TIMEOUT);
+      const timer = setTimeout(abort, /sso.(start|code)/.test(path) ? SIGN_ON_TIMEOUT : TIMEOUT);
       left.addEventListener("abort", abort);
       try {
         left.throwIfAborted();

@@ -1606,6 +1606,8 @@ export type SpareKeyList = {
 export type SsoCodeRequest = {
   /** Query parameter `code` with which the browser has returned. */
   code: string;
+  /** Secret of an invitation, for a user who may need one. Used only if it creates the account. */
+  invitation?: string | null;
   /** The same address as in `POST /v1/sso/start`. */
   redirect_uri: string;
   /** Secret from the answer of `POST /v1/sso/start`. */
@@ -1636,6 +1638,8 @@ export type SsoStartRequest = {
 
 /** Confirmed login at the identity provider. */
 export type SsoTicket = {
+  /** Whether the user has a use of the request's invitation. */
+  invited: boolean;
   /** Secret for `POST /v1/sso/token`, valid for two minutes. */
   ticket: string;
   /** Name of the user in this cluster. */

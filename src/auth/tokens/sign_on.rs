@@ -14,6 +14,7 @@ use rand::Rng;
 
 use super::{IssuedToken, NewLogin, SigningFailed, TokenSource, Tokens, VerifiedToken};
 use crate::audit;
+use crate::auth::admission::{Invitation, NotSettled};
 use crate::auth::claims::{Claims, TICKET};
 use crate::auth::identities::describe;
 use crate::auth::issuer::Issuer;
@@ -57,15 +58,27 @@ impl<'a> SignOn<'a> {
         self.provider.start(redirect_uri).await.inspect_err(|refused| self.log(refused))
     }
 
-    /// Uses the provider's code up. Creates the account at the first login.
+    /// Uses the provider's code up. Creates the account at the first login, if the user is admitted.
     pub async fn confirm(
         &self,
         code: &AuthorizationCode,
+        invitation: Option<&dyn Invitation>,
         mailboxes: &dyn Mailboxes,
     ) -> Result<ConfirmedLogin, SignOnRefused> {
         let identity = self.provider.identify(code, self.issuer, || (self.tokens.clock)()).await;
-        let identity = identity.inspect_err(|refused| self.log(refused))?;
-        let user = self.tokens.identities.settle(&identity, mailboxes).await?;
+        let (identity, outage) = identity.inspect_err(|refused| self.log(refused))?;
+        let admit = self.issuer.settings.admit.as_ref();
+        let invitation = invitation.filter(|_| admit.is_some_and(|admit| admit.invited));
+        let user = match self.tokens.identities.settle(&identity, invitation, mailboxes).await {
+            Ok(user) => user,
+            Err(NotSettled::Mailbox(refusal)) => return Err(refusal.into()),
+            Err(NotSettled::Stranger) => {
+                // The missing claims may admit the user.
+                let refused = outage.unwrap_or(SignOnRefused::Stranger);
+                self.log(&refused);
+                return Err(refused);
+            }
+        };
         audit::about(&user);
         let access = access_of(&user, mailboxes).await?;
         if access.is_locked() {

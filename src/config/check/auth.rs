@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use super::super::node::host_of_url;
 use super::super::problem::Findings;
-use super::super::{Auth, Inviters, Issuer, Node};
+use super::super::{Admission, Auth, Inviters, Issuer, Node};
 use super::is_url;
 
 /// Maximum number of `auth.old_secrets`.
@@ -35,6 +35,14 @@ pub(super) fn check(findings: &mut Findings, auth: &Auth) {
     if let Some(of) = &auth.issuer {
         issuer(findings, of);
         sign_on(findings, auth, of);
+        if let Some(admit) = &of.admit {
+            admission(findings, admit);
+        }
+    }
+    if auth.lacks_admission() {
+        let what = "gives an account to everybody who can sign in at the provider, although \
+                    registration is closed; choose these people in [auth.issuer.admit]";
+        findings.unwise("auth.issuer.client_id", what);
     }
 }
 
@@ -42,11 +50,7 @@ pub(super) fn check(findings: &mut Findings, auth: &Auth) {
 pub(super) fn passkeys(findings: &mut Findings, auth: &Auth, nodes: &[Node]) {
     const KEY: &str = "auth.passkey_domain";
     let Some(domain) = auth.passkey_domain.as_deref().map(str::to_ascii_lowercase) else { return };
-    let is_label = |label: &str| {
-        let is_plain = label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
-        is_plain && (1..=63).contains(&label.len())
-    };
-    if domain.len() > 253 || !domain.split('.').all(is_label) || domain.parse::<IpAddr>().is_ok() {
+    if !is_domain(&domain) {
         let what = "must be a domain name without scheme and port, such as \"chat.example.org\"";
         findings.wrong(KEY, what);
         return;
@@ -187,6 +191,29 @@ fn sign_on(findings: &mut Findings, auth: &Auth, issuer: &Issuer) {
     }
 }
 
+fn admission(findings: &mut Findings, admit: &Admission) {
+    if let Some(domain) = admit.mail_domains.iter().find(|domain| !is_domain(domain)) {
+        let what = format!("must have whole domains, such as \"example.org\", not {domain:?}");
+        findings.wrong("auth.issuer.admit.mail_domains", what);
+    }
+    if let Some((claim, _)) = admit.claims.iter().find(|(_, values)| values.is_empty()) {
+        let what = format!("has no value for {claim:?}; list the values that admit a user");
+        findings.wrong("auth.issuer.admit.claims", what);
+    }
+    if admit.everybody && !(admit.mail_domains.is_empty() && admit.claims.is_empty()) {
+        let what = "is true, so mail_domains and claims have no effect; remove one of them";
+        findings.wrong("auth.issuer.admit.everybody", what);
+    }
+}
+
+fn is_domain(text: &str) -> bool {
+    let is_label = |label: &str| {
+        let is_plain = label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
+        is_plain && (1..=63).contains(&label.len())
+    };
+    text.len() <= 253 && text.split('.').all(is_label) && text.parse::<IpAddr>().is_err()
+}
+
 #[cfg(test)]
 mod tests {
     use crate::config::Config;
@@ -199,6 +226,9 @@ mod tests {
             ("client_id = 'chat'\nissuer = 'id.example.org'", "must be the address"),
             ("client_id = ''\nissuer = 'https://id.example.org'", "must not be empty"),
             ("jwks = 'keys.json'", "without client_id"),
+            ("admit.mail_domains = ['*.example.org']", "must have whole domains"),
+            ("admit.claims.groups = []", "has no value"),
+            ("admit = { everybody = true, mail_domains = ['example.org'] }", "have no effect"),
         ] {
             let text = format!("{base}\n[auth.issuer]\nclient_secret = 'swordfish'\n{lines}");
             let error = Config::parse("my.toml", &text).unwrap_err().to_string();

@@ -50,7 +50,8 @@ impl View {
             let is_shared =
                 map.others(self.me).any(|(_, other)| other.contact.url == self.node.url);
             if (is_shared || self.node.node_url.is_some())
-                && (due <= clock::monotonic() || !self.cluster().warnings.is_empty())
+                && (due <= clock::monotonic()
+                    || !crate::admin::warnings(&self.cluster()).is_empty())
             {
                 self.look_up().await;
                 due = clock::monotonic() + EVERY;

@@ -15,11 +15,12 @@ use utoipa::ToSchema;
 
 use super::forms::device_login;
 use super::{TokenResponse, admit, record_device};
+use crate::accounts::FoundInvitation;
 use crate::api::{Code, Problem, input, peer_of};
-use crate::auth::{Authorization, AuthorizationCode, SignOn, SignOnRefused};
+use crate::auth::{Authorization, AuthorizationCode, Invitation, SignOn, SignOnRefused};
 use crate::http::limited_address;
 use crate::protocol::schemas::{Device, DeviceLabel, User};
-use crate::rest::Rest;
+use crate::rest::{Rest, invitations};
 
 /// Maximum length of a code, a ticket or an address, in bytes. Some providers have codes of 2 KB.
 const TEXT_BYTES_MAX: usize = 8_192;
@@ -59,6 +60,10 @@ struct SsoCodeRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = String, max_length = 8192)]
     redirect_uri: Option<&'a RawValue>,
+    /// Secret of an invitation, for a user who may need one. Used only if it creates the account.
+    #[serde(borrow)]
+    #[schema(value_type = Option<String>, max_length = 8192)]
+    invitation: Option<&'a RawValue>,
 }
 
 /// Confirmed login at the identity provider.
@@ -69,6 +74,8 @@ struct SsoTicket {
     user: String,
     /// Secret for `POST /v1/sso/token`, valid for two minutes.
     ticket: String,
+    /// Whether the user has a use of the request's invitation.
+    invited: bool,
 }
 
 /// Confirmed login, and the device that gets its token.
@@ -121,8 +128,8 @@ pub(in crate::rest) async fn start(
 ///
 /// The first login creates the account. A code works once: after any failure, begin again with
 /// `POST /v1/sso/start`. Fails with 401 `unauthenticated` for an unknown, used or expired code, and
-/// for a wrong verifier. Fails with 403 `forbidden` for a locked account, and with 410 `gone` for a
-/// deleted account.
+/// for a wrong verifier. Fails with 403 `forbidden` for a locked account, and, with the field
+/// `invitation`, for a user who gets no account. Fails with 410 `gone` for a deleted account.
 #[utoipa::path(
     post,
     path = "/v1/sso/code",
@@ -151,8 +158,17 @@ pub(in crate::rest) async fn exchange(
         redirect_uri: redirect_uri(form.redirect_uri)?,
     };
     let sign_on = SignOn::of(&rest.tokens)?;
-    let login = sign_on.confirm(&code, &rest.accounts).await?;
-    let ticket = SsoTicket { user: login.user.to_string(), ticket: sign_on.ticket(&login)?.token };
+    let found = find_invitation(&rest, form.invitation).await?;
+    let invitation = found.as_ref().map(|found| -> &dyn Invitation { found });
+    let login = sign_on.confirm(&code, invitation, &rest.accounts).await?;
+    let found = find_invitation(&rest, form.invitation).await.ok().flatten();
+    let used = found.filter(|found| found.invitation.stage_of(&login.user).is_some());
+    if let Some(used) = &used {
+        // The code is spent, so the login must succeed. `POST /v1/invitations/accept` can finish this.
+        let _unfinished = used.accept(&login.user).await;
+    }
+    let (user, ticket) = (login.user.to_string(), sign_on.ticket(&login)?.token);
+    let ticket = SsoTicket { user, ticket, invited: used.is_some() };
     Ok(([(CACHE_CONTROL, "no-store")], Json(ticket)).into_response())
 }
 
@@ -203,6 +219,7 @@ impl From<SignOnRefused> for Problem {
             SignOnRefused::Settings(_) => problem(Code::Internal),
             SignOnRefused::Code(_) => problem(Code::Unauthenticated).of("code"),
             SignOnRefused::Ticket => problem(Code::Unauthenticated).of("ticket"),
+            SignOnRefused::Stranger => problem(Code::Forbidden).of("invitation"),
             SignOnRefused::Mailbox(refusal) => (*refusal).into(),
         }
     }
@@ -215,6 +232,20 @@ async fn limited_body(rest: &Rest, request: Request<Body>) -> Result<Vec<u8>, Pr
     let bytes = input::json(request, rest.body_max).await?;
     rest.rate_limits.sign_on(from)?;
     Ok(bytes)
+}
+
+/// Finds an invitation. A wrong link counts as none, so that it keeps no member out.
+async fn find_invitation<'a>(
+    rest: &'a Rest,
+    secret: Option<&RawValue>,
+) -> Result<Option<FoundInvitation<'a>>, Problem> {
+    if secret.is_none() {
+        return Ok(None);
+    }
+    match invitations::find(rest, "invitation", &short_text("invitation", secret)?).await {
+        Err(problem) if problem.code() == Code::Unavailable => Err(problem),
+        found => Ok(found.ok()),
+    }
 }
 
 fn short_text(field: &'static str, raw: Option<&RawValue>) -> Result<String, Problem> {

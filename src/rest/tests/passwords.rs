@@ -215,6 +215,7 @@ fn beside(signer: &Signer, dir: &tempfile::TempDir) -> Stage {
             label: None,
             session: Duration::from_secs(86_400),
             user_name_claims: None,
+            admit: None,
         });
     })
 }

@@ -17,8 +17,8 @@ use serde_json::{Value, json};
 use testkit::client::signer::{Signer, jwks};
 use testkit::client::socket::Socket;
 use testkit::client::web::{self, Answer};
-use testkit::cluster::Cluster;
 use testkit::cluster::config_edit::edited_copy;
+use testkit::cluster::{Cluster, commands};
 use testkit::deadline::eventually;
 use tokio::net::TcpListener;
 
@@ -38,10 +38,18 @@ fn fields(form: &str) -> BTreeMap<String, String> {
     form_urlencoded::parse(form.as_bytes()).into_owned().collect()
 }
 
-/// Token endpoint. A valid code is the JSON text of its answer.
+/// Token endpoint. A valid code is the JSON text of its answer. The code `slow` finds an expired secret.
 async fn token_endpoint(form: String) -> (StatusCode, Json<Value>) {
     let form = fields(&form);
     assert_eq!((&*form["client_id"], &*form["client_secret"]), ("chat", CLIENT_SECRET));
+    if form["code"] == "slow" {
+        tokio::time::sleep(std::time::Duration::from_secs(6)).await;
+        let reason = format!("The secret {CLIENT_SECRET} has expired.");
+        return (
+            StatusCode::UNAUTHORIZED,
+            Json(json!({"error": "invalid_client", "error_description": reason})),
+        );
+    }
     match serde_json::from_str(&form["code"]) {
         Ok(answer) => (StatusCode::OK, Json(answer)),
         Err(_) => (StatusCode::BAD_REQUEST, Json(json!({"error": "invalid_grant"}))),
@@ -90,6 +98,10 @@ impl Company {
         self.run(edit).await;
     }
 
+    async fn status(&self) -> String {
+        commands::run(&self.cluster, &["status"]).await.2
+    }
+
     async fn post(&self, step: &str, body: Value) -> Answer {
         web::post(&format!("{}/v1/sso/{step}", self.cluster.first_url()), &body).await.unwrap()
     }
@@ -109,13 +121,22 @@ impl Company {
 
     /// Logs in with these claims of the ID token and of the UserInfo endpoint.
     async fn log_in(&self, claims: Value, details: Value) -> Answer {
+        self.log_in_invited(claims, details, None).await
+    }
+
+    async fn log_in_invited(
+        &self,
+        claims: Value,
+        details: Value,
+        invitation: Option<&str>,
+    ) -> Answer {
         let flow = self.post("start", json!({"redirect_uri": BACK})).await.body;
         let query = fields(flow["url"].as_str().unwrap().split_once('?').unwrap().1);
         assert_eq!((&*query["tenant"], &json!(query["state"])), ("7", &flow["state"]));
         let id_token = self.sign(&claims, &query["nonce"]);
         let code = json!({"id_token": id_token, "access_token": details.to_string()}).to_string();
-        self.post("code", json!({"code": code, "verifier": flow["verifier"], "redirect_uri": BACK}))
-            .await
+        let body = json!({"code": code, "verifier": flow["verifier"], "redirect_uri": BACK, "invitation": invitation});
+        self.post("code", body).await
     }
 
     async fn user(&self, claims: Value) -> String {
@@ -271,4 +292,60 @@ async fn wrong_codes_and_id_tokens_are_refused_logged_and_limited() {
     }
     let log = company.cluster.log("a");
     assert!([CLIENT_SECRET, "guessed-code", "eyJ"].iter().all(|it| !log.contains(it)), "{log}");
+}
+
+#[tokio::test]
+async fn only_chosen_people_get_an_account_and_earlier_ones_keep_theirs() {
+    const WARNING: &str = "[auth.issuer.admit]";
+    let company = Company::start("auth.open_registration = false").await;
+    assert!(company.cluster.log("a").contains(WARNING));
+    assert!(company.status().await.contains(WARNING));
+    assert_eq!(company.user(named("s0", "early")).await, "early");
+
+    let rule = "{ invited = true, mail_domains = ['corp.test'], claims = { groups = ['chat'] } }";
+    company.restart(&format!("auth.open_registration = false\nauth.issuer.admit = {rule}")).await;
+    assert!(!company.status().await.contains(WARNING));
+    assert_eq!(company.user(named("s0", "early")).await, "early");
+    let mail =
+        |is_verified| json!({"sub": "s1", "email": "ann@corp.test", "email_verified": is_verified});
+    let other_address = json!({"sub": "s1", "email": "ann@home.test", "email_verified": true});
+    for (claims, details) in [
+        (named("s1", "ann"), Value::Null),
+        (json!({"sub": "s1"}), Value::Null),
+        (mail(Value::Bool(false)), Value::Null),
+        (json!({"sub": "s1", "email": "ann@corp.test"}), other_address),
+        (json!({"sub": "s1", "email_verified": true}), mail(Value::Bool(false))),
+    ] {
+        let answer = company.log_in(claims.clone(), details).await;
+        assert_eq!((answer.status, &answer.body["field"]), (403, &json!("invitation")), "{claims}");
+        let direct = company.call(Method::GET, "/v1/profile", &company.sign(&claims, "")).await;
+        assert_eq!(direct.status, 401, "{direct:?}");
+    }
+    assert_eq!(company.user(mail(Value::Bool(true))).await, "ann");
+    assert_eq!(company.log_in(named("s2", "bob"), json!("down")).await.status, 503);
+    assert_eq!(company.log_in(named("s0", "early"), json!("down")).await.status, 200);
+    let groups = json!({"sub": "s2", "groups": ["wiki", "chat"]});
+    assert_eq!(text(&company.log_in(named("s2", "bob"), groups).await, "user"), "bob");
+
+    let secret =
+        commands::done(&company.cluster, &["invite"]).await["secret"].as_str().unwrap().to_owned();
+    let invited = |claims| company.log_in_invited(claims, Value::Null, Some(&secret));
+    assert_eq!(text(&invited(named("s0", "early")).await, "user"), "early");
+    let racers = join_all((3..9).map(|n| invited(named(&format!("s{n}"), "guest")))).await;
+    let mut statuses: Vec<_> = racers.iter().map(|answer| answer.status).collect();
+    statuses.sort_unstable();
+    assert_eq!(statuses, [200, 403, 403, 403, 403, 403], "{racers:?}");
+    let listed = commands::done(&company.cluster, &["invite", "--list"]).await;
+    assert_eq!(listed["used_by"], json!(["guest"]));
+    let wrong = company.log_in_invited(named("s0", "early"), Value::Null, Some("wrong")).await;
+    assert_eq!(text(&wrong, "user"), "early");
+}
+
+#[tokio::test]
+async fn a_slow_provider_is_awaited_and_its_reason_is_logged() {
+    let company = Company::start("").await;
+    let body = json!({"code": "slow", "verifier": "v".repeat(43), "redirect_uri": BACK});
+    assert_eq!(company.post("code", body).await.status, 500);
+    let reason = "invalid_client: The secret … has expired.";
+    eventually(reason, || async { company.cluster.log("a").contains(reason).then_some(()) }).await;
 }

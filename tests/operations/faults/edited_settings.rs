@@ -53,6 +53,8 @@ auth.issuer = { public_key = "DIR/key.pem", leeway_s = 600, reload_s = 1 }
 auth.issuer = { jwks_url = "http://127.0.0.1:SPARE/", name_claim = "nick", picture_claim = "icon" }
 auth.issuer = { issuer = "http://127.0.0.1:SPARE", client_id = "me", client_secret = "x", label = "Me" }
 auth.issuer = { public_key = "DIR/key.pem", session_hours = 1, user_name_claims = ["nick"] }
+auth.issuer = { public_key = "DIR/key.pem", admit = { everybody = true, invited = true } }
+auth.issuer = { public_key = "DIR/key.pem", admit = { mail_domains = ["example.org"], claims = { groups = ["chat"] } } }
 admin.token = "another-token-for-tests-only"
 admin.audit_log = "DIR/audit.jsonl"
 mailbox.expiry_days = 1
@@ -139,7 +141,7 @@ process.log_format = "json"
 fn names(table: &Table, prefix: &str) -> BTreeSet<String> {
     let name = |(key, value): (&String, &Value)| match value {
         Value::Table(inner) if prefix == "node." => names(inner, prefix),
-        Value::Table(inner) => names(inner, &format!("{prefix}{key}.")),
+        Value::Table(inner) if key != "claims" => names(inner, &format!("{prefix}{key}.")),
         _ => BTreeSet::from([format!("{prefix}{key}")]),
     };
     table.iter().flat_map(name).collect()

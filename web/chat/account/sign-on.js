@@ -4,6 +4,7 @@ import { Refusal } from "../../client/internal.js";
 import { server } from "../ui/server.js";
 import { t, tNodes } from "../i18n/translation.js";
 import { bdi, el } from "../ui/element.js";
+import { pendingLink, recordProgress } from "../ui/pending-link.js";
 import { errorOf } from "./sign-in-errors.js";
 import { textButton } from "./sign-in-fields.js";
 
@@ -94,8 +95,11 @@ async function completeSignOn(chat, { query, flow }) {
   if (!flow || flow.state !== query.get("state")) throw new Refusal({ code: "unauthenticated" });
   const code = query.get("code");
   if (!code) throw providerError(query);
-  const { verifier } = flow;
-  const { user, ticket } = await server.call("POST /v1/sso/code", { code, verifier, redirect_uri: REDIRECT_URI });
+  const link = pendingLink();
+  const invitation = link?.kind === "invite" ? link.secret : undefined;
+  const given = { code, verifier: flow.verifier, redirect_uri: REDIRECT_URI, invitation };
+  const { user, ticket, invited } = await server.call("POST /v1/sso/code", given);
+  if (link && invited) recordProgress(link, { user, hasPassword: false });
   if (place && !location.hash && (place.user ?? user) === user) history.replaceState(null, "", place.hash);
   await chat.signIn({
     user,
@@ -114,7 +118,7 @@ function providerError(query) {
 
 /** @param {unknown} error @param {string} provider */
 function textOf(error, provider) {
-  const { code, reasonCode } = Object(error);
+  const { code, reasonCode, fault } = Object(error);
   if (reasonCode === "unreachable") return errorOf(error)[0];
   switch (code) {
     case "access_denied":
@@ -122,6 +126,8 @@ function textOf(error, provider) {
     case "unauthenticated":
       return t("This sign-in has expired, was already used, or began in another tab. Sign in again.");
     case "forbidden":
+      if (fault.field === "invitation")
+        return t("You need an invitation for this server. Ask a member or its operator for a link.");
       return t("Your account is locked. Ask the operator of this server.");
     case "unavailable":
       return t("Sign-in with {provider} is not available at the moment. Try again later.", { provider });
