@@ -28,6 +28,9 @@ storage.durability = "memory"
 node.c.data = "DIR/other"
 
 cluster.name = "other"
+cluster.peers = ["127.0.0.1:SPARE"]
+node.c.node_url = "http://127.0.0.1:SPARE"
+http.former_urls = ["http://127.0.0.1:SPARE"]
 cluster.cookie = "another-cookie-for-tests-only"
 cluster.replicas = 1
 cluster.level_max = 1
