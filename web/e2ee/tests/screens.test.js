@@ -267,7 +267,8 @@ test("a setting that was changed without a connection leaves the other settings 
   ann.chat.link.set({ state: "connecting" });
   await ann.chat.lead(true);
 
-  const isMerged = ({ pinned, archived, starred }) =>
+  // A device has no stored settings until it has received its own first change.
+  const isMerged = ({ pinned, archived, starred } = {}) =>
     pinned && !archived && `${starred?.toSorted()}` === `${[one.mid, two.mid].sort()}`;
   for (const device of [ann, laptop]) await eventually(() => isMerged(device.chat.data.talk(bob.conv).state));
   // Earlier releases take the newest message whole.
