@@ -3,7 +3,8 @@
 use std::sync::{Arc, Once};
 
 use rookery_client::{Client, Credential, Event, Options, Seen, Why};
-use rustix::process::{Signal, kill_process};
+
+use testkit::cluster::process::suspend;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::{PATIENCE, eventually};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy};
@@ -91,7 +92,7 @@ async fn a_login_that_a_thawed_node_carries_out_does_not_stop_the_client() {
     let (process, once) = (cluster.process("c"), Once::new());
     options.observer = Some(Arc::new(move |seen| {
         if let Seen::In(_) = seen {
-            once.call_once(|| kill_process(process, Signal::STOP).unwrap());
+            once.call_once(|| suspend(process));
         }
     }));
     let (client, mut events) = Client::connect(options);

@@ -10,7 +10,7 @@ pub mod faulty_cluster;
 pub mod faulty_disk;
 pub mod offline_fixture;
 pub mod probe;
-mod process;
+pub mod process;
 mod program;
 pub mod proxy;
 pub mod resource_limits;

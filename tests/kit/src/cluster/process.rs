@@ -53,11 +53,10 @@ impl NodeProcess {
         self.status().is_none() && kill_process(self.pid(), signal).is_ok()
     }
 
-    /// Suspends the process (SIGSTOP), and waits until all its threads stand still.
+    /// Suspends the process, unless it has ended.
     pub fn suspend(&mut self) {
-        if self.signal(Signal::STOP) {
-            let states = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
-            retry_on_intr(|| waitid(WaitId::Pid(self.pid()), states)).expect("a child process");
+        if self.status().is_none() {
+            suspend(self.pid());
         }
     }
 
@@ -90,4 +89,12 @@ impl Drop for NodeProcess {
         self.signal(Signal::KILL);
         let _already_ended = self.child.wait();
     }
+}
+
+/// Suspends a child process (SIGSTOP), and waits until all its threads stand still. On a busy machine,
+/// they can work on for a while after the signal.
+pub fn suspend(process: Pid) {
+    kill_process(process, Signal::STOP).expect("a child process");
+    let states = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+    retry_on_intr(|| waitid(WaitId::Pid(process), states)).expect("a child process");
 }
