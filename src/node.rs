@@ -2,6 +2,7 @@
 
 pub(crate) mod admin_api;
 mod certificates;
+mod closed_accounts;
 mod decommission;
 mod disk_watch;
 pub(crate) mod documents;

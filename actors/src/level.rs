@@ -83,6 +83,8 @@
 //! **Level 4** lets groups record their first encrypted message (`features/groups/encryption.rs`).
 //! Key directories keep each head of a backup that a spare key loses
 //! (`features/keys/recovery.rs`).
+//! The owner can undo the steps of older tokens (`features/standing/mod.rs`,
+//! `features/keys/provisional.rs`). Operators revoke the invitations of locked accounts.
 //!
 //! # Adding a level
 //!

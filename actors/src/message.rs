@@ -19,11 +19,12 @@ pub use erasure::ErasureTarget;
 pub use limit::Limit;
 pub use refusal::Refusal;
 
-pub use crate::features::keys::{model as keys, recovery::model as recovery};
+pub use crate::features::keys::{model as keys, provisional, recovery::model as recovery};
 pub use crate::features::logins::model as access;
 pub use crate::features::reports::model as moderation;
 pub use crate::features::settings::{model as people, privacy};
 pub use crate::features::sign_in::{invitation, model as sign_in};
+pub use crate::features::standing::model as standing;
 pub use crate::features::uploaders::model as uploaders;
 
 use crate::ids::{Cid, Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};

@@ -345,6 +345,8 @@ pub enum ShardEvent {
     },
     /// A user sends a signal. Since level 2.
     Signal(Box<Signal>),
+    /// The device must erase its data. Since level 4.
+    Erase,
 }
 
 /// Reason for which an attachment ended.
@@ -358,4 +360,6 @@ pub enum DetachReason {
     Revoked,
     /// The shard leader lost its state of the session, because an actor crashed. Attach again.
     Lost,
+    /// The device must erase its data. Since level 4.
+    Erased,
 }

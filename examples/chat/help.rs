@@ -16,7 +16,7 @@ pub(super) const HELP: &[&str] = &[
     "/block NAME · /unblock NAME        block a user, or remove the block",
     "/blocked                           list blocked users",
     "/devices                           list your devices",
-    "/logout DEVICE                     remove a device; a browser then deletes its messages",
+    "/logout DEVICE                     remove a device; it keeps its messages",
     "/logout-others                     log out all other devices; they keep their messages",
     "/trust DEVICE DIGITS               let another device of yours read new messages",
     "/verify NAME · /verify NAME same   show your safety number with a user, or confirm it",

@@ -1,6 +1,6 @@
 //! Departure: offboards a user, or erases an account. The steps reach the shards of all their groups.
 
-use actors::ids::{GroupId, UserId};
+use actors::ids::{DeviceId, GroupId, UserId};
 use actors::message::Refusal;
 use actors::message::access::Revocation;
 use actors::message::group::Call;
@@ -63,26 +63,37 @@ impl Accounts {
         successor: Option<&UserId>,
     ) -> Result<Offboarded, Refusal> {
         self.revoke(user, Revoke { revocation: Revocation::Lock }).await?;
-        let devices = self.ask(user, ListDevices).await?;
+        let devices = self.remove_devices(user, None).await?;
+        let mut groups = Vec::new();
+        for some in self.ask(user, ListGroups).await?.chunks(AT_ONCE.into()) {
+            let left = some.iter().map(|(group, ..)| self.leave(group, user, successor));
+            groups.extend(try_join_all(left).await?.into_iter().flatten());
+        }
+        Ok(Offboarded { devices, groups })
+    }
+
+    /// Removes all devices of a user, except `kept`. Returns their number.
+    pub(super) async fn remove_devices(
+        &self,
+        user: &UserId,
+        kept: Option<&DeviceId>,
+    ) -> Result<usize, Refusal> {
+        let mut devices = self.ask(user, ListDevices).await?;
+        devices.retain(|info| Some(&info.device) != kept);
         for device in &devices {
             match self.ask(user, RemoveDevice { device: device.device.clone(), by: None }).await {
                 Err(Refusal::NotFound | Refusal::AlreadyRemoved) => {}
                 removed => removed?,
             }
         }
-        let mut groups = Vec::new();
-        for some in self.ask(user, ListGroups).await?.chunks(AT_ONCE.into()) {
-            let left = some.iter().map(|(group, ..)| self.leave(group, user, successor));
-            groups.extend(try_join_all(left).await?.into_iter().flatten());
-        }
-        Ok(Offboarded { devices: devices.len(), groups })
+        Ok(devices.len())
     }
 
-    /// Returns whether an account exists and is not locked.
+    /// Returns whether an account exists, and is neither locked nor closed.
     pub(crate) async fn is_active(&self, user: &UserId) -> Result<bool, Refusal> {
         match self.ask(user, GetAccess).await {
             Err(Refusal::NotFound | Refusal::Gone) => Ok(false),
-            access => Ok(!access?.is_locked()),
+            access => Ok(!access?.is_locked() && self.standing(user).await?.closure.is_none()),
         }
     }
 

@@ -15,7 +15,7 @@ use actors::ids::{GroupId, Timestamp, UserId};
 use actors::message::group::LinkHash;
 use actors::message::invitation::{Call, Invitation, Stage, Use};
 use actors::message::sign_in::{Account, Refused};
-use actors::message::{Refusal, group, sign_in};
+use actors::message::{Refusal, group, sign_in, standing};
 use actors::packet::{
     AcceptContact, ChangeGroup, ChangeSignIn, FindInvitation, GetCredentials, GetGroup,
 };
@@ -66,6 +66,15 @@ impl<'a> FoundInvitation<'a> {
         self.take(user, Stage::Accepted).await?;
         self.complete(user).await?;
         self.groups_with(user).await
+    }
+
+    /// Records the inviter in an account that this invitation has created.
+    pub(crate) async fn record_inviter(&self, user: &UserId) -> Result<(), Refusal> {
+        let call = standing::Call::Inviter(self.owner.clone());
+        match self.accounts.change_standing(user, call).await {
+            Err(Refusal::Upgrading) => Ok(()),
+            recorded => recorded,
+        }
     }
 
     /// Returns whether this invitation has created an account.

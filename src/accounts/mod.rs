@@ -9,6 +9,7 @@
 //! | create an account, with or without an invitation | `registration` |
 //! | count the uses of an invitation, and join its groups | `invitation_use` |
 //! | offboard a user, or erase an account | `departure` |
+//! | close an account, or end a theft | `standing` |
 //! | delete the files of an account | `files` |
 
 mod backend;
@@ -16,6 +17,7 @@ mod departure;
 pub(crate) mod files;
 mod invitation_use;
 mod registration;
+mod standing;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -33,6 +35,7 @@ pub use backend::{Backend, Pending};
 pub use departure::{LeftGroup, Offboarded};
 pub(crate) use invitation_use::FoundInvitation;
 pub(crate) use registration::NotRegistered;
+pub(crate) use standing::device_of;
 
 /// Maximum number of searches for one message. Each search reads some thousand entries of the log.
 const SEARCHES_MAX: usize = 16;

@@ -95,9 +95,8 @@ impl Accounts {
         if !profile.is_empty() {
             self.ask(user, SetProfile { profile }).await?;
         }
-        match found {
-            Some(found) => found.complete(user).await,
-            None => Ok(()),
-        }
+        let Some(found) = found else { return Ok(()) };
+        found.record_inviter(user).await?;
+        found.complete(user).await
     }
 }

@@ -5,6 +5,7 @@ use actors::ids::{DeviceId, UserId};
 use actors::message::Refusal;
 use actors::message::access::Revocation;
 use actors::message::sign_in::{Call, PASSKEY_MARK};
+use actors::message::standing::undo_ends;
 use actors::packet::{
     ChangeEntry, ChangePassword, ChangeSignIn, GetAccess, GetPassword, ListDevices, RemoveDevice,
     Revoke,
@@ -60,6 +61,16 @@ pub struct Account {
     /// Total size of the user's files, in bytes. Omitted below level 4.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file_bytes: Option<u64>,
+    /// User whose invitation has created the account. Empty for an operator, omitted if unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub invited_by: Option<String>,
+    /// Whether an operator has taken the right to invite. Omitted for `false`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_not_invite: bool,
+    /// Time at which a closed account is erased, unless its user logs in before. In milliseconds
+    /// since the Unix epoch. Omitted for other accounts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub erased_at: Option<u64>,
 }
 
 /// Device of an account.
@@ -82,7 +93,7 @@ pub struct AccountDevice {
 pub enum AccountState {
     /// The user can log in.
     Active,
-    /// An operator has locked the account.
+    /// An operator has locked the account, or it is closed until `erased_at`.
     Locked,
     /// The account is deleted. Its name stays reserved.
     Deleted,
@@ -246,8 +257,9 @@ async fn account(api: &Api, user: UserId) -> Result<Account, Problem> {
         Some(_) => LoginBy::Password,
         None => LoginBy::Token,
     };
+    let standing = api.accounts.standing(&user).await?;
     let state = match api.accounts.ask(&user, GetAccess).await {
-        Ok(access) if access.is_locked() => AccountState::Locked,
+        Ok(access) if access.is_locked() || standing.closure.is_some() => AccountState::Locked,
         Ok(_) => AccountState::Active,
         Err(Refusal::Gone) => AccountState::Deleted,
         Err(refusal) => return Err(not_found(refusal)),
@@ -266,7 +278,19 @@ async fn account(api: &Api, user: UserId) -> Result<Account, Problem> {
     let (name, mail) = entry.map(|entry| (entry.summary.name, entry.mail)).unwrap_or_default();
     let (name, mail) = (name.map(String::from), mail.map(|mail| mail.as_str().to_owned()));
     let (devices, file_bytes) = (devices.collect(), usage::file_bytes(&api.accounts, &user).await?);
-    Ok(Account { user: user.to_string(), name, mail, state, login, devices, file_bytes })
+    let name_of = |by: UserId| if by.is_user() { by.to_string() } else { String::new() };
+    Ok(Account {
+        user: user.to_string(),
+        name,
+        mail,
+        state,
+        login,
+        devices,
+        file_bytes,
+        invited_by: standing.inviter.map(name_of),
+        may_not_invite: standing.may_not_invite,
+        erased_at: standing.closure.map(|closure| undo_ends(closure.at).0),
+    })
 }
 
 /// Sets the password, and revokes all tokens.
@@ -426,7 +450,7 @@ pub(super) async fn erase(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Removes a device, and revokes its tokens.
+/// Removes a device, and revokes its tokens. The device keeps its data.
 #[utoipa::path(
     delete,
     path = "/admin/users/{user}/devices/{device}",

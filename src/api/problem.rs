@@ -256,6 +256,7 @@ impl From<Refused> for Problem {
             Refused::TooManyInvitations
             | Refused::TooManyPasskeys
             | Refused::LastCredential
+            | Refused::MayNotInvite
             | Refused::UserOfIssuer => problem,
         }
     }

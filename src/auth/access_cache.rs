@@ -12,9 +12,9 @@ use std::time::{Duration, Instant};
 
 use actors::clock;
 use actors::ids::UserId;
-use actors::message::Refusal;
-use actors::message::access::Access;
-use actors::packet::GetAccess;
+use actors::message::access::{Access, Grant};
+use actors::message::{Refusal, standing};
+use actors::packet::{ChangeStanding, GetAccess};
 use tokio::sync::OnceCell;
 
 use super::{Mailboxes, VerifiedToken};
@@ -24,8 +24,14 @@ const FRESH: Duration = Duration::from_millis(700);
 /// Maximum number of users in the cache. Access data with many revocations takes about 10 KB.
 const KNOWN_MAX: usize = 5_000;
 
-/// Answer to one question. Requests that arrive while it is missing wait for it.
-type AnswerCell = Arc<OnceCell<Result<Arc<Access>, Refusal>>>;
+/// Answers about one user. Requests that arrive while one is missing wait for it.
+#[derive(Debug, Default)]
+struct Answers {
+    access: OnceCell<Result<Arc<Access>, Refusal>>,
+    reopened: OnceCell<()>,
+}
+
+type AnswerCell = Arc<Answers>;
 
 /// Logins and revoked tokens of the users who have just sent requests.
 #[derive(Debug, Default)]
@@ -39,8 +45,14 @@ impl AccessCache {
         mailboxes: &dyn Mailboxes,
     ) -> Result<(), Refusal> {
         let pending = self.pending(&verified.user, clock::monotonic());
-        let access = pending.get_or_init(|| access_of(&verified.user, mailboxes)).await;
-        access.as_ref().map_err(|refusal| *refusal)?.check(&verified.grant, None)
+        let access = pending.access.get_or_init(|| access_of(&verified.user, mailboxes)).await;
+        let (access, grant) = (access.as_ref().map_err(|refusal| *refusal)?, &verified.grant);
+        access.check(grant, None)?;
+        // The tokens of an issuer or an operator come from no login that could have done this.
+        if grant.revocations.is_none() && access.ended_before() > 0 {
+            pending.reopened.get_or_try_init(|| reopen(&verified.user, grant, mailboxes)).await?;
+        }
+        Ok(())
     }
 
     /// Forgets a user whose tokens were revoked by a request to this node. The next request is then
@@ -71,6 +83,19 @@ impl AccessCache {
         let pending = AnswerCell::default();
         known.insert(user.clone(), (now, Arc::clone(&pending)));
         pending
+    }
+}
+
+/// Undoes the closure of an account, because its owner has logged in.
+pub async fn reopen(
+    user: &UserId,
+    grant: &Grant,
+    mailboxes: &dyn Mailboxes,
+) -> Result<(), Refusal> {
+    let call = Box::new(standing::Call::Reopen(grant.clone()));
+    match mailboxes.request(user, ChangeStanding { call }).await {
+        Err(Refusal::NotFound | Refusal::Upgrading) => Ok(()),
+        reopened => reopened,
     }
 }
 
@@ -125,7 +150,13 @@ mod tests {
     fn token_of(user: &str) -> VerifiedToken {
         let grant = Grant { login: LoginId(1), revocations: Some(0), ..Grant::default() };
         let (user, expires_at) = (UserId::parse(user).unwrap(), Timestamp(u64::MAX));
-        VerifiedToken { user, expires_at, by: TokenSource::Ourselves, grant }
+        VerifiedToken {
+            user,
+            expires_at,
+            by: TokenSource::Ourselves,
+            fresh_until: expires_at,
+            grant,
+        }
     }
 
     #[tokio::test]

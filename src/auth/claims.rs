@@ -29,6 +29,9 @@ pub(super) struct Claims {
     /// Whether an operator made the token with `rookery token`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) operator: bool,
+    /// Whether the token counts as no fresh login: it is renewed, or from a provisional spare key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) stale: bool,
     /// Id of the login, as a hexadecimal number (OpenID Connect Front-Channel Logout, section 3).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) sid: Option<String>,
@@ -62,6 +65,7 @@ impl Claims {
             exp: end.0 / 1_000,
             auth_time: Some(since).filter(|since| *since != iat),
             operator: by == TokenSource::Operator,
+            stale: false,
             sid: Some(format!("{:016x}", grant.login.0)),
             revocations: grant.revocations,
             device: grant.device.as_ref().map(ToString::to_string),

@@ -56,6 +56,8 @@ pub(super) struct IssuerClaims {
     pub(super) expires_at: Timestamp,
     /// Time at which the token was issued.
     pub(super) since: Timestamp,
+    /// Time of the login at the issuer. Without the claim `auth_time`, the same as `since`.
+    pub(super) login_at: Timestamp,
 }
 
 /// An external issuer with its current keys.
@@ -234,7 +236,8 @@ impl Issuer {
         }
         // A token without this time is never older than a revocation.
         let since = moment(claims, "iat").unwrap_or(Timestamp(u64::MAX));
-        Ok(IssuerClaims { identity, expires_at, since })
+        let login_at = moment(claims, "auth_time").unwrap_or(since);
+        Ok(IssuerClaims { identity, expires_at, since, login_at })
     }
 
     /// Returns the profile that the claims describe. Texts that no profile may have are left out.

@@ -40,7 +40,7 @@ pub(crate) fn fuzz(bytes: &[u8]) -> bool {
     read(issuer_keys::Form::Jwks) | read(issuer_keys::Form::Pem)
 }
 
-pub use access_cache::{AccessCache, access_of};
+pub use access_cache::{AccessCache, access_of, reopen};
 pub use admission::Invitation;
 pub use identities::{Mailboxes, is_mark};
 pub use issuer_keys::KeysRefused;
@@ -49,5 +49,6 @@ pub use passwords::{PasswordRefused, Passwords, Verdict};
 pub use provider::{Authorization, AuthorizationCode, SignOnRefused};
 pub use rate_limiter::RateLimiter;
 pub use refusals::{NotAdmitted, NotRenewed, TokenRefused};
+pub(crate) use tokens::FRESH;
 pub use tokens::sign_on::{ConfirmedLogin, SignOn};
 pub use tokens::{IssuedToken, NewLogin, SigningFailed, TokenSource, Tokens, VerifiedToken};

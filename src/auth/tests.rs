@@ -82,6 +82,7 @@ fn tokens_of_each_kind_are_taken_from_a_set_and_from_pem() {
             user: UserId::parse("alice").unwrap(),
             expires_at: Timestamp(END * 1_000).after(Duration::from_secs(30)),
             by: TokenSource::Issuer,
+            fresh_until: Timestamp(u64::MAX),
             // Without `iat`, no revocation is newer.
             grant: Grant {
                 since: Timestamp(u64::MAX),

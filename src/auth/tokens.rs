@@ -30,6 +30,8 @@ use crate::config::Config;
 const LEEWAY: Duration = Duration::from_secs(5);
 /// Time for which a token of an operator replaces the current password.
 const RESET: Duration = Duration::from_secs(24 * 60 * 60);
+/// Time after a login in which its first token can destroy data for good.
+pub(crate) const FRESH: Duration = Duration::from_mins(10);
 /// Maximum length of a token, in bytes. Tokens of the cluster are far shorter, but issuers may add
 /// many claims.
 const BYTES_MAX: usize = 8_192;
@@ -46,6 +48,8 @@ pub struct NewLogin {
     pub device: Option<DeviceId>,
     /// Name of the device for people.
     pub label: Option<Box<str>>,
+    /// Whether the holder of an older token could have made this login. It is then never fresh.
+    pub is_provisional: bool,
 }
 
 /// A new token.
@@ -68,6 +72,8 @@ pub struct VerifiedToken {
     pub expires_at: Timestamp,
     /// Issuer of the token.
     pub by: TokenSource,
+    /// End of the time in which the token counts as a fresh login.
+    pub fresh_until: Timestamp,
     /// Facts that decide whether the token was revoked.
     pub grant: Grant,
 }
@@ -208,10 +214,12 @@ impl Tokens {
         login: NewLogin,
         now: Timestamp,
     ) -> Result<IssuedToken, SigningFailed> {
-        let NewLogin { revocations, device, label } = login;
+        let NewLogin { revocations, device, label, is_provisional } = login;
         let (login, revocations) = (LoginId(rand::rng().random()), Some(revocations));
         let grant = Grant { login, revocations, since: now, device, label };
-        self.sign(user, now, now.after(lifetime), TokenSource::Ourselves, grant)
+        let claims =
+            Claims::new(user, &self.name, now, now.after(lifetime), TokenSource::Ourselves, &grant);
+        self.encode(&Claims { stale: is_provisional, ..claims }, grant)
     }
 
     /// Issues a token in the name of an operator. For a short time, its user can set a new password
@@ -223,7 +231,9 @@ impl Tokens {
     ) -> Result<IssuedToken, SigningFailed> {
         let now = (self.clock)();
         let grant = Grant { login: LoginId(rand::rng().random()), since: now, ..Grant::default() };
-        self.sign(user, now, now.after(lifetime), TokenSource::Operator, grant)
+        let claims =
+            Claims::new(user, &self.name, now, now.after(lifetime), TokenSource::Operator, &grant);
+        self.encode(&claims, grant)
     }
 
     /// Issues a new token for the user of a valid one. The new token expires at the latest
@@ -245,6 +255,28 @@ impl Tokens {
         session: Duration,
         now: Timestamp,
     ) -> Result<IssuedToken, NotRenewed> {
+        let claims = self.next_claims(verified, lifetime, session, now)?;
+        Ok(self.encode(&Claims { stale: true, ..claims }, verified.grant.clone())?)
+    }
+
+    /// Issues the first token of a single sign-on, with the limits of a renewal.
+    pub fn first_token(
+        &self,
+        ticket: &VerifiedToken,
+        lifetime: Duration,
+        session: Duration,
+    ) -> Result<IssuedToken, NotRenewed> {
+        let claims = self.next_claims(ticket, lifetime, session, (self.clock)())?;
+        Ok(self.encode(&claims, ticket.grant.clone())?)
+    }
+
+    fn next_claims(
+        &self,
+        verified: &VerifiedToken,
+        lifetime: Duration,
+        session: Duration,
+        now: Timestamp,
+    ) -> Result<Claims, NotRenewed> {
         if verified.by == TokenSource::Issuer {
             return Err(NotRenewed::Foreign);
         }
@@ -261,18 +293,7 @@ impl Tokens {
         if end <= now {
             return Err(NotRenewed::TooOld);
         }
-        Ok(self.sign(&verified.user, now, end, by, verified.grant.clone())?)
-    }
-
-    fn sign(
-        &self,
-        user: &UserId,
-        now: Timestamp,
-        end: Timestamp,
-        by: TokenSource,
-        grant: Grant,
-    ) -> Result<IssuedToken, SigningFailed> {
-        self.encode(&Claims::new(user, &self.name, now, end, by, &grant), grant)
+        Ok(Claims::new(&verified.user, &self.name, now, end, by, &verified.grant))
     }
 
     fn encode(&self, claims: &Claims, grant: Grant) -> Result<IssuedToken, SigningFailed> {
@@ -287,6 +308,12 @@ impl Tokens {
     #[must_use]
     pub fn may_reset(&self, verified: &VerifiedToken) -> bool {
         verified.by == TokenSource::Operator && (self.clock)() < verified.grant.since.after(RESET)
+    }
+
+    /// Returns whether a token comes from a login of the last ten minutes, without a renewal.
+    #[must_use]
+    pub fn is_fresh(&self, verified: &VerifiedToken) -> bool {
+        (self.clock)() < verified.fresh_until
     }
 
     /// Verifies a token, and returns its user and expiry time. Logs why a token is refused.
@@ -392,11 +419,13 @@ impl Tokens {
             return Ok((self.verify_own(token, header.kid.as_deref(), &self.name, now)?, None));
         }
         let issuer = self.issuer.as_ref().ok_or(Cause::NoIssuer(header.alg))?;
-        let IssuerClaims { identity, expires_at, since } = issuer.verify_at(token, &header, now)?;
+        let IssuerClaims { identity, expires_at, since, login_at } =
+            issuer.verify_at(token, &header, now)?;
         // The mailbox may belong to somebody else. The callers replace this name.
         let user = identity.names.first().cloned().ok_or(Cause::Malformed)?;
         let grant = Grant { login: login_of(token), since, ..Grant::default() };
-        Ok((VerifiedToken { user, expires_at, by: TokenSource::Issuer, grant }, Some(identity)))
+        let (by, fresh_until) = (TokenSource::Issuer, login_at.after(FRESH));
+        Ok((VerifiedToken { user, expires_at, by, fresh_until, grant }, Some(identity)))
     }
 
     /// Verifies a token that was signed with a secret of the cluster, in the name of `signer`.
@@ -432,12 +461,13 @@ impl Tokens {
         if expires_at.after(LEEWAY) <= now {
             return Err(Cause::Expired { ago: now.since(expires_at) });
         }
-        let by = claims.by();
+        let (by, is_stale) = (claims.by(), claims.stale);
         if !self.own_tokens && by != TokenSource::SignOn {
             return Err(Cause::OwnDisabled);
         }
         let grant = claims.grant(token).ok_or(Cause::Claims)?;
-        Ok(VerifiedToken { user, expires_at, by, grant })
+        let fresh_until = if is_stale { Timestamp(0) } else { grant.since.after(FRESH) };
+        Ok(VerifiedToken { user, expires_at, by, fresh_until, grant })
     }
 }
 
@@ -599,10 +629,15 @@ mod tests {
     fn a_token_names_its_login_and_device() {
         let tokens = Tokens::new(SECRET, "dev").with_clock(|| NOW);
         let device = Some(DeviceId::parse("phone").unwrap());
-        let login = NewLogin { revocations: 7, device, label: Some("Anns Handy".into()) };
+        let login = NewLogin {
+            revocations: 7,
+            device,
+            label: Some("Anns Handy".into()),
+            is_provisional: false,
+        };
         let issued = tokens.log_in(&alice(), DAY, login.clone()).unwrap();
         let grant = tokens.verify(&issued.token).unwrap().grant;
-        let NewLogin { revocations, device, label } = login.clone();
+        let NewLogin { revocations, device, label, .. } = login.clone();
         let since = Timestamp(NOW.0 / 1_000 * 1_000);
         let revocations = Some(revocations);
         assert_eq!(grant, Grant { login: grant.login, revocations, since, device, label });

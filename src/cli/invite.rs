@@ -14,10 +14,11 @@ use serde_json::{Value, json};
 
 use super::admin::{AdminClient, AdminOptions, parse};
 use super::check::{self, plural};
+use super::moderation::escaped;
 use super::status::align;
 use super::{Failure, Outcome, say, user};
 
-/// Path of the operators' invitations in the admin API.
+/// Path of the invitations in the admin API.
 const INVITATIONS: &str = "/admin/invitations";
 
 /// Arguments of `rookery invite`.
@@ -41,7 +42,7 @@ pub(crate) struct Invite {
     /// Reminder that --list shows.
     #[arg(long)]
     note: Option<String>,
-    /// List the invitations of operators.
+    /// List the invitations of operators and users, and who has used them.
     #[arg(long)]
     list: bool,
     /// Revoke the invitation with this id.
@@ -121,12 +122,25 @@ fn show(invite: &Invite, created: Value) -> Outcome {
     Ok(())
 }
 
+/// Returns the invitations of all pages.
+async fn all(client: &AdminClient) -> Result<Vec<InvitationSummary>, Failure> {
+    let (mut all, mut path) = (Vec::new(), format!("{INVITATIONS}?all=true"));
+    loop {
+        let InvitationList { invitations, next } =
+            parse(client.call(Method::GET, &path, None).await?)?;
+        all.extend(invitations);
+        let Some(next) = next else { return Ok(all) };
+        path = format!("{INVITATIONS}?all=true&after={next}");
+    }
+}
+
 async fn list(client: &AdminClient, json: bool) -> Outcome {
-    let InvitationList { invitations } = parse(client.call(Method::GET, INVITATIONS, None).await?)?;
+    let invitations = all(client).await?;
     if json {
         invitations.iter().for_each(|invitation| say(json!(invitation)));
     } else {
-        let mut rows = vec![["id", "state", "used", "groups", "note"].map(str::to_owned)];
+        let mut rows =
+            vec![["id", "state", "used", "groups", "note", "by", "used by"].map(str::to_owned)];
         rows.extend(invitations.into_iter().map(row));
         align(&rows).into_iter().for_each(say);
     }
@@ -136,7 +150,10 @@ async fn list(client: &AdminClient, json: bool) -> Outcome {
 async fn revoke(client: &AdminClient, id: &str, json: bool) -> Outcome {
     let wrong = || Failure::configuration("--revoke needs an id from `rookery invite --list`");
     let id = InvitationId::parse(id).ok_or_else(wrong)?.to_string();
-    client.call(Method::DELETE, &format!("{INVITATIONS}/{id}"), None).await?;
+    // One request cannot search a large cluster in time.
+    let by = all(client).await?.into_iter().find(|one| one.id == id).and_then(|one| one.by);
+    let query = by.map(|by| format!("?by={by}")).unwrap_or_default();
+    client.call(Method::DELETE, &format!("{INVITATIONS}/{id}{query}"), None).await?;
     match json {
         true => say(json!({"id": id, "done": "revoked"})),
         false => eprintln!("invitation {id} revoked"),
@@ -144,19 +161,22 @@ async fn revoke(client: &AdminClient, id: &str, json: bool) -> Outcome {
     Ok(())
 }
 
-fn row(invitation: InvitationSummary) -> [String; 5] {
+fn row(invitation: InvitationSummary) -> [String; 7] {
     let state = match invitation.state {
         InvitationState::Open => format!("open for {}", time_left(invitation.expires_at)),
         InvitationState::Used => "used".to_owned(),
         InvitationState::Expired => "expired".to_owned(),
     };
     let used = format!("{} of {}", invitation.used_by.len(), invitation.uses);
-    let titles: Vec<String> = invitation.groups.into_iter().map(|group| group.title).collect();
-    [invitation.id, state, used, titles.join(", "), invitation.note.unwrap_or_default()]
+    // Users choose these texts, so they must not control the terminal.
+    let titles: Vec<String> = invitation.groups.iter().map(|group| escaped(&group.title)).collect();
+    let note = escaped(&invitation.note.unwrap_or_default());
+    let by = invitation.by.unwrap_or_else(|| "(operator)".to_owned());
+    [invitation.id, state, used, titles.join(", "), note, by, invitation.used_by.join(", ")]
 }
 
 /// Returns the rounded time until a moment, such as `7 days`.
-fn time_left(until_ms: u64) -> String {
+pub(super) fn time_left(until_ms: u64) -> String {
     match Timestamp(until_ms).since(clock::wall()).as_secs() / 60 {
         minutes @ 0..120 => format!("{minutes} min"),
         minutes @ 120..2_160 => format!("{} hours", (minutes + 30) / 60),

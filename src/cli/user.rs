@@ -3,6 +3,7 @@
 mod departure;
 mod export;
 mod password;
+mod theft;
 
 use std::io::{BufRead, IsTerminal, Write};
 use std::time::Duration;
@@ -62,16 +63,37 @@ enum UserCommand {
     },
     /// Set a new password, remove the passkeys, and log the user out on all devices.
     ///
-    /// The user's invitations stay valid. A link of `rookery invite --reset` ends them, too.
+    /// For a stolen account, use `rookery user stolen`.
     #[command(after_help = "Example: rookery user password alice --generate")]
     Password {
         /// Name of the user.
         user: String,
         #[command(flatten)]
         password: PasswordOptions,
-        /// Leave the passkeys valid. Not for a stolen account.
+        /// Leave the passkeys valid.
         #[arg(long)]
         keep_passkeys: bool,
+    },
+    /// Lock a thief out of an account, and print a link with which its owner gets back in.
+    ///
+    /// Ends all logins, devices, passkeys and invitations of the user, the password, and the links of
+    /// the groups with this admin. Recovery codes stop signing in, and still open the backup. After an
+    /// interruption, repeat the command.
+    #[command(after_help = "Example: rookery user stolen alice")]
+    Stolen {
+        /// Name of the user.
+        #[arg(value_parser = super::invite::typed_user)]
+        user: String,
+    },
+    /// Take the right to invite from a user, or give it back.
+    #[command(after_help = "Example: rookery user invitations alice off")]
+    Invitations {
+        /// Name of the user.
+        #[arg(value_parser = super::invite::typed_user)]
+        user: String,
+        /// `off` also revokes all invitations of the user.
+        #[arg(value_parser = ["on", "off"])]
+        right: String,
     },
     /// Lock an account: log the user out everywhere and refuse new logins.
     ///
@@ -125,7 +147,7 @@ enum UserCommand {
     Devices {
         /// Name of the user.
         user: String,
-        /// Remove this device and log it out.
+        /// Remove this device and log it out. It keeps its messages.
         #[arg(long, value_name = "DEVICE")]
         remove: Option<String>,
     },
@@ -165,6 +187,15 @@ async fn execute(client: &AdminClient, command: UserCommand, json: bool) -> Outc
         UserCommand::Unlock { user } => change(client, &user, "unlock", "unlocked", json).await?,
         UserCommand::Logout { user } => {
             change(client, &user, "logout", "logged out on all devices", json).await?;
+        }
+        UserCommand::Stolen { user } => theft::end(client, &user, json).await?,
+        UserCommand::Invitations { user, right } => {
+            let (method, what) = match right.as_str() {
+                "on" => (Method::PUT, "may invite"),
+                _ => (Method::DELETE, "may not invite, and has no invitations"),
+            };
+            client.call(method, &format!("{}/invitations", path_of(&user)?), None).await?;
+            done(&user, what);
         }
         UserCommand::Alerts { user, off } => alerts(client, user, off, json).await?,
         UserCommand::Export(export) => export.run(client, json).await?,
@@ -258,7 +289,7 @@ fn row(account: &Account) -> [String; 8] {
     let is_connected = account.devices.iter().any(|device| device.connected);
     [
         account.user.clone(),
-        state(account.state).to_owned(),
+        state(account).to_owned(),
         login(account.login).to_owned(),
         account.devices.len().to_string(),
         if is_connected { "connected".to_owned() } else { last.map_or("-".to_owned(), ago) },
@@ -268,8 +299,9 @@ fn row(account: &Account) -> [String; 8] {
     ]
 }
 
-const fn state(state: AccountState) -> &'static str {
-    match state {
+const fn state(account: &Account) -> &'static str {
+    match account.state {
+        _ if account.erased_at.is_some() => "closed",
         AccountState::Active => "active",
         AccountState::Locked => "locked",
         AccountState::Deleted => "deleted",
@@ -293,8 +325,16 @@ fn describe(account: &Account) {
     if let Some(mail) = &account.mail {
         say(format_args!("mail     {mail}"));
     }
-    say(format_args!("state    {}", state(account.state)));
+    let left = account.erased_at.map(super::invite::time_left);
+    let end = left.map(|left| format!("; deleted in {left}, unless the user signs in"));
+    say(format_args!("state    {}{}", state(account), end.unwrap_or_default()));
     say(format_args!("login    {}", login(account.login)));
+    if let Some(by) = &account.invited_by {
+        say(format_args!("invited  by {}", if by.is_empty() { "an operator" } else { by }));
+    }
+    if account.may_not_invite {
+        say("invites  off");
+    }
     if let Some(bytes) = account.file_bytes {
         say(format_args!("files    {}", size(bytes)));
     }

@@ -23,6 +23,7 @@ pub(super) fn record(action: &Action) {
             why @ (CloseReason::AuthenticationFailed
             | CloseReason::TooManyDevices
             | CloseReason::DeviceRemoved
+            | CloseReason::Erased
             | CloseReason::Revoked),
         ) if audit::knows_user() => {
             let (result, reason) = (Code::Unauthenticated.as_str(), Some(why.reason()));

@@ -31,6 +31,8 @@ pub(super) enum CloseReason {
     /// No `auth` before the deadline.
     NoAuth,
     DeviceRemoved,
+    /// The device is removed, and must erase its data.
+    Erased,
     Revoked,
     Replaced,
     TooManyDevices,
@@ -41,6 +43,7 @@ impl From<DetachReason> for CloseReason {
     fn from(closed: DetachReason) -> Self {
         match closed {
             DetachReason::DeviceRemoved => Self::DeviceRemoved,
+            DetachReason::Erased => Self::Erased,
             DetachReason::Revoked => Self::Revoked,
             DetachReason::Replaced => Self::Replaced,
             DetachReason::Lost => Self::Unavailable,
@@ -92,8 +95,7 @@ impl CloseReason {
             Self::BadFrame(_) => 4300,
             Self::TooBig => 4302,
             Self::AuthenticationFailed | Self::Revoked => 4303,
-            // Clients delete their messages and keys after this code.
-            Self::DeviceRemoved => 4304,
+            Self::DeviceRemoved | Self::Erased => 4304,
             Self::Replaced => 4305,
             Self::TooManyDevices => 4306,
             Self::TooManyConnections => 4307,
@@ -112,8 +114,9 @@ impl CloseReason {
             Self::TooBig => "frame larger than frame_bytes_max",
             Self::AuthenticationFailed => "authentication failed",
             Self::NoAuth => "no auth within auth_deadline_ms",
-            // Clients compare this text, because older nodes also send 4304 for revoked tokens.
-            Self::DeviceRemoved => "device removed",
+            Self::DeviceRemoved => "device signed out",
+            // Clients compare this text. Released ones erase their data after it.
+            Self::Erased => "device removed",
             Self::Revoked => "access token revoked",
             Self::Replaced => "replaced by a newer connection of this device",
             Self::TooManyDevices => "too many devices",

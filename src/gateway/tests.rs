@@ -672,7 +672,13 @@ fn a_busy_session_still_checks_its_timeouts() {
     let admit = |_: &str| {
         let user = UserId::parse("ann").unwrap();
         let grant = Grant::default();
-        Ok(VerifiedToken { user, expires_at: Timestamp(1 << 40), by: TokenSource::Issuer, grant })
+        Ok(VerifiedToken {
+            user,
+            expires_at: Timestamp(1 << 40),
+            by: TokenSource::Issuer,
+            fresh_until: Timestamp(0),
+            grant,
+        })
     };
     let mut actions = Vec::new();
     let frame = Frame { id: None, auth: true, request: Ok(request) };

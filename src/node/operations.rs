@@ -1,4 +1,4 @@
-//! Operations: the services of a node for its operator: nodes, joins, backups and alerts.
+//! Operations: services of a node for its operator: nodes, joins, backups, alerts, closures.
 
 use std::sync::Arc;
 
@@ -6,6 +6,7 @@ use actors::router::Router;
 use axum::Router as Routes;
 use tokio::task::JoinHandle;
 
+use super::closed_accounts;
 use super::status::View;
 use crate::admin::join::Joins;
 use crate::admin::{Alerts, Nodes};
@@ -37,6 +38,7 @@ impl Operations {
             tokio::spawn(Arc::clone(backups).keep()),
             tokio::spawn(Arc::clone(backups).follow_schedule()),
             tokio::spawn(alerts.keep()),
+            tokio::spawn(closed_accounts::erase_in_time(router.clone(), rest.clone())),
             tokio::spawn(Arc::clone(&nodes).adopt_first_zones()),
             tokio::spawn(Arc::clone(view).watch_domain()),
         ];

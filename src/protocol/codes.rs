@@ -161,6 +161,7 @@ impl From<Refused> for Code {
             Refused::UnknownPasskey
             | Refused::UsedChallenge
             | Refused::ExpiredChallenge
+            | Refused::MayNotInvite
             | Refused::UserOfIssuer => Self::Forbidden,
         }
     }

@@ -9,6 +9,7 @@ use actors::ids::{Number, UserId};
 use actors::message::Refusal;
 use actors::message::history::{HistoryFilter, LIMIT_MAX};
 use actors::message::people::Profile;
+use actors::message::standing::undo_ends;
 use actors::packet::{
     Address, GetAccess, GetCredentials, GetProfile, GetSettings, ListBlocked, ListDevices,
     ListGroups, ReadHistory, Wire,
@@ -23,7 +24,6 @@ use futures_util::stream::{self, Stream};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::authentication::Caller;
 use super::keys::recovery::{self, BackupSummary, SpareKey};
 use super::passkeys::PasskeySummary;
 use super::reports::forms::ReportDetails;
@@ -49,6 +49,11 @@ struct DeleteAccountResponse {
     erased: bool,
     /// Number of groups that the user was removed from.
     groups_left: usize,
+    /// Time until which a login undoes the deletion, in milliseconds since the Unix epoch. Missing
+    /// if it is final.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    erased_at: Option<u64>,
     /// Data that is not deleted, and where the data remains: English sentences for the user.
     #[schema(value_type = Vec<String>)]
     remains: [&'static str; 6],
@@ -155,17 +160,20 @@ pub(super) enum Line<'a> {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct Confirmation {
-    /// Name of the caller, as a confirmation. The deletion cannot be undone.
+    /// Name of the caller, as a confirmation.
     #[param(value_type = User, required = true, example = "alice")]
     confirm: Option<String>,
 }
 
-/// Deletes the caller's account. This cannot be undone.
+/// Deletes the caller's account. After a fresh login, this cannot be undone.
 ///
 /// Removes the caller from all groups, deletes the caller's stored messages on all nodes, and
 /// closes the caller's WebSockets with code 4304. Later messages to the user and later requests of
 /// the user fail with 410 `gone`; a repeated deletion gets this answer, too. The user name stays
 /// reserved. Messages that the user has sent stay with their recipients.
+///
+/// With a token that is renewed or older than ten minutes, all this happens at `erased_at`, after
+/// 14 days. All tokens are revoked at once, and a login before that time brings the account back.
 #[utoipa::path(
     delete,
     path = "/v1/account",
@@ -182,17 +190,25 @@ pub(super) struct Confirmation {
 pub(super) async fn erase(
     State(rest): State<Arc<Rest>>,
     Query(Confirmation { confirm }): Query<Confirmation>,
-    Caller(user, _slot): Caller,
+    headers: HeaderMap,
 ) -> Result<Response, Problem> {
+    let _permit = rest.take_permit()?;
+    let caller = rest.caller(&headers).await?;
+    let (accounts, user) = (&rest.accounts, &caller.user);
     if confirm.as_deref() != Some(user.as_str()) {
         let must = "must be your own user name; the deletion cannot be undone";
         return Err(Problem::field("confirm", must));
     }
-    let groups_left = rest.accounts.erase(&user).await?;
-    tracing::info!("account deleted");
+    let closed = rest.if_older(&caller, accounts.close(user, &caller.grant)).await?;
+    let (groups_left, erased_at) = match closed {
+        Some(groups) => (groups, Some(undo_ends(accounts.backend.now()).0)),
+        None => (accounts.erase(user).await?, None),
+    };
+    tracing::info!(erased_at, "account deleted");
     let deleted = DeleteAccountResponse {
         erased: true,
         groups_left,
+        erased_at,
         remains: [
             "messages you sent stay with their recipients and in your former groups, as long as their history is kept",
             "your user name stays reserved, so that no other user can take it",

@@ -5,6 +5,7 @@ mod forms;
 pub(super) mod registration;
 pub(super) mod reset;
 pub(super) mod sign_on;
+pub(super) mod theft;
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -28,7 +29,7 @@ use super::{Rest, passkeys};
 use crate::api::password_field::current_password;
 use crate::api::{Code, Problem, input, peer_of};
 use crate::audit;
-use crate::auth::{IssuedToken, NewLogin, Verdict, VerifiedToken, access_of, is_mark};
+use crate::auth::{IssuedToken, NewLogin, Verdict, VerifiedToken, access_of, is_mark, reopen};
 use crate::http::limited_address;
 use crate::protocol::schemas::User;
 use forms::{Change, ChangePasswordRequest, Login, LoginRequest};
@@ -170,7 +171,7 @@ pub(super) async fn password(
     changed.map(|()| StatusCode::NO_CONTENT.into_response())
 }
 
-/// Answers with the first token of a login.
+/// Answers with the first token of a login. The login undoes a closure of the account.
 pub(super) async fn log_in(
     rest: &Rest,
     user: &UserId,
@@ -178,6 +179,7 @@ pub(super) async fn log_in(
     status: StatusCode,
 ) -> Result<Response, Problem> {
     let issued = rest.tokens.log_in(user, rest.token_life, new)?;
+    reopen(user, &issued.grant, &rest.accounts).await?;
     record_device(rest, user, &issued.grant).await;
     Ok(admit(user, issued, status))
 }

@@ -8,14 +8,15 @@ use actors::message::{DeviceInfo, Refusal};
 use actors::packet::{ListDevices, OpenMailbox, RemoveDevice, Revoke};
 use axum::Json;
 use axum::body::Body;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use axum::http::{Request, StatusCode};
 use axum::response::{IntoResponse, Response};
-use serde::Serialize;
-use utoipa::ToSchema;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
 
 use super::Rest;
 use super::accounts::LogoutRequest;
+use super::keys::erasure;
 use crate::api::{Code, Problem, input};
 use crate::auth::access_of;
 use crate::protocol::schemas::{Device, DeviceLabel};
@@ -82,28 +83,43 @@ pub(super) async fn list(
     Ok(Json(DevicesResponse { devices }).into_response())
 }
 
+/// Query parameter of a removal.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct Erasure {
+    /// Text by which another approved device orders the device to erase its data. The page about
+    /// encryption describes the form.
+    #[param(value_type = Option<String>, max_length = 1024)]
+    order: Option<String>,
+}
+
 /// Removes a device of the caller.
 ///
 /// Revokes the access tokens that only this device uses, and closes its WebSocket with code 4304.
-/// A connected device then deletes its messages and keys. The device can connect again after a new
-/// login. Fails with 404 `not_found` for an unknown device; a repeated request gets this answer, too.
+/// The device can connect again after a new login. Fails with 404 `not_found` for an unknown device;
+/// a repeated request gets this answer, too.
+///
+/// The device keeps its data, unless it is connected and the caller has logged in within ten minutes.
+/// If the user has a device chain, the request also needs an `order`.
 #[utoipa::path(
     delete,
     path = "/v1/devices/{device}",
     operation_id = "remove_device",
     tag = "accounts",
-    params(("device" = Device, Path, description = "Name of the device.", example = "tablet")),
+    params(("device" = Device, Path, description = "Name of the device.", example = "tablet"), Erasure),
     responses((status = 204, description = "The device is removed.")),
     extensions(("x-codes" = json!(["not_found"]))),
 )]
 pub(super) async fn remove(
     State(rest): State<Arc<Rest>>,
     Path(device): Path<String>,
+    Query(Erasure { order }): Query<Erasure>,
     request: Request<Body>,
 ) -> Result<Response, Problem> {
     let _permit = rest.take_permit()?;
     let caller = rest.caller(request.headers()).await?;
     let device = input::name("device", DeviceId::parse(&device))?;
+    erasure::pass_on(&rest, &caller, &device, order).await?;
     let question = RemoveDevice { device, by: Some(caller.grant.login) };
     let removed = rest.accounts.revoke(&caller.user, question).await;
     removed.map_err(|refusal| match refusal {

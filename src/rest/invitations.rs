@@ -5,6 +5,7 @@
 //! `src/accounts/invitation_use.rs` has the steps of a use.
 
 mod forms;
+pub(super) mod operator;
 
 use std::sync::Arc;
 
@@ -38,8 +39,8 @@ const GROUP_ID_CHARACTERS: usize = 21;
 
 /// Creates an invitation: a link with which people can register and join groups.
 ///
-/// Fails with 403 `forbidden` if only operators may invite, or if the caller is no admin of one of
-/// the groups. Fails with 413 `too_large` if the caller has 10 open invitations.
+/// Fails with 403 `forbidden` if the caller may not invite, or is no admin of one of the
+/// groups. Fails with 413 `too_large` if the caller has 10 open invitations.
 #[utoipa::path(
     post,
     path = "/v1/invitations",
@@ -54,14 +55,15 @@ const GROUP_ID_CHARACTERS: usize = 21;
 )]
 pub(super) async fn create(
     State(rest): State<Arc<Rest>>,
-    Authenticated(by): Authenticated,
     request: Request<Body>,
 ) -> Result<(StatusCode, Json<NewInvitation>), Problem> {
+    let caller = rest.caller(request.headers()).await?;
     if rest.inviters != Inviters::Users {
         let detail = "only operators can invite on this cluster (`auth.invite`); ask the operator";
         return Err(Problem::new(Code::Forbidden, detail));
     }
-    create_for(&rest, &by, request).await
+    let (bytes, _permit) = rest.body_of(&caller, request).await?;
+    create_for(&rest, &caller.user, &bytes).await
 }
 
 /// Lists the caller's invitations, the oldest first.
@@ -149,57 +151,6 @@ pub(super) async fn accept(
     describe(&rest, &found, &joined).await
 }
 
-/// Lists the invitations of the operators.
-#[utoipa::path(
-    get,
-    path = "/admin/invitations",
-    operation_id = "list_invitations",
-    tag = "accounts",
-    responses((status = 200, description = "The invitations.", body = InvitationList)),
-)]
-pub(super) async fn list_for_operator(
-    State(rest): State<Arc<Rest>>,
-) -> Result<Json<InvitationList>, Problem> {
-    list_for(&rest, &UserId::of_operators()).await
-}
-
-/// Creates an invitation.
-///
-/// Takes `uses`, `days` and `note` like `POST /v1/invitations`. `groups` has titles, and the first
-/// user creates each group.
-#[utoipa::path(
-    post,
-    path = "/admin/invitations",
-    operation_id = "create_invitation",
-    tag = "accounts",
-    request_body(content = Object, example = json!({"groups": ["Chess club"], "uses": 20})),
-    responses((status = 201, description = "The invitation is valid.", body = NewInvitation)),
-    extensions(("x-codes" = json!(["too_large"]))),
-)]
-pub(super) async fn create_for_operator(
-    State(rest): State<Arc<Rest>>,
-    request: Request<Body>,
-) -> Result<(StatusCode, Json<NewInvitation>), Problem> {
-    create_for(&rest, &UserId::of_operators(), request).await
-}
-
-/// Revokes an invitation of the operators.
-#[utoipa::path(
-    delete,
-    path = "/admin/invitations/{id}",
-    operation_id = "revoke_invitation",
-    tag = "accounts",
-    params(("id" = String, Path, description = "Id of the invitation.")),
-    responses((status = 204, description = "The invitation is revoked.")),
-    extensions(("x-codes" = json!(["not_found"]))),
-)]
-pub(super) async fn revoke_for_operator(
-    State(rest): State<Arc<Rest>>,
-    Path(id): Path<String>,
-) -> Result<StatusCode, Problem> {
-    revoke_for(&rest, &UserId::of_operators(), &id).await
-}
-
 /// Finds the invitation of the secret in `field`. It may be used up or expired.
 pub(super) async fn find<'a>(
     rest: &'a Rest,
@@ -217,10 +168,9 @@ pub(super) async fn find<'a>(
 async fn create_for(
     rest: &Rest,
     owner: &UserId,
-    request: Request<Body>,
+    bytes: &[u8],
 ) -> Result<(StatusCode, Json<NewInvitation>), Problem> {
-    let (bytes, _permit) = rest.body(request).await?;
-    let form: CreateInvitationRequest<'_> = input::object(&bytes)?;
+    let form: CreateInvitationRequest<'_> = input::object(bytes)?;
     let ((link, hash), now) = (NewLink::create(rest, "invite", owner), rest.accounts.backend.now());
     let mut invitation = form.invitation(owner, hash, now)?;
     for group in form.groups()? {
@@ -244,7 +194,7 @@ async fn create_for(
 }
 
 async fn list_for(rest: &Rest, owner: &UserId) -> Result<Json<InvitationList>, Problem> {
-    Ok(Json(InvitationList { invitations: summaries(rest, owner).await? }))
+    Ok(Json(InvitationList { invitations: summaries(rest, owner).await?, next: None }))
 }
 
 /// Returns the invitations in a mailbox.

@@ -3,14 +3,15 @@
 //! The node stores them and gives them out. Clients verify everything that they get.
 
 mod chain_check;
+pub(super) mod erasure;
 pub(super) mod recovery;
 
 use std::sync::Arc;
 
 use actors::ids::{DeviceId, UserId};
-use actors::message::Refusal;
 use actors::message::keys::{PACKAGE_BYTES_MAX, Package, SINGLE_MAX};
 use actors::message::recovery::{is_spare, ordinary_device};
+use actors::message::{Refusal, provisional};
 use actors::packet::{
     AppendToChain, CountPackages, GetChain, ListBlocked, ReplacePackages, ReplaceWithLong,
     TakePackages, TakeShare,
@@ -30,6 +31,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::Rest;
 use super::authentication::Caller;
 use crate::api::{Code, Problem, input};
+use crate::auth::access_of;
 use crate::protocol::schemas::{Device, User};
 use recovery::spares;
 
@@ -152,6 +154,9 @@ pub(super) async fn chain(
 /// chain: load it, and create the entry again. Fails with 400 `bad_request` if a signature is
 /// missing or wrong. Without `spares: true`, an entry that ends a spare key is refused with the
 /// reason `spares`.
+///
+/// If a token that is renewed or older than ten minutes begins a new chain, a spare key of the
+/// replaced one can undo that for 14 days.
 #[utoipa::path(
     post,
     path = "/v1/devices",
@@ -168,7 +173,7 @@ pub(super) async fn append(
     request: Request<Body>,
 ) -> Result<Response, Problem> {
     let caller = rest.caller(request.headers()).await?;
-    let (bytes, _permit) = rest.body(request).await?;
+    let (bytes, _permit) = rest.body_of(&caller, request).await?;
     let form: AppendToChainRequest<'_> = input::object(&bytes)?;
     let (user, text) = (&caller.user, input::text("entry", form.entry)?);
     let record = input::optional_text("spare", form.spare)?;
@@ -190,7 +195,16 @@ pub(super) async fn append(
     if record.is_some() {
         return Err(Problem::field("spare", "needs an entry that adds a spare key"));
     }
-    rest.accounts.ask(user, AppendToChain { entry: text.as_str().into() }).await?;
+    let begin = async {
+        let access = access_of(user, &rest.accounts).await?;
+        let known = caller.grant.device.as_ref().or(access.device_of(caller.grant.login));
+        let call =
+            provisional::Call::Begin(text.as_str().into(), known.unwrap_or(&entry.device).clone());
+        rest.accounts.change_provisional(user, call).await
+    };
+    if entry.number > 1 || rest.if_older(&caller, begin).await?.is_none() {
+        rest.accounts.ask(user, AppendToChain { entry: text.as_str().into() }).await?;
+    }
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 

@@ -123,7 +123,7 @@ impl Rest {
             all_known: auth.all_known,
             inviters: auth.invite,
             passkeys: RelyingParty::of(auth),
-            former_passkeys: former_hosts.filter_map(|host| RelyingParty::at(host, auth)).collect(),
+            former_passkeys: former_hosts.map(|host| RelyingParty::at(host, auth)).collect(),
             chat_url: String::new(),
             token_life: auth.token_life.min(session),
             session: auth.session,
@@ -205,6 +205,7 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(accounts::sign_on::redeem))
         .routes(routes!(accounts::renew))
         .routes(routes!(accounts::password))
+        .routes(routes!(accounts::theft::end))
         .routes(routes!(devices::log_out))
         .routes(routes!(devices::log_out_others))
         .routes(routes!(devices::list, keys::append))
@@ -259,8 +260,10 @@ pub(crate) fn operator_calls() -> OpenApiRouter<Arc<Rest>> {
     OpenApiRouter::with_openapi(Schemas::openapi())
         .routes(routes!(account_data::export_for_operator))
         .routes(routes!(accounts::reset::create, accounts::reset::end))
-        .routes(routes!(invitations::list_for_operator, invitations::create_for_operator))
-        .routes(routes!(invitations::revoke_for_operator))
+        .routes(routes!(invitations::operator::list, invitations::operator::create))
+        .routes(routes!(invitations::operator::revoke))
+        .routes(routes!(invitations::operator::permit, invitations::operator::forbid))
+        .routes(routes!(accounts::theft::end_for_operator))
         .routes(routes!(reports::list))
         .routes(routes!(reports::show, reports::close))
 }

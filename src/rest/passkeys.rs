@@ -5,9 +5,9 @@ mod forms;
 use std::sync::Arc;
 
 use actors::ids::{UserId, millis};
-use actors::message::Refusal;
 use actors::message::sign_in::{Account, Call, Challenge, PASSKEY_MARK, Passkey, Refused};
-use actors::packet::{ChangeSignIn, GetCredentials};
+use actors::message::{Refusal, standing};
+use actors::packet::{ChangeSignIn, GetCredentials, GetStanding};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -20,14 +20,14 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use super::Rest;
 use super::accounts::reset::FoundReset;
 use super::accounts::{self, TokenResponse, registration};
-use super::authentication::Caller;
+
 use crate::api::middleware::as_sent;
 use crate::api::{Code, Problem, input, peer_of};
 use crate::audit;
-use crate::auth::is_mark;
 use crate::auth::passkeys::{
     Assertion, Attestation, CHALLENGE_LIFE, CeremonyFailed, Purpose, RelyingParty, handle_of,
 };
+use crate::auth::{FRESH, is_mark};
 use crate::config::{host_of_url, origin_of};
 use crate::http::limited_address;
 use forms::{
@@ -63,24 +63,27 @@ pub(super) async fn challenge(
     let (bytes, _permit) = rest.body(request).await?;
     let form: ChallengeRequest<'_> = input::object(&bytes)?;
     match input::text("purpose", form.purpose)?.as_str() {
-        "login" if !headers.contains_key(AUTHORIZATION) => begin(&rest, party, Purpose::Login, &[]),
+        "login" if !headers.contains_key(AUTHORIZATION) => {
+            begin(&rest, party, Purpose::Login, &[]).await
+        }
         "login" => {
             let user = rest.user(&headers).await?;
-            begin(&rest, party, Purpose::Login, &local_account(&rest, &user).await?.passkeys)
+            begin(&rest, party, Purpose::Login, &local_account(&rest, &user).await?.passkeys).await
         }
         "add" => {
             let user = rest.user(&headers).await?;
             begin(&rest, party, Purpose::Add(&user), &local_account(&rest, &user).await?.passkeys)
+                .await
         }
         "register" => {
             let user = input::name("user", UserId::parse(&input::text("user", form.user)?))?;
             let secret = input::optional_text("invitation", form.invitation)?;
             registration::check(&rest, &user, secret.as_deref(), from).await?;
-            begin(&rest, party, Purpose::Register(&user), &[])
+            begin(&rest, party, Purpose::Register(&user), &[]).await
         }
         "reset" => {
             let found = FoundReset::find(&rest, &input::text("secret", form.secret)?).await?;
-            begin(&rest, party, found.purpose(), &[])
+            begin(&rest, party, found.purpose(), &[]).await
         }
         _ => Err(Problem::field("purpose", "must be `login`, `register`, `add` or `reset`")),
     }
@@ -131,13 +134,16 @@ pub(super) async fn login(
 )]
 pub(super) async fn list(
     State(rest): State<Arc<Rest>>,
-    Caller(user, _slot): Caller,
+    headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let account = rest.accounts.ask(&user, GetCredentials).await?;
+    let _permit = rest.take_permit()?;
+    let caller = rest.caller(&headers).await?;
+    let account = rest.accounts.ask(&caller.user, GetCredentials).await?;
+    let fresh_ms = millis(caller.fresh_until.since(rest.accounts.backend.now()).min(FRESH));
     let issuer = account.password.as_deref().is_some_and(is_mark);
     let password = !issuer && account.password.is_some_and(|hash| *hash != *PASSKEY_MARK);
     let passkeys = account.passkeys.iter().map(PasskeySummary::of).collect();
-    Ok(Json(PasskeyList { password, issuer, passkeys }).into_response())
+    Ok(Json(PasskeyList { password, issuer, passkeys, fresh_ms }).into_response())
 }
 
 /// Adds a passkey to the caller's account. Requires the password or another passkey.
@@ -184,7 +190,8 @@ pub(super) async fn add(
 
 /// Removes a passkey of the caller. Access tokens stay valid.
 ///
-/// Fails with 409 `conflict` if the passkey is the caller's last way to log in.
+/// Fails with 409 `conflict` if the passkey is the caller's last way to log in. If the token is
+/// renewed or older than ten minutes, a login with the passkey within 14 days undoes the removal.
 #[utoipa::path(
     delete,
     path = "/v1/passkeys/{id}",
@@ -197,11 +204,23 @@ pub(super) async fn add(
 pub(super) async fn remove(
     State(rest): State<Arc<Rest>>,
     Path(id): Path<String>,
-    Caller(user, _slot): Caller,
+    headers: HeaderMap,
 ) -> Result<StatusCode, Problem> {
-    let (id, domain) = (forms::binary("id", &id)?.into(), rest.relying_party()?.domain().into());
-    let call = Call::RemovePasskey { id, domain, takes_passwords: rest.login };
-    rest.accounts.ask(&user, ChangeSignIn { call: Box::new(call) }).await?;
+    let _permit = rest.take_permit()?;
+    let caller = rest.caller(&headers).await?;
+    let (accounts, user, takes_passwords) = (&rest.accounts, &caller.user, rest.login);
+    let id: Box<[u8]> = forms::binary("id", &id)?.into();
+    let domain: Box<str> = rest.relying_party()?.domain().into();
+    let was_valid = accounts.ask(user, GetCredentials).await?.passkeys.iter().any(|it| it.id == id);
+    let aside =
+        standing::Call::SetPasskeyAside { id: id.clone(), domain: domain.clone(), takes_passwords };
+    if rest.if_older(&caller, accounts.change_standing(user, aside)).await?.is_none() {
+        let call = Box::new(Call::RemovePasskey { id, domain, takes_passwords });
+        accounts.ask(user, ChangeSignIn { call }).await?;
+    }
+    if was_valid {
+        accounts.tell_devices(user, &caller.grant, "passkey_removed").await;
+    }
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -213,7 +232,7 @@ pub(super) fn verify_new(
 ) -> Result<(Passkey, Challenge), Problem> {
     let verify = |party: &RelyingParty| {
         let now = rest.accounts.backend.now();
-        party.verify_new(purpose, attestation.clone(), &origins(rest, party), now)
+        party.verify_new(purpose, &attestation, &origins(rest, party), now)
     };
     let former = |failed| rest.former_passkeys.iter().find_map(|it| verify(it).ok()).ok_or(failed);
     Ok(verify(rest.relying_party()?).or_else(former)?)
@@ -232,25 +251,38 @@ pub(super) async fn authenticate(
         Err(Refusal::NotFound | Refusal::Gone) => return Err(Refused::UnknownPasskey.into()),
         account => account?,
     };
+    let standing = rest.accounts.standing(user).await?;
     let passkey = account.passkeys.iter().find(|known| *known.id == *assertion.id);
+    let passkey =
+        passkey.or_else(|| standing.removed_passkey(&assertion.id, rest.accounts.backend.now()));
     let passkey = passkey.filter(|_| assertion.user == *user).ok_or(Refused::UnknownPasskey)?;
     let party = parties.find(|party| *party.domain() == *passkey.domain);
     let party = party.ok_or(Refused::UnknownPasskey)?;
     let challenge =
-        party.verify(assertion, passkey, &origins(rest, party), rest.accounts.backend.now())?;
+        party.verify(&assertion, passkey, &origins(rest, party), rest.accounts.backend.now())?;
     rest.accounts
         .ask(user, ChangeSignIn { call: Box::new(Call::UsePasskey(passkey.id.clone(), challenge)) })
         .await?;
     Ok(*account)
 }
 
-fn begin(
+async fn begin(
     rest: &Rest,
     party: &RelyingParty,
     purpose: Purpose<'_>,
     known: &[Passkey],
 ) -> Result<Response, Problem> {
-    let ceremony = party.begin(purpose, rest.accounts.backend.now())?;
+    let serial = match purpose {
+        Purpose::Login | Purpose::Register(_) => 0,
+        Purpose::Add(user) | Purpose::Reset(user, _) => {
+            match rest.accounts.ask(user, GetStanding).await {
+                // An older level counts nothing, so all its further passkeys share one handle.
+                Err(Refusal::Upgrading) => 1,
+                standing => standing?.credential_serial.wrapping_add(2),
+            }
+        }
+    };
+    let ceremony = party.begin(purpose, rest.accounts.backend.now());
     let response = ChallengeResponse {
         state: BASE64.encode(ceremony.state),
         challenge: BASE64.encode(ceremony.challenge),
@@ -258,7 +290,7 @@ fn begin(
         timeout_ms: millis(CHALLENGE_LIFE),
         algorithms: ALGORITHMS.to_vec(),
         user: purpose.user().map(UserId::to_string),
-        user_handle: purpose.user().map(|user| BASE64.encode(handle_of(user))),
+        user_handle: purpose.user().map(|user| BASE64.encode(handle_of(user, serial))),
         passkeys: known.iter().map(|passkey| BASE64.encode(&passkey.id)).collect(),
     };
     Ok(Json(response).into_response())

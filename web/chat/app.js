@@ -116,6 +116,9 @@ function layout() {
     viewing
       .then(() => import("./list/storage-line.js"))
       .then(({ StorageLine }) => line.append(Object.assign(new StorageLine(), { chat }))),
+    viewing
+      .then(() => import("./account/account-line.js"))
+      .then(({ AccountLine }) => line.append(Object.assign(new AccountLine(), { chat }))),
     viewing.then(() => import("./list/moved-line.js")).then(({ showMove }) => void showMove(line)),
     viewing.then(() => import("./recovery/backup-line.js")).then(({ BackupLine }) => line.append(new BackupLine())),
     viewing

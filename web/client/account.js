@@ -1,5 +1,6 @@
 // Account: the user's profile and devices, logouts, and signals to other devices.
 
+import { signOrder } from "./erasure.js";
 import { Refusal } from "./http.js";
 
 /** @import { Chat, Profile } from "./rookery.js" */
@@ -71,7 +72,7 @@ export async function listDevices(chat) {
 
 /** @param {Client} chat @param {string} device */
 export async function removeDevice(chat, device) {
-  await chat.call("DELETE /v1/devices/{device}", { device });
+  await chat.call("DELETE /v1/devices/{device}", { device, order: await signOrder(chat, device) });
   // The user may have made room for this device.
   if (chat.link.value.state !== "live") chat.reconnect();
 }

@@ -200,8 +200,8 @@ export class Client {
   }
 
   /** The token was revoked. Messages and keys stay, but are shown only after the next login. */
-  revoked() {
-    return this.#lifecycle.revoke();
+  revoked(/** @type {Refusal | undefined} */ refusal = undefined) {
+    return this.#lifecycle.revoke(refusal);
   }
 
   /** The session has ended. @param {Parameters<Lifecycle["end"]>} given */

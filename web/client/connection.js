@@ -28,6 +28,8 @@ export class Session {
   clockAhead = 0;
   /** Whether a person has entered the password. Only that person may then replace a refused token. */
   isTyped = false;
+  /** Token of a fresh login, which the calls use during one confirmed step. @type {string | undefined} */
+  freshToken;
   /** Last token that the cluster has refused to renew. @type {string | undefined} */
   #final;
 
@@ -129,7 +131,7 @@ export class Session {
 
   /** Makes a call with the token. @template {keyof Calls} C @param {C} call @param {Calls[C]["given"]} given */
   async call(call, given) {
-    return this.nodes.call(call, given, await this.get("start"));
+    return this.nodes.call(call, given, this.freshToken ?? (await this.get("start")));
   }
 }
 

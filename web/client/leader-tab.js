@@ -5,6 +5,7 @@ import { repeatDeletions } from "./deletion/actions.js";
 import { Purger } from "./deletion/purger.js";
 import { TimerKeeper } from "./disappearing/timer-keeper.js";
 import { beginEra, overdueErasures, repeatedRow } from "./eras.js";
+import { mayErase, orderIn } from "./erasure.js";
 import { Refusal, offline } from "./http.js";
 import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
 import { completeStates } from "./message-actions.js";
@@ -24,7 +25,7 @@ const RENEW_EVERY = 60_000;
 const FRESH = 60_000;
 /** Difference of clocks that the network or a busy device can cause. */
 const CLOCK_TOLERANCE = 60_000;
-/** Reason text that makes close code 4304 certain. Older nodes also send this code for a revoked token. */
+/** Reason text of close code 4304 for a removal that is final. */
 const REMOVED = "device removed";
 
 /** Whether an event changes a message of an earlier event. @param {Frame} frame */
@@ -47,6 +48,8 @@ export class Leader {
   /** Write of received events, while it runs. @type {Promise<void> | undefined} */
   #storing;
   #isListed = true;
+  /** Last order to erase this device, not checked yet. @type {string | undefined} */
+  #order;
   /** Reply to the last login. */
   #welcome = { n: 0, head: 0, epoch: "" };
   /** Whether the cluster has another log than the store. */
@@ -211,6 +214,7 @@ export class Leader {
 
   /** @param {Frame} frame */
   #receive(frame) {
+    if (orderIn(frame)) return void (this.#order = orderIn(frame));
     // Calls go on while the numbered events wait for space.
     if (this.#chat.storageState.isBlocked && !frame.n && frame.ev !== "caught_up") return this.#chat.share({ frame });
     this.#queue.push(frame);
@@ -238,14 +242,20 @@ export class Leader {
         return this.#start();
       }
       const refusal = fault && new Refusal(fault);
-      // Only the removal of this device or of the account deletes the data.
-      if ((code === 4304 && reason === REMOVED) || fault?.code === "gone") return this.#chat.signedOut(true, refusal);
+      if ((code === 4304 && reason === REMOVED) || fault?.code === "gone") return this.#removed(refusal);
       if (code === 4303 || code === 4304) return this.#chat.revoked();
       // 4101: the application has no newer token.
       if (code === 4101 || fault?.code.startsWith("un")) return this.#chat.signedOut(false, refusal);
       this.#startTimer = setTimeout(() => this.#start(), LONG_PAUSE);
     }
     this.#chat.share({ link: { state: "connecting", retryAt: Date.now() + (retryIn ?? LONG_PAUSE), refusal: fault } });
+  }
+
+  /** This device or its account is removed for good. @param {Refusal} [refusal] */
+  async #removed(refusal) {
+    const isOrdered = await mayErase(this.#chat, this.#order);
+    if (this.#isOver) return;
+    await (isOrdered ? this.#chat.signedOut(true, refusal) : this.#chat.revoked(refusal));
   }
 
   /** Stores all received events, and then acknowledges them. */

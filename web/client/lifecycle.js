@@ -71,7 +71,7 @@ export class Lifecycle {
   }
 
   /** Ends a session whose token was revoked, in all tabs. Keeps the data. */
-  async revoke() {
+  async revoke(refusal = new Refusal(REVOKED)) {
     const chat = this.#chat;
     const { data, session } = chat;
     if (!session) return;
@@ -85,7 +85,7 @@ export class Lifecycle {
       );
       chat.post({ isEnd: true });
     }
-    if (session === chat.session) await this.end(false, new Refusal(REVOKED));
+    if (session === chat.session) await this.end(false, refusal);
   }
 
   /**

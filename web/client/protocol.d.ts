@@ -826,7 +826,7 @@ export type ChallengeResponse = {
   timeout_ms: number;
   /** Value of `user.name`. Missing for `login`. */
   user?: string;
-  /** Value of `user.id`: the user name, padded with zero bytes. Missing for `login`. */
+  /** Value of `user.id`: the user name with zero bytes after it, different for each passkey. Missing for `login`. */
   user_handle?: string;
 };
 
@@ -926,6 +926,8 @@ export type CreateReportRequest = {
 export type DeleteAccountResponse = {
   /** Always `true`. */
   erased: boolean;
+  /** Time until which a login undoes the deletion, in milliseconds since the Unix epoch. Missing if it is final. */
+  erased_at?: number;
   /** Number of groups that the user was removed from. */
   groups_left: number;
   /** Data that is not deleted, and where the data remains: English sentences for the user. */
@@ -996,6 +998,16 @@ export type EarlierHead = {
   replaced_at: number;
   /** Time at which the head was stored, in milliseconds since the Unix epoch. */
   stored_at: number;
+};
+
+/** Only way to log in after a theft. The user of an issuer sends an empty object. */
+export type EndTheftRequest = {
+  /** Name of the passkey for people. */
+  label?: DeviceLabel | null;
+  /** New passkey, for a challenge with the purpose `add`. */
+  passkey?: NewPasskey | null;
+  /** New password: at least 8 characters, at most 256 bytes. Required without `passkey`. */
+  password?: string | null;
 };
 
 /** Line of an account export. The field `type` names the variant. */
@@ -1103,6 +1115,8 @@ export type IntroductionResponse = {
 export type InvitationList = {
   /** The invitations, the oldest first. */
   invitations: InvitationSummary[];
+  /** Value of `after` for the next page of an operator's list. Missing on the last page. */
+  next?: string;
 };
 
 /** Invitation, as invited people see it. */
@@ -1124,6 +1138,8 @@ export type InvitationState = "open" | "used" | "expired";
 
 /** Invitation, as the inviter sees it. */
 export type InvitationSummary = {
+  /** User who has created the invitation. Only in an operator's list of all invitations. */
+  by?: string;
   /** Time of creation, in milliseconds since the Unix epoch. */
   created_at: number;
   /** End of the validity, in milliseconds since the Unix epoch. */
@@ -1301,6 +1317,8 @@ export type PasskeyAssertion = {
 
 /** Ways in which a user can log in. */
 export type PasskeyList = {
+  /** Time for which the token of this request still counts as a fresh login, in milliseconds. */
+  fresh_ms: number;
   /** Whether the user logs in at an external issuer, and so can have no password or passkey. */
   issuer: boolean;
   /** Passkeys, the oldest first. */
@@ -1586,7 +1604,7 @@ export type SpareKey = {
   name: string;
   /** Signed text with the public key for the backup. Verify it against the device chain. */
   record: string;
-  /** `false` if all logins of the user were ended since the record was last stored. */
+  /** Whether the key can log in. `false` after all logins of the user were ended, for example. */
   signs_in: boolean;
   /** Time of the last login with the key, in milliseconds since the Unix epoch, or `null`. */
   used_at: number | null;
@@ -1706,6 +1724,12 @@ export type TurnResponse = {
   urls: string[];
   /** User name for the relay. */
   username: string;
+};
+
+/** Request of a spare key to bring its chain back. */
+export type UndoRequest = {
+  /** Ed25519 signature of the spare key, in Base64. */
+  signature: string;
 };
 
 /** New directory setting. */
@@ -1877,11 +1901,13 @@ export interface Calls {
   "GET /healthz": { given: {}; ok: HealthResponse };
   /** Readiness check: whether load balancers should send clients to this node. */
   "GET /readyz": { given: {}; ok: HealthResponse };
-  /** Deletes the caller's account. This cannot be undone. */
+  /** Deletes the caller's account. After a fresh login, this cannot be undone. */
   "DELETE /v1/account": { given: {
-    /** Name of the caller, as a confirmation. The deletion cannot be undone. */
+    /** Name of the caller, as a confirmation. */
     confirm: UserId;
   }; ok: DeleteAccountResponse };
+  /** Locks a thief out of the caller's account. Needs a login of the last ten minutes. */
+  "POST /v1/account/stolen": { given: EndTheftRequest; ok: void };
   /** Returns the AsyncAPI document of the WebSocket protocol. */
   "GET /v1/asyncapi.json": { given: {}; ok: {} };
   /** Deletes the head of the caller's backup. It stays among the replaced heads for 30 days. */
@@ -1939,6 +1965,8 @@ export interface Calls {
   "DELETE /v1/devices/{device}": { given: {
     /** Name of the device. */
     device: DeviceId;
+    /** Text by which another approved device orders the device to erase its data. The page about encryption describes the form. */
+    order?: string;
   }; ok: void };
   /** Returns how many key packages one of the caller's devices has left. */
   "GET /v1/devices/{device}/keys": { given: {
@@ -2177,6 +2205,8 @@ export interface Calls {
   "GET /v1/socket": { given: {}; ok: void };
   /** Lists the caller's spare keys. */
   "GET /v1/spares": { given: {}; ok: SpareKeyList };
+  /** Brings back the caller's device chain that an older token has replaced within 14 days. */
+  "POST /v1/spares/undo": { given: UndoRequest; ok: void };
   /** Stores the record of one of the caller's active spare keys. */
   "PUT /v1/spares/{name}": { given: {
     /** Name of the spare key. */

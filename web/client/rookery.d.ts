@@ -138,7 +138,10 @@ export interface Chat {
   block(user: string, on?: boolean): Promise<void>;
   /** Devices of the user: at most eight. */
   devices(): Promise<readonly Device[]>;
-  /** Frees the place of a device. If the device is connected, it deletes its messages and keys: warn the user before. */
+  /**
+   * Frees the place of a device. Within ten minutes of a login, a connected device also deletes its messages and keys: warn
+   * the user before. With encryption, both devices must be approved for that.
+   */
   removeDevice(device: string): Promise<void>;
   /**
    * Returns the content of a file, from this device or from the cluster. A file that was changed on the way is refused.

@@ -24,6 +24,7 @@ import { isSpare, safetyNumber } from "./device-chain.js";
 import { Directory } from "./device-directory.js";
 import { EarlierMessages } from "./earlier-messages/exchange.js";
 import { EncryptedConversations } from "./encrypted-conversations.js";
+import { isOrdered, signOrder } from "./erasure-order.js";
 import { SealError } from "./error.js";
 import { Expiry } from "./expiry.js";
 import { SETTING } from "./group-history/rules.js";
@@ -190,7 +191,17 @@ class Encryption {
       on("adding", (session, request) =>
         Promise.all([session.earlier.history.adding(request), session.markGroup(request.conv)]),
       ),
+      chat.on("removing", (name, waitFor) =>
+        waitFor?.(this.#ready().then(({ device, directory }) => signOrder(device, directory, name))),
+      ),
       // Only one tab gets these events.
+      chat.on("removed", (order, waitFor) =>
+        waitFor?.(
+          this.#ready().then(({ device, directory }) =>
+            device.keys ? isOrdered(device, directory, order) : device.isUnsupported,
+          ),
+        ),
+      ),
       on("confirmed", (_, message) => this.open(message)),
       on("erased", ({ vault }, mid) => forgetContent(vault, mid)),
       on("deleted", async ({ earlier, vault }, mids) => {

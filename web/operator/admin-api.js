@@ -37,7 +37,7 @@ export class HttpError extends Error {
 /**
  * Calls the admin API, and returns the body of its answer.
  *
- * @param {"GET" | "POST" | "DELETE"} method
+ * @param {"GET" | "POST" | "PUT" | "DELETE"} method
  * @param {string} path
  * @param {{ body?: object, within?: number }} [options] `within` is the timeout in milliseconds.
  */

@@ -17,7 +17,7 @@ use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestam
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::group::Call;
 use crate::message::{
-    Accepted, ErasureTarget, Refusal, Send, keys, moderation, people, sign_in, uploaders,
+    Accepted, ErasureTarget, Refusal, Send, keys, moderation, people, sign_in, standing, uploaders,
 };
 
 /// A change of one mailbox.
@@ -198,6 +198,8 @@ pub enum Change {
         /// The epoch to assign if the mailbox is new.
         epoch: Epoch,
     },
+    /// Changes the standing of an account. Since level 4.
+    Standing(Box<standing::Call>),
 }
 
 impl Change {
@@ -238,6 +240,7 @@ impl Change {
             Self::Attach(_) | Self::Detach { .. } => level >= last_seen::LEVEL,
             Self::SignIn { .. } => level >= sign_in::LEVEL,
             Self::Report { .. } => level >= moderation::LEVEL,
+            Self::Standing(_) => level >= standing::LEVEL,
             Self::Keys { call, .. } => level >= call.level(),
             Self::Uploaders { .. } | Self::FileCharge { .. } => level >= uploaders::LEVEL,
             Self::People(call) => level >= call.level(),
@@ -298,6 +301,7 @@ impl Features {
             }
             Change::FileCharge { charge, .. } => self.uploaders.charge(&charge)?,
             Change::Report { call, .. } => Reports::apply(self, *call, now, events)?,
+            Change::Standing(call) => standing::Standing::apply(self, *call, now, events)?,
             // The queue applies these changes (`Mailbox::apply`), and the shard the last three.
             Change::Append { .. }
             | Change::Acknowledge { .. }

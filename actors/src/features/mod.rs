@@ -20,6 +20,7 @@ pub mod reports;
 pub(crate) mod request;
 pub(crate) mod settings;
 pub(crate) mod sign_in;
+pub(crate) mod standing;
 pub(crate) mod uploaders;
 
 pub use now::{Now, Policy};
@@ -123,6 +124,7 @@ features! {
     sign_in: LazyBox<sign_in::SignIn>,
     uploaders: LazyBox<uploaders::UploaderTable>,
     reports: LazyBox<reports::Reports>,
+    standing: LazyBox<standing::model::Standing>,
 }
 
 /// Part at the end of a mailbox's stored head.
@@ -159,6 +161,8 @@ const PARTS: &[Part] = &[
     part!(reports),
     part!(keys.recovery),
     part!(settings.mutes),
+    part!(standing),
+    part!(keys.provisional),
 ];
 
 impl Features {

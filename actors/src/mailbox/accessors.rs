@@ -72,6 +72,14 @@ impl Mailbox {
         &self.features.keys
     }
 
+    /// Returns the time from which a node must renew a backup. 0 if it must erase the account.
+    #[must_use]
+    pub fn node_work_due(&self) -> Option<Timestamp> {
+        let closure = self.features.standing.closure.filter(|closure| closure.is_final);
+        let renewal = || self.keys().heads_to_renew().map(|head| head.renew_at).min();
+        closure.map(|_| Timestamp(0)).or_else(renewal)
+    }
+
     /// Returns the reports, if the owner is a mailbox of reports.
     #[must_use]
     pub fn reports(&self) -> &Reports {

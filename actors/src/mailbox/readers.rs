@@ -53,6 +53,7 @@ impl Mailbox {
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
         self.access().check(grant, Some(device))?;
+        self.features.may_reopen(grant, now)?;
         if self.device(device).is_none() && self.features.devices.is_full() {
             let silent = self.features.devices.least_active();
             let silent = silent.filter(|device| now.wall.since(device.seen) >= REPLACED_AFTER);
@@ -61,6 +62,7 @@ impl Mailbox {
         }
         self.ensure_device(device, now)?;
         self.features.access.connected(device, grant);
+        self.features.reopen();
         Ok(())
     }
 

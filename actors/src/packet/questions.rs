@@ -10,8 +10,8 @@ use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::history::{ConversationSummary, HistoryFilter};
 use crate::message::{
-    CidUse, DeviceInfo, Entry, group, invitation, keys, moderation, people, privacy, recovery,
-    sign_in, uploaders,
+    CidUse, DeviceInfo, Entry, group, invitation, keys, moderation, people, privacy, provisional,
+    recovery, sign_in, standing, uploaders,
 };
 use crate::register::{self, Register};
 use crate::supervision::ActorStatus;
@@ -73,7 +73,8 @@ questions! {
         (keys::Call::ReplaceWithLong { device, single, last, long })
             => keys::ReplaceWithLong { device, single, last, long },
         (keys::Call::TakeShare { request, except, by }) => keys::TakeShare { request, except, by },
-        (keys::Call::Recovery(call)) => recovery::ChangeRecovery { call };
+        (keys::Call::Recovery(call)) => recovery::ChangeRecovery { call },
+        (keys::Call::Provisional(call)) => provisional::ChangeProvisional { call };
     DeviceChain: {} => keys::GetChain {} -> DeviceChain;
     KeysLeft(DeviceId): (device) => keys::CountPackages { device };
     KeysTaken(u128): (request) => keys::GetTaken { request };
@@ -117,6 +118,11 @@ questions! {
         (recovery::Query::DueOwners { at, after }) => recovery::ListDueOwners { at, after };
     Actors { crash: bool }: { crash } => queue::FindActors { crash } -> Actors;
     FileUsage: {} => uploaders::GetFileUsage {} -> Bytes;
+    Standing: {} => standing::GetStanding {} -> Standing;
+    ChangeStanding(Box<standing::Call>): (call) => standing::ChangeStanding { call };
+    OrderErasure { device: DeviceId, order: Option<Box<Signal>> }:
+        { device, order } => standing::OrderErasure { device, order };
+    Provisional: {} => provisional::GetProvisional {} -> Provisional;
 }
 
 /// Sender of a `Question`, who receives its answer.
@@ -243,6 +249,10 @@ pub enum Answer {
     Actors(Vec<ActorStatus>),
     /// Size of the files of an account. Since level 4.
     Bytes(u64),
+    /// Standing of an account. Since level 4.
+    Standing(Box<standing::Standing>),
+    /// Provisional keys of a user. Since level 4.
+    Provisional(Box<(recovery::Present, provisional::Provisional)>),
 }
 
 impl Answer {

@@ -104,7 +104,7 @@ pub(super) use questions;
 
 /// Modules that declare requests.
 pub(super) mod homes {
-    pub(crate) use crate::features::keys::recovery;
+    pub(crate) use crate::features::keys::{provisional, recovery};
     pub(crate) use crate::features::*;
     pub(crate) use crate::packet::requests as queue;
 }

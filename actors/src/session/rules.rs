@@ -16,7 +16,7 @@ use super::{AckedTooFar, Limits, Output, RequestRef};
 use crate::ids::{DeviceId, Epoch, Number, SessionId, ShardId, Timestamp, UserId, shard_of};
 use crate::message::access::{Grant, LoginId};
 use crate::message::{Entry, EntryKind, Position, Resume, Resumed, Send};
-use crate::packet::{LeaderRequest, ShardEvent, ShardRequest, Start};
+use crate::packet::{DetachReason, LeaderRequest, ShardEvent, ShardRequest, Start};
 
 /// State of one client connection, kept by its gateway.
 #[derive(Debug)]
@@ -282,6 +282,7 @@ impl Session {
             ShardEvent::Signal(_) if self.epoch.is_none() => {}
             ShardEvent::Signal(signal) => out.push(Output::Signal(signal)),
             ShardEvent::Revoked(access) => self.revoked(&access, out),
+            ShardEvent::Erase => self.closed(self.generation, DetachReason::Erased, now, out),
             // A client that is logging in gets the reply first, and has no copy of its account yet.
             ShardEvent::Changed(_) if self.epoch.is_none() => {}
             ShardEvent::Changed(part) => out.push(Output::Changed(part)),

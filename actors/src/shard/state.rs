@@ -33,7 +33,7 @@ use crate::mailbox::checkpoint::{self, Changes, CheckpointIndex};
 use crate::mailbox::rules::{LARGE_GROUP, Mailbox, Now, Policy};
 use crate::map::ClusterMap;
 use crate::message::group::Call;
-use crate::message::{Refusal, keys};
+use crate::message::{Refusal, keys, provisional};
 use crate::mutant::{Mutant, is_planted};
 pub(crate) use fuzzing::{fuzz, seeds};
 use memory::{Loaded, Usage};
@@ -332,6 +332,11 @@ impl State {
                     | keys::Call::ReplaceWithLong { .. },
                 epoch,
             } if !self.knows(&user) => {
+                self.create(&user, *epoch);
+            }
+            Change::Keys { call: keys::Call::Provisional(call), epoch }
+                if matches!(**call, provisional::Call::Begin(..)) && !self.knows(&user) =>
+            {
                 self.create(&user, *epoch);
             }
             Change::Group { call, epoch, .. }

@@ -105,7 +105,7 @@ impl<'a> SignOn<'a> {
 
     /// Binds the login of a ticket to a device. Once the mailbox has recorded that device, no other
     /// one can use the ticket. Concurrent uses share one login, and are revoked together.
-    /// [`Tokens::renew`] issues the token for the result.
+    /// [`Tokens::first_token`] issues the token for the result.
     pub async fn redeem(
         &self,
         ticket: &str,

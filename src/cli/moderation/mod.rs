@@ -36,7 +36,7 @@ fn show(line: impl Display) {
 
 /// Escapes control characters, line breaks, and characters that reorder a line. The escapes are
 /// those of JSON, so a line of JSON keeps its meaning.
-fn escaped(text: &str) -> String {
+pub(super) fn escaped(text: &str) -> String {
     let escape = |c: char| match c {
         '\0'..='\x1f' | '\x7f'..='\u{9f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {
             format!("\\u{:04x}", u32::from(c))

@@ -90,6 +90,7 @@ impl Bench {
             let (user, expires_at) = (UserId::parse(user).unwrap(), Timestamp(expires_ms));
             match expires_ms > ms {
                 true => Ok(VerifiedToken {
+                    fresh_until: Timestamp(0),
                     user,
                     expires_at,
                     by: TokenSource::Issuer,

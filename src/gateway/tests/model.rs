@@ -246,8 +246,20 @@ impl Tokens for SessionsSupervisor {
         let expires_at = |ms| clock::wall().after(Duration::from_millis(ms));
         let (by, grant) = (TokenSource::Issuer, Grant::default());
         match token {
-            "good" => Ok(VerifiedToken { user, expires_at: expires_at(3_600_000), by, grant }),
-            "short" => Ok(VerifiedToken { user, expires_at: expires_at(50), by, grant }),
+            "good" => Ok(VerifiedToken {
+                user,
+                expires_at: expires_at(3_600_000),
+                by,
+                fresh_until: Timestamp(0),
+                grant,
+            }),
+            "short" => Ok(VerifiedToken {
+                user,
+                expires_at: expires_at(50),
+                by,
+                fresh_until: Timestamp(0),
+                grant,
+            }),
             "expired" => Err(TokenRefused::Expired),
             "broken" => panic!("crash requested by a test"),
             _ => Err(TokenRefused::Invalid),

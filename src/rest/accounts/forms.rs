@@ -162,7 +162,7 @@ pub(in crate::rest) fn device_login(device: Raw<'_>, label: Raw<'_>) -> Result<N
     let device =
         device.map(|device| input::name("device", ordinary_device(&device))).transpose()?;
     let label = input::optional_text("label", label)?.map(label_from).transpose()?;
-    Ok(NewLogin { revocations: 0, device, label })
+    Ok(NewLogin { device, label, ..NewLogin::default() })
 }
 
 fn label_from(label: String) -> Result<Box<str>, Problem> {

@@ -80,7 +80,7 @@ struct Lifetime<'a> {
 
 /// New reset link.
 #[derive(Serialize, ToSchema)]
-struct NewResetLink {
+pub(super) struct NewResetLink {
     #[serde(flatten)]
     link: NewLink,
     /// End of the link's validity, in milliseconds since the Unix epoch.
@@ -203,9 +203,18 @@ pub(in crate::rest) async fn create(
     }
     let bytes = input::optional_json(request, rest.body_max).await?;
     let Lifetime { days } = input::object(&bytes)?;
+    new_link(&rest, &user, days).await
+}
+
+/// Answers with a new reset link.
+pub(super) async fn new_link(
+    rest: &Rest,
+    user: &UserId,
+    days: Option<&RawValue>,
+) -> Result<Response, Problem> {
     let expires_at = links::expiry(days, DAYS, rest.accounts.backend.now())?;
-    let (link, hash) = NewLink::create(&rest, "reset", &user);
-    set(&rest, &user, Some(ResetLink { hash, expires_at, used_by: None })).await?;
+    let (link, hash) = NewLink::create(rest, "reset", user);
+    set(rest, user, Some(ResetLink { hash, expires_at, used_by: None })).await?;
     Ok((StatusCode::CREATED, Json(NewResetLink { link, expires_at: expires_at.0 })).into_response())
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use actors::message::invitation::Stage;
 use axum::Json;
 use axum::body::Body;
 use axum::extract::State;
@@ -17,7 +18,7 @@ use super::forms::device_login;
 use super::{TokenResponse, admit, record_device};
 use crate::accounts::FoundInvitation;
 use crate::api::{Code, Problem, input, peer_of};
-use crate::auth::{Authorization, AuthorizationCode, Invitation, SignOn, SignOnRefused};
+use crate::auth::{Authorization, AuthorizationCode, Invitation, SignOn, SignOnRefused, reopen};
 use crate::http::limited_address;
 use crate::protocol::schemas::{Device, DeviceLabel, User};
 use crate::rest::{Rest, invitations};
@@ -166,6 +167,9 @@ pub(in crate::rest) async fn exchange(
     if let Some(used) = &used {
         // The code is spent, so the login must succeed. `POST /v1/invitations/accept` can finish this.
         let _unfinished = used.accept(&login.user).await;
+        if used.invitation.stage_of(&login.user) == Some(Stage::Accepted) {
+            let _unknown = used.record_inviter(&login.user).await;
+        }
     }
     let (user, ticket) = (login.user.to_string(), sign_on.ticket(&login)?.token);
     let ticket = SsoTicket { user, ticket, invited: used.is_some() };
@@ -203,7 +207,8 @@ pub(in crate::rest) async fn redeem(
         return Err(Problem::field("device", "is missing"));
     }
     let login = SignOn::of(&rest.tokens)?.redeem(&ticket, login, &rest.accounts).await?;
-    let issued = rest.tokens.renew(&login, rest.token_life, rest.session)?;
+    let issued = rest.tokens.first_token(&login, rest.token_life, rest.session)?;
+    reopen(&login.user, &issued.grant, &rest.accounts).await?;
     record_device(&rest, &login.user, &issued.grant).await;
     Ok(admit(&login.user, issued, StatusCode::OK))
 }

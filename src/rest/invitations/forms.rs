@@ -49,6 +49,10 @@ pub(super) struct CreateInvitationRequest<'a> {
 pub struct InvitationList {
     /// The invitations, the oldest first.
     pub invitations: Vec<InvitationSummary>,
+    /// Value of `after` for the next page of an operator's list. Missing on the last page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub next: Option<String>,
 }
 
 /// Invitation, as the inviter sees it.
@@ -56,6 +60,10 @@ pub struct InvitationList {
 pub struct InvitationSummary {
     /// Id of the invitation. The id is no secret.
     pub id: String,
+    /// User who has created the invitation. Only in an operator's list of all invitations.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub by: Option<String>,
     /// Reminder of the inviter. Missing if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -174,6 +182,7 @@ impl InvitationSummary {
     pub(super) fn of(invitation: &Invitation, now: Timestamp) -> Self {
         Self {
             id: invitation.id().to_string(),
+            by: None,
             note: invitation.note.as_deref().map(String::from),
             groups: InvitedGroup::list(&invitation.groups),
             uses: invitation.uses_max,

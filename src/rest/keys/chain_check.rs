@@ -48,6 +48,11 @@ impl<'a> Keys<'a> {
         keys
     }
 
+    /// Returns the public key of an active device, in Base64.
+    pub(super) fn key_of(&self, device: &str) -> Option<String> {
+        self.active.get(device).map(|key| STANDARD.encode(key))
+    }
+
     pub(super) fn has_spare(&self) -> bool {
         self.active.keys().copied().any(is_spare)
     }

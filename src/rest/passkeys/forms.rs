@@ -54,7 +54,8 @@ pub(super) struct ChallengeResponse {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(super) user: Option<String>,
-    /// Value of `user.id`: the user name, padded with zero bytes. Missing for `login`.
+    /// Value of `user.id`: the user name with zero bytes after it, different for each passkey.
+    /// Missing for `login`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(super) user_handle: Option<String>,
@@ -138,6 +139,8 @@ pub(super) struct PasskeyList {
     pub(super) issuer: bool,
     /// Passkeys, the oldest first.
     pub(super) passkeys: Vec<PasskeySummary>,
+    /// Time for which the token of this request still counts as a fresh login, in milliseconds.
+    pub(super) fresh_ms: u64,
 }
 
 /// Passkey of a user.

@@ -146,7 +146,13 @@ impl Backend for FakeBackend {
             (Ok(()), Question::Moderation(_)) => reply::<ListReports>(Vec::new()),
             (Ok(()), Question::Devices) => reply::<ListDevices>(Vec::new()),
             (Ok(()), Question::Sessions) => reply::<ListSessions>(Vec::new()),
-            (Ok(()), Question::SignIn(_) | Question::Recovery(_)) => Err(Refusal::Upgrading),
+            (
+                Ok(()),
+                Question::SignIn(_)
+                | Question::Recovery(_)
+                | Question::Standing
+                | Question::Provisional,
+            ) => Err(Refusal::Upgrading),
             (Ok(()), Question::Groups) => reply::<ListGroups>(Vec::new()),
             (Ok(()), Question::Contacts(_)) => reply::<ListContacts>(Vec::new()),
             (

@@ -16,7 +16,7 @@ pub(super) struct ClosedServer {
 /// Caller of the HTTP API at one node.
 pub(super) struct Client {
     url: String,
-    token: Option<String>,
+    pub(super) token: Option<String>,
 }
 
 impl ClosedServer {
@@ -101,6 +101,11 @@ impl Client {
 
     pub(super) async fn log_in(&self, user: &str, password: &str) -> Answer {
         self.post("/v1/login", json!({"user": user, "password": password})).await
+    }
+
+    /// Returns a client with a renewed token, which counts as no fresh login.
+    pub(super) async fn renewed(&self) -> Self {
+        self.with(self.call("POST /v1/token").await)
     }
 
     /// Returns a client with the token of an answer.

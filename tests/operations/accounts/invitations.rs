@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use hyper::Method;
 use serde_json::{Value, json};
-use testkit::client::web::{Answer, PASSWORD};
+use testkit::client::web::{self, Answer, PASSWORD};
 use testkit::client::web::{ok, refused, text};
 use testkit::deadline::eventually;
 
@@ -218,4 +219,38 @@ async fn a_reset_link_sets_a_password_once_and_keeps_the_devices() {
     assert!(log.contains(r#""user":"ann","invitation":""#), "{log}");
     let logs = log + &server.cluster.log("a");
     assert!([NEW, &secret, &invitation].iter().all(|secret| !logs.contains(secret)), "{logs}");
+}
+
+#[tokio::test]
+async fn operators_see_and_end_the_invitations_of_users() {
+    let server = ClosedServer::start(1).await;
+    let guest = server.guest("a");
+    let ann = guest.with(guest.register("ann", &server.invite(&[])).await);
+    let invite = async |by: &Client| ok(by.post("/v1/invitations", json!({"uses": 5})).await);
+    let (first, second, third) = (invite(&ann).await, invite(&ann).await, invite(&ann).await);
+    let bob = guest.with(guest.register("bob", &text(&first["secret"])).await);
+    let of_bob = invite(&bob).await;
+    let list = server.run(&["invite", "--list"]);
+    let line = list.lines().find(|line| line.contains(&text(&first["id"]))).expect(&list);
+    assert!(line.split_whitespace().rev().take(2).eq(["bob", "ann"]), "{list}");
+    assert!(server.run(&["user", "show", "ann"]).contains("by an operator"));
+
+    server.run(&["user", "lock", "ann"]);
+    server.run(&["invite", "--revoke", &text(&first["id"])]);
+    let url =
+        format!("{}/admin/invitations/{}", server.cluster.admin_url("a"), text(&second["id"]));
+    ok(web::call(Method::DELETE, &url, Some(&server.cluster.admin_token()), None).await.unwrap());
+    server.run(&["user", "unlock", "ann"]);
+    for ended in [first, second] {
+        refused(preview(&guest, &text(&ended["secret"])).await, "404 secret unknown");
+    }
+    ok(preview(&guest, &text(&third["secret"])).await);
+
+    server.run(&["user", "invitations", "bob", "off"]);
+    refused(preview(&guest, &text(&of_bob["secret"])).await, "404 secret unknown");
+    refused(bob.post("/v1/invitations", json!({})).await, "403");
+    let shown = server.run(&["user", "show", "bob"]);
+    assert!(shown.contains("by ann") && shown.contains("invites  off"), "{shown}");
+    server.run(&["user", "invitations", "bob", "on"]);
+    invite(&bob).await;
 }

@@ -8,4 +8,5 @@ mod moderation;
 mod passkeys;
 mod relations;
 mod sign_on;
+mod theft;
 mod user_commands;

@@ -8,15 +8,17 @@ import { icon } from "../ui/icon.js";
 import { ask, closeSheet } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
 import { offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
-import { reasonOf, toast } from "../ui/toast.js";
+import { reasonOf, toast, toastError } from "../ui/toast.js";
+import { confirmed } from "./confirmation.js";
 import { passkeyList } from "./passkey-list.js";
 import { confirmWithPasskey } from "./passkeys.js";
-import { attempt } from "./settings-controls.js";
+
 import { passkeyErrorOf } from "./sign-in-errors.js";
 import { hiddenUserField } from "./sign-in-fields.js";
 import { skeleton } from "../ui/placeholders.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
+/** @import { Client } from "../../client/internal.js" */
 /** @import { SettingsSheet } from "./settings-sheet.js" */
 
 /** @param {SettingsSheet} sheet */
@@ -29,7 +31,7 @@ export function openAccountPage(sheet) {
     const [options, credentials] = await Promise.all([
       signInOptions(),
       // An older node knows only passwords. Without a connection, the form reports that.
-      chat.call("GET /v1/passkeys", {}).catch(() => ({ password: true, passkeys: [], issuer: false })),
+      chat.call("GET /v1/passkeys", {}).catch(() => ({ password: true, passkeys: [], issuer: false, fresh_ms: 0 })),
     ]);
     const hasPasskeys = credentials.passkeys.length > 0;
     const password = credentials.password && options.password;
@@ -108,6 +110,8 @@ async function deleteAccount(sheet, user, hasIssuer) {
       "p",
       {},
       el("b", { text: t("You sign in through another service. That login cannot get an account here again.") }),
+      " ",
+      t("Unless you have just signed in, another sign-in within 14 days brings the account back."),
     );
   const answer = await ask({
     title: t("Delete your account?"),
@@ -119,8 +123,20 @@ async function deleteAccount(sheet, user, hasIssuer) {
     ready: () => name.value.trim() === user,
     choices: [{ value: "delete", label: t("Delete forever"), danger: true }],
   });
-  if (!answer || !(await attempt(() => sheet.chat.call("DELETE /v1/account", { confirm: user })))) return;
-  await attempt(() => sheet.chat.signOut({ evenUnsent: true }));
+  if (!answer) return;
+  const isDeleted = await confirmed(sheet.chat, () => eraseAccount(sheet.chat, user)).catch(toastError);
+  if (!isDeleted) return;
   forgetInvites();
   closeSheet(sheet);
+}
+
+/** A device with keys erases itself only for a signed order, so the other devices are removed first. @param {Chat} chat @param {string} user */
+async function eraseAccount(chat, user) {
+  const client = /** @type {Client} */ (chat);
+  // The end of the account can end the session before the answer arrives.
+  const { data } = client;
+  const others = (await chat.devices()).filter(({ current, connected }) => connected && !current);
+  for (const { device } of others) await chat.removeDevice(device);
+  await chat.call("DELETE /v1/account", { confirm: user });
+  await client.signedOut(true, undefined, data);
 }

@@ -8,8 +8,9 @@ import { bdi, el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { ask } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
+import { confirmed } from "./confirmation.js";
 import { logOutEverywhere, logOutOthers } from "./logout.js";
-import { attempt, logoutRow } from "./settings-controls.js";
+import { attempt, logoutRow, pageRow } from "./settings-controls.js";
 import { skeleton } from "../ui/placeholders.js";
 
 /** @import { SettingsSheet } from "./settings-sheet.js" */
@@ -58,6 +59,7 @@ export function openDevicesPage(sheet) {
       el(
         "section",
         { class: "card" },
+        pageRow("lock", t("My phone was stolen"), "", () => sheet.openTheftPage()),
         logoutRow(t("Log out all other devices"), () => void logOutOthers(sheet).then(show)),
         logoutRow(t("Log out on all devices"), () => void logOutEverywhere(sheet)),
       ),
@@ -83,10 +85,12 @@ async function removeDevice(sheet, { device, label }) {
   );
   const choices = [{ value: "out", label: t("Log out", {}, "another device"), danger: true }];
   if (!(await ask({ title: t("Log out {device}?", { device: label || device }), text, choices }))) return;
-  await attempt(async () => {
-    await sheet.chat.removeDevice(device);
-    await encryption.value?.remove(device);
-  });
+  await attempt(() =>
+    confirmed(sheet.chat, async () => {
+      await sheet.chat.removeDevice(device);
+      await encryption.value?.remove(device);
+    }),
+  );
   // This device may have waited for the place.
   if (sheet.chat.link.value.state === "connecting") sheet.chat.reconnect();
 }

@@ -209,15 +209,7 @@ function showReset(page, link, user, withPasskey) {
     }),
   );
   showCredentialForm(page, withPasskey, {
-    fields: [
-      el("p", {
-        class: "note",
-        text: t(
-          "If your old passkey opens your backup, sign in with it first. A new passkey can overwrite it, and does not open the backup.",
-        ),
-      }),
-      hiddenUserField(user),
-    ],
+    fields: [hiddenUserField(user)],
     labels: { passkey: t("Create a passkey"), password: t("Set password") },
     async send(_, password) {
       const passkey = password

@@ -8,6 +8,8 @@ import { bdi, el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { ask } from "../ui/sheet.js";
 import { reasonOf } from "../ui/toast.js";
+import { expectOwnRemoval } from "../notifications/account-notice.js";
+import { confirmed } from "./confirmation.js";
 import { confirmWithPasskey, createPasskey, seedOfPasskey } from "./passkeys.js";
 import { passkeyErrorOf } from "./sign-in-errors.js";
 
@@ -77,24 +79,27 @@ export function credentialErrorOf(error) {
 /**
  * The cluster wants more than the token, so that an unlocked device gives no lasting access.
  *
- * @param {Chat} chat @param {Credentials} credentials
+ * @param {Chat} chat @param {Credentials} credentials @param {string} [typed] Password that the user has just typed.
  * @returns {Promise<{ prf?: Uint8Array } | undefined>} Undefined if the user has cancelled.
  */
-export async function addPasskey(chat, { password: hasPassword }) {
+export async function addPasskey(chat, { password: hasPassword }, typed) {
   const input = el("input", {
     type: "password",
+    value: typed ?? "",
     autocomplete: "current-password",
     "aria-label": t("Current password"),
   });
-  const answer = await ask({
-    title: t("Add a passkey"),
-    text: hasPassword
-      ? t("Enter your password to confirm that it is you.")
-      : t("First confirm with a passkey that you have. Then create the new one."),
-    content: hasPassword ? el("div", { class: "field" }, input) : undefined,
-    ready: () => !hasPassword || !!input.value,
-    choices: [{ value: "add", label: t("Continue") }],
-  });
+  const answer =
+    typed ??
+    (await ask({
+      title: t("Add a passkey"),
+      text: hasPassword
+        ? t("Enter your password to confirm that it is you.")
+        : t("First confirm with a passkey that you have. Then create the new one."),
+      content: hasPassword ? el("div", { class: "field" }, input) : undefined,
+      ready: () => !hasPassword || !!input.value,
+      choices: [{ value: "add", label: t("Continue") }],
+    }));
   if (!answer) return;
   const confirmation = hasPassword ? { password: input.value } : { proof: await confirmWithPasskey(chat) };
   const challenge = await chat.call("POST /v1/passkeys/challenge", { purpose: "add" });
@@ -114,6 +119,9 @@ async function removePasskey(chat, id) {
         ),
       })
     : undefined;
-  if (await ask({ title: t("Remove this passkey?"), text, content, choices }))
-    await chat.call("DELETE /v1/passkeys/{id}", { id });
+  if (!(await ask({ title: t("Remove this passkey?"), text, content, choices }))) return;
+  await confirmed(chat, () => {
+    expectOwnRemoval();
+    return chat.call("DELETE /v1/passkeys/{id}", { id });
+  });
 }

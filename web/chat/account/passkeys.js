@@ -104,8 +104,8 @@ export const confirmWithPasskey = async (chat) =>
 /** @param {Chat} chat */
 export async function signInWithPasskey(chat) {
   const passkey = await signChallenge(await server.call("POST /v1/passkeys/challenge", { purpose: "login" }));
-  // The handle is the user name, padded with zero bytes.
-  const user = new TextDecoder().decode(bytesOf(passkey.user_handle)).replaceAll("\0", "");
+  // The handle is the user name. Zero bytes and the highest bits tell the passkeys of a user apart.
+  const user = new TextDecoder().decode(bytesOf(passkey.user_handle).map((byte) => byte & 0x7f)).replaceAll("\0", "");
   /** @type {Login} */
   const login = {
     user,

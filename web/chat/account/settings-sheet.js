@@ -26,7 +26,7 @@ import { SignIn } from "./sign-in.js";
 export class SettingsSheet extends LiveElement {
   /** @type {import("../../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
-  /** @type {{ page?: "devices" | "backup" | "profile" | "notifications" }} */
+  /** @type {{ page?: "devices" | "backup" | "profile" | "notifications" | "theft" }} */
   detail = {};
   #body = el("div", { class: "sheet-body" });
 
@@ -40,6 +40,7 @@ export class SettingsSheet extends LiveElement {
     if (this.detail.page === "notifications") openNotificationsPage(this);
     if (this.detail.page === "devices") openDevicesPage(this);
     if (this.detail.page === "backup") this.#openBackupPage();
+    if (this.detail.page === "theft") this.openTheftPage();
   }
 
   #showHome() {
@@ -116,6 +117,14 @@ export class SettingsSheet extends LiveElement {
       ({ BackupPage }) => page.append(Object.assign(new BackupPage(), { chat: this.chat })),
       toastError,
     );
+  }
+
+  openTheftPage() {
+    const page = el("div");
+    this.showPage(t("My phone was stolen"), page);
+    import("../recovery/theft-page.js")
+      .then(({ theftSteps }) => theftSteps(this, () => this.#openBackupPage()))
+      .then((steps) => page.append(...steps), toastError);
   }
 
   #appearance() {

@@ -71,7 +71,7 @@ export class DeviceApproval extends LiveElement {
         class: "button plain small",
         "data-for": "anew",
         text: running.spares.value.list.length ? t("I have none of these") : t("I have no other device"),
-        onclick: () => void beginAnew(running),
+        onclick: () => void beginAnew(this.chat, running),
       }),
     ];
   }
@@ -102,9 +102,7 @@ export class DeviceApproval extends LiveElement {
     return [
       el("h2", { text: t("Another device has started over with your account") }),
       el("p", {
-        text: t(
-          "If that was not you, somebody can sign in to your account. Change your password or passkeys, log out that device, and start over.",
-        ),
+        text: t("If that was not you, choose “My phone was stolen” under Settings, Devices."),
       }),
       el(
         "div",
@@ -113,7 +111,7 @@ export class DeviceApproval extends LiveElement {
           type: "button",
           class: "button danger",
           text: t("Start over"),
-          onclick: () => void beginAnew(running),
+          onclick: () => void beginAnew(this.chat, running),
         }),
         el("button", {
           type: "button",
@@ -141,14 +139,15 @@ export class DeviceApproval extends LiveElement {
       !(await ask({
         title: t("Log out {device}?", { device: name }),
         text: t(
-          "If that device is online, it deletes its messages. Somebody else may be able to sign in to your account. Change your password or passkeys under Settings, Account.",
+          "Somebody else may be able to sign in to your account. Change your password or passkeys under Settings, Account.",
         ),
         choices: [{ value: "out", label: t("Log out", {}, "another device"), danger: true }],
       }))
     )
       return;
     try {
-      await this.chat.removeDevice(device);
+      // Any token can ask in the name of an approved device, so a refusal has no order to erase it.
+      await this.chat.call("DELETE /v1/devices/{device}", { device });
       await checkRequests(this.chat);
     } catch (error) {
       toastError(error);
@@ -184,8 +183,8 @@ export function digitBlocks(digits, label) {
   );
 }
 
-/** Goes on without the other devices, after a warning. @param {Encryption} running */
-async function beginAnew(running) {
+/** Goes on without the other devices, after a warning. @param {DeviceApproval["chat"]} chat @param {Encryption} running */
+async function beginAnew(chat, running) {
   const warning = t(
     "You also give up your backup and your recovery codes. If you find a code or passkey within 30 days, it still restores your chats under Settings, Backup. After that, they are lost forever.",
   );
@@ -201,7 +200,8 @@ async function beginAnew(running) {
   )
     return;
   try {
-    await running.beginAnew();
+    const { confirmed } = await import("../account/confirmation.js");
+    await confirmed(chat, () => running.beginAnew());
   } catch (error) {
     toastError(error);
   }

@@ -2,6 +2,7 @@
 
 import { live } from "../../client/internal.js";
 import { isInventedGroup, isPublicAccount } from "../demo/demo.js";
+import { ACCOUNT_NOTICE, takeNotice } from "../notifications/account-notice.js";
 import { savedSettings } from "./saved-settings.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
@@ -48,7 +49,11 @@ export function startEncryption(chat) {
     // Settings such as pinned conversations are for all devices of the user, also for those without approval.
     close: async (conv, content, cid) =>
       content.kind === ".state" ? content : (await starting).close(conv, content, cid),
-    open: (message) => open(starting, message),
+    open(message) {
+      const { kind, from } = message;
+      if (kind === ACCOUNT_NOTICE && from === chat.me.value?.user) takeNotice(from, message);
+      return open(starting, message);
+    },
     ready: starting,
   };
   return seal;

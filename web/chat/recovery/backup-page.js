@@ -2,6 +2,7 @@
 
 import { createCode, seedOf } from "../../e2ee/recovery/spare-code.js";
 import { deriveSpare } from "../../e2ee/recovery/spare-key.js";
+import { confirmed } from "../account/confirmation.js";
 import { DeviceApproval } from "../encryption/device-approval.js";
 import { encryption } from "../encryption/encryption.js";
 import { isUnsaved, markCode, takesBackups, unsavedCodes } from "../encryption/recovery-state.js";
@@ -103,9 +104,7 @@ export class BackupPage extends LiveElement {
       const name = this.#devices.find((each) => each.device === device)?.label || device;
       return el("p", {}, el("b", { text: NOTICES[event] }), !!name && el("small", {}, bdi(name)));
     });
-    const advice = t(
-      "If that was not you, somebody else can read your chats. Log out that device under Settings, Devices. Then replace the codes and passkeys below, and change your password.",
-    );
+    const advice = t("If that was not you, choose “My phone was stolen” under Settings, Devices.");
     return el(
       "section",
       { class: "inset notices" },
@@ -120,7 +119,7 @@ export class BackupPage extends LiveElement {
     const { name, kind, addedAt } = spare;
     const title = kind === "passkey" ? t("Passkey") : kind === "code" ? t("Recovery code") : t("Code or passkey");
     const warning = this.#warningAbout(spare);
-    const remove = this.#button(t("Remove"), () => removeSpare(this.#running, name));
+    const remove = this.#button(t("Remove"), () => removeSpare(this.chat, this.#running, name));
     remove.classList.add("danger");
     remove.dataset.for = name;
     return [
@@ -195,8 +194,12 @@ export class BackupPage extends LiveElement {
     if (await ask(question)) await this.#addCode();
   }
 
+  #addCode() {
+    return confirmed(this.chat, () => this.#createCode());
+  }
+
   /** The code works before it is shown, so that no printed card is useless. */
-  async #addCode() {
+  async #createCode() {
     const code = await createCode();
     const user = this.chat.me.value?.user ?? "";
     // The page can end, or the answer get lost, after the nodes have stored the spare key.

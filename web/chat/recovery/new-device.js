@@ -1,5 +1,6 @@
 // Recovery of a new device by a passkey or a code, and the offer to log out the lost one.
 
+import { confirmed } from "../account/confirmation.js";
 import { derivePasskeySeed } from "../account/passkeys.js";
 import { encryption, startEncryption } from "../encryption/encryption.js";
 import { isRecovering } from "../encryption/recovery-state.js";
@@ -128,7 +129,7 @@ export function recoverByCode(chat, running) {
 }
 
 /** @param {Chat} chat @param {Encryption} running */
-async function offerRemoval(chat, running) {
+export async function offerRemoval(chat, running) {
   const others = (await chat.devices()).filter(({ current }) => !current);
   if (!others.length) return;
   const boxes = others.map(() => el("input", { type: "checkbox", class: "pick" }));
@@ -156,8 +157,10 @@ async function offerRemoval(chat, running) {
     choices: [{ value: "out", label: t("Log out", {}, "another device"), danger: true }],
   });
   if (!answer) return;
-  for (const { device } of others.filter((_, index) => boxes[index].checked)) {
-    await chat.removeDevice(device);
-    await running.remove(device);
-  }
+  await confirmed(chat, async () => {
+    for (const { device } of others.filter((_, index) => boxes[index].checked)) {
+      await chat.removeDevice(device);
+      await running.remove(device);
+    }
+  });
 }

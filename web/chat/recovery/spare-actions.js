@@ -1,5 +1,6 @@
 // Spare actions: the steps and warnings that add a passkey to the backup, remove a spare key, or replace the backup.
 
+import { confirmed } from "../account/confirmation.js";
 import { addPasskey } from "../account/passkey-list.js";
 import { derivePasskeySeed } from "../account/passkeys.js";
 import { isUnsaved } from "../encryption/recovery-state.js";
@@ -15,8 +16,13 @@ import { ask } from "../ui/sheet.js";
  * @param {Chat} chat @param {Encryption} running @returns {Promise<"added" | "cancelled" | "unsupported">}
  */
 export async function addPasskeySpare(chat, running) {
+  return (await confirmed(chat, (password) => addConfirmed(chat, running, password)))?.result ?? "cancelled";
+}
+
+/** @param {Chat} chat @param {Encryption} running @param {string} [password] @returns {ReturnType<typeof addPasskeySpare>} */
+async function addConfirmed(chat, running, password) {
   const credentials = await chat.call("GET /v1/passkeys", {});
-  const created = credentials.passkeys.length ? {} : await addPasskey(chat, credentials);
+  const created = credentials.passkeys.length ? {} : await addPasskey(chat, credentials, password);
   if (!created) return "cancelled";
   let { prf } = created;
   // Some authenticators derive nothing while they create a passkey.
@@ -32,8 +38,8 @@ export async function addPasskeySpare(chat, running) {
   return "added";
 }
 
-/** @param {Encryption} running @param {string} name */
-export async function removeSpare(running, name) {
+/** @param {Chat} chat @param {Encryption} running @param {string} name */
+export async function removeSpare(chat, running, name) {
   const hasOther = running.spares.value.list.some((spare) => spare.name !== name && spare.kind && !isUnsaved(spare));
   const text = hasOther
     ? t("It opens no new backup, and you cannot add it again. Make sure that you still have another code or passkey.")
@@ -41,7 +47,8 @@ export async function removeSpare(running, name) {
         "You have no other one, and you cannot add this one again. If you then lose your devices, you lose your chats.",
       );
   const choices = [{ value: "remove", label: t("Remove"), danger: true }];
-  if (await ask({ title: t("Remove this way to get your chats back?"), text, choices })) await running.remove(name);
+  if (await ask({ title: t("Remove this way to get your chats back?"), text, choices }))
+    await confirmed(chat, () => running.remove(name));
 }
 
 /** @param {Encryption} running */

@@ -70,26 +70,36 @@ async function reconnected(chat) {
   });
 }
 
-test("a revoked token keeps the messages, and a removal deletes them", { skip }, async () => {
-  const [phone, laptop] = [await enter("ann"), await enter("ann")];
-  await note(phone, "passport");
-  const name = phone.me.value?.device ?? "";
-  for (const revoke of [
-    () => laptop.changePassword(PASSWORD, PASSWORD),
-    () => laptop.logoutOthers(),
-    () => phone.logoutEverywhere({ keepData: true }),
-    () => cluster.command("user", "lock", "ann").then(() => cluster.command("user", "unlock", "ann")),
-  ]) {
-    await revoke();
-    const { isErased, refusal } = await signedOut(phone);
-    assert.deepEqual([isErased, refusal?.code, await stored(phone)], [false, "unauthenticated", ["passport"]]);
+test(
+  "a revoked token and an operator keep the messages, and a removal by the user deletes them",
+  { skip },
+  async () => {
+    const [phone, laptop] = [await enter("ann"), await enter("ann")];
+    await note(phone, "passport");
+    const name = phone.me.value?.device ?? "";
+    for (const revoke of [
+      () => laptop.changePassword(PASSWORD, PASSWORD),
+      () => laptop.logoutOthers(),
+      () => phone.logoutEverywhere({ keepData: true }),
+      () => cluster.command("user", "lock", "ann").then(() => cluster.command("user", "unlock", "ann")),
+    ]) {
+      await revoke();
+      const { isErased, refusal } = await signedOut(phone);
+      assert.deepEqual([isErased, refusal?.code, await stored(phone)], [false, "unauthenticated", ["passport"]]);
+      await phone.signIn({ user: "ann", password: PASSWORD });
+      await isLive(phone);
+      assert.equal(phone.me.value?.device, name);
+    }
+    await cluster.command("user", "devices", "ann", "--remove", name);
+    assert.deepEqual([(await signedOut(phone)).isErased, await stored(phone)], [false, ["passport"]]);
     await phone.signIn({ user: "ann", password: PASSWORD });
     await isLive(phone);
-    assert.equal(phone.me.value?.device, name);
-  }
-  await cluster.command("user", "devices", "ann", "--remove", name);
-  assert.deepEqual([(await signedOut(phone)).isErased, await stored(phone)], [true, []]);
-});
+    await laptop.signIn({ user: "ann", password: PASSWORD });
+    await isLive(laptop);
+    await laptop.removeDevice(phone.me.value?.device ?? "");
+    assert.deepEqual([(await signedOut(phone)).isErased, await stored(phone)], [true, []]);
+  },
+);
 
 test("code 4304 of an older node deletes nothing if the token was revoked", { skip }, async () => {
   class OlderNode extends WebSocket {

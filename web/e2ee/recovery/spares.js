@@ -6,7 +6,7 @@
 import { live } from "../../client/live.js";
 import { queue } from "../concurrency-limit.js";
 import { isSpare, nextEntry, readEntry, sign } from "../device-chain.js";
-import { random, toHex } from "../encoding.js";
+import { hashOf, random, toHex } from "../encoding.js";
 import { SealError } from "../error.js";
 import { admitsVisitors, countDevices, DEVICES_MAX } from "../public-account.js";
 import { lastUse, noticesOf } from "./notices.js";
@@ -111,6 +111,7 @@ export class Spares {
    */
   async approveThisDevice({ name, keys }, prepare) {
     const { user } = this.#device;
+    await this.#undoReplacement({ name, keys });
     let prepared;
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const own = await this.#directory.devices(user, 0);
@@ -132,6 +133,19 @@ export class Spares {
       else await this.#device.append(await sign(await this.#nextEntry(own), name, keys));
     }
     throw changedMeanwhile();
+  }
+
+  /** Brings back the chain of a spare key, if an older token has replaced it. @param {Pick<SpareSecret, "name" | "keys">} secret */
+  async #undoReplacement({ name, keys }) {
+    const { user } = this.#device;
+    const own = await this.#directory.devices(user, 0);
+    if (!own || own.all.has(keys.publicKey) || /^0+$/.test(readEntry(own.chain[0]).before)) return;
+    const text = `rookery undo 1\nuser ${user}\nchain ${await hashOf(own.chain[own.chain.length - 1])}\n`;
+    const signature = (await sign(text, name, keys)).trimEnd().split(" ").at(-1) ?? "";
+    await this.#directory.call("POST /v1/spares/undo", { signature }).catch((error) => {
+      // The caller reports a spare key that stays unknown.
+      if (error.retry) throw error;
+    });
   }
 
   /** Returns the entry that adds this device, or one that makes room for it. @param {Devices} own */

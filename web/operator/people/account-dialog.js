@@ -2,7 +2,7 @@
 
 import { pathOf, request } from "../admin-api.js";
 import { el, setRows } from "../element.js";
-import { activity, addresses, LOGINS, STATES } from "./account-text.js";
+import { activity, addresses, inviterOf, LOGINS, stateOf } from "./account-text.js";
 import { openAuditLog } from "./audit-log.js";
 import { button, buttonRow, Dialog } from "./dialog.js";
 import { linkCard } from "./link-card.js";
@@ -29,7 +29,7 @@ export class AccountDialog {
     this.#show(account);
   }
 
-  /** Changes the account, and shows the result. @param {"POST" | "DELETE"} method @param {string[]} path */
+  /** Changes the account, and shows the result. @param {"POST" | "PUT" | "DELETE"} method @param {string[]} path */
   async #change(method, ...path) {
     await request(method, pathOf("users", this.#user, ...path));
     // The change is made, also if the next request fails.
@@ -44,8 +44,10 @@ export class AccountDialog {
       return this.#dialog.show(`@${user}`, el("p", { text: "This account is deleted. Its name stays reserved." }));
     const facts = el("dl");
     setRows(facts, [
-      ["State", STATES[state]],
+      ["State", stateOf(account)],
       ["Sign-in", LOGINS[login]],
+      ["Invited by", inviterOf(account)],
+      ["May invite", account.may_not_invite ? "No" : "As the server permits"],
     ]);
     this.#dialog.show(
       name || user,
@@ -53,10 +55,13 @@ export class AccountDialog {
       facts,
       buttonRow(
         state === "active" && login !== "issuer" ? button("Forgotten password", () => this.#askForLink(account)) : "",
-        state === "locked"
+        state === "locked" && !account.erased_at
           ? button("Unlock", () => this.#dialog.run(() => this.#change("POST", "unlock")))
           : button("Lock", () => this.#askToLock(account)),
         state === "active" ? button("Log out everywhere", () => this.#askToLogOut(account)) : "",
+        account.may_not_invite
+          ? button("Permit invitations", () => this.#dialog.run(() => this.#change("PUT", "invitations")))
+          : button("Forbid invitations", () => this.#askToForbid(account)),
         button("Audit log", () => openAuditLog(user)),
       ),
       el("h3", { text: "Devices" }),
@@ -90,6 +95,19 @@ export class AccountDialog {
   }
 
   /** @param {Account} account */
+  #askToForbid(account) {
+    this.#dialog.confirm({
+      title: `Forbid invitations by @${account.user}?`,
+      texts: [
+        "All links of this person stop working, and the person cannot create new ones. Invited people keep their accounts.",
+      ],
+      label: "Forbid",
+      action: () => this.#change("DELETE", "invitations"),
+      cancel: () => this.#show(account),
+    });
+  }
+
+  /** @param {Account} account */
   #askToLock(account) {
     this.#dialog.confirm({
       title: `Lock @${account.user}?`,
@@ -108,11 +126,8 @@ export class AccountDialog {
     this.#dialog.confirm({
       title: `Remove “${label || device}” of @${account.user}?`,
       texts: [
-        "If the web chat is connected on this device, it deletes all its messages and keys. You cannot undo this.",
-        account.devices.length === 1
-          ? "This is the only device of the account. Its encrypted history is then lost: the server cannot restore it."
-          : "Unless another approved device has the messages, the encrypted history is then lost: the server cannot restore it.",
-        "A device that is offline keeps its messages, and gets no new ones. A forgotten password needs no removal.",
+        "The device is logged out, and keeps its messages. It needs a new sign-in, and soon a new approval.",
+        "For a stolen device, run “rookery user stolen” instead. A forgotten password needs no removal.",
       ],
       label: "Remove the device",
       action: () => this.#change("DELETE", "devices", device),

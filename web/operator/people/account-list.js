@@ -4,7 +4,7 @@ import { reason, request } from "../admin-api.js";
 import { byId, el } from "../element.js";
 import { plural } from "../format.js";
 import { AccountDialog } from "./account-dialog.js";
-import { activity, addresses, STATES } from "./account-text.js";
+import { activity, addresses, stateOf } from "./account-text.js";
 
 /** @import { Account, AccountPage } from "./answers.js" */
 
@@ -84,7 +84,7 @@ export class AccountList {
     const row = this.#rows.get(user);
     row?.replaceChildren(
       el("span", { class: "names" }, el("bdi", { text: name || user }), el("small", { text: addresses(account) })),
-      el("span", { class: `quiet ${state}`, text: state === "active" ? activity(devices) : STATES[state] }),
+      el("span", { class: `quiet ${state}`, text: state === "active" ? activity(devices) : stateOf(account) }),
     );
   }
 

@@ -1,11 +1,17 @@
 // Account text: short descriptions of accounts and their devices.
 
-import { duration } from "../format.js";
+import { dateAndTime, duration } from "../format.js";
 
 /** @import { Account, Device } from "./answers.js" */
 
-export const STATES = { active: "Active", locked: "Locked", deleted: "Deleted" };
+const STATES = { active: "Active", locked: "Locked", deleted: "Deleted" };
 export const LOGINS = { password: "Password", passkey: "Passkey", issuer: "Identity provider", token: "Token" };
+
+/** @param {Account} account */
+export const stateOf = ({ state, erased_at: end }) => (end ? `Closed, deleted on ${dateAndTime(end)}` : STATES[state]);
+
+/** @param {Account} account */
+export const inviterOf = ({ invited_by: by }) => (by ? `@${by}` : by === "" ? "An operator" : "Not recorded");
 
 /** Returns the names that identify an account. Everybody can choose any display name. @param {Account} account */
 export const addresses = ({ user, mail }) => (mail ? `@${user} · ${mail}` : `@${user}`);

@@ -13,6 +13,11 @@ export interface Account {
   state: "active" | "locked" | "deleted";
   login: "password" | "passkey" | "issuer" | "token";
   devices: Device[];
+  /** Empty for an operator. */
+  invited_by?: string;
+  may_not_invite?: boolean;
+  /** End of a closed account. */
+  erased_at?: number;
 }
 
 export interface Device {
@@ -24,6 +29,8 @@ export interface Device {
 
 export interface Invitation {
   id: string;
+  /** Missing for an operator. */
+  by?: string;
   note?: string;
   groups: { group: string; title: string }[];
   uses: number;

@@ -1,4 +1,4 @@
-// Invitations of operators: the list of the open and the used ones, and the form for a new one.
+// Invitations: the open and the used ones of operators and users, and the form for a new one.
 
 import { pathOf, reason, request } from "../admin-api.js";
 import { byId, el } from "../element.js";
@@ -11,23 +11,35 @@ import { linkCard } from "./link-card.js";
 /** Titles of the groups in the newest invitation. The form begins with them. @type {string[]} */
 let newestTitles = [];
 
+/** Returns the invitations of all pages. */
+async function loadAll() {
+  /** @type {Invitation[]} */
+  const invitations = [];
+  for (let after = ""; ;) {
+    const page = await request("GET", `/admin/invitations?all=true${after}`);
+    invitations.push(...page.invitations);
+    if (!page.next) return { invitations };
+    after = `&after=${page.next}`;
+  }
+}
+
 /** Shows the open invitations, and then the ended ones that people have used. */
 export async function loadInvitations() {
-  /** @type {{ invitations: Invitation[] } | string} */
-  const answer = await request("GET", "/admin/invitations").catch(reason);
+  const answer = await loadAll().catch(reason);
   byId("invitations-error").textContent = typeof answer === "string" ? answer : "";
   if (typeof answer === "string") return;
   const open = answer.invitations.filter(({ state }) => state === "open");
   const ended = answer.invitations.filter(({ state, used_by }) => state !== "open" && used_by.length);
   byId("invitations").replaceChildren(...[...open, ...ended].map(invitationRow));
   byId("no-invitations").hidden = open.length + ended.length > 0;
-  newestTitles = answer.invitations.at(-1)?.groups.map(({ title }) => title) ?? [];
-  const titles = new Set(answer.invitations.flatMap(({ groups }) => groups.map(({ title }) => title)));
+  const own = answer.invitations.filter(({ by }) => !by);
+  newestTitles = own.at(-1)?.groups.map(({ title }) => title) ?? [];
+  const titles = new Set(own.flatMap(({ groups }) => groups.map(({ title }) => title)));
   byId("group-titles").replaceChildren(...[...titles].map((value) => el("option", { value })));
 }
 
 /** @param {Invitation} invitation */
-function invitationRow({ id, note, groups, uses, used_by, expires_at, state }) {
+function invitationRow({ id, by, note, groups, uses, used_by, expires_at, state }) {
   const validity = state === "open" ? `until ${dateAndTime(expires_at)}` : "ended";
   const users = el("small", { text: list(used_by.map((user) => `@${user}`)) });
   const name = note || `Invitation ${id}`;
@@ -38,23 +50,24 @@ function invitationRow({ id, note, groups, uses, used_by, expires_at, state }) {
       "span",
       { class: "names" },
       el("bdi", { text: name }),
+      by ? el("small", { text: `By @${by}` }) : "",
       groups.length ? el("small", { text: `Joins ${list(groups.map(({ title }) => title))}` }) : "",
       el("small", { text: `${used_by.length} of ${uses} used · ${validity}` }),
       used_by.length ? el("details", {}, el("summary", { class: "quiet", text: "Used by" }), users) : "",
     ),
-    state !== "open" ? "" : button("Revoke", () => askToRevoke(id, name), { "aria-label": `Revoke ${name}` }),
+    state !== "open" ? "" : button("Revoke", () => askToRevoke(id, name, by), { "aria-label": `Revoke ${name}` }),
   );
 }
 
-/** @param {string} id @param {string} name */
-function askToRevoke(id, name) {
+/** @param {string} id @param {string} name @param {string} [by] */
+function askToRevoke(id, name, by) {
   const dialog = new Dialog();
   dialog.confirm({
     title: `Revoke “${name}”?`,
     texts: ["The link stops working. People who have used it keep their accounts."],
     label: "Revoke",
     action: async () => {
-      await request("DELETE", pathOf("invitations", id)).finally(loadInvitations);
+      await request("DELETE", pathOf("invitations", id) + (by ? `?by=${by}` : "")).finally(loadInvitations);
       dialog.close();
       byId("invitations-title").focus();
     },

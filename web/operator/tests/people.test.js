@@ -102,7 +102,7 @@ browserTest(
     await page.getByLabel("Find an account").fill(user);
     await press(page, /@bob/);
     await press(page, /^Remove /);
-    await page.getByText("This is the only device of the account.").waitFor();
+    await page.getByText("The device is logged out, and keeps its messages.").waitFor();
     await checkAccessibility(page, "removal");
     await press(page, "Cancel");
     assert.equal((await chat.devices()).length, 1);

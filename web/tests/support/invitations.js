@@ -8,7 +8,7 @@ import { ready } from "./browser.js";
 export const onLocalhost = (address) => address.trim().replace("//127.0.0.1:", "//localhost:");
 
 /** Gives a page a virtual authenticator, like the screen lock of a phone. It keeps its passkeys until the page closes. @param {Page} page */
-export async function addAuthenticator(page, { hasPrf = true } = {}) {
+export async function addAuthenticator(page, options = {}) {
   const session = await page.context().newCDPSession(page);
   await session.send("WebAuthn.enable");
   const { authenticatorId } = await session.send("WebAuthn.addVirtualAuthenticator", {
@@ -18,7 +18,8 @@ export async function addAuthenticator(page, { hasPrf = true } = {}) {
       hasResidentKey: true,
       hasUserVerification: true,
       isUserVerified: true,
-      hasPrf,
+      hasPrf: true,
+      ...options,
     },
   });
   return {

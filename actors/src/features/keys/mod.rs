@@ -5,6 +5,7 @@
 //! packages, however long it is away.
 
 pub mod model;
+pub mod provisional;
 pub(crate) mod recovery;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -21,6 +22,7 @@ use crate::lazy_box::Empty;
 use crate::message::Refusal;
 use crate::message::keys::{Call, ChainEntry, ENTRIES_MAX, LONG_LEVEL, Package, Packages};
 use crate::message::recovery::{LEVEL as SPARES_LEVEL, SPARES_MAX, is_spare};
+use provisional::Provisional;
 use recovery::Recovery;
 
 /// Number of requests whose packages are kept, in case they are repeated.
@@ -98,6 +100,9 @@ pub struct KeyDirectory {
     /// Spare keys and backup. Since level 3, in a further part of a checkpoint.
     #[serde(skip)]
     pub(crate) recovery: Recovery,
+    /// Steps of older tokens. Since level 4, in a further part of a checkpoint.
+    #[serde(skip)]
+    pub(crate) provisional: Provisional,
 }
 
 /// Data of level 3 about the last upload of a device.
@@ -125,6 +130,7 @@ impl Empty for KeyDirectory {
         taken: VecDeque::new(),
         extras: BTreeMap::new(),
         recovery: Recovery::new(),
+        provisional: Provisional::new(),
     };
 
     fn is_unused(&self) -> bool {
@@ -192,6 +198,7 @@ impl KeyDirectory {
         match call {
             Call::Append(entry) => result = self.append(user, entry, now),
             Call::Recovery(call) => result = self.change_recovery(user, *call, now),
+            Call::Provisional(call) => result = self.change_provisional(user, *call, now),
             Call::Replace { device, single, last } => {
                 // The device deletes the private keys of all packages that it has replaced.
                 self.extras.entry(device.clone()).and_modify(|extras| extras.long = None);
@@ -247,6 +254,7 @@ impl KeyDirectory {
         if !is_next {
             // The user has lost all devices, and begins anew.
             let replaced = std::mem::take(&mut self.chain);
+            self.provisional = Provisional::new();
             if knows_spares {
                 self.recovery.replace_chain(user, replaced, now);
             }
@@ -265,6 +273,7 @@ impl KeyDirectory {
         }
         if !read.adds {
             self.recovery.remove_spare(&read.device);
+            self.provisional.marks.remove_spare(&read.device);
         }
         self.chain.push(entry);
         Ok(())
@@ -349,15 +358,16 @@ impl Feature for KeyDirectory {
         let takers = self.extras.values().map(|extras| size_of_val(extras.takers.as_slice()));
         let packages = available.chain(taken).chain(long);
         let parts = chain.chain(takers).chain(packages.map(|package| FIXED + package.len()));
-        parts.sum::<usize>() + self.recovery.weight()
+        parts.sum::<usize>() + self.recovery.weight() + self.provisional.weight()
     }
 
     fn due(&self, _: Policy) -> Option<Timestamp> {
-        self.recovery.due()
+        self.recovery.due().into_iter().chain(self.provisional.due()).min()
     }
 
     fn expire(&mut self, now: Now) {
         self.recovery.expire(now);
+        self.provisional.expire(now);
     }
 
     /// Removes the single-use packages, because some may have been used.

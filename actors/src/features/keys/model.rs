@@ -7,7 +7,7 @@ use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{DeviceId, UserId};
-use crate::message::recovery;
+use crate::message::{provisional, recovery, standing};
 
 /// Maximum size of a chain entry in bytes.
 pub const ENTRY_BYTES_MAX: usize = 1_024;
@@ -72,6 +72,8 @@ pub enum Call {
     },
     /// Changes the spare keys or the backup. Since level 3.
     Recovery(Box<recovery::Call>),
+    /// Changes the provisional keys. Since level 4.
+    Provisional(Box<provisional::Call>),
 }
 
 impl Call {
@@ -83,6 +85,7 @@ impl Call {
             Self::ReplaceWithLong { .. } => LONG_LEVEL,
             Self::TakeShare { .. } => 3,
             Self::Recovery(_) => recovery::LEVEL,
+            Self::Provisional(_) => standing::LEVEL,
         }
     }
 
@@ -98,6 +101,7 @@ impl Call {
             }
             Self::Take { .. } | Self::TakeShare { .. } => 0,
             Self::Recovery(call) => call.weight(),
+            Self::Provisional(call) => call.weight(),
         }
     }
 }

@@ -46,7 +46,7 @@ requests! {
         reply(heads.filter(|head| head.renew_at <= at).cloned().collect())
     };
 
-    /// Lists a page of the key directories with such heads, and whether more follow.
+    /// Lists a page of the key directories with such heads, and of the users whose closure is final.
     ListDueOwners { at: Timestamp, after: Option<UserId> } -> (Vec<UserId>, bool),
         to Shard, level LEVEL;
 
@@ -58,7 +58,7 @@ requests! {
 /// Part of a key directory. Since level 3.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Recovery {
-    spares: BTreeMap<DeviceId, Spare>,
+    pub(super) spares: BTreeMap<DeviceId, Spare>,
     answered: AnsweredChallenges,
     backup: Backup,
     replaced: Replaced,

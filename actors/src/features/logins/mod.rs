@@ -27,6 +27,14 @@ impl Empty for Access {
     }
 }
 
+impl Features {
+    /// Tells the sessions about revoked logins, and ends their push subscriptions.
+    pub(super) fn announce_revocation(&mut self, events: &mut dyn Events) {
+        events.revoked(&self.access);
+        self.subscriptions.retain_devices(|device| self.access.has_login(device));
+    }
+}
+
 impl Feature for Access {
     type Call = Revocation;
 
@@ -37,8 +45,7 @@ impl Feature for Access {
         events: &mut dyn Events,
     ) -> Applied {
         all.access.revoke(revocation, now.wall);
-        events.revoked(&all.access);
-        all.subscriptions.retain_devices(|device| all.access.has_login(device));
+        all.announce_revocation(events);
         Ok(())
     }
 

@@ -124,10 +124,16 @@ impl Access {
         self.locked
     }
 
-    /// Returns whether all logins were ended at once since there were this many revocations.
+    /// Returns the number of the revocation that has last ended all logins.
     #[must_use]
-    pub const fn has_ended_all_since(&self, revocations: u32) -> bool {
-        revocations < self.all_before
+    pub const fn ended_before(&self) -> u32 {
+        self.all_before
+    }
+
+    /// Returns whether a device was removed since there were this many revocations.
+    #[must_use]
+    pub fn has_removed_since(&self, device: &DeviceId, revocations: u32) -> bool {
+        self.removed.iter().any(|it| it.device == *device && revocations < it.revocation)
     }
 
     /// Returns the label of a device.
@@ -235,6 +241,13 @@ impl Access {
             }
             Revocation::Unlock => self.locked = false,
         }
+    }
+
+    /// Ends all logins, and keeps the removals of devices in force for spare keys.
+    pub(crate) fn close(&mut self, now: Timestamp) {
+        let removed = std::mem::take(&mut self.removed);
+        self.end_all(None, now);
+        self.removed = removed;
     }
 
     /// Revokes the tokens that only a removed device may use, and ends the use of all others on

@@ -189,7 +189,7 @@ impl Features {
 
     /// Returns the part of the account that the directory copies.
     pub(crate) fn account_summary(&self, is_erased: bool) -> AccountSummary {
-        let (name, is_locked) = (self.settings.profile.name.clone(), self.access.is_locked());
+        let (name, is_locked) = (self.settings.profile.name.clone(), self.is_shut());
         AccountSummary { name, is_locked, is_erased }
     }
 

@@ -20,8 +20,9 @@ use crate::message::Refusal;
 use crate::message::access::{Access, Revocation};
 use crate::message::group::LinkHash;
 use crate::message::sign_in::{
-    Account, Call, Credential, LEVEL, PASSKEY_MARK, Refused, Registration, ResetLink,
+    Account, Call, Credential, LEVEL, PASSKEY_MARK, Passkey, Refused, Registration, ResetLink,
 };
+use crate::message::standing;
 use invitation::Invitation;
 use invitation_list::Invitations;
 use passkeys::Passkeys;
@@ -46,9 +47,9 @@ requests! {
 
     /// Gets the invitation with this hash.
     FindInvitation { hash: LinkHash } -> Invitation, to Any, level LEVEL, |view| {
-        let Features { sign_in, access, .. } = view.live()?.any()?;
-        let found = sign_in.invitations.listed().find(|one| one.hash == hash);
-        reply(found.filter(|_| !access.is_locked()).ok_or(Refused::UnknownLink)?.clone())
+        let all = view.live()?.any()?;
+        let found = all.sign_in.invitations.listed().find(|one| one.hash == hash);
+        reply(found.filter(|_| !all.is_shut()).ok_or(Refused::UnknownLink)?.clone())
     };
 
     /// Changes credentials or links.
@@ -83,6 +84,14 @@ impl SignIn {
     pub(crate) fn end_reset_link(&mut self) {
         self.reset = None;
     }
+
+    pub(super) fn passkey(&self, id: &[u8]) -> Option<&Passkey> {
+        self.passkeys.all().iter().find(|one| *one.id == *id)
+    }
+
+    pub(super) fn end_invitations(&mut self) {
+        self.invitations = Invitations::new();
+    }
 }
 
 impl Features {
@@ -92,7 +101,7 @@ impl Features {
         now: Now,
         events: &mut dyn Events,
     ) -> Result<(), Refusal> {
-        self.permit(&call)?;
+        self.permit(&call, now)?;
         match call {
             Call::Register { credential, registration, .. } => {
                 self.sign_in.registration = Some(registration);
@@ -100,13 +109,19 @@ impl Features {
             }
             Call::AddPasskey(passkey, challenge, grant) => {
                 self.access.check(&grant, None)?;
+                let id = passkey.id.clone();
                 self.sign_in.passkeys.add(passkey, challenge, now.wall)?;
+                self.forget_removed_passkeys(Some(&id));
+                self.count_credential(now);
                 if self.password.hash().is_none() {
                     self.password = Password::new(PASSKEY_MARK.into());
                 }
             }
             Call::UsePasskey(id, challenge) => {
-                self.sign_in.passkeys.record_use(&id, challenge, now.wall)?;
+                let removed = self.standing.removed_passkey(&id, now.wall);
+                if self.sign_in.passkeys.record_use(&id, removed, challenge, now.wall)? {
+                    self.forget_removed_passkeys(Some(&id));
+                }
             }
             Call::RemovePasskey { id, domain, takes_passwords } => {
                 let has_password = self.password.hash().is_some_and(|hash| hash != PASSKEY_MARK);
@@ -115,8 +130,10 @@ impl Features {
                     return Err(Refused::LastCredential.into());
                 }
                 self.sign_in.passkeys.remove(&id);
+                self.forget_removed_passkeys(Some(&id));
             }
             Call::RemoveAllPasskeys => {
+                self.forget_removed_passkeys(None);
                 if !self.sign_in.passkeys.all().is_empty() {
                     self.sign_in.passkeys.replace_all(None);
                     Access::apply(self, Revocation::All { except: None }, now, events)?;
@@ -136,9 +153,10 @@ impl Features {
                 link.check(hash, now.wall)?;
                 self.sign_in.reset = Some(ResetLink { used_by: Some(attempt), ..link });
                 self.replace_credentials(credential);
+                self.count_credential(now);
                 if !keeps_tokens {
                     // The holder of a stolen token may have created some.
-                    self.sign_in.invitations = Invitations::new();
+                    self.sign_in.end_invitations();
                     Access::apply(self, Revocation::All { except: None }, now, events)?;
                 }
             }
@@ -150,15 +168,32 @@ impl Features {
     }
 
     /// Refuses the changes that a locked account, or that of an issuer's user, does not permit.
-    fn permit(&self, call: &Call) -> Result<(), Refusal> {
-        let is_of_issuer = self.password.hash().is_some_and(|hash| hash.starts_with(ISSUER_MARK));
+    fn permit(&self, call: &Call, now: Now) -> Result<(), Refusal> {
         match call {
-            Call::Invitation(_) if self.access.is_locked() => Err(Refused::UnknownLink.into()),
+            Call::Invitation(invitation::Call::Revoke(_)) if now.level >= standing::LEVEL => Ok(()),
+            Call::Invitation(invitation::Call::Create(_)) if self.standing.may_not_invite => {
+                Err(Refused::MayNotInvite.into())
+            }
+            Call::Invitation(_) if self.is_shut() => Err(Refused::UnknownLink.into()),
             Call::Invitation(_) => Ok(()),
-            _ if is_of_issuer => Err(Refused::UserOfIssuer.into()),
+            _ if self.is_of_issuer() => Err(Refused::UserOfIssuer.into()),
             Call::SetResetLink(_) | Call::RemoveAllPasskeys => Ok(()),
             _ if self.access.is_locked() => Err(Refusal::Locked),
             _ => Ok(()),
+        }
+    }
+
+    fn is_of_issuer(&self) -> bool {
+        self.password.hash().is_some_and(|hash| hash.starts_with(ISSUER_MARK))
+    }
+
+    /// Ends all links, and makes a credential the only one. The user of an issuer gets none.
+    pub(super) fn start_sign_in_anew(&mut self, credential: Credential, now: Now) {
+        self.sign_in.end_reset_link();
+        self.sign_in.end_invitations();
+        if !self.is_of_issuer() {
+            self.replace_credentials(credential);
+            self.count_credential(now);
         }
     }
 
@@ -170,6 +205,7 @@ impl Features {
         };
         self.password = Password::new(hash);
         self.sign_in.passkeys.replace_all(passkey);
+        self.forget_removed_passkeys(None);
     }
 }
 

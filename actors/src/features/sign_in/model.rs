@@ -237,4 +237,7 @@ pub enum Refused {
     /// The user belongs to an external issuer, whose locks must stay effective.
     #[error("this user logs in at the token issuer of the cluster and has no password or passkey")]
     UserOfIssuer,
+    /// An operator has taken the right to invite. Since level 4.
+    #[error("the operator does not let this account invite; ask the operator for an invitation")]
+    MayNotInvite,
 }

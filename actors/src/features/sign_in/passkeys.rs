@@ -47,18 +47,26 @@ impl Passkeys {
         Ok(())
     }
 
+    /// Records a login. It brings a `removed` passkey back. Returns `false` for a repetition.
     pub(super) fn record_use(
         &mut self,
         id: &[u8],
+        removed: Option<&Passkey>,
         challenge: Challenge,
         now: Timestamp,
-    ) -> Result<(), Refusal> {
-        let at = self.all.iter().position(|one| *one.id == *id).ok_or(Refused::UnknownPasskey)?;
-        if !self.answered.contains(&challenge) {
-            self.answered.accept(challenge, now)?;
-            self.all[at].used_at = now;
+    ) -> Result<bool, Refusal> {
+        let at = self.all.iter().position(|one| *one.id == *id);
+        let passkey = at.map(|at| &self.all[at]).or(removed).ok_or(Refused::UnknownPasskey)?;
+        if self.answered.contains(&challenge) {
+            return Ok(false);
         }
-        Ok(())
+        let used = Passkey { used_at: now, ..passkey.clone() };
+        self.answered.accept(challenge, now)?;
+        match at {
+            Some(at) => self.all[at] = used,
+            None => self.all.push(used),
+        }
+        Ok(true)
     }
 
     /// Returns whether a passkey is the only one of a domain.

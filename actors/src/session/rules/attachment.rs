@@ -97,7 +97,10 @@ impl Session {
         }
         match why {
             DetachReason::Lost => self.reattach(now, out),
-            DetachReason::Replaced | DetachReason::DeviceRemoved | DetachReason::Revoked => {
+            DetachReason::Replaced
+            | DetachReason::DeviceRemoved
+            | DetachReason::Revoked
+            | DetachReason::Erased => {
                 self.stage = Stage::Over;
                 out.push(Output::Close(why));
             }

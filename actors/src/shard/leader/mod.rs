@@ -390,6 +390,11 @@ impl ShardLeader {
                     logged.entry(user).or_default().push(entry);
                 }
                 ShardEffect::Mailbox(user, Effect::DeviceGone(device)) => {
+                    let state = replica.state();
+                    let is_erased = state.mailbox(&user).is_some_and(|it| it.is_erased());
+                    if is_erased && state.level() >= crate::message::standing::LEVEL {
+                        out.push(Output::EraseDevice(user.clone(), device.clone(), None));
+                    }
                     let gone = user::Input::DeviceGone(device);
                     out.push(Output::Connected(user.clone(), gone));
                     out.push(Output::Changed(user, AccountPart::Devices, None));

@@ -83,6 +83,8 @@ pub enum Output {
     Changed(UserId, AccountPart, Option<DeviceId>),
     /// Revoked tokens of the user. The user's sessions are told.
     Revoked(UserId, Box<Access>),
+    /// Device of the user that must erase its data, with the signed order.
+    EraseDevice(UserId, DeviceId, Option<Box<Signal>>),
     /// The user's devices, for the session that asked. The worker knows which are connected.
     Devices(UserId, Requester, Vec<DeviceInfo>),
     /// Change in who can see this user: the given user, or everyone if `None`. The watching

@@ -109,6 +109,11 @@ handlers! {
         at.mailbox()?.admit_signal(&request.signal)?;
         at.tell_worker(Output::Signal(at.user.clone(), at.requester, request.signal))
     };
+    OrderErasure: |at, request| {
+        at.view().since(request.level())?;
+        at.out.push(Output::EraseDevice(at.user.clone(), request.device, request.order));
+        Ok(Some(()))
+    };
     ListUsers: |at, request| Ok(Some(at.state().user_page(request.after.as_ref(), request.limit)));
     ListOwners: |at, it| Ok(Some(at.state().owner_page(it.kind, it.after.as_ref(), it.limit)));
     ListDueOwners: |at, request| {

@@ -36,7 +36,7 @@ impl State {
         page(owners.filter(|owner| kind == Owner::Group || self.may_have_reports(owner)), limit)
     }
 
-    /// Returns one page of the key directories whose backups need a renewal.
+    /// Returns one page of the mailboxes for which a node has work.
     pub(crate) fn due_owners(
         &self,
         at: Timestamp,

@@ -59,7 +59,7 @@ pub(super) struct Schedule {
     pub(super) expiries: PriorityMap<Timestamp>,
     /// Time at which the first message disappears.
     pub(super) ends: PriorityMap<Timestamp>,
-    /// Time from which the files of a user's backup need later expiry dates.
+    /// Time from which a node has work: to renew the files of a backup, or to erase an account.
     pub(super) renewals: PriorityMap<Timestamp>,
     /// Term of the oldest attachment.
     pub(super) terms: PriorityMap<u64>,
@@ -130,7 +130,7 @@ impl Schedule {
             self.expiries.set(user, mailbox.due(now.policy)),
             self.ends.set(user, mailbox.next_end()),
             self.unacknowledged.set(user, is_unacknowledged.then_some(newest)),
-            self.renewals.set(user, mailbox.keys().heads_to_renew().map(|it| it.renew_at).min()),
+            self.renewals.set(user, mailbox.node_work_due()),
             self.terms.set(user, mailbox.oldest_term()),
             match mailbox.run_to_purge(None) {
                 Some(_) => self.to_purge.insert(user.clone()),

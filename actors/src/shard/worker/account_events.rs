@@ -5,7 +5,7 @@ use crate::ids::{DeviceId, UserId};
 use crate::message::DeviceInfo;
 use crate::message::access::Access;
 use crate::message::people::AccountPart;
-use crate::packet::{Answer, Requester, ShardEvent};
+use crate::packet::{Answer, Requester, ShardEvent, Signal};
 
 impl WorkerCore {
     /// Tells the sessions of a user, except on the device `by`, that a part of the account has
@@ -23,6 +23,22 @@ impl WorkerCore {
     pub(super) fn tell_revoked(&mut self, user: &UserId, access: &Access) {
         for session in self.users.sessions_at(user) {
             self.outgoing.tell(session, ShardEvent::Revoked(Box::new(access.clone())));
+        }
+    }
+
+    /// Gives the sessions of a device an order, and tells them to erase its data.
+    pub(super) fn tell_erase(
+        &mut self,
+        user: &UserId,
+        device: &DeviceId,
+        order: Option<Box<Signal>>,
+    ) {
+        let events: Vec<_> =
+            order.map(ShardEvent::Signal).into_iter().chain([ShardEvent::Erase]).collect();
+        for session in self.users.sessions_at(user) {
+            if self.users.device_of(user, session).as_ref() == Some(device) {
+                events.iter().for_each(|event| self.outgoing.tell(session, event.clone()));
+            }
         }
     }
 

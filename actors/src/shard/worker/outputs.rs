@@ -42,6 +42,7 @@ impl WorkerCore {
                     self.has_read(shard, term, user, session, conv, seq);
                 }
                 Output::Revoked(user, access) => self.tell_revoked(&user, &access),
+                Output::EraseDevice(user, device, order) => self.tell_erase(&user, &device, order),
                 Output::Devices(user, asker, devices) => self.tell_devices(&user, asker, devices),
                 Output::Changed(user, part, by) => self.tell_changed(&user, part, by.as_ref()),
                 Output::Connected(user, input) => self.send_to_connected(shard, term, user, input),

@@ -30,7 +30,7 @@ pub(in crate::rest) struct SpareKey {
     /// Device of the last login with the key, or `null`.
     #[schema(required = true)]
     pub(super) used_by: Option<String>,
-    /// `false` if all logins of the user were ended since the record was last stored.
+    /// Whether the key can log in. `false` after all logins of the user were ended, for example.
     pub(super) signs_in: bool,
 }
 
@@ -41,6 +41,15 @@ pub(super) struct StoreSpareKeyRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = String, max_length = 1024)]
     pub(super) record: Option<&'a RawValue>,
+}
+
+/// Request of a spare key to bring its chain back.
+#[derive(Deserialize, ToSchema)]
+pub(super) struct UndoRequest<'a> {
+    /// Ed25519 signature of the spare key, in Base64.
+    #[serde(borrow)]
+    #[schema(value_type = String)]
+    pub(super) signature: Option<&'a RawValue>,
 }
 
 /// Challenge for a spare key.

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use actors::ids::{DeviceId, UserId, millis};
 use actors::message::Refusal;
-use actors::message::recovery::{Call, Present, Spare};
+use actors::message::access::Access;
+use actors::message::provisional::Marks;
+use actors::message::recovery::{Call, Spare};
 use actors::message::sign_in::Refused;
 use actors::packet::{ChangeRecovery, GetPassword};
 use axum::Json;
@@ -14,7 +16,7 @@ use axum::http::{Request, StatusCode};
 use axum::response::Response;
 
 use super::forms::{RecoverRequest, RecoveryChallenge};
-use super::present;
+use super::undo::Signer;
 use crate::api::{Code, Problem, input, peer_of};
 use crate::audit;
 use crate::auth::passkeys::CHALLENGE_LIFE;
@@ -23,7 +25,29 @@ use crate::auth::{access_of, is_mark};
 use crate::http::limited_address;
 use crate::rest::Rest;
 use crate::rest::accounts::{self, TokenResponse};
-use crate::rest::keys::chain_check::Keys;
+
+/// Revocations of a user that decide which spare keys can log in.
+pub(super) struct LoginGate {
+    access: Arc<Access>,
+    ended_before: u32,
+    is_closed: bool,
+}
+
+impl LoginGate {
+    pub(super) async fn of(rest: &Rest, user: &UserId) -> Result<Self, Refusal> {
+        let access = access_of(user, &rest.accounts).await?;
+        let standing = rest.accounts.standing(user).await?;
+        let ended_before = standing.spares_ended_before(&access);
+        Ok(Self { access, ended_before, is_closed: standing.closure.is_some() })
+    }
+
+    pub(super) fn admits(&self, name: &DeviceId, spare: &Spare, marks: &Marks) -> bool {
+        // A thief can end all logins before the deletion, and no device is left to store the key again.
+        let is_needed = self.is_closed && !marks.has_provisional_chain();
+        (is_needed || spare.revocations >= self.ended_before)
+            && !marks.excludes(name, spare, &self.access)
+    }
+}
 
 /// Returns a challenge for a spare key, valid once and for 10 minutes on any node.
 #[utoipa::path(
@@ -49,6 +73,8 @@ pub(super) async fn challenge(
 /// has the rate limits of a login. With 403 `forbidden`, `reason` tells why: the challenge is `used`
 /// or `expired`, the call is `disabled`, or the user must `sign_in` in another way first. A locked
 /// account gets 403 without a reason.
+///
+/// The key of a chain that an older token has replaced within 14 days brings that chain back.
 #[utoipa::path(
     post,
     path = "/v1/recover",
@@ -79,15 +105,20 @@ pub(super) async fn recover(
     let signed = format!("rookery recover 1\nuser {user}\ndevice {device}\nchallenge {text}\n");
 
     let guess = rest.rate_limits.guess(&user, from, None)?;
-    let found = signer(&rest, &user, &signed, &signature).await;
+    // A passkey logs in by itself, and must stop doing so when it is removed from the account.
+    let is_code = |key: &Signer| !key.spare.record.contains("\nkind passkey\n");
+    let found =
+        Signer::find(&rest, &user, &signed, &signature).await.map(|key| key.filter(is_code));
     match &found {
         Ok(Some(_)) => guess.right(),
         Ok(None) => guess.wrong()?,
         Err(_) => guess.give_back(),
     }
-    let (name, spare) = found?.ok_or_else(|| problem_of(Refusal::NotFound))?;
-    login.revocations = admit(&rest, &user, &spare).await?;
-    let call = Call::LogIn { name, device, challenge };
+    let key = found?.ok_or_else(|| problem_of(Refusal::NotFound))?;
+    login.revocations = admit(&rest, &user, &key).await?;
+    login.is_provisional = key.marks.is_provisional(&key.name);
+    key.restore_chain(&rest, &user).await.map_err(problem_of)?;
+    let call = Call::LogIn { name: key.name, device, challenge };
     rest.accounts.ask(&user, ChangeRecovery { call: Box::new(call) }).await.map_err(problem_of)?;
     metrics::counter!("rookery_spare_key_logins_total").increment(1);
     accounts::log_in(&rest, &user, login, StatusCode::OK).await
@@ -99,24 +130,10 @@ fn challenges(rest: &Rest) -> Result<&Challenges, Problem> {
     challenges.ok_or_else(|| Problem::new(Code::Forbidden, detail).because("disabled"))
 }
 
-/// Returns the spare key that has signed a text.
-async fn signer(
-    rest: &Rest,
-    user: &UserId,
-    signed: &str,
-    signature: &str,
-) -> Result<Option<(DeviceId, Spare)>, Refusal> {
-    let Present { chain, spares, .. } = present(rest, user).await?.ok_or(Refusal::Upgrading)?;
-    let keys = Keys::of(&chain);
-    // A passkey logs in by itself, and must stop doing so when it is removed from the account.
-    let mut codes = spares.into_iter().filter(|(_, it)| !it.record.contains("\nkind passkey\n"));
-    Ok(codes.find(|(name, _)| keys.has_signed(name.as_str(), signed, signature)))
-}
-
 /// Checks that a spare key may log in. Returns the number of the user's revocations.
-async fn admit(rest: &Rest, user: &UserId, spare: &Spare) -> Result<u32, Problem> {
-    let access = access_of(user, &rest.accounts).await?;
-    if access.is_locked() {
+async fn admit(rest: &Rest, user: &UserId, key: &Signer) -> Result<u32, Problem> {
+    let gate = LoginGate::of(rest, user).await?;
+    if gate.access.is_locked() {
         return Err(Refusal::Locked.into());
     }
     let password = match rest.accounts.ask(user, GetPassword).await {
@@ -126,11 +143,11 @@ async fn admit(rest: &Rest, user: &UserId, spare: &Spare) -> Result<u32, Problem
     let detail = if password.as_deref().is_some_and(is_mark) {
         // The locks of the issuer must stay effective.
         "this user logs in at the token issuer of the cluster; do so, then use the spare key"
-    } else if access.has_ended_all_since(spare.revocations) {
+    } else if !gate.admits(&key.name, &key.spare, &key.marks) {
         // The holder of a stolen token may have added the key.
-        "all logins of this user were ended; sign in in another way, then use the spare key"
+        "the logins of this spare key were ended; sign in in another way, then use the key"
     } else {
-        return Ok(access.revocations());
+        return Ok(gate.access.revocations());
     };
     Err(Problem::new(Code::Forbidden, detail).because("sign_in"))
 }

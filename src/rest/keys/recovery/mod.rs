@@ -6,7 +6,7 @@
 //!
 //! | path | part |
 //! |---|---|
-//! | `spares.rs`, `login.rs`, `backup.rs` | calls of `docs/clients/http-api.md` |
+//! | `spares.rs`, `login.rs`, `undo.rs`, `backup.rs` | calls of `docs/clients/http-api.md` |
 //! | `actors/src/features/keys/recovery.rs` | replicated records, heads and chains |
 //! | `src/media/user_backups/mod.rs` | lists of files, and the renewal of their expiry dates |
 
@@ -15,6 +15,7 @@ mod forms;
 mod login;
 mod rules;
 pub(super) mod spares;
+mod undo;
 
 use std::sync::Arc;
 
@@ -55,6 +56,7 @@ pub(in crate::rest) fn calls() -> OpenApiRouter<Arc<Rest>> {
     OpenApiRouter::new()
         .routes(routes!(spares::list))
         .routes(routes!(spares::store))
+        .routes(routes!(undo::undo))
         .routes(routes!(login::challenge))
         .routes(routes!(login::recover))
         .routes(routes!(backup::get, backup::write, backup::delete))

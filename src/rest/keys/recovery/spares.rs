@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use actors::ids::{DeviceId, UserId};
-use actors::message::Refusal;
 use actors::message::keys::{ChainEntry, hash};
 use actors::message::recovery::{Call, Spare, is_spare};
+use actors::message::{Refusal, provisional};
 use actors::packet::ChangeRecovery;
 use axum::Json;
 use axum::body::Body;
@@ -13,7 +13,9 @@ use axum::extract::{Path, State};
 use axum::http::{Request, StatusCode};
 
 use super::forms::{SpareKey, SpareKeyList, StoreSpareKeyRequest};
+use super::login::LoginGate;
 use super::{present, rules};
+use crate::accounts::device_of;
 use crate::api::{Code, Problem, input};
 use crate::auth::{VerifiedToken, access_of};
 use crate::protocol::schemas::Device;
@@ -90,7 +92,14 @@ pub(in crate::rest::keys) async fn save(
     let chain = hash(chain.last().ok_or(Refusal::ChainMoved)?).into();
     let (record, revocations) = (record.map(Into::into), access.revocations());
     let call = Call::Spare { entry, chain, name, record, revocations };
-    Ok(rest.accounts.ask(&caller.user, ChangeRecovery { call: Box::new(call) }).await?)
+    let device = access.device_of(caller.grant.login).cloned();
+    let marked =
+        provisional::Call::Spare(call.clone(), device.unwrap_or_else(|| device_of(&caller.grant)));
+    let mark = rest.accounts.change_provisional(&caller.user, marked);
+    if rest.if_older(caller, mark).await?.is_none() {
+        rest.accounts.ask(&caller.user, ChangeRecovery { call: Box::new(call) }).await?;
+    }
+    Ok(())
 }
 
 /// Refuses an entry that would end a spare key. Older clients write such entries without asking.
@@ -119,8 +128,10 @@ pub(super) async fn describe(
     if spares.is_empty() {
         return Ok(Vec::new());
     }
-    let access = access_of(user, &rest.accounts).await?;
+    let (gate, marks) =
+        (LoginGate::of(rest, user).await?, rest.accounts.provisional(user).await?.1.marks);
     let keys = spares.into_iter().map(|(name, spare)| {
+        let signs_in = gate.admits(&name, &spare, &marks);
         let (used_at, used_by) = spare.used.map(|(at, by)| (at.0, by.to_string())).unzip();
         SpareKey {
             name: name.to_string(),
@@ -128,7 +139,7 @@ pub(super) async fn describe(
             added_at: spare.added_at.0,
             used_at,
             used_by,
-            signs_in: !access.has_ended_all_since(spare.revocations),
+            signs_in,
         }
     });
     Ok(keys.collect())

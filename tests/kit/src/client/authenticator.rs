@@ -12,11 +12,13 @@ const VERIFIED: u8 = 0x04;
 const HAS_KEY: u8 = 0x40;
 const HAS_EXTENSIONS: u8 = 0x80;
 /// CBOR of the extensions that a security key reports.
-const EXTENSIONS: &[u8] = b"\xa2\x6bcredProtect\x02\x6bhmac-secret\xf5";
+const EXTENSIONS: &[u8] = b"\xa3\x6bcredProtect\x02\x6bhmac-secret\xf5\x6ehmac-secret-mc\x41x";
+/// CBOR of the secret in an answer with PIN protocol 1.
+const SECRET: &[u8] = b"\xa1\x6bhmac-secret\x58\x20thirty-two bytes of cipher text.";
 /// CBOR of an Ed25519 key (RFC 9053), up to its 32 bytes.
 const KEY_START: &[u8] = b"\xa4\x01\x01\x03\x27\x20\x06\x21\x58\x20";
-/// CBOR of an attestation object with the format `none`, up to the length of its data.
-const OBJECT_START: &[u8] = b"\xa3\x63fmt\x64none\x67attStmt\xa0\x68authData\x58";
+/// CBOR of an attestation object with a statement that nobody can verify, up to the length of its data.
+const OBJECT_START: &[u8] = b"\xa3\x63fmt\x66packed\x67attStmt\xa1\x63x5c\x81\x41x\x68authData\x58";
 
 #[derive(Clone)]
 pub struct Authenticator {
@@ -68,7 +70,13 @@ impl Authenticator {
 
     /// Answers a challenge for a login.
     pub fn sign(&self, challenge: &Value) -> Value {
-        let (data, client_data) = (self.data(0), self.client_data("webauthn.get", challenge));
+        let is_security_key = self.seed % 2 == 1;
+        let data = if is_security_key {
+            [&self.data(HAS_EXTENSIONS), SECRET].concat()
+        } else {
+            self.data(0)
+        };
+        let client_data = self.client_data("webauthn.get", challenge);
         let signed = [&data[..], digest(&SHA256, client_data.as_bytes()).as_ref()].concat();
         json!({
             "state": challenge["state"],

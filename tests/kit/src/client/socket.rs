@@ -35,6 +35,8 @@ pub enum Over {
 
 /// Client end of a WebSocket.
 pub struct Socket {
+    /// Reason text of the close frame, once that has arrived.
+    pub close_reason: String,
     stream: WebSocketStream<TcpStream>,
     msgpack: bool,
     requests: u64,
@@ -87,6 +89,7 @@ impl Socket {
                 let chosen = response.headers().get("sec-websocket-protocol");
                 assert_eq!(chosen.map(HeaderValue::as_bytes), subprotocol.map(str::as_bytes));
                 Ok(Self {
+                    close_reason: String::new(),
                     stream,
                     msgpack: subprotocol == Some(MSGPACK),
                     requests: 0,
@@ -301,6 +304,7 @@ impl Socket {
             Ok(None) => return Err(Over::Broken("end of stream".to_owned())),
             Ok(Some(Err(error))) => return Err(Over::Broken(error.to_string())),
             Ok(Some(Ok(Message::Close(frame)))) => {
+                self.close_reason = frame.iter().map(|frame| frame.reason.as_str()).collect();
                 return Err(Over::Closed(frame.map_or(1005, |frame| frame.code.into())));
             }
             Ok(Some(Ok(Message::Text(text)))) => {

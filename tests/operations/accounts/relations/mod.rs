@@ -17,7 +17,7 @@ const TABLE: &str = "tests/operations/accounts/relations/table.txt";
 
 /// Line of the table.
 struct Row<'a> {
-    /// Expected result for each of the `RELATIONS`.
+    /// Expected result for each of the `RELATIONS`, and then for the old token.
     cells: Vec<&'a str>,
     /// Name of a WebSocket request, or method and path as in the OpenAPI document.
     request: &'a str,
@@ -32,7 +32,7 @@ impl<'a> Row<'a> {
         let mut columns = line.split('|').map(str::trim);
         let request = columns.next().unwrap();
         let cells: Vec<&str> = columns.next().expect(line).split_whitespace().collect();
-        assert_eq!(cells.len(), RELATIONS.len(), "{line}");
+        assert_eq!(cells.len(), RELATIONS.len() + 1, "{line}");
         Self { cells, request, input: columns.next().unwrap_or_default(), probe: columns.next() }
     }
 
@@ -40,7 +40,9 @@ impl<'a> Row<'a> {
     async fn check(&self, scene: &Scene<'_>) -> Vec<String> {
         let mut wrong = Vec::new();
         // Ann comes last, because her request can remove the object of the others.
-        for (caller, expected) in self.cells.iter().enumerate().rev() {
+        let (of_relations, of_thief) = self.cells.split_at(RELATIONS.len());
+        let cells = if scene.is_stolen { of_thief } else { of_relations };
+        for (caller, expected) in cells.iter().enumerate().rev() {
             let (code, reply) = scene.ask(caller, self.request, self.input).await;
             let result = match (&code, self.probe) {
                 _ if caller > 0 && reply.contains(PRIVATE) => "private data",
@@ -50,7 +52,8 @@ impl<'a> Row<'a> {
                 (None, Some(_)) => "hidden",
             };
             if result != *expected {
-                let (request, input, relation) = (self.request, self.input, RELATIONS[caller]);
+                let relation = if scene.is_stolen { "old" } else { RELATIONS[caller] };
+                let (request, input) = (self.request, self.input);
                 wrong.push(format!("{request} {input}: {relation} gets {result}: {reply:.200}"));
             }
         }
@@ -104,10 +107,13 @@ async fn every_request_has_the_result_of_the_table_in_every_relation() {
     cluster.ready().await;
     let (table, mut wrong) = (std::fs::read_to_string(TABLE).unwrap(), Vec::new());
     for part in table.split("\n# NEW SCENE\n") {
-        let scene = Scene::new(&cluster).await;
+        let (scene, stolen) =
+            (Scene::new(&cluster).await, Scene::new(&cluster).await.stolen().await);
         for row in rows(part) {
             wrong.extend(row.check(&scene).await);
+            wrong.extend(row.check(&stolen).await);
         }
+        stolen.ann_gets_back_in().await;
     }
     assert!(wrong.is_empty(), "results that differ from {TABLE}:\n{}", wrong.join("\n"));
 }

@@ -28,6 +28,9 @@ pub(super) struct Scene<'a> {
     file: File,
     /// Connection that keeps Ann online.
     phone: Socket,
+    passkey: Option<Authenticator>,
+    /// Whether a thief sends the requests of Ann.
+    pub(super) is_stolen: bool,
 }
 
 impl<'a> Scene<'a> {
@@ -41,12 +44,44 @@ impl<'a> Scene<'a> {
         phone.request("auth", login).await.unwrap();
         let values = vec![("user", users[0].name.clone())];
         let (own_groups, file) = (Vec::new(), File::new(100));
-        let mut scene = Self { cluster, users, own_groups, values, file, phone };
+        let mut scene = Self {
+            cluster,
+            users,
+            own_groups,
+            values,
+            file,
+            phone,
+            passkey: None,
+            is_stolen: false,
+        };
         scene.create_groups().await;
         scene.write_messages().await;
         scene.store_belongings().await;
         scene.restrict().await;
         scene
+    }
+
+    /// Replaces the token of Ann by the renewed one of a device without approval.
+    pub(super) async fn stolen(mut self) -> Self {
+        let login = json!({"user": self.users[0].name, "password": PASSWORD, "device": "pc"});
+        self.users[0].token = text(&self.post(&self.users[0], "/v1/login", login).await["token"]);
+        self.users[0].token =
+            text(&ok(self.call(&self.users[0], "POST", "/v1/token", None).await)["token"]);
+        Self { is_stolen: true, ..self }
+    }
+
+    /// Checks that the passkey and the password of Ann still log in.
+    pub(super) async fn ann_gets_back_in(&self) {
+        let post = async |path: &str, body: Value| {
+            ok(web::post(&format!("{}{path}", self.cluster.first_url()), &body).await.unwrap())
+        };
+        let challenge = post("/v1/passkeys/challenge", json!({"purpose": "login"})).await;
+        post(
+            "/v1/passkeys/login",
+            json!({"passkey": self.passkey.as_ref().unwrap().sign(&challenge)}),
+        )
+        .await;
+        post("/v1/login", json!({"user": self.users[0].name, "password": PASSWORD})).await;
     }
 
     /// Sends a request. Returns the error code of a refusal, and the text of the reply.
@@ -83,7 +118,7 @@ impl<'a> Scene<'a> {
             ("caller", self.users[caller].name.clone()),
             ("own_group", self.own_groups[caller].clone()),
             ("new", unique("new")),
-            ("password", PASSWORD.to_owned()),
+            ("password", if self.is_stolen { "a wrong guess" } else { PASSWORD }.to_owned()),
         ];
         let all = own.iter().chain(&self.values);
         all.fold(template.to_owned(), |text, (name, to)| text.replace(&format!("{{{name}}}"), to))
@@ -177,10 +212,11 @@ impl<'a> Scene<'a> {
             ("entry", ok(chain)["entries"][0].to_string()),
             ("passkeys", key.id()),
             ("new_passkey", passkey.to_string()),
-            ("forged_proof", Authenticator { seed: 2, ..key }.sign(&challenge).to_string()),
+            ("forged_proof", Authenticator { seed: 2, ..key.clone() }.sign(&challenge).to_string()),
             ("media", stored),
             ("upload", upload.rsplit('/').next().unwrap().to_owned()),
         ]);
+        self.passkey = Some(key);
     }
 
     async fn restrict(&mut self) {
