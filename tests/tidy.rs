@@ -176,6 +176,7 @@ const NOUNS: &[&str] = &[
     "monitoring",
     "recording",
     "ring",
+    "standing",
     "timing",
 ];
 

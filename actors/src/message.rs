@@ -8,6 +8,7 @@ pub mod group;
 pub mod history;
 mod limit;
 mod refusal;
+mod signal;
 
 use std::sync::Arc;
 
@@ -18,6 +19,7 @@ pub use entry::{Entry, EntryKind, REFERENCES_MAX};
 pub use erasure::ErasureTarget;
 pub use limit::Limit;
 pub use refusal::Refusal;
+pub use signal::Signal;
 
 pub use crate::features::keys::{model as keys, provisional, recovery::model as recovery};
 pub use crate::features::logins::model as access;

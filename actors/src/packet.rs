@@ -14,7 +14,6 @@ mod profiles;
 mod questions;
 pub(crate) mod requests;
 mod reservation;
-mod signal;
 mod wire;
 
 pub use entry_fan_out::Push;
@@ -25,11 +24,11 @@ pub use presence::{Presence, PresenceRequest, Typing};
 pub use profiles::{ProfileChange, ProfilesRequest};
 pub use questions::*;
 pub use reservation::{Cost, GroupClaim, GroupClaimKind, MessageClaim, Reserved, Verdict};
-pub use signal::Signal;
 pub(crate) use wire::Handler;
 pub use wire::Wire;
 
 pub use crate::features::request::{Address, Request, Subject};
+pub use crate::message::Signal;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

@@ -71,6 +71,10 @@ pub struct Account {
     /// since the Unix epoch. Omitted for other accounts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub erased_at: Option<u64>,
+    /// Whether an operator has also locked a closed account, so that its user cannot bring it back.
+    /// Omitted for `false`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub also_locked: bool,
 }
 
 /// Device of an account.
@@ -258,8 +262,10 @@ async fn account(api: &Api, user: UserId) -> Result<Account, Problem> {
         None => LoginBy::Token,
     };
     let standing = api.accounts.standing(&user).await?;
-    let state = match api.accounts.ask(&user, GetAccess).await {
-        Ok(access) if access.is_locked() || standing.closure.is_some() => AccountState::Locked,
+    let access = api.accounts.ask(&user, GetAccess).await;
+    let is_locked = access.as_ref().is_ok_and(|access| access.is_locked());
+    let state = match access {
+        Ok(_) if is_locked || standing.closure.is_some() => AccountState::Locked,
         Ok(_) => AccountState::Active,
         Err(Refusal::Gone) => AccountState::Deleted,
         Err(refusal) => return Err(not_found(refusal)),
@@ -289,6 +295,7 @@ async fn account(api: &Api, user: UserId) -> Result<Account, Problem> {
         file_bytes,
         invited_by: standing.inviter.map(name_of),
         may_not_invite: standing.may_not_invite,
+        also_locked: is_locked && standing.closure.is_some(),
         erased_at: standing.closure.map(|closure| undo_ends(closure.at).0),
     })
 }

@@ -77,8 +77,8 @@ enum UserCommand {
     /// Lock a thief out of an account, and print a link with which its owner gets back in.
     ///
     /// Ends all logins, devices, passkeys and invitations of the user, the password, and the links of
-    /// the groups with this admin. Recovery codes stop signing in, and still open the backup. After an
-    /// interruption, repeat the command.
+    /// the groups with this admin. Recovery codes stop signing in, and still open the backup. A closed
+    /// account comes back. After an interruption, repeat the command.
     #[command(after_help = "Example: rookery user stolen alice")]
     Stolen {
         /// Name of the user.
@@ -192,7 +192,7 @@ async fn execute(client: &AdminClient, command: UserCommand, json: bool) -> Outc
         UserCommand::Invitations { user, right } => {
             let (method, what) = match right.as_str() {
                 "on" => (Method::PUT, "may invite"),
-                _ => (Method::DELETE, "may not invite, and has no invitations"),
+                _ => (Method::DELETE, "may not invite, and all invitations are revoked"),
             };
             client.call(method, &format!("{}/invitations", path_of(&user)?), None).await?;
             done(&user, what);
@@ -301,6 +301,7 @@ fn row(account: &Account) -> [String; 8] {
 
 const fn state(account: &Account) -> &'static str {
     match account.state {
+        _ if account.also_locked => "closed, locked",
         _ if account.erased_at.is_some() => "closed",
         AccountState::Active => "active",
         AccountState::Locked => "locked",
@@ -326,7 +327,8 @@ fn describe(account: &Account) {
         say(format_args!("mail     {mail}"));
     }
     let left = account.erased_at.map(super::invite::time_left);
-    let end = left.map(|left| format!("; deleted in {left}, unless the user signs in"));
+    let unlock = if account.also_locked { "you unlock it and " } else { "" };
+    let end = left.map(|left| format!("; deleted in {left}, unless {unlock}the user signs in"));
     say(format_args!("state    {}{}", state(account), end.unwrap_or_default()));
     say(format_args!("login    {}", login(account.login)));
     if let Some(by) = &account.invited_by {

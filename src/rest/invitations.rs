@@ -207,7 +207,7 @@ pub(super) async fn summaries(
 }
 
 async fn revoke_for(rest: &Rest, owner: &UserId, id: &str) -> Result<StatusCode, Problem> {
-    let detail = "no such invitation; take its id from the list of your invitations";
+    let detail = "no such invitation; take its id from the list of invitations";
     let unknown = || Problem::new(Code::NotFound, detail).of("id");
     let id = InvitationId::parse(id).ok_or_else(unknown)?;
     audit::about_invitation(id);

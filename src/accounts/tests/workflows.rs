@@ -137,7 +137,7 @@ async fn register_cat(accounts: &Accounts, club: &Club) -> Result<(), Refusal> {
 
 #[tokio::test]
 async fn a_repeated_registration_gives_the_whole_account_for_one_use() {
-    for (inviter, steps) in [(None, 10), (Some(UserId::of_operators()), 8)] {
+    for (inviter, steps) in [(None, 11), (Some(UserId::of_operators()), 9)] {
         let prepare = async |accounts: &Accounts, tag: &str| {
             Club::new(accounts, tag).await.with_invitation(accounts, inviter.clone()).await
         };
@@ -215,7 +215,7 @@ async fn a_repeated_offboarding_leaves_no_device_and_no_group_without_an_admin()
         assert_eq!(accounts.ask(&club.ann, ListDevices).await, Ok(Vec::new()));
         club.has_members(accounts, &[(&club.bob, true)]).await;
     };
-    assert_eq!(fail_each_step(prepare, offboard, check).await, 15);
+    assert_eq!(fail_each_step(prepare, offboard, check).await, 17);
 }
 
 #[tokio::test]

@@ -17,8 +17,8 @@ use super::device_login;
 use super::reset::{self, NewResetLink};
 use crate::api::problem::of_user;
 use crate::api::{Code, Problem, input};
-use crate::auth::is_mark;
 use crate::auth::passkeys::Purpose;
+use crate::auth::{Verdict, is_mark};
 use crate::protocol::schemas::DeviceLabel;
 use crate::rest::Rest;
 use crate::rest::passkeys::NewPasskey;
@@ -46,8 +46,9 @@ struct EndTheftRequest<'a> {
 /// devices, and ends the links of the groups that have the caller as an admin. The present spare keys
 /// never log in again, and still open the backup. Log in afterwards, and begin a new device chain.
 ///
-/// Fails with 403 `forbidden` and the reason `sign_in` for an older or renewed token. After a failure
-/// with 503, log in and repeat the request.
+/// Fails with 403 `forbidden` and the reason `sign_in` for an older or renewed token, and with 409
+/// `conflict` for the present password. After a failure with 503, log in and repeat the request with
+/// another password.
 #[utoipa::path(
     post,
     path = "/v1/account/stolen",
@@ -55,7 +56,7 @@ struct EndTheftRequest<'a> {
     tag = "accounts",
     request_body(content = EndTheftRequest, example = json!({"password": "staple battery horse"})),
     responses((status = 204, description = "Only the new password or passkey logs in.")),
-    extensions(("x-codes" = json!(["forbidden", "not_found"]))),
+    extensions(("x-codes" = json!(["forbidden", "not_found", "conflict"]))),
 )]
 pub(in crate::rest) async fn end(
     State(rest): State<Arc<Rest>>,
@@ -70,12 +71,20 @@ pub(in crate::rest) async fn end(
         return Err(Problem::new(Code::Forbidden, detail).because("sign_in"));
     }
     let user = &caller.user;
-    let credential = if rest.accounts.ask(user, GetPassword).await?.as_deref().is_some_and(is_mark)
-    {
+    let present = rest.accounts.ask(user, GetPassword).await?;
+    let credential = if present.as_deref().is_some_and(is_mark) {
         no_credential()
     } else {
         let (new, login) =
             (NewCredential::parse(form.password, form.passkey)?, device_login(None, form.label)?);
+        if let NewCredential::Password(password) = &new
+            && present.as_deref().is_some_and(|hash| hash != PASSKEY_MARK)
+            && rest.passwords.verify(present, password.clone()).await? == Verdict::Right
+        {
+            let detail =
+                "this is the present password, which the thief may know; choose another one";
+            return Err(Problem::new(Code::Conflict, detail).of("password"));
+        }
         new.prepare(&rest, Purpose::Add(user), &login).await?
     };
     rest.accounts.end_theft(user, credential, Some(&caller.grant)).await?;

@@ -152,7 +152,8 @@ fn calls(document: &Value) -> Vec<(String, Method, &str, &Value)> {
         let own = own.filter(|(_, call)| {
             !matches!(call["tags"][0].as_str(), Some("invitations" | "passkeys" | "recovery"))
         });
-        for (method, operation) in own {
+        // This call ends the walk's login, and needs a fresh one. The tests of thefts send it.
+        for (method, operation) in own.filter(|_| path != "/v1/account/stolen") {
             let method: Method = method.to_uppercase().parse().unwrap();
             calls.push((format!("{method} {path}"), method, path.as_str(), operation));
         }

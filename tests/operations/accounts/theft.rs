@@ -227,6 +227,8 @@ async fn one_step_of_the_user_or_the_operator_ends_all_that_a_thief_has() {
             assert_ne!(challenge["user_handle"], scene.passkey.user_handle);
             ok(guest.post("/v1/reset", new).await);
         } else {
+            let same = scene.ann.post("/v1/account/stolen", json!({"password": PASSWORD})).await;
+            assert_eq!(same.status, 409, "{}", same.text);
             ok(scene.ann.post("/v1/account/stolen", new).await);
         }
 

@@ -48,7 +48,7 @@ export const hiddenUserField = (user) =>
   el("input", { type: "text", name: "user", autocomplete: "username", value: user, readOnly: true, hidden: true });
 
 /** @param {boolean} creates */
-export function passwordField(creates) {
+export function passwordField(creates, label = t("Password")) {
   const input = el("input", {
     type: "password",
     name: "password",
@@ -73,7 +73,7 @@ export function passwordField(creates) {
   return el(
     "div",
     { class: "field" },
-    el("label", { for: "password", text: t("Password") }),
+    el("label", { for: "password", text: label }),
     el("div", { class: "with-button" }, input, show),
     creates && el("p", { class: "note", text: t("At least 8 characters.") }),
   );

@@ -4,13 +4,14 @@ import { withLabel } from "../../client/internal.js";
 import { confirmed } from "../account/confirmation.js";
 import { credentialErrorOf } from "../account/passkey-list.js";
 import { createPasskey } from "../account/passkeys.js";
-import { hiddenUserField } from "../account/sign-in-fields.js";
+import { hiddenUserField, passwordField } from "../account/sign-in-fields.js";
 import { encryption } from "../encryption/encryption.js";
 import { t } from "../i18n/translation.js";
+import { dismissNotice } from "../notifications/account-notice.js";
 import { el } from "../ui/element.js";
-import { closeSheet } from "../ui/sheet.js";
+import { ask, closeSheet } from "../ui/sheet.js";
 import { offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
-import { toast } from "../ui/toast.js";
+
 import { offerRemoval, recoverByCode, recoverByPasskey } from "./new-device.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
@@ -21,16 +22,21 @@ import { offerRemoval, recoverByCode, recoverByPasskey } from "./new-device.js";
 export async function theftSteps(sheet, openBackup) {
   const { chat } = sheet;
   const [options, { issuer }] = await Promise.all([signInOptions(), chat.call("GET /v1/passkeys", {})]);
-  const password =
-    !issuer &&
-    options.password &&
-    el("input", { type: "password", autocomplete: "new-password", required: true, minLength: 8 });
+  const field = !issuer && options.password && passwordField(true, t("New password"));
+  const password = field && field.querySelector("input");
   const lockOut = async () => {
     const credential = () => (password ? { password: password.value } : issuer ? {} : newPasskey(chat));
     if (await confirmed(chat, () => endTheft(chat, credential))) closeSheet(sheet);
   };
+  const warning = t(
+    "No other device can then read new messages until you approve it again. Your contacts get a warning.",
+  );
   const startOver = withEncryption(async (running) => {
-    if (await confirmed(chat, () => running.beginAnew())) toast(t("This device is approved."));
+    const choices = [{ value: "anew", label: t("Start over"), danger: true }];
+    if (!(await ask({ title: t("Start over"), text: warning, choices }))) return undefined;
+    if (!(await confirmed(chat, () => running.beginAnew()))) return undefined;
+    dismissNotice(chat.me.value?.user ?? "");
+    return t("This device is approved.");
   });
   return [
     step(
@@ -38,20 +44,10 @@ export async function theftSteps(sheet, openBackup) {
       t(
         "This ends your password, your passkeys, your links and all sign-ins. Your backup stays. Sign in again afterwards.",
       ),
-      password
-        ? [
-            hiddenUserField(chat.me.value?.user ?? ""),
-            el("label", { class: "field" }, el("span", { text: t("New password") }), password),
-          ]
-        : [],
+      field ? [hiddenUserField(chat.me.value?.user ?? ""), field] : [],
       [t("Lock the thief out"), lockOut],
     ),
-    step(
-      `2. ${t("Start over")}`,
-      t("No other device can then read new messages until you approve it again. Your contacts get a warning."),
-      [],
-      [t("Start over"), startOver],
-    ),
+    step(`2. ${t("Start over")}`, warning, [], [t("Start over"), startOver]),
     step(
       `3. ${t("Get your chats back")}`,
       t("Your old code or passkey opens the backup for 30 more days. Use it now."),
@@ -92,7 +88,7 @@ const withEncryption = (action) => async () => {
 
 /**
  * @param {string} title @param {string} text @param {HTMLElement[]} fields
- * @param {([label: string, action: () => unknown] | false)[]} actions
+ * @param {([label: string, action: () => unknown] | false)[]} actions A text as the result ends the step.
  */
 function step(title, text, fields, ...actions) {
   const error = el("p", { class: "error", role: "alert" });
@@ -103,15 +99,24 @@ function step(title, text, fields, ...actions) {
     if (form.ariaBusy) return;
     [form.ariaBusy, error.textContent] = ["true", ""];
     try {
-      await offered[buttons.findIndex((button) => button === /** @type {SubmitEvent} */ (event).submitter)][1]();
+      const done =
+        await offered[buttons.findIndex((button) => button === /** @type {SubmitEvent} */ (event).submitter)][1]();
+      if (typeof done === "string") form.replaceChildren(el("p", { role: "status", text: `✓ ${done}` }));
     } catch (problem) {
-      const isOld = Object(problem).fault?.reason === "sign_in";
-      error.textContent = isOld
-        ? t("First choose “Log out on all devices”, and sign in again. Then repeat this step.")
-        : credentialErrorOf(problem);
+      error.textContent = errorOf(problem);
     }
     form.ariaBusy = null;
   };
   const form = el("form", { class: "inset", onsubmit: submit }, el("p", { text }), ...fields, error, ...buttons);
   return el("section", { class: "card" }, el("h3", { text: title }), form);
+}
+
+/** @param {unknown} problem */
+function errorOf(problem) {
+  const { code, fault } = Object(problem);
+  if (fault?.reason === "sign_in")
+    return t("First choose “Log out on all devices”, and sign in again. Then repeat this step.");
+  if (code === "conflict" && fault?.field === "password")
+    return t("This is your current password. Choose another one.");
+  return credentialErrorOf(problem);
 }

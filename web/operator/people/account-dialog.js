@@ -55,7 +55,7 @@ export class AccountDialog {
       facts,
       buttonRow(
         state === "active" && login !== "issuer" ? button("Forgotten password", () => this.#askForLink(account)) : "",
-        state === "locked" && !account.erased_at
+        state === "locked" && (!account.erased_at || account.also_locked)
           ? button("Unlock", () => this.#dialog.run(() => this.#change("POST", "unlock")))
           : button("Lock", () => this.#askToLock(account)),
         state === "active" ? button("Log out everywhere", () => this.#askToLogOut(account)) : "",

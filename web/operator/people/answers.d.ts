@@ -18,6 +18,7 @@ export interface Account {
   may_not_invite?: boolean;
   /** End of a closed account. */
   erased_at?: number;
+  also_locked?: boolean;
 }
 
 export interface Device {

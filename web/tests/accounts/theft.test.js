@@ -92,8 +92,8 @@ async function openGuide(page) {
   await press(page, "My phone was stolen");
 }
 
-async function lockOut(page) {
-  await page.getByLabel("New password").fill("a new password");
+async function lockOut(page, password = "a new password") {
+  await page.getByLabel("New password").fill(password);
   await press(page, "Lock the thief out");
 }
 
@@ -109,6 +109,7 @@ async function finishGuide(page, code, since) {
   await page.locator("account-line button").click();
   await see(page, "Your contacts get a warning");
   await press(page, "Start over");
+  await page.locator("dialog.ask").getByRole("button", { name: "Start over" }).click();
   await page.getByText("This device is approved").waitFor();
   await press(page, "Restore with a code");
   await page.getByRole("textbox", { name: "Recovery code" }).fill(code);
@@ -198,6 +199,8 @@ browserTest(
     await signIn(page, "cleo");
     await press(page, "Later");
     await openGuide(page);
+    await lockOut(page, PASSWORD);
+    await page.getByText("This is your current password").waitFor();
     await lockOut(page);
     await signIn(page, "cleo", "a new password");
     await finishGuide(page, code, since);

@@ -14,8 +14,7 @@ use crate::features::request::{propose, reply, requests};
 use crate::ids::{DeviceId, Timestamp};
 use crate::lazy_box::Empty;
 use crate::message::access::{Access, Grant, Revocation};
-use crate::message::{Refusal, sign_in};
-use crate::packet::Signal;
+use crate::message::{Refusal, Signal, sign_in};
 use model::{Call, Closure, LEVEL, Standing, undo_ends};
 
 /// Maximum number of removed passkeys. An older token can add none, so it cannot displace any.

@@ -1,4 +1,4 @@
-//! Tests: what an older token has done can be undone for 14 days, and no longer.
+//! Tests: the steps of an older token can be undone for 14 days, and no longer.
 
 use super::*;
 use crate::features::keys::provisional;
