@@ -75,7 +75,7 @@ impl Authority {
                 return Ok(certificate);
             }
             let mut order = self.begin(&transport, store, name).await?;
-            accept_challenges(&mut order, store, name).await?;
+            accept_challenges(&mut order, &transport, store, name).await?;
             await_validation(&mut order).await?;
             let key = KeyPair::generate().map_err(Unusable::from)?.serialize_pem();
             let validated = ValidatedOrder { url: order.url().to_owned(), key: key.clone() };
@@ -207,7 +207,12 @@ fn cause_of(error: &OrderError, status: Option<StatusCode>) -> Cause {
 }
 
 /// Shares the challenge with all nodes, and then asks the authority to validate it.
-async fn accept_challenges(order: &mut Order, store: &Store, name: &str) -> Result<(), OrderError> {
+async fn accept_challenges(
+    order: &mut Order,
+    transport: &Transport,
+    store: &Store,
+    name: &str,
+) -> Result<(), OrderError> {
     let mut authorizations = order.authorizations();
     while let Some(authorization) = authorizations.next().await {
         let mut authorization = authorization?;
@@ -224,7 +229,11 @@ async fn accept_challenges(order: &mut Order, store: &Store, name: &str) -> Resu
             }
         };
         store.change_claimed(name, share).await?;
-        challenge.set_ready().await?;
+        match challenge.set_ready().await {
+            // The request was accepted, and the validation has already failed. The order reports it.
+            Err(Error::Api(_)) if transport.status().is_some_and(|status| status.is_success()) => {}
+            ready => ready?,
+        }
     }
     Ok(())
 }

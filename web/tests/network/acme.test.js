@@ -7,6 +7,7 @@ import { createServer as createHttpsServer, request as forwardRequest } from "no
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
+import { text as readText } from "node:stream/consumers";
 import { test } from "node:test";
 import { skip as noProgram } from "../../client/tests/cluster.js";
 import { eventually } from "../support/eventually.js";
@@ -39,6 +40,31 @@ const failingNames = (site, count) =>
   eventually(async () =>
     (await (await site.admin(0, "/metrics")).text()).includes(`certificate_failing_names ${count}`),
   );
+
+/** Puts a proxy between the node and the authority. `change` returns another status, if any, and the body of each answer. */
+async function configureProxy(context, site, pebble, change) {
+  const { certificate, key } = await writeCertificate(site.folder);
+  const target = {
+    host: "127.0.0.1",
+    port: new URL(pebble.directory).port,
+    ca: await readFile(pebble.rootCertificate),
+  };
+  const proxy = createHttpsServer({ cert: await readFile(certificate), key: await readFile(key) }, (asked, answer) => {
+    const { url: path = "", method, headers } = asked;
+    const forwarded = forwardRequest({ ...target, path, method, headers }, async (got) => {
+      const [status = got.statusCode, body] = change(path, await readText(got));
+      delete got.headers["content-length"];
+      answer.writeHead(status, got.headers).end(body);
+    });
+    asked.pipe(forwarded);
+  });
+  await once(proxy.listen(site.port + 1, "127.0.0.1"), "listening");
+  context.after(() => proxy.close());
+  await site.configure(
+    [URL_LINE],
+    `[acme]\ndirectory = "https://127.0.0.1:${site.port + 1}/dir"\nroot_certificate = "fullchain.pem"`,
+  );
+}
 
 test("one node gets a certificate for each name, and serves everything on one port", OPTIONS, async (context) => {
   const site = await createSite(context);
@@ -163,29 +189,11 @@ test("an issued certificate is fetched after a failed download and a restart", O
   const site = await createSite(context);
   const pebble = await startPebble({ tlsPort: site.port });
   context.after(pebble.stop);
-  const { certificate, key } = await writeCertificate(site.folder);
   let [isBroken, finalized] = [true, 0];
-  const target = {
-    host: "127.0.0.1",
-    port: new URL(pebble.directory).port,
-    ca: await readFile(pebble.rootCertificate),
-  };
-  const proxy = createHttpsServer({ cert: await readFile(certificate), key: await readFile(key) }, (asked, answer) => {
-    const { url: path = "", method, headers } = asked;
+  await configureProxy(context, site, pebble, (path, body) => {
     if (path.startsWith("/finalize")) finalized++;
-    if (isBroken && path.startsWith("/cert")) return void answer.writeHead(502).end("<h1>Bad gateway</h1>");
-    asked.pipe(
-      forwardRequest({ ...target, path, method, headers }, (got) =>
-        got.pipe(answer.writeHead(got.statusCode ?? 0, got.headers)),
-      ),
-    );
+    return isBroken && path.startsWith("/cert") ? [502, "<h1>Bad gateway</h1>"] : [undefined, body];
   });
-  await once(proxy.listen(site.port + 1, "127.0.0.1"), "listening");
-  context.after(() => proxy.close());
-  await site.configure(
-    [URL_LINE],
-    `[acme]\ndirectory = "https://127.0.0.1:${site.port + 1}/dir"\nroot_certificate = "fullchain.pem"`,
-  );
   await site.start(0);
   assert.match(await eventually(async () => (await stateOf(site))?.error), /answers with 502/);
   await site.node(0).stop();
@@ -195,16 +203,26 @@ test("an issued certificate is fetched after a failed download and a restart", O
   assert.equal(finalized, 1);
 });
 
-test("the status has the reason of a failed validation", OPTIONS, async (context) => {
-  const site = await createSite(context);
-  const pebble = await startPebble({ tlsPort: site.port + 1 });
-  context.after(pebble.stop);
-  await site.configure([URL_LINE], pebble.settings);
-  await site.start(0);
-  const error = await eventually(async () => (await stateOf(site))?.error);
-  assert.match(error, new RegExp(`could not validate the name: .*:${site.port + 1}`));
-  assert.equal(await serialAt(site.port), undefined);
-});
+for (const isEarly of [false, true]) {
+  test(
+    `the status has the reason of a validation that fails ${isEarly ? "at once" : "later"}`,
+    OPTIONS,
+    async (context) => {
+      const site = await createSite(context);
+      const pebble = await startPebble({ tlsPort: site.port + 2 });
+      context.after(pebble.stop);
+      const early = isEarly ? { type: "urn:ietf:params:acme:error:connection", detail: "no answer" } : undefined;
+      await configureProxy(context, site, pebble, (path, body) => [
+        undefined,
+        path.startsWith("/chal") ? JSON.stringify({ ...JSON.parse(body), error: early }) : body,
+      ]);
+      await site.start(0);
+      const error = await eventually(async () => (await stateOf(site))?.error);
+      assert.match(error, new RegExp(`could not validate the name: .*:${site.port + 2}`));
+      assert.equal(await serialAt(site.port), undefined);
+    },
+  );
+}
 
 test("the pause that an authority asks for outlasts a restart", OPTIONS, async (context) => {
   const site = await createSite(context);
