@@ -48,14 +48,14 @@ export const hiddenUserField = (user) =>
   el("input", { type: "text", name: "user", autocomplete: "username", value: user, readOnly: true, hidden: true });
 
 /** @param {boolean} creates */
-export function passwordField(creates, label = t("Password")) {
+export function passwordField(creates, label = t("Password"), id = "password") {
   const input = el("input", {
     type: "password",
     name: "password",
     required: true,
     minLength: creates ? 8 : 1,
     autocomplete: creates ? "new-password" : "current-password",
-    id: "password",
+    id,
   });
   const show = el("button", {
     type: "button",
@@ -73,7 +73,7 @@ export function passwordField(creates, label = t("Password")) {
   return el(
     "div",
     { class: "field" },
-    el("label", { for: "password", text: label }),
+    el("label", { for: id, text: label }),
     el("div", { class: "with-button" }, input, show),
     creates && el("p", { class: "note", text: t("At least 8 characters.") }),
   );

@@ -22,7 +22,7 @@ import { offerRemoval, recoverByCode, recoverByPasskey } from "./new-device.js";
 export async function theftSteps(sheet, openBackup) {
   const { chat } = sheet;
   const [options, { issuer }] = await Promise.all([signInOptions(), chat.call("GET /v1/passkeys", {})]);
-  const field = !issuer && options.password && passwordField(true, t("New password"));
+  const field = !issuer && options.password && passwordField(true, t("New password"), "password-after-theft");
   const password = field && field.querySelector("input");
   const lockOut = async () => {
     const credential = () => (password ? { password: password.value } : issuer ? {} : newPasskey(chat));

@@ -26,6 +26,8 @@ async function newPhone(visit) {
 }
 
 async function signIn(page, user, password = PASSWORD) {
+  // After step 1, the form can appear behind the guide.
+  await page.locator("settings-sheet").waitFor({ state: "detached" });
   await page.getByLabel("User name").fill(user);
   await page.locator("#password").fill(password);
   await page.keyboard.press("Enter");
@@ -110,7 +112,7 @@ async function finishGuide(page, code, since) {
   await see(page, "Your contacts get a warning");
   await press(page, "Start over");
   await page.locator("dialog.ask").getByRole("button", { name: "Start over" }).click();
-  await page.getByText("This device is approved").waitFor();
+  await page.locator("settings-sheet form").getByText("This device is approved").waitFor();
   await press(page, "Restore with a code");
   await page.getByRole("textbox", { name: "Recovery code" }).fill(code);
   // The field takes whole minutes, and the backup of a test is seconds old.
