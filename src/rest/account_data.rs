@@ -24,6 +24,7 @@ use futures_util::stream::{self, Stream};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::authentication::CallerToken;
 use super::keys::recovery::{self, BackupSummary, SpareKey};
 use super::passkeys::PasskeySummary;
 use super::reports::forms::ReportDetails;
@@ -190,10 +191,8 @@ pub(super) struct Confirmation {
 pub(super) async fn erase(
     State(rest): State<Arc<Rest>>,
     Query(Confirmation { confirm }): Query<Confirmation>,
-    headers: HeaderMap,
+    CallerToken(caller, _slot): CallerToken,
 ) -> Result<Response, Problem> {
-    let _permit = rest.take_permit()?;
-    let caller = rest.caller(&headers).await?;
     let (accounts, user) = (&rest.accounts, &caller.user);
     if confirm.as_deref() != Some(user.as_str()) {
         let must = "must be your own user name; the deletion cannot be undone";

@@ -25,6 +25,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use super::authentication::CallerToken;
 use super::{Rest, passkeys};
 use crate::api::password_field::current_password;
 use crate::api::{Code, Problem, input, peer_of};
@@ -104,10 +105,8 @@ pub(super) async fn login(
 )]
 pub(super) async fn renew(
     State(rest): State<Arc<Rest>>,
-    request: Request<Body>,
+    CallerToken(caller, _slot): CallerToken,
 ) -> Result<Response, Problem> {
-    let _permit = rest.take_permit()?;
-    let caller = rest.caller(request.headers()).await?;
     let issued = rest.tokens.renew(&caller, rest.token_life, rest.session)?;
     Ok(admit(&caller.user, issued, StatusCode::OK))
 }

@@ -22,6 +22,9 @@ pub(super) struct Authenticated(pub(super) UserId);
 /// until it returns.
 pub(super) struct Caller(pub(super) UserId, pub(super) OwnedSemaphorePermit);
 
+/// Like [`Caller`], for a handler that needs the login or the age of the token.
+pub(super) struct CallerToken(pub(super) VerifiedToken, pub(super) OwnedSemaphorePermit);
+
 impl FromRequestParts<Arc<Rest>> for Authenticated {
     type Rejection = Problem;
 
@@ -34,8 +37,17 @@ impl FromRequestParts<Arc<Rest>> for Caller {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, rest: &Arc<Rest>) -> Result<Self, Problem> {
+        let CallerToken(token, slot) = CallerToken::from_request_parts(parts, rest).await?;
+        Ok(Self(token.user, slot))
+    }
+}
+
+impl FromRequestParts<Arc<Rest>> for CallerToken {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, rest: &Arc<Rest>) -> Result<Self, Problem> {
         let slot = rest.take_permit()?;
-        Ok(Self(rest.caller(&parts.headers).await?.user, slot))
+        Ok(Self(rest.caller(&parts.headers).await?, slot))
     }
 }
 

@@ -16,6 +16,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::Rest;
 use super::accounts::LogoutRequest;
+use super::authentication::CallerToken;
 use super::keys::erasure;
 use crate::api::{Code, Problem, input};
 use crate::auth::access_of;
@@ -58,10 +59,8 @@ struct DeviceStatus {
 )]
 pub(super) async fn list(
     State(rest): State<Arc<Rest>>,
-    request: Request<Body>,
+    CallerToken(caller, _slot): CallerToken,
 ) -> Result<Response, Problem> {
-    let _permit = rest.take_permit()?;
-    let caller = rest.caller(request.headers()).await?;
     let current = match &caller.grant.device {
         Some(device) => Some(device.clone()),
         None => {
@@ -114,10 +113,8 @@ pub(super) async fn remove(
     State(rest): State<Arc<Rest>>,
     Path(device): Path<String>,
     Query(Erasure { order }): Query<Erasure>,
-    request: Request<Body>,
+    CallerToken(caller, _slot): CallerToken,
 ) -> Result<Response, Problem> {
-    let _permit = rest.take_permit()?;
-    let caller = rest.caller(request.headers()).await?;
     let device = input::name("device", DeviceId::parse(&device))?;
     erasure::pass_on(&rest, &caller, &device, order).await?;
     let question = RemoveDevice { device, by: Some(caller.grant.login) };
@@ -170,10 +167,8 @@ pub(super) async fn log_out(
 )]
 pub(super) async fn log_out_others(
     State(rest): State<Arc<Rest>>,
-    request: Request<Body>,
+    CallerToken(caller, _slot): CallerToken,
 ) -> Result<Response, Problem> {
-    let _permit = rest.take_permit()?;
-    let caller = rest.caller(request.headers()).await?;
     revoke(&rest, &caller.user, Revocation::All { except: Some(caller.grant.login) }).await
 }
 

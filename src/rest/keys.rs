@@ -29,7 +29,7 @@ use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
 use super::Rest;
-use super::authentication::Caller;
+use super::authentication::{Caller, CallerToken};
 use crate::api::{Code, Problem, input};
 use crate::auth::access_of;
 use crate::protocol::schemas::{Device, User};
@@ -298,10 +298,8 @@ pub(super) async fn left(
 pub(super) async fn take(
     State(rest): State<Arc<Rest>>,
     Path(user): Path<String>,
-    request: Request<Body>,
+    CallerToken(caller, _slot): CallerToken,
 ) -> Result<Response, Problem> {
-    let _permit = rest.take_permit()?;
-    let caller = rest.caller(request.headers()).await?;
     let user = input::name("user", UserId::parse(&user))?;
     rest.rate_limits.keys(&caller.user)?;
     let except = caller.grant.device.filter(|_| user == caller.user);

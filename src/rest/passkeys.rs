@@ -20,7 +20,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use super::Rest;
 use super::accounts::reset::FoundReset;
 use super::accounts::{self, TokenResponse, registration};
-
+use super::authentication::CallerToken;
 use crate::api::middleware::as_sent;
 use crate::api::{Code, Problem, input, peer_of};
 use crate::audit;
@@ -134,10 +134,8 @@ pub(super) async fn login(
 )]
 pub(super) async fn list(
     State(rest): State<Arc<Rest>>,
-    headers: HeaderMap,
+    CallerToken(caller, _slot): CallerToken,
 ) -> Result<Response, Problem> {
-    let _permit = rest.take_permit()?;
-    let caller = rest.caller(&headers).await?;
     let account = rest.accounts.ask(&caller.user, GetCredentials).await?;
     let fresh_ms = millis(caller.fresh_until.since(rest.accounts.backend.now()).min(FRESH));
     let issuer = account.password.as_deref().is_some_and(is_mark);
@@ -204,10 +202,8 @@ pub(super) async fn add(
 pub(super) async fn remove(
     State(rest): State<Arc<Rest>>,
     Path(id): Path<String>,
-    headers: HeaderMap,
+    CallerToken(caller, _slot): CallerToken,
 ) -> Result<StatusCode, Problem> {
-    let _permit = rest.take_permit()?;
-    let caller = rest.caller(&headers).await?;
     let (accounts, user, takes_passwords) = (&rest.accounts, &caller.user, rest.login);
     let id: Box<[u8]> = forms::binary("id", &id)?.into();
     let domain: Box<str> = rest.relying_party()?.domain().into();

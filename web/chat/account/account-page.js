@@ -12,7 +12,6 @@ import { reasonOf, toast, toastError } from "../ui/toast.js";
 import { confirmed } from "./confirmation.js";
 import { passkeyList } from "./passkey-list.js";
 import { confirmWithPasskey } from "./passkeys.js";
-
 import { passkeyErrorOf } from "./sign-in-errors.js";
 import { hiddenUserField } from "./sign-in-fields.js";
 import { skeleton } from "../ui/placeholders.js";

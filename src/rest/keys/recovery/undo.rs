@@ -12,7 +12,6 @@ use axum::extract::State;
 use axum::http::{Request, StatusCode};
 
 use super::forms::UndoRequest;
-
 use crate::api::{Code, Problem, input};
 use crate::rest::Rest;
 use crate::rest::authentication::Authenticated;
