@@ -35,9 +35,9 @@ const SEARCHES_AT_ONCE: u32 = 60;
 /// Time between two searches after the first `SEARCHES_AT_ONCE`: enough to search while typing.
 const SEARCHES_EVERY: Duration = Duration::from_millis(200);
 
-/// Requests for key packages that a user can make at once: a group needs one for each member.
-const KEYS_AT_ONCE: u32 = 1_000;
-/// Time between two requests for key packages after the first `KEYS_AT_ONCE`.
+/// Users whose key packages a user can take at once: four key generations of the largest group.
+const KEYS_AT_ONCE: u32 = 4_096;
+/// Time for each further user after the first `KEYS_AT_ONCE`.
 const KEYS_EVERY: Duration = Duration::from_millis(100);
 /// Uploads of key packages that a user can make at once. Each can have 136 KiB.
 const KEY_UPLOADS_AT_ONCE: u32 = 60;
@@ -75,6 +75,9 @@ const GUESSED_PATHS: [&str; 9] = [
     "/v1/passkeys/login",
 ];
 
+/// Detail of the refusal for the requests of an address.
+const ADDRESS_REQUESTS: &str = "too many requests from this address; try again later";
+
 /// All rate limiters of the HTTP API. WebSockets have their own.
 pub(crate) struct RateLimits {
     /// Wrong passwords for each pair of user and address.
@@ -105,6 +108,8 @@ pub(crate) struct RateLimits {
     groups: RateLimiter,
     searches: RateLimiter,
     settings: RateLimiter,
+    /// Device chains that a user reads, at the rate of `requests`. A batch must not use up those.
+    chains: RateLimiter,
     keys: RateLimiter,
     key_uploads: RateLimiter,
     chain_entries: RateLimiter,
@@ -115,6 +120,35 @@ pub(crate) struct RateLimits {
     mutes: RateLimiter,
     requests: RateLimiter,
     requests_of_address: RateLimiter,
+    /// Largest number of users of a batch that the configured rates of requests can admit.
+    batch_max: u32,
+}
+
+/// Data of one user in the key directory.
+#[derive(Clone, Copy)]
+pub(crate) enum Lookup {
+    Chain,
+    /// Key packages. Each lookup uses some up.
+    Keys,
+}
+
+/// Reservation for the users of a batch.
+pub(crate) struct Batch<'a> {
+    rate_limiter: &'a RateLimiter,
+    caller: &'a UserId,
+    users: usize,
+}
+
+impl Batch<'_> {
+    /// Number of users that are reserved.
+    pub(crate) const fn users(&self) -> usize {
+        self.users
+    }
+
+    /// Keeps the reservation for this number of users, and cancels the rest.
+    pub(crate) fn keep(self, users: usize) {
+        (users..self.users).for_each(|_| self.rate_limiter.give_back(self.caller));
+    }
 }
 
 /// Reservation for one wrong password, before the password is verified.
@@ -195,6 +229,7 @@ impl RateLimits {
             groups: RateLimiter::new(Duration::from_secs(1) / GROUPS_PER_SECOND, GROUPS_AT_ONCE),
             searches: RateLimiter::new(SEARCHES_EVERY, SEARCHES_AT_ONCE),
             settings: RateLimiter::new(SETTINGS_EVERY, SETTINGS_AT_ONCE),
+            chains: per_second(limits.http_requests_per_second),
             keys: RateLimiter::new(KEYS_EVERY, KEYS_AT_ONCE),
             key_uploads: RateLimiter::new(KEY_CHANGES_EVERY, KEY_UPLOADS_AT_ONCE),
             chain_entries: RateLimiter::new(KEY_CHANGES_EVERY, CHAIN_ENTRIES_AT_ONCE),
@@ -204,6 +239,10 @@ impl RateLimits {
             mutes: per_minute(MUTES_PER_MINUTE),
             requests: per_second(limits.http_requests_per_second),
             requests_of_address: per_second(limits.http_requests_per_address_per_second),
+            batch_max: limits
+                .http_requests_per_second
+                .min(limits.http_requests_per_address_per_second)
+                .max(1),
         }
     }
 
@@ -312,8 +351,7 @@ impl RateLimits {
 
     /// Counts a request of an address.
     pub(crate) fn address(&self, from: Option<IpAddr>) -> Result<(), Problem> {
-        let detail = "too many requests from this address; try again later";
-        take_of_address(&self.requests_of_address, from, detail)
+        take_of_address(&self.requests_of_address, from, ADDRESS_REQUESTS)
     }
 
     /// Counts a request of a user.
@@ -340,10 +378,45 @@ impl RateLimits {
         self.settings.take(user, clock::wall()).map_err(slowed)
     }
 
-    /// Counts a request for key packages. Each uses up packages of another user.
-    pub(crate) fn keys(&self, user: &UserId) -> Result<(), Problem> {
-        let detail = "too many requests for keys; try again later";
-        take_of_user(&self.keys, user, "key_requests", detail)
+    /// Counts the lookups of `count` users, or none of them.
+    pub(crate) fn lookups(&self, lookup: Lookup, user: &UserId, count: u32) -> Result<(), Problem> {
+        let (limit, detail) = match lookup {
+            Lookup::Chain => {
+                ("request_rate", "too many requests for device chains; try again later")
+            }
+            Lookup::Keys => ("key_requests", "too many requests for keys; try again later"),
+        };
+        let taken = self.of_lookup(lookup).take_many(user, count, clock::wall());
+        taken.map_err(|wait| limited(detail, wait).limit(limit))
+    }
+
+    /// Reserves up to `wanted` users of a batch. Each counts like a request of its own.
+    pub(crate) fn batch<'a>(
+        &'a self,
+        lookup: Lookup,
+        caller: &'a UserId,
+        from: Option<IpAddr>,
+        wanted: usize,
+    ) -> Result<Batch<'a>, Problem> {
+        let count = u32::try_from(wanted).unwrap_or(u32::MAX).min(self.batch_max);
+        self.lookups(lookup, caller, count)?;
+        let batch = Batch { rate_limiter: self.of_lookup(lookup), caller, users: count as usize };
+        // The middleware has counted the request itself.
+        let further = count.saturating_sub(1);
+        if let Some(from) = from.filter(is_remote)
+            && let Err(wait) = self.requests_of_address.take_many(&from, further, clock::wall())
+        {
+            batch.keep(0);
+            return Err(limited(ADDRESS_REQUESTS, wait));
+        }
+        Ok(batch)
+    }
+
+    const fn of_lookup(&self, lookup: Lookup) -> &RateLimiter {
+        match lookup {
+            Lookup::Chain => &self.chains,
+            Lookup::Keys => &self.keys,
+        }
     }
 
     /// Counts an upload of key packages.
@@ -412,11 +485,13 @@ fn take_of_address(
     from: Option<IpAddr>,
     detail: &'static str,
 ) -> Result<(), Problem> {
-    // Behind a proxy on the same machine, all clients have a loopback address.
-    let Some(from) = from.filter(|ip| !ip.is_loopback() && *ip != loopback_net()) else {
-        return Ok(());
-    };
+    let Some(from) = from.filter(is_remote) else { return Ok(()) };
     rate_limiter.take(&from, clock::wall()).map_err(|wait| limited(detail, wait))
+}
+
+/// Behind a proxy on the same machine, all clients have a loopback address.
+fn is_remote(address: &IpAddr) -> bool {
+    !address.is_loopback() && *address != loopback_net()
 }
 
 fn limited(detail: &'static str, wait: Duration) -> Problem {
@@ -460,4 +535,31 @@ pub(crate) async fn slow_guesses(
         return problem.into_response();
     }
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_batch_reads_no_more_chains_than_single_requests() {
+        let limits = RateLimits::new(&Limits { http_requests_per_second: 1, ..Limits::default() });
+        let ann = UserId::parse("ann").unwrap();
+        // The burst has two users, and takes a second to grow by one.
+        let batch = || limits.batch(Lookup::Chain, &ann, None, 256);
+        batch().unwrap().keep(0);
+        assert_eq!([batch().unwrap().users(), batch().unwrap().users()], [1, 1]);
+        assert!(batch().is_err() && limits.lookups(Lookup::Chain, &ann, 1).is_err());
+    }
+
+    #[test]
+    fn each_user_of_a_batch_counts_for_the_address() {
+        let limits = RateLimits::new(&Limits {
+            http_requests_per_address_per_second: 2,
+            ..Limits::default()
+        });
+        let (ann, from) = (UserId::parse("ann").unwrap(), Some(IpAddr::from([192, 0, 2, 1])));
+        let admitted = (0..10).filter(|_| limits.batch(Lookup::Keys, &ann, from, 256).is_ok());
+        assert!(admitted.count() < 10);
+    }
 }

@@ -2,6 +2,7 @@
 //!
 //! The node stores them and gives them out. Clients verify everything that they get.
 
+pub(super) mod batch;
 mod chain_check;
 pub(super) mod erasure;
 pub(super) mod recovery;
@@ -30,8 +31,9 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::Rest;
 use super::authentication::{Caller, CallerToken};
+use crate::api::rate_limits::Lookup;
 use crate::api::{Code, Problem, input};
-use crate::auth::access_of;
+use crate::auth::{VerifiedToken, access_of};
 use crate::protocol::schemas::{Device, User};
 use recovery::spares;
 
@@ -142,9 +144,11 @@ struct DeviceKey {
 pub(super) async fn chain(
     State(rest): State<Arc<Rest>>,
     Path(user): Path<String>,
-    Caller(_, _slot): Caller,
+    Caller(caller, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let entries = entries_of(&rest, &input::name("user", UserId::parse(&user))?).await?;
+    let user = input::name("user", UserId::parse(&user))?;
+    rest.rate_limits.lookups(Lookup::Chain, &caller, 1)?;
+    let entries = entries_of(&rest, &user).await?;
     Ok(Json(DeviceChainResponse { entries }).into_response())
 }
 
@@ -301,9 +305,20 @@ pub(super) async fn take(
     CallerToken(caller, _slot): CallerToken,
 ) -> Result<Response, Problem> {
     let user = input::name("user", UserId::parse(&user))?;
-    rest.rate_limits.keys(&caller.user)?;
-    let except = caller.grant.device.filter(|_| user == caller.user);
-    let packages = match take_share(&rest, &user, caller.user, except).await {
+    rest.rate_limits.lookups(Lookup::Keys, &caller.user, 1)?;
+    let keys = keys_of(&rest, &user, &caller).await?;
+    let server_time_ms = rest.accounts.backend.now().0;
+    Ok(Json(TakeKeysResponse { keys, server_time_ms }).into_response())
+}
+
+/// Takes one package of each device of `user`, except the caller's own device.
+async fn keys_of(
+    rest: &Rest,
+    user: &UserId,
+    caller: &VerifiedToken,
+) -> Result<Vec<DeviceKey>, Refusal> {
+    let except = caller.grant.device.clone().filter(|_| *user == caller.user);
+    let packages = match take_share(rest, user, caller.user.clone(), except).await {
         Err(Refusal::NotFound | Refusal::Gone) => Vec::new(),
         packages => packages?,
     };
@@ -312,9 +327,7 @@ pub(super) async fn take(
         package: STANDARD.encode(package),
         long: long.map(|long| STANDARD.encode(long)),
     };
-    let (keys, server_time_ms) =
-        (packages.into_iter().map(key).collect(), rest.accounts.backend.now().0);
-    Ok(Json(TakeKeysResponse { keys, server_time_ms }).into_response())
+    Ok(packages.into_iter().map(key).collect())
 }
 
 /// Takes packages of `user` within the share of `caller`.

@@ -237,6 +237,8 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(keys::chain))
         .routes(routes!(keys::replace, keys::left))
         .routes(routes!(keys::take))
+        .routes(routes!(keys::batch::chains))
+        .routes(routes!(keys::batch::keys))
         .merge(keys::recovery::calls())
         .routes(routes!(turn::get))
         .routes(routes!(push::mute))

@@ -798,6 +798,22 @@ export type BackupSummary = {
   stored_at: number;
 };
 
+/** Users and their known device chains. */
+export type ChainBatchRequest = {
+  /** SHA-256 of the newest entry of each chain that the caller has, in small hexadecimal digits. The order does not matter. */
+  known?: string[] | null;
+  /** Names of 1 to 256 different users. */
+  users: UserId[];
+};
+
+/** Device chains that the caller lacks. */
+export type ChainBatchResponse = {
+  /** Chains of the users, except the chains whose newest entry is in `known`. */
+  chains: UserChain[];
+  /** Users without a result. Ask for these users again. */
+  later: UserId[];
+};
+
 /** Purpose of a challenge. */
 export type ChallengeRequest = {
   /** Secret of an invitation, for `register`. */
@@ -1178,6 +1194,22 @@ export type Inviter = {
 export type Kept = {
   /** Expiry date of the file, in milliseconds since the Unix epoch. */
   until_ms: number;
+};
+
+/** Users whose key packages are needed. */
+export type KeyBatchRequest = {
+  /** Names of 1 to 256 different users. */
+  users: UserId[];
+};
+
+/** Key packages of several users. */
+export type KeyBatchResponse = {
+  /** Users without a result. Ask for these users again. */
+  later: UserId[];
+  /** Cluster clock, for the lifetimes of packages, in milliseconds since the Unix epoch. */
+  server_time_ms: number;
+  /** Packages of each user who is not in `later`. */
+  users: UserKeys[];
 };
 
 /** Supply of key packages of a device. */
@@ -1776,6 +1808,22 @@ export type UpdateSettingsRequest = {
   read_receipts?: boolean | null;
 };
 
+/** Device chain of one user of a batch. */
+export type UserChain = {
+  /** Entries, oldest first. Empty for a user without keys. */
+  entries: string[];
+  /** Name of the user. */
+  user: UserId;
+};
+
+/** Key packages of one user of a batch. */
+export type UserKeys = {
+  /** One package of each device in the device chain. Devices without packages are missing. */
+  keys: DeviceKey[];
+  /** Name of the user. */
+  user: UserId;
+};
+
 /** Next head of the caller's backup. */
 export type WriteBackupRequest = {
   /** Text of at most 4 KiB that an active device has signed. */
@@ -1930,6 +1978,8 @@ export interface Calls {
     /** Name of the user to block. */
     user: UserId;
   }; ok: void };
+  /** Returns the changed device chains of several users. */
+  "POST /v1/chains": { given: ChainBatchRequest; ok: ChainBatchResponse };
   /** Makes a user a contact of the caller, which accepts a message request. */
   "PUT /v1/contacts/{user}": { given: {
     /** Name of the user to accept. */
@@ -2087,6 +2137,8 @@ export interface Calls {
     /** Id of the invitation. */
     id: string;
   }; ok: void };
+  /** Takes one key package of each device of several users. */
+  "POST /v1/keys": { given: KeyBatchRequest; ok: KeyBatchResponse };
   /** Logs a user in with a password and returns an access token. */
   "POST /v1/login": { given: LoginRequest; ok: TokenResponse };
   /** Revokes the access token of this request, or all tokens of the user. */

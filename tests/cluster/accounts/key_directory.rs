@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use aws_lc_rs::digest::{SHA256, digest};
+use data_encoding::HEXLOWER;
 use futures_util::future::join_all;
 use hyper::Method;
 use serde_json::{Value, json};
@@ -127,6 +129,52 @@ async fn key_packages_are_given_out_once_each() {
         let refused = call(&url, Method::PUT, keys, &ann, Some(bad)).await;
         assert_eq!((refused.status, &refused.body["code"]), (400, &json!("bad_request")));
     }
+}
+
+#[tokio::test]
+async fn a_batch_has_only_the_chains_that_the_caller_lacks() {
+    let cluster = shared().await;
+    let (ann, bob) = tokio::join!(cluster.user("ann"), cluster.user("bob"));
+    let url = cluster.url("a");
+    tokio::join!(publish(&url, &ann, &[]), publish(&url, &bob, &[]));
+    let [of_ann, of_bob] = [&ann, &bob].map(|it| entry(it, 1, None, &add("phone"), &["phone"]));
+    let second = entry(&ann, 2, Some(&of_ann), &add("tv"), &["tv", "phone"]);
+    call(&url, Method::POST, "/v1/devices", &ann, Some(json!({"entry": second}))).await;
+    let known =
+        [&of_ann, &of_bob].map(|it| HEXLOWER.encode(digest(&SHA256, it.as_bytes()).as_ref()));
+    let batch = json!({"users": [ann.name, bob.name, "nobody-at-all"], "known": known});
+    let mut answer = call(&url, Method::POST, "/v1/chains", &bob, Some(batch)).await.body;
+    answer["chains"].as_array_mut().unwrap().sort_by_key(|chain| chain["user"].to_string());
+    let chains = json!([
+        {"user": ann.name, "entries": [of_ann, second]},
+        {"user": "nobody-at-all", "entries": []},
+    ]);
+    assert_eq!(answer, json!({"chains": chains, "later": []}));
+}
+
+#[tokio::test]
+async fn a_wrong_batch_is_refused_and_takes_no_package() {
+    let cluster = shared().await;
+    let (ann, url) = (cluster.user("ann").await, cluster.url("a"));
+    publish(&url, &ann, &["b25l"]).await;
+    let refusal = async |path: &str, body: Value| {
+        let Answer { status, body, .. } = call(&url, Method::POST, path, &ann, Some(body)).await;
+        (status, body["field"].clone())
+    };
+    let (name, many): (_, Vec<_>) = (&ann.name, (0..257).map(|n| format!("user-{n}")).collect());
+    for users in
+        [json!([]), json!(name), json!([name, name]), json!([name, "no name"]), json!(many)]
+    {
+        for path in ["/v1/chains", "/v1/keys"] {
+            assert_eq!(refusal(path, json!({"users": users})).await, (400, json!("users")));
+        }
+    }
+    for known in [json!("00"), json!(["00"]), json!(vec!["0".repeat(64); 257])] {
+        let batch = json!({"users": [name], "known": known});
+        assert_eq!(refusal("/v1/chains", batch).await, (400, json!("known")));
+    }
+    let supply = call(&url, Method::GET, "/v1/devices/phone/keys", &ann, None).await;
+    assert_eq!(supply.body["single"], 1);
 }
 
 #[tokio::test]

@@ -33,7 +33,15 @@ async fn a_greedy_account_leaves_key_packages_and_uploads_to_others() {
     let single = ["MQ==", "Mg==", "Mw==", "NA==", "NQ==", "Ng==", "Nw==", "OA=="];
     publish(&url, ann, &single).await;
     let of_ann = format!("/v1/users/{}/keys", ann.name);
-    exhaust(&scene, "key_requests", Method::POST, &of_ann, None).await;
+    let unknown = (1..256).map(|n| format!("unknown-{n}"));
+    let batch = json!({"users": unknown.chain([ann.name.clone()]).collect::<Vec<_>>()});
+    exhaust(&scene, "key_requests", Method::POST, "/v1/keys", Some(batch)).await;
+    // Single requests share the limit, of which less than one batch is left.
+    let single_request = || call(&url, Method::POST, &of_ann, greedy, None);
+    let mut rounds = 0..100;
+    while join_all((0..16).map(|_| single_request())).await.iter().all(|it| it.status == 200) {
+        assert!(rounds.next().is_some(), "batches and single requests have separate limits");
+    }
     let taken = call(&url, Method::POST, &of_ann, bob, None).await;
     assert_eq!(taken.body["keys"][0]["package"], single[5]);
 
