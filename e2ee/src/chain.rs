@@ -166,7 +166,9 @@ fn sign(unsigned: &str, entry: &str, device: &str, key: &DeviceKey) -> String {
     format!("{entry}sign {device} {}\n", key.sign(unsigned))
 }
 
-fn hash(entry: &str) -> String {
+/// Returns the hash by which the next entry, and a request for changed chains, name an entry.
+#[must_use]
+pub fn hash(entry: &str) -> String {
     HEXLOWER.encode(&sha256(entry.as_bytes()))
 }
 
@@ -188,17 +190,28 @@ pub(crate) struct Chain {
 impl Chain {
     /// Verifies all entries of a chain.
     pub(crate) fn verify(user: &str, entries: &[String]) -> Result<Self, ChainError> {
+        Self::verify_beyond(user, entries, &[])
+    }
+
+    /// Verifies a chain, except the signatures of the first entries that it shares with a verified
+    /// chain of this user.
+    pub(crate) fn verify_beyond(
+        user: &str,
+        entries: &[String],
+        verified: &[String],
+    ) -> Result<Self, ChainError> {
         if entries.len() > ENTRIES_MAX {
             return Err(ChainError::TooLong);
         }
         let mut chain = Self { entries: Vec::new(), devices: Vec::new() };
-        for text in entries {
-            chain.append(user, text)?;
+        let shared = entries.iter().zip(verified).take_while(|(new, old)| new == old).count();
+        for (index, text) in entries.iter().enumerate() {
+            chain.append(user, text, index < shared)?;
         }
         Ok(chain)
     }
 
-    fn append(&mut self, user: &str, text: &str) -> Result<(), ChainError> {
+    fn append(&mut self, user: &str, text: &str, is_verified: bool) -> Result<(), ChainError> {
         let n = self.entries.len() + 1;
         let entry = Entry::parse(text).ok_or(ChainError::Malformed(n))?;
         // The first entry can refer to an earlier chain, whose devices were all lost.
@@ -207,6 +220,7 @@ impl Chain {
             return Err(ChainError::Gap(n));
         }
         let is_signed = match &entry.change {
+            _ if is_verified => true,
             Change::Add(device, key) => {
                 let by_other = if n == 1 { 0 } else { 1 };
                 entry.signatures.len() == 1 + by_other
@@ -237,7 +251,7 @@ impl Chain {
 
     /// Checks whether an entry continues the chain.
     pub(crate) fn extended(&self, user: &str, entry: &str) -> Result<(), ChainError> {
-        self.clone().append(user, entry)
+        self.clone().append(user, entry, false)
     }
 
     fn is_approved(&self, entry: &Entry, index: usize) -> bool {

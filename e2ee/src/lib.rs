@@ -70,13 +70,13 @@ mod streams;
 mod tests;
 
 pub use backup_head::BackupError;
-pub use chain::ChainError;
+pub use chain::{ChainError, hash as entry_hash};
 pub use keys::PublicKey;
 pub use mls::MlsError;
 pub use rules::split_answer;
 pub use rules::{Approval, ApproveError, Contact, Keys, Need, Readable, Rules, Task};
 pub use rules::{BACKUP, Batch, OpenBackup, SavedMessage, SpareChange};
+pub use rules::{GroupSize, Supply, Upload};
 pub use rules::{Incoming, Opened, Outgoing, Readers, Refusal, Sealed, Unencrypted, Unreadable};
-pub use rules::{Supply, Upload};
 pub use spare::{CodeError, RecoveryCode, Spare};
 pub use store::{Store, StoreError};

@@ -12,7 +12,7 @@ use super::encryption;
 use super::files::TransferEnd;
 use super::help::HELP;
 use super::history::Page;
-use super::{Chat, Moment, one_line, recovery};
+use super::{Chat, Moment, large_groups, one_line, recovery};
 
 /// Parsed input line.
 pub(super) enum InputLine {
@@ -28,7 +28,8 @@ pub(super) enum Command {
     Groups,
     Create { title: String, members: Vec<String> },
     Who,
-    Add(Vec<String>),
+    Add { users: Vec<String>, is_confirmed: bool },
+    Encrypt { is_confirmed: bool },
     Remove(Vec<String>),
     Role(String, Role),
     Title(String),
@@ -141,7 +142,10 @@ fn command(name: &str, rest: &str) -> Option<Command> {
         "unblock" => Command::Unblock(one()?),
         "name" if !rest.is_empty() => Command::Name(rest.to_owned()),
         "to" => Command::To(one()?),
-        "add" => Command::Add(some()?),
+        "add" | "add-anyway" => Command::Add { users: some()?, is_confirmed: name != "add" },
+        "encrypt" if ["", "yes"].contains(&rest) => {
+            Command::Encrypt { is_confirmed: rest == "yes" }
+        }
         "remove" => Command::Remove(some()?),
         "admin" => Command::Role(one()?, Role::Admin),
         "member" => Command::Role(one()?, Role::Member),
@@ -252,9 +256,9 @@ impl Chat {
                     .conversation
                     .group()
                     .ok_or("the open conversation is not a group: open one with /to")?;
-                let group = group.to_owned();
+                let (group, encryption) = (group.to_owned(), self.encryption.clone());
                 self.ask(client, moments, async move |client: Client| {
-                    in_group(&client, &group, command).await
+                    in_group(&client, encryption, &group, command).await
                 })
             }
         }
@@ -351,14 +355,27 @@ impl Chat {
     }
 }
 
-async fn in_group(client: &Client, group: &str, command: Command) -> Result<Outcome, GroupRefused> {
+async fn in_group(
+    client: &Client,
+    encryption: Option<Encryption>,
+    group: &str,
+    command: Command,
+) -> Result<Outcome, GroupRefused> {
     match command {
         Command::Who => {
             let conv = format!("g:{group}");
             let (info, progress) = tokio::try_join!(client.group(group), client.receipts(&conv))?;
             return Ok(Outcome::Who(info, progress));
         }
-        Command::Add(users) => client.add_to_group(group, &borrow(&users)).await?,
+        Command::Add { users, is_confirmed } => {
+            if let Some(encryption) = encryption.filter(|_| !is_confirmed) {
+                large_groups::check_addition(client, &encryption, group, &users).await?;
+            }
+            client.add_to_group(group, &borrow(&users)).await?;
+        }
+        Command::Encrypt { is_confirmed } => {
+            return large_groups::encrypt(encryption, group, is_confirmed).await;
+        }
         Command::Remove(users) => client.remove_from_group(group, &borrow(&users)).await?,
         Command::Role(user, role) => client.set_role(group, &user, role).await?,
         Command::Title(title) => {

@@ -136,6 +136,14 @@ impl Chat {
         tokio::spawn(self.report_protection(moments));
     }
 
+    /// Begins the keys that the next message in the open conversation needs.
+    pub(super) fn prepare_keys(&self) {
+        let Some(encryption) = self.encryption.clone() else { return };
+        let conv = self.conversation.conv.clone();
+        // The message makes another attempt, and shows its failure.
+        tokio::spawn(async move { encryption.prepare(&conv).await });
+    }
+
     /// Reports the protection of a group again after a message, whose encryption finds the members
     /// with invalid key packages.
     pub(super) fn with_report(

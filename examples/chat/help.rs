@@ -7,6 +7,8 @@ pub(super) const HELP: &[&str] = &[
     "/create TITLE with NAME NAME …     create a group",
     "/who                               list the members, and how far each has received and read",
     "/add NAME … · /remove NAME …       add or remove members (admins)",
+    "/add-anyway NAME …                 add members despite the warning about a large group",
+    "/encrypt                           encrypt a group that is not encrypted by itself (admins)",
     "/admin NAME · /member NAME         change the role of a member (admins)",
     "/title TEXT                        rename the group (admins)",
     "/post admins · /post all           let only admins post, or all members (admins)",

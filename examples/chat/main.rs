@@ -18,6 +18,7 @@ mod encryption;
 mod files;
 mod help;
 mod history;
+mod large_groups;
 mod paths;
 mod pipe_mode;
 mod presence;

@@ -100,6 +100,9 @@ impl Chat {
                     self.typed = now;
                     client.typing(&self.conversation.conv, true);
                 }
+                if self.input.is_empty() && letter != '/' {
+                    self.prepare_keys();
+                }
                 self.insert(letter.encode_utf8(&mut [0; 4]));
             }
             KeyCode::Enter if !self.input.trim().is_empty() => {

@@ -17,6 +17,42 @@ use super::cluster_clock::ClusterClock;
 /// First and longest pause before a call is repeated.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(15));
 
+/// Devices of a user with their key packages in Base64. A long-lived package follows the other one.
+pub(super) type Packages = Vec<(String, String)>;
+
+/// Key package of a device in the answer of a node.
+#[derive(Deserialize)]
+pub(super) struct Key {
+    device: String,
+    package: String,
+    long: Option<String>,
+}
+
+/// Group as the nodes describe it.
+#[derive(Deserialize)]
+pub(super) struct Group {
+    members: Vec<Member>,
+    /// Whether the group has had an encrypted message.
+    #[serde(default)]
+    pub(super) encrypted: bool,
+}
+
+#[derive(Deserialize)]
+struct Member {
+    user: String,
+    role: String,
+}
+
+impl Group {
+    pub(super) fn users(&self) -> Vec<String> {
+        self.members.iter().map(|member| member.user.clone()).collect()
+    }
+
+    pub(super) fn has_admin(&self, user: &str) -> bool {
+        self.members.iter().any(|member| member.user == user && member.role == "admin")
+    }
+}
+
 /// Keys that the cluster stores.
 pub(super) struct Directory {
     client: Client,
@@ -64,25 +100,16 @@ impl Directory {
     }
 
     /// Returns a key package of each device of a user, and after it the long-lived one.
-    pub(super) async fn packages(&self, user: &str) -> Result<Vec<(String, String)>, Fault> {
+    pub(super) async fn packages(&self, user: &str) -> Result<Packages, Fault> {
         #[derive(Deserialize)]
         struct Keys {
             keys: Vec<Key>,
             server_time_ms: Option<u64>,
         }
-        #[derive(Deserialize)]
-        struct Key {
-            device: String,
-            package: String,
-            long: Option<String>,
-        }
         let path = format!("/v1/users/{user}/keys");
         let keys: Keys = self.call(Method::POST, &path, Some(&json!({}))).await?;
         self.clock.set(keys.server_time_ms);
-        let both = |Key { device, package, long }| {
-            [package].into_iter().chain(long).map(move |package| (device.clone(), package))
-        };
-        Ok(keys.keys.into_iter().flat_map(both).collect())
+        Ok(packages_of(keys.keys))
     }
 
     /// Returns the number of this device's key packages that were not given out.
@@ -114,20 +141,8 @@ impl Directory {
         Ok(devices.devices.into_iter().map(|device| device.device).collect())
     }
 
-    /// Returns the members of a group, and whether it has had an encrypted message.
-    pub(super) async fn group(&self, group: &str) -> Result<(Vec<String>, bool), Fault> {
-        #[derive(Deserialize)]
-        struct Group {
-            members: Vec<Member>,
-            #[serde(default)]
-            encrypted: bool,
-        }
-        #[derive(Deserialize)]
-        struct Member {
-            user: String,
-        }
-        let group: Group = self.call(Method::GET, &format!("/v1/groups/{group}"), None).await?;
-        Ok((group.members.into_iter().map(|member| member.user).collect(), group.encrypted))
+    pub(super) async fn group(&self, group: &str) -> Result<Group, Fault> {
+        self.call(Method::GET, &format!("/v1/groups/{group}"), None).await
     }
 
     /// Makes a call. Repeats it with all nodes until one answers, or the client stops.
@@ -161,4 +176,11 @@ impl Directory {
         }
         Err(Fault::here("unavailable", "no node answers", true))
     }
+}
+
+pub(super) fn packages_of(keys: Vec<Key>) -> Packages {
+    let both = |Key { device, package, long }| {
+        [package].into_iter().chain(long).map(move |package| (device.clone(), package))
+    };
+    keys.into_iter().flat_map(both).collect()
 }

@@ -13,13 +13,15 @@
 //! | `devices` | registration and approval of devices |
 //! | `gate`, `turns` | entry and order of the messages to send |
 //! | `outbound`, `inbound` | encryption and decryption of messages |
+//! | `large_groups` | size of a group, and the choice to encrypt it |
 //! | `earlier_messages` | requests for unreadable messages, and the answers |
 //! | `backup` | recovery codes, and the backup on the nodes |
 //! | `key_supply` | loads keys that the rules need |
-//! | `directory` | HTTP calls |
+//! | `directory`, `batches` | HTTP calls |
 //! | `clock`, `cluster_clock` | time of this device, and of the cluster |
 
 mod backup;
+mod batches;
 mod clock;
 mod cluster_clock;
 mod devices;
@@ -28,6 +30,7 @@ mod earlier_messages;
 mod gate;
 mod inbound;
 mod key_supply;
+mod large_groups;
 mod outbound;
 mod turns;
 
@@ -42,7 +45,7 @@ use rookery_e2ee::{Readers, Rules, Store};
 use tokio::sync::{Notify, mpsc, watch};
 
 pub use backup::{BackupStatus, log_in_by_code};
-pub use rookery_e2ee::{Approval, Contact, Readable, StoreError};
+pub use rookery_e2ee::{Approval, Contact, GroupSize, Readable, StoreError};
 pub use rookery_e2ee::{CodeError, RecoveryCode, SavedMessage, SpareChange};
 
 use directory::Directory;

@@ -30,6 +30,16 @@ impl Encryption {
         self.0.send(letter).await
     }
 
+    /// Begins the new keys that the next message to a group needs, which takes seconds in a large
+    /// one. Call it when the user begins to type. Does nothing in other conversations.
+    ///
+    /// # Errors
+    /// As for [`Encryption::send`], which makes another attempt.
+    pub async fn prepare(&self, conv: &str) -> Result<(), Fault> {
+        let conv = conversation_id(conv);
+        if conv.starts_with("g:") { self.0.prepare(&conv).await } else { Ok(()) }
+    }
+
     /// Refuses all messages that cannot be encrypted, until the program ends. Groups leave out their
     /// members without keys. The exempt kinds of [`Encryption`] stay clear text.
     pub fn never_clear_text(&self) {
@@ -88,19 +98,44 @@ impl EncryptionState {
                     return Ok(Letter { kind: kind.to_owned(), body, ..letter });
                 }
                 Sealed::Unencrypted(_) => return Ok(letter),
-                Sealed::Needs(needs) => self.supply(needs).await?,
-                Sealed::Welcome { cid, welcome } => {
-                    let file = self.client.media().store(Bytes::from(welcome)).await;
-                    let file = file.map_err(|error| no_file(&error))?;
-                    self.change(|rules| rules.stored_welcome(&cid, &file))?;
-                }
-                Sealed::Invitation { cid, body } => {
-                    let invitation = Letter::text(&letter.to, cid.clone(), &body);
-                    let invitation = Letter { kind: ".mls".to_owned(), ..invitation };
-                    let accepted = self.client.send_past_gate(invitation).await?;
-                    self.change(|rules| rules.accepted(&cid, &accepted.mid))?;
-                }
+                step => self.take_step(&letter.to, step).await?,
             }
+        }
+    }
+
+    /// Begins the key generation for the next message to a group.
+    async fn prepare(&self, conv: &str) -> Result<(), Fault> {
+        let mut turn = self.turns.next(conv);
+        turn.begin().await;
+        self.wait_until_registered().await;
+        let members = self.members_of(conv).await?;
+        self.follow_epoch().await?;
+        loop {
+            let step = self.change(|rules| {
+                rules.retire_groups(clock::since_epoch());
+                rules.prepare(conv, &members, self.now())
+            })?;
+            let Some(step) = step.map_err(|refusal| refused(&refusal))? else { return Ok(()) };
+            self.take_step(conv, step).await?;
+        }
+    }
+
+    /// Loads keys, or sends an invitation, as the rules ask for it.
+    async fn take_step(&self, conv: &str, step: Sealed) -> Result<(), Fault> {
+        match step {
+            Sealed::Needs(needs) => self.supply(needs).await,
+            Sealed::Welcome { cid, welcome } => {
+                let file = self.client.media().store(Bytes::from(welcome)).await;
+                let file = file.map_err(|error| no_file(&error))?;
+                self.change(|rules| rules.stored_welcome(&cid, &file))
+            }
+            Sealed::Invitation { cid, body } => {
+                let invitation = Letter::text(conv, cid.clone(), &body);
+                let invitation = Letter { kind: ".mls".to_owned(), ..invitation };
+                let accepted = self.client.send_past_gate(invitation).await?;
+                self.change(|rules| rules.accepted(&cid, &accepted.mid))
+            }
+            Sealed::Encrypted { .. } | Sealed::Unencrypted(_) => Ok(()),
         }
     }
 
@@ -118,8 +153,9 @@ impl EncryptionState {
         if let Some(members) = known {
             return Ok(members);
         }
-        let (members, is_encrypted) = self.directory.group(group).await?;
-        if is_encrypted {
+        let group = self.directory.group(group).await?;
+        let members = group.users();
+        if group.encrypted {
             self.change(|rules| rules.learn_encrypted(conv))?;
         }
         let mut known = self.members.lock().unwrap_or_else(PoisonError::into_inner);

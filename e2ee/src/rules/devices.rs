@@ -90,11 +90,11 @@ impl Rules {
         } else {
             entries
         };
-        let mut chain = Chain::verify(user, entries);
+        let mut chain = Chain::verify_beyond(user, entries, self.known_chain(user));
         let mut keys = if entries.is_empty() { Keys::None } else { Keys::Expected };
         if let (Ok(valid), Some(trust)) = (&chain, self.trust.get_mut(user)) {
             if trust.entries.starts_with(valid.entries()) {
-                chain = Chain::verify(user, &trust.entries);
+                chain = Chain::verify_beyond(user, &trust.entries, &trust.entries);
                 keys = Keys::Expected;
             } else if !valid.entries().starts_with(&trust.entries) {
                 keys = Keys::New;
@@ -115,6 +115,12 @@ impl Rules {
             self.judge_own_chain();
         }
         result
+    }
+
+    /// Returns the verified entries that this device expects of a user's chain.
+    #[must_use]
+    pub fn known_chain(&self, user: &str) -> &[String] {
+        self.trust.get(user).map_or(&[], |trust| &trust.entries)
     }
 
     /// Returns the served entries that belong to the user's present chain.

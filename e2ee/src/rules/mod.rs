@@ -14,6 +14,7 @@ mod backup;
 mod devices;
 mod earlier_answers;
 mod earlier_messages;
+mod group_size;
 mod groups;
 mod inbound;
 mod key_packages;
@@ -42,6 +43,8 @@ pub use backup::{BACKUP, Batch, OpenBackup, SavedMessage, SpareChange};
 pub use devices::{Approval, ApproveError, Contact, Keys};
 pub use earlier_answers::split_answer;
 pub use earlier_messages::{Readable, Task};
+pub use group_size::GroupSize;
+pub(crate) use group_size::SizeLimits;
 pub use inbound::{Incoming, Opened, Unreadable};
 pub use key_packages::{Supply, Upload};
 pub use outbound::{Outgoing, Refusal, Sealed};
@@ -119,6 +122,9 @@ pub struct Rules {
     /// Whether the application forbids clear text in all conversations.
     #[serde(skip)]
     pub(crate) never_clear_text: bool,
+    /// Limits for the devices of a group. Tests lower them.
+    #[serde(skip)]
+    pub(crate) size_limits: SizeLimits,
 }
 
 /// Device chain that is expected from a user.
@@ -233,6 +239,7 @@ impl Rules {
             fetched: BTreeMap::new(),
             welcomes: BTreeMap::new(),
             never_clear_text: false,
+            size_limits: SizeLimits::DEFAULT,
         }
     }
 
@@ -256,7 +263,8 @@ impl Rules {
         self.encrypted.contains(conv)
     }
 
-    /// Records that a group has had an encrypted message, as the nodes report it.
+    /// Records that a group has had an encrypted message, as the nodes report it, or that this user
+    /// begins its encryption as an admin.
     pub fn learn_encrypted(&mut self, conv: &str) {
         self.encrypted.insert(conv.to_owned());
     }

@@ -12,7 +12,7 @@ use super::groups::long_welcome;
 use super::{Group, KEPT, Kept, Need, Readers, Rules, Unencrypted, UnknownFields, identity};
 use crate::chain::ChainError;
 use crate::keys::sha256;
-use crate::mls::{self, MlsError, Secrets};
+use crate::mls::{self, Members, MlsError, Secrets};
 use crate::streams::stream;
 
 /// Maximum size of the content of a message, in bytes.
@@ -134,23 +134,10 @@ impl Rules {
         };
         let content = padded(outgoing.kind, outgoing.body)?;
         let stream = stream(outgoing.conv, &self.user, &self.user);
-        if self.usable_group(&stream, &devices, now).is_none() {
-            let needs = self.missing_packages(&self.wanted_devices(&stream, &devices, now), now);
-            if !needs.is_empty() {
-                return Ok(Sealed::Needs(needs));
-            }
-            self.renew_group(&stream, &devices, now)?;
-        }
-        let Some((id, group)) = self.usable_group(&stream, &devices, now) else {
-            return Ok(Sealed::Needs(self.missing_packages(&devices, now)));
+        let (id, group) = match self.invited_group(&stream, &devices, now)? {
+            Ok(ready) => ready,
+            Err(step) => return Ok(step),
         };
-        if let Some((cid, body)) = group.invitation.clone() {
-            return Ok(match long_welcome(&body) {
-                Some(welcome) => Sealed::Welcome { cid, welcome },
-                None => Sealed::Invitation { cid, body },
-            });
-        }
-        let (id, group) = (id.clone(), group.clone());
         let (secrets, body) = self.encrypt(&id, &group.secrets, &content)?;
         self.keep_group(id, Group { secrets, ..group }, now);
         self.encrypted.insert(outgoing.conv.to_owned());
@@ -171,6 +158,55 @@ impl Rules {
         };
         self.messages.insert(digest(&body), Arc::new(kept));
         Ok(Sealed::Encrypted { kind, body })
+    }
+
+    /// Begins the key generation that the next message to a group needs, for example while the user
+    /// types. Returns the next step as [`Rules::seal`] does, and `None` after the last one.
+    ///
+    /// The invitation to a group that was never encrypted waits for the message, because it would
+    /// encrypt the group for good.
+    ///
+    /// # Errors
+    /// The next message would be refused.
+    pub fn prepare(
+        &mut self,
+        conv: &str,
+        members: &[String],
+        now: Duration,
+    ) -> Result<Option<Sealed>, Refusal> {
+        let devices = match self.readers(conv, members, now)? {
+            Readers::Devices { devices, .. } => devices,
+            Readers::Unencrypted(_) => return Ok(None),
+            Readers::Needs(needs) => return Ok(Some(Sealed::Needs(needs))),
+        };
+        let step = self.invited_group(&stream(conv, &self.user, &self.user), &devices, now)?.err();
+        Ok(step.filter(|step| matches!(step, Sealed::Needs(_)) || self.was_encrypted(conv)))
+    }
+
+    /// Returns the group for the next message with its id, or the step that must come before.
+    fn invited_group(
+        &mut self,
+        stream: &str,
+        devices: &Members,
+        now: Duration,
+    ) -> Result<Result<(String, Group), Sealed>, Refusal> {
+        if self.usable_group(stream, devices, now).is_none() {
+            let needs = self.missing_packages(&self.wanted_devices(stream, devices, now), now);
+            if !needs.is_empty() {
+                return Ok(Err(Sealed::Needs(needs)));
+            }
+            self.renew_group(stream, devices, now)?;
+        }
+        let Some((id, group)) = self.usable_group(stream, devices, now) else {
+            return Ok(Err(Sealed::Needs(self.missing_packages(devices, now))));
+        };
+        let Some((cid, body)) = group.invitation.clone() else {
+            return Ok(Ok((id.clone(), group.clone())));
+        };
+        Ok(Err(match long_welcome(&body) {
+            Some(welcome) => Sealed::Welcome { cid, welcome },
+            None => Sealed::Invitation { cid, body },
+        }))
     }
 
     pub(super) fn encrypt(

@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::groups::user_of;
-use super::{CHAIN_FRESH, LoadedChain, NO_CHAIN_FRESH, Need, Refusal, Rules, name_of};
+use super::{
+    CHAIN_FRESH, GroupSize, LoadedChain, NO_CHAIN_FRESH, Need, Refusal, Rules, SizeLimits, name_of,
+};
 use crate::keys::PublicKey;
 use crate::mls::Members;
-
-/// Maximum number of devices in an encrypted conversation.
-const DEVICES_MAX: usize = 500;
 
 /// Result of [`Rules::readers`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,8 +33,13 @@ pub enum Unencrypted {
     /// The user has no device with keys.
     #[error("not encrypted: {0} uses no app that encrypts")]
     NoKeys(String),
-    /// The conversation has too many devices.
-    #[error("not encrypted: the group has more than {DEVICES_MAX} devices")]
+    /// The group is [`GroupSize::TooLarge`], or [`GroupSize::Large`] without an admin's choice.
+    #[error(
+        "not encrypted: a group with more than {} devices needs an admin's choice, and can have \
+         at most {}",
+        SizeLimits::DEFAULT.usual,
+        SizeLimits::DEFAULT.large
+    )]
     TooManyDevices,
 }
 
@@ -65,8 +69,10 @@ impl Rules {
             && (was_encrypted || self.never_clear_text)
             && !without.contains(&self.user)
             && has_others;
+        let size_max = if was_encrypted { GroupSize::Large } else { GroupSize::Usual };
+        let size = self.size_limits.size_of(users.len(), devices.len());
         let reason = match without.first() {
-            _ if devices.len() > DEVICES_MAX => Some(Unencrypted::TooManyDevices),
+            _ if size > size_max => Some(Unencrypted::TooManyDevices),
             Some(user) if !is_for_some => Some(Unencrypted::NoKeys(user.clone())),
             _ => None,
         };
@@ -81,6 +87,20 @@ impl Rules {
             }
             None => Ok(Readers::Devices { without: self.left_out(conv, users, &devices), devices }),
         }
+    }
+
+    /// Returns the size of a group of this user and these members.
+    ///
+    /// # Errors
+    /// Load this data, and call again.
+    pub fn group_size(&self, members: &[String], now: Duration) -> Result<GroupSize, Vec<Need>> {
+        let users = self.participants("g:", members);
+        let needs = self.stale_chains(&users, now);
+        if !needs.is_empty() {
+            return Err(needs);
+        }
+        let chains = users.iter().filter_map(|user| self.chain(user)?.chain.as_ref().ok());
+        Ok(self.size_limits.size_of(users.len(), chains.map(|it| it.active().count()).sum()))
     }
 
     /// Refuses an invalid chain of this user. One of another user costs only that user, unless no

@@ -1,15 +1,15 @@
 //! Large groups: invitations in files, and limits.
 //!
-//! With `ROOKERY_DEVICES=500`, and in an optimised build, this measures the largest groups:
+//! With `ROOKERY_DEVICES=2048`, and in an optimised build, this measures the largest groups:
 //!
 //! ```text
-//! ROOKERY_DEVICES=500 cargo test --release -p rookery-e2ee large -- --nocapture
+//! ROOKERY_DEVICES=2048 cargo test --release -p rookery-e2ee large -- --nocapture
 //! ```
 
 use std::time::Instant;
 
-use super::{HOUR, Letter, World, text};
-use crate::rules::{Outgoing, Refusal, Rules, Sealed, Unencrypted};
+use super::{Letter, World, text};
+use crate::rules::{GroupSize, Outgoing, Refusal, Rules, Sealed, SizeLimits, Unencrypted};
 use crate::store::Store;
 
 /// Number of devices for which an invitation is too long for a message.
@@ -35,9 +35,11 @@ fn a_large_group_changes_its_members() {
     let all: Vec<&str> = users.iter().map(String::as_str).collect();
     let before = &all[..all.len() - 1];
 
+    admin.learn_encrypted("g:big");
     let first = timed("create the group", || world.send(admin, "g:big", before, "hello"));
     assert!(world.invitations[0].body.starts_with("file:"));
     assert!(world.invitations[0].body.len() < 1_024);
+    eprintln!("invitation: {} bytes", world.files.values().map(Vec::len).sum::<usize>());
     let read = timed("join", || world.read(reader, &first));
     assert_eq!(read, text("hello"));
     assert_eq!(world.read(removed, &first), text("hello"));
@@ -99,27 +101,42 @@ fn a_missing_file_makes_only_its_group_unreadable() {
 }
 
 #[test]
-fn larger_groups_stay_unencrypted() {
+fn a_large_group_is_encrypted_only_by_choice_and_up_to_the_limit() {
     let mut world = World::new();
-    // A user can have eight devices.
-    let users: Vec<String> = (0..63).map(|n| format!("u{n:02}")).collect();
-    let mut ann = world.device("ann", "a", &mut []);
-    for user in &users {
-        let mut first = [world.approved(user, "0", &mut [])];
-        for device in 1..8 {
-            world.approved(user, &device.to_string(), &mut first);
-        }
+    let [mut ann, mut bob, _, _] = world.devices(["ann/a", "bob/b", "bob/c", "cem/c"]);
+    for device in [&mut ann, &mut bob] {
+        device.size_limits = SizeLimits { usual: 2, large: 3 };
     }
-    let (kind, body) = ("text", "hi");
-    let big = Outgoing { cid: "1", conv: "g:big", members: &users, kind, body, ttl: None };
-    let open = Sealed::Unencrypted(Unencrypted::TooManyDevices);
-    assert_eq!(world.seal(&mut ann, &big), Ok(open));
+    let members = ["ann", "bob", "cem"].map(str::to_owned);
+    let (kind, body, too_many) = ("text", "hi", Unencrypted::TooManyDevices);
+    let large = Outgoing { cid: "1", conv: "g:big", members: &members[..2], kind, body, ttl: None };
+    assert_eq!(world.seal(&mut ann, &large), Ok(Sealed::Unencrypted(too_many.clone())));
+    bob.never_clear_text = true;
+    assert_eq!(world.seal(&mut bob, &large), Err(Refusal::ClearText(too_many.clone())));
+
+    ann.learn_encrypted("g:big");
+    let first = world.send(&mut ann, "g:big", &["ann", "bob"], "hello");
+    assert_eq!(world.read(&mut bob, &first), text("hello"));
+    let answer = world.send(&mut bob, "g:big", &["ann", "bob"], "hello ann");
+    assert_eq!(world.read(&mut ann, &answer), text("hello ann"));
+
     // An encrypted group that grows too large does not lose its encryption silently.
-    let [_bob] = world.devices(["bob/b"]);
-    let small = ["bob".to_owned()];
-    let small = Outgoing { members: &small, ..big };
-    assert!(matches!(world.seal(&mut ann, &small), Ok(Sealed::Encrypted { .. })));
-    world.now += HOUR;
-    let big = Outgoing { cid: "2", ..big };
-    assert_eq!(world.seal(&mut ann, &big), Err(Refusal::Downgrade(Unencrypted::TooManyDevices)));
+    let too_large = Outgoing { members: &members, ..large };
+    assert_eq!(world.seal(&mut ann, &too_large), Err(Refusal::Downgrade(too_many)));
+    let sizes = [1, 2, 3].map(|count| ann.group_size(&members[..count], world.now));
+    assert_eq!(sizes, [GroupSize::Usual, GroupSize::Large, GroupSize::TooLarge].map(Ok));
+}
+
+#[test]
+fn a_prepared_generation_invites_only_to_a_group_that_was_encrypted() {
+    let mut world = World::new();
+    let [mut ann, _bob] = world.devices(["ann/a", "bob/b"]);
+    let members = ["bob".to_owned()];
+    while let Some(step) = ann.prepare("g:club", &members, world.now).unwrap() {
+        let Sealed::Needs(needs) = step else { panic!("a step that members notice: {step:?}") };
+        world.supply(&mut ann, needs);
+    }
+    ann.learn_encrypted("g:club");
+    let step = ann.prepare("g:club", &members, world.now);
+    assert!(matches!(step, Ok(Some(Sealed::Invitation { .. }))), "{step:?}");
 }

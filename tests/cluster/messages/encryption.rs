@@ -341,6 +341,28 @@ async fn a_group_is_encrypted_for_its_members_also_if_its_id_lacks_the_prefix() 
 }
 
 #[tokio::test]
+async fn an_admin_encrypts_a_group_whose_keys_are_loaded_in_batches() {
+    let cluster = shared().await;
+    let (ann, bob, cem) =
+        tokio::join!(cluster.user("ann"), cluster.user("bob"), cluster.user("cem"));
+    let (dan, bot) = tokio::join!(cluster.user("dan"), cluster.user("bot"));
+    let ([a, b, _c], conv) = club(&cluster, [&ann, &bob, &cem]).await;
+    let mut d = Device::start(&cluster, &dan, "phone");
+    assert_eq!(d.approval().await, Approval::Active);
+    a.client.add_to_group(&conv[2..], &[&dan.name, &bot.name]).await.unwrap();
+    assert_eq!(b.encryption.encrypt_group(&conv).await.unwrap_err().code, "forbidden");
+    assert!(matches!(a.encryption.next(&conv).await.unwrap(), Next::Unencrypted(_)));
+
+    a.encryption.encrypt_group(&conv).await.unwrap();
+    a.encryption.prepare(&conv).await.unwrap();
+    a.send_to(&conv, "hello").await;
+    let supply = format!("{}/v1/devices/phone/keys", cluster.first_url());
+    let supply = call(Method::GET, &supply, Some(&dan.token), None).await.unwrap();
+    assert_eq!(supply.body["single"], 7);
+    assert_eq!(d.message().await, ("hello".to_owned(), Protection::Encrypted));
+}
+
+#[tokio::test]
 async fn a_member_with_bad_packages_is_named_and_can_still_write() {
     let cluster = shared().await;
     let (ann, bob, eve) =
