@@ -167,7 +167,7 @@ export class Nodes {
       headers["content-type"] = "application/json";
       body = JSON.stringify(rest);
     } else path += `?${new URLSearchParams(rest)}`;
-    const isSafe = method !== "POST" || rest.cid || /r$|n$/.test(template);
+    const isSafe = method !== "POST" || rest.cid || /r$|n$|chains$/.test(template);
     for (let attempt = 0, turn = 0, present = ""; ; attempt++) {
       // A node that the client has just reached is the best next choice.
       if (present !== this.urls[0]) [present, turn] = [this.urls[0], 0];

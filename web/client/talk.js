@@ -497,6 +497,8 @@ export class Talk extends History {
     const report = (/** @type {boolean} */ on) => {
       this.#typedAt = on ? Date.now() : 0;
       this.chat.notify("typing", { to: this.conv, on });
+      // The encryption then begins the keys that the message will need.
+      if (on) this.chat.emit("composing", this.conv);
     };
     if (text ? Date.now() - this.#typedAt > TYPING_EVERY : this.#typedAt) report(!!text);
     if (text) this.#typingTimer = setTimeout(() => report(false), TYPING_EVERY);

@@ -70,14 +70,17 @@ export async function isSigned(key, signature, text) {
  * their devices.
  *
  * @param {string} user @param {readonly string[]} chain
+ * @param {readonly string[]} [checked] Chain of this user that has passed this check. Shared first entries are not verified again.
  */
-export async function devicesOf(user, chain) {
+export async function devicesOf(user, chain, checked = []) {
   if (chain.length > ENTRIES) throw new Error(`the device chain of ${user} is too long`);
   /** @type {Map<string, string>} */
   const active = new Map();
   /** @type {Map<string, string>} */
   const all = new Map();
+  let isChecked = true;
   for (const [i, text] of chain.entries()) {
+    isChecked &&= text === checked[i];
     const entry = readEntry(text);
     const { verb, device, key, signed, signatures } = entry;
     const fail = (/** @type {string} */ reason) => {
@@ -88,14 +91,14 @@ export async function devicesOf(user, chain) {
     };
     if (entry.user !== user) fail("belongs to another user");
     // The first entry can follow an older chain, which the nodes have deleted.
-    if (entry.n !== i + 1 || (i > 0 && entry.before !== (await hashOf(chain[i - 1]))))
+    if (entry.n !== i + 1 || (i > 0 && !isChecked && entry.before !== (await hashOf(chain[i - 1]))))
       fail("does not follow the one before");
     const isFirst = i === 0;
     if (verb === "add" ? active.has(device) || all.has(key) : !active.has(device)) fail("cannot be applied");
     const signers = signatures.map((signature) => signature.device);
     if (verb === "add" && (signers[0] !== device || signers.length !== (isFirst ? 1 : 2))) fail("lacks a signature");
     if (verb === "remove" && (isFirst || signers.length !== 1)) fail("has wrong signatures");
-    for (const [at, { device: signer, signature }] of signatures.entries()) {
+    for (const [at, { device: signer, signature }] of isChecked ? [] : signatures.entries()) {
       const signerKey = verb === "add" && at === 0 ? key : active.get(signer);
       if (!signerKey || !(await isSigned(signerKey, signature, signed))) fail("has a wrong signature");
     }

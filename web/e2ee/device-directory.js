@@ -5,6 +5,8 @@ import { continues, devicesOf, readEntry } from "./device-chain.js";
 import { hashOf, random, toHex } from "./encoding.js";
 import { SealError } from "./error.js";
 import { limiter } from "./concurrency-limit.js";
+import { step } from "./event-loop-yield.js";
+import { askInBatches } from "./user-batches.js";
 
 /** @import { Refusal } from "../client/rookery.js" */
 /** @import { Client } from "../client/chat.js" */
@@ -38,7 +40,9 @@ const WITHOUT = 5_000;
 /** The same in large groups, where the chain is then loaded in the background. */
 const LAZY = 2_700_000;
 const LAZY_WITHOUT = 600_000;
-/** Chains that are loaded at once. */
+/** Users from which on one read of all stored chains is faster than a read for each. */
+const MANY = 32;
+/** Requests for single chains at once. */
 const REQUESTS = 8;
 /** Attempts to reach a node, and the first pause between them in milliseconds. Each further pause is twice as long. */
 const ATTEMPTS = 7;
@@ -68,6 +72,12 @@ export class Directory {
   #checked = new Map();
   /** @type {Map<string, Promise<Devices | undefined>>} */
   #loading = new Map();
+  /**
+   * Loads in batches. They can take seconds, so `devices` does not wait for them.
+   *
+   * @type {Map<string, Promise<Devices | undefined>>}
+   */
+  #batched = new Map();
   /** Users without a chain, and the times of these answers. @type {Map<string, number>} */
   #without = new Map();
   #limited = limiter(REQUESTS);
@@ -112,24 +122,106 @@ export class Directory {
   }
 
   /**
-   * Returns the same for a member of a large group. Does not wait for the nodes if the chain is recent enough.
+   * Returns the same for the members of a group, in their order. In a large group, chains that will soon be too old are loaded
+   * in the background.
    *
-   * @param {string} user @param {Map<string, ChainRow>} rows Result of `rows`. @param {number} [maxAge]
+   * @param {readonly string[]} users @param {(user: string) => number | undefined} maxAgeOf @param {boolean} isLarge
+   * @returns {Promise<PromiseSettledResult<Devices | undefined>[]>}
    */
-  async devicesOfMember(user, rows, maxAge = HOUR) {
-    const row = rows.get(user);
-    const known = row && (await this.#check(row));
-    const age = this.#ageOf(user, known);
-    if (age < Math.min(maxAge, known ? LAZY : LAZY_WITHOUT)) return known;
-    const loading = this.#loadOnce(user, known);
-    if (age > maxAge) return loading;
-    loading.catch(() => {
-      // The known chain is recent enough, and the next use loads it again.
-    });
-    return known;
+  async devicesOfAll(users, maxAgeOf, isLarge) {
+    const rows = isLarge ? await this.rows() : await this.#stored(users);
+    const ageOf = (/** @type {string} */ user) => this.#ageOf(user, rows.get(user));
+    const mustWait = (/** @type {string} */ user) =>
+      ageOf(user) >= Math.min(maxAgeOf(user) ?? HOUR, isLarge || rows.has(user) ? Infinity : WITHOUT) ||
+      (!isLarge && this.#loading.has(user));
+    const awaited = new Set(users.filter(mustWait));
+    const isDue = (/** @type {string} */ user) => isLarge && ageOf(user) >= (rows.has(user) ? LAZY : LAZY_WITHOUT);
+    const due = users.filter((user) => awaited.has(user) || isDue(user));
+    const loads = this.#loadAll(due, rows);
+    // After a failure in the background, the known chain is recent enough, and the next use loads it again.
+    void Promise.allSettled(loads.values());
+    return Promise.allSettled(
+      users.map((user) => (awaited.has(user) ? loads.get(user) : step().then(() => this.#checkOf(rows, user)))),
+    );
   }
 
-  /** Time since the last answer of a node. @param {string} user @param {Devices} [known] */
+  /** Reads stored chains, at least those of these users. @param {readonly string[]} users */
+  async #stored(users) {
+    /** @type {(ChainRow | undefined)[]} */
+    const rows = await (users.length < MANY
+      ? Promise.all(users.map((user) => this.#vault.get("chains", user)))
+      : this.#vault.all("chains"));
+    return new Map(rows.flatMap((row) => (row ? [[row.user, row]] : [])));
+  }
+
+  /** @param {Map<string, ChainRow>} rows @param {string} user */
+  async #checkOf(rows, user) {
+    const row = rows.get(user);
+    return row && this.#check(row);
+  }
+
+  /** Returns the load of each user's chain, and starts the missing ones. @param {string[]} users @param {Map<string, ChainRow>} rows */
+  #loadAll(users, rows) {
+    const running = (/** @type {string} */ user) => this.#loading.get(user) ?? this.#batched.get(user);
+    const wanted = users.filter((user) => !running(user));
+    /** @type {Map<string, Devices | Error | undefined>} */
+    const results = new Map();
+    const failure = askInBatches(wanted, (batch) => this.#loadBatch(batch, rows, results)).then(
+      () => undefined,
+      (/** @type {Refusal} */ error) => error,
+    );
+    const resultOf = async (/** @type {string} */ user) => {
+      const error = await failure;
+      const result = results.get(user);
+      if (result instanceof Error) throw result;
+      if (results.has(user)) return result;
+      const known = await this.#checkOf(rows, user);
+      if (!error) return this.#loadOnce(user, known);
+      // The nodes cannot be reached. The known chain is still good.
+      if (known && error.retry) return known;
+      throw error;
+    };
+    for (const user of wanted) {
+      const loading = resultOf(user).finally(() => this.#batched.delete(user));
+      this.#batched.set(user, loading);
+    }
+    return new Map(users.map((user) => [user, running(user)]));
+  }
+
+  /**
+   * Loads the changed chains of a batch, and stores all in one write. Returns the users who must be asked again.
+   *
+   * @param {string[]} users @param {Map<string, ChainRow>} rows
+   * @param {Map<string, Devices | Error | undefined>} results Gets the result of each other user.
+   */
+  async #loadBatch(users, rows, results) {
+    const known = await Promise.all(users.flatMap((user) => rows.get(user)?.chain.slice(-1) ?? []).map(hashOf));
+    let at = 0;
+    const ask = () => {
+      at = Date.now();
+      return this.call("POST /v1/chains", { users, known });
+    };
+    const { chains, later } = await withRetry(ask, known.length === users.length ? 1 : undefined);
+    const changed = new Map(chains.map(({ user, entries }) => [user, entries]));
+    /** @type {Map<string, string[]>} */
+    const valid = new Map();
+    const check = async (/** @type {string} */ user) => {
+      await step();
+      const before = await this.#checkOf(rows, user);
+      await this.#verified(user, changed.get(user) ?? before?.chain ?? [], before).then(
+        (chain) => valid.set(user, chain),
+        (error) => results.set(user, error),
+      );
+    };
+    await Promise.all(users.filter((user) => !later.includes(user)).map(check));
+    // A request for one user can have overtaken the batch.
+    const isNewer = (/** @type {ChainRow} */ row) => row.at > at && row.at !== rows.get(row.user)?.at;
+    const stored = await this.#store(valid, at, isNewer);
+    for (const user of valid.keys()) results.set(user, await this.#checkOf(stored, user));
+    return later;
+  }
+
+  /** Time since the last answer of a node. @param {string} user @param {ChainRow} [known] */
   #ageOf(user, known) {
     // A clock that was set back must not keep a chain from being loaded again.
     return Math.abs(Date.now() - (known?.at ?? this.#without.get(user) ?? 0));
@@ -178,36 +270,59 @@ export class Directory {
       if (known && /** @type {Refusal} */ (error).retry) return known;
       throw error;
     }
-    // A wrong chain changes nothing that is stored.
+    const valid = new Map([[user, await this.#verified(user, chain, known)]]);
+    return this.#checkOf(await this.#store(valid, Date.now()), user);
+  }
+
+  /** Returns the served entries that count. Rejects a wrong chain. @param {string} user @param {string[]} chain @param {Devices} [known] */
+  async #verified(user, chain, known) {
     try {
-      await this.#checkedOnce(user, chain);
+      await this.#checkedOnce(user, chain, known?.chain);
     } catch (cause) {
       if (cause instanceof SealError) throw cause;
       throw new SealError("seal_forged_chain", `the device chain of ${user} is forged or damaged`, { cause });
     }
     // A restored cluster can serve the chain from before the user began anew. It then lacks all entries of the present one.
-    if (known && this.#isOwn(known) && readEntry(known.chain[0]).before === (await hashOf(chain.at(-1) ?? "")))
-      chain = [];
+    const isEarlier =
+      known && this.#isOwn(known) && readEntry(known.chain[0]).before === (await hashOf(chain.at(-1) ?? ""));
+    return isEarlier ? [] : chain;
+  }
+
+  /**
+   * Stores verified chains. Returns the rows of their users.
+   *
+   * @param {Map<string, string[]>} chains @param {number} at @param {(row: ChainRow) => boolean} [stays] Whether a stored row stays.
+   */
+  #store(chains, at, stays) {
     return this.#vault.locked(async () => {
-      const before = await this.#vault.get("chains", user);
-      let row = accept(before, user, chain, Date.now());
-      if (row?.isNew) row = judgeOwn(before, row, (await this.#vault.get("self", "keys"))?.publicKey);
-      if (!row) return void this.#without.set(user, Date.now());
-      await this.#vault.write(chainRows([row]));
-      return this.#check(row);
+      const rows = await this.#stored([...chains.keys()]);
+      /** @type {ChainRow[]} */
+      const changed = [];
+      for (const [user, chain] of chains) {
+        const before = rows.get(user);
+        if (before && stays?.(before)) continue;
+        let row = accept(before, user, chain, at);
+        if (before && row?.isNew) row = judgeOwn(before, row, (await this.#vault.get("self", "keys"))?.publicKey);
+        if (row) changed.push(row);
+        else this.#without.set(user, at);
+      }
+      if (changed.length) await this.#vault.write(chainRows(changed));
+      for (const row of changed) rows.set(row.user, row);
+      return rows;
     });
   }
 
   /** @param {ChainRow} row @returns {Promise<Devices>} */
   async #check(row) {
-    return { ...row, ...(await this.#checkedOnce(row.user, row.chain)) };
+    // Only checked chains are stored.
+    return { ...row, ...(await this.#checkedOnce(row.user, row.chain, row.chain)) };
   }
 
-  /** @param {string} user @param {string[]} chain */
-  #checkedOnce(user, chain) {
+  /** @param {string} user @param {string[]} chain @param {string[]} [stored] */
+  #checkedOnce(user, chain, stored) {
     const text = chain.join("");
     let checked = this.#checked.get(user);
-    if (checked?.text !== text) this.#checked.set(user, (checked = { text, result: devicesOf(user, chain) }));
+    if (checked?.text !== text) this.#checked.set(user, (checked = { text, result: devicesOf(user, chain, stored) }));
     return checked.result;
   }
 

@@ -5,6 +5,7 @@ import { SealError } from "./error.js";
 import { limiter } from "./concurrency-limit.js";
 import { readPackage } from "./mls.js";
 import { namesOf } from "./readers.js";
+import { askInBatches } from "./user-batches.js";
 
 /** @import { Refusal } from "../client/rookery.js" */
 /** @import { Directory } from "./device-directory.js" */
@@ -14,8 +15,9 @@ import { namesOf } from "./readers.js";
 /** @import { Change, Vault } from "./vault.js" */
 /** Packages of a user for the next group of a stream. @typedef {{ stream: string, user: string, at: number, packages: string[] }} PackagesRow */
 /** Valid package, with the unchecked ones that came after it. @typedef {ForeignPackage & { further: string[] }} Offer */
+/** Packages that have passed the check for one new group, by their text. @typedef {Map<string, ForeignPackage>} Checked */
 
-/** Requests at once. */
+/** Requests for single users at once. */
 const REQUESTS = 6;
 /** Longest time between two attempts to get the first key package of a user, in milliseconds. */
 const WAIT = 4_000;
@@ -40,13 +42,14 @@ export class Packages {
   /**
    * Returns a package of each other device. Fails if other users have keys, but none has a package.
    *
-   * @param {string} stream @param {Audience} audience @param {number} [wait] Time until the next attempt.
+   * @param {string} stream @param {Audience} audience @param {Checked} checked
+   * @param {number} [wait] Time until the next attempt.
    * @returns {Promise<ForeignPackage[]>}
    */
-  async of(stream, audience, wait = 500) {
+  async of(stream, audience, checked, wait = 500) {
     const { users, devices, keyless } = audience;
     const { user: me } = this.#device;
-    const packages = await this.ofDevices(stream, devices);
+    const packages = await this.ofDevices(stream, devices, checked);
     const others = users.filter((user) => user !== me && !keyless?.includes(user));
     if (!others.length || packages.some(({ id }) => !id.startsWith(`${me}/`))) return packages;
     if (wait > WAIT)
@@ -56,15 +59,15 @@ export class Packages {
       );
     // A new device uploads its packages after its approval.
     await new Promise((resolve) => setTimeout(resolve, wait));
-    return this.of(stream, audience, 2 * wait);
+    return this.of(stream, audience, checked, 2 * wait);
   }
 
   /**
    * Returns a usable package of each of these devices. Records the devices that have none.
    *
-   * @param {string} stream @param {ReadonlyMap<string, string>} devices
+   * @param {string} stream @param {ReadonlyMap<string, string>} devices @param {Checked} checked
    */
-  async ofDevices(stream, devices) {
+  async ofDevices(stream, devices, checked) {
     const { id: own } = this.#device;
     /** Keys of the devices of each user. @type {Map<string, Map<string, string>>} */
     const wanted = new Map();
@@ -77,17 +80,20 @@ export class Packages {
     const kept = new Map(
       rows.filter(({ at }) => at > this.#directory.clock.now() - KEPT).map((row) => [row.user, row.packages]),
     );
-    let isOver = false;
-    const loading = [...wanted].map(([user, keys]) =>
-      this.#limited(async () => (isOver ? [] : this.#load(stream, user, keys, kept.get(user)))),
-    );
-    // After an error, the next attempt makes the other requests.
-    const offers = (
-      await Promise.all(loading).finally(() => {
-        isOver = true;
-      })
-    ).flat();
-    const packages = await withUniqueKeys(offers, this.#directory.clock.now());
+    const { clock } = this.#directory;
+    /** @type {Map<string, Offer[]>} */
+    const offers = new Map();
+    /** @param {Map<string, string[]>} texts Packages by user. */
+    const check = (texts) =>
+      Promise.all(
+        [...texts].map(async ([user, each]) =>
+          offers.set(user, await read(each, wanted.get(user), clock.now(), checked)),
+        ),
+      );
+    await check(kept);
+    const missing = [...wanted].filter(([user, keys]) => offers.get(user)?.length !== keys.size).map(([user]) => user);
+    await check(await this.#load(stream, missing));
+    const packages = await withUniqueKeys([...offers.values()].flat(), clock.now());
     const present = new Set([own, ...packages.map(({ id }) => id)]);
     await this.#record(stream, [...devices.keys()], present);
     return packages;
@@ -101,29 +107,49 @@ export class Packages {
   }
 
   /**
-   * Loads the packages of a user. In a large group this takes minutes, so the packages survive the end of the page.
+   * Takes packages of users. They are stored at once, so that the end of the page wastes none.
    *
-   * @param {string} stream @param {string} user @param {ReadonlyMap<string, string>} keys Expected devices.
-   * @param {string[]} [kept] Packages that were loaded before.
+   * @param {string} stream @param {string[]} users
    */
-  async #load(stream, user, keys, kept = []) {
+  async #load(stream, users) {
     const { clock } = this.#directory;
-    const usable = await read(kept, keys, clock.now());
-    if (usable.length === keys.size) return usable;
-    const answer = await withRetry(() => this.#take(user));
-    await clock.set(answer);
-    const packages = answer.keys.flatMap((key) => (key.long ? [key.package, key.long] : key.package));
-    await this.#vault.write([
-      { table: "fetched", key: [stream, user], row: { stream, user, at: clock.now(), packages } },
-    ]);
-    return read(packages, keys, clock.now());
+    /** @type {Map<string, string[]>} */
+    const texts = new Map();
+    /** @param {{ user: string, keys: { package: string, long?: string }[] }[]} taken */
+    const store = (taken) => {
+      const rows = taken.map(({ user, keys }) => {
+        const packages = keys.flatMap((key) => (key.long ? [key.package, key.long] : key.package));
+        texts.set(user, packages);
+        return { table: "fetched", key: [stream, user], row: { stream, user, at: clock.now(), packages } };
+      });
+      return this.#vault.write(rows);
+    };
+    const left = await askInBatches(users, async (batch) => {
+      const answer = await withRetry(() => this.#take(() => this.#directory.call("POST /v1/keys", { users: batch })));
+      await clock.set(answer);
+      await store(answer.users.filter(({ user }) => batch.includes(user)));
+      return answer.later;
+    });
+    let isOver = false;
+    const loadOne = async (/** @type {string} */ user) => {
+      if (isOver) return;
+      const request = () => this.#directory.call("POST /v1/users/{user}/keys", { user });
+      const answer = await withRetry(() => this.#take(request));
+      await clock.set(answer);
+      await store([{ user, keys: answer.keys }]);
+    };
+    // After an error, the next attempt makes the other requests.
+    await Promise.all(left.map((user) => this.#limited(() => loadOne(user)))).finally(() => {
+      isOver = true;
+    });
+    return texts;
   }
 
-  /** Makes a request, and repeats it as often as the nodes ask for a pause. @param {string} user */
-  async #take(user) {
+  /** Makes a request, and repeats it as often as the nodes ask for a pause. @template T @param {() => Promise<T>} request */
+  async #take(request) {
     for (;;) {
       try {
-        return await this.#directory.call("POST /v1/users/{user}/keys", { user });
+        return await request();
       } catch (error) {
         const { code, retryAfterMs = 1_000 } = /** @type {Refusal} */ (error);
         if (code !== "rate_limited" || this.#device.isOver) throw error;
@@ -151,16 +177,17 @@ export class Packages {
 /**
  * Returns the first valid package of each device. Nodes can invent packages, but no keys of the device chain.
  *
- * @param {string[]} texts @param {ReadonlyMap<string, string>} keys @param {number} now
+ * @param {string[]} texts @param {ReadonlyMap<string, string> | undefined} keys @param {number} now @param {Checked} [checked]
  */
-async function read(texts, keys, now) {
+async function read(texts, keys, now, checked) {
   /** @type {Offer[]} */
   const offers = [];
   const wanted = new Map(keys);
   for (const [i, text] of texts.entries()) {
     // A damaged or expired package counts as a missing one.
-    const found = await readPackage(text, now, wanted).catch(() => undefined);
-    if (!found) continue;
+    const found = checked?.get(text) ?? (await readPackage(text, now, wanted).catch(() => undefined));
+    if (!found || wanted.get(found.id) !== found.key) continue;
+    checked?.set(text, found);
     wanted.delete(found.id);
     offers.push({ ...found, further: texts.slice(i + 1) });
   }

@@ -15,10 +15,12 @@ import { FILE, readWelcome } from "./mls.js";
 
 /** Longest body with a Welcome in the message itself. */
 const BODY_MAX = 24 * 1_024;
-/** Largest file that is read, in bytes. A group of 500 devices needs about 200 KB. */
-const FILE_MAX = 2 ** 20;
-/** Longest time for reading a file, in milliseconds. Other messages wait for it. */
-const READ_TIMEOUT = 15_000;
+/** Largest file that is read, in bytes. 2,048 devices need about 700 KB, and 2.4 MB with the largest valid key packages. */
+const FILE_MAX = 3 * 2 ** 20;
+/** Longest time until a node begins to send a file, in milliseconds. Other messages wait for it. */
+const ANSWER_TIMEOUT = 15_000;
+/** Further time for each byte of the file, in milliseconds: enough for 160 kbit/s. */
+const BYTE_TIME = 0.05;
 /** Time until another attempt. */
 const RETRY_AFTER = 30_000;
 
@@ -84,7 +86,10 @@ export class Invitations {
 
   /** @param {string} id */
   async #read(id) {
-    const signal = AbortSignal.any([this.#end.signal, AbortSignal.timeout(READ_TIMEOUT)]);
+    const late = new AbortController();
+    const signal = AbortSignal.any([this.#end.signal, late.signal]);
+    const deadline = Date.now() + ANSWER_TIMEOUT;
+    let timer = setTimeout(() => late.abort(), ANSWER_TIMEOUT);
     // Another user has written the id. It must not lead to another address.
     const path = `/v1/media/${encodeURIComponent(id)}`;
     const headers = { range: `bytes=0-${FILE_MAX - 1}` };
@@ -92,6 +97,9 @@ export class Invitations {
       this.#chat,
       async (node) => {
         const response = await node.ask("GET", path, { headers, signal });
+        const length = Math.min(Number(response.headers.get("content-length")) || FILE_MAX, FILE_MAX);
+        clearTimeout(timer);
+        timer = setTimeout(() => late.abort(), deadline - Date.now() + length * BYTE_TIME);
         // The connection can break within the answer.
         return new Uint8Array(
           await response.arrayBuffer().catch(() => {
@@ -100,6 +108,6 @@ export class Invitations {
         );
       },
       { signal },
-    );
+    ).finally(() => clearTimeout(timer));
   }
 }

@@ -28,10 +28,12 @@ import {
 } from "ts-mls/privateMessage.js";
 import { createSecretTree, deriveKey, deriveNonce } from "ts-mls/secretTree.js";
 import { emptyPskIndex } from "ts-mls/pskIndex.js";
+import { extendRatchetTree } from "ts-mls/ratchetTree.js";
 import { treeHashRoot } from "ts-mls/treeHash.js";
 import { leafWidth, toLeafIndex } from "ts-mls/treemath.js";
 import { decryptGroupInfo, decryptGroupSecrets, encryptGroupInfo, encryptGroupSecrets } from "ts-mls/welcome.js";
 import { ratchetTreeFromExtension } from "ts-mls/groupInfo.js";
+import { limiter } from "./concurrency-limit.js";
 import { createKeys, isWeak } from "./device-chain.js";
 import { fromBase64, textOf, toBase64, toHex, utf8 } from "./encoding.js";
 import { withPauses } from "./event-loop-yield.js";
@@ -79,6 +81,8 @@ const PACKAGE_MAX = 1_024;
 /** Skipped messages of one member whose keys are kept, and number of messages that can be missing in a row. */
 const SKIPPED = 1_000;
 const GAP = 10_000;
+/** Members for whom the secrets of a Welcome are encrypted at once. Each holds several copies of the whole tree. */
+const SECRETS_AT_ONCE = 4;
 /** Start of a body whose Welcome is in a file. */
 export const FILE = "file:";
 const SUITE = "MLS_128_DHKEMX25519_AES128GCM_SHA256_Ed25519";
@@ -87,6 +91,8 @@ const suite = () => (loading ??= getCiphersuiteImpl(getCiphersuiteFromName(SUITE
 let loading;
 /** Group without a use, against which the library checks single packages. @type {Promise<ClientState> | undefined} */
 let trialGroup;
+/** Keys without a use, with which the init keys of packages are tried. @type {Promise<{ privateKey: CryptoKey }> | undefined} */
+let trialKeys;
 
 /**
  * Reads a whole value.
@@ -153,10 +159,14 @@ export async function readPackage(text, now, wanted) {
   if (remaining <= 0 || remaining > REMAINING_MAX || fromBase64(text).length > PACKAGE_MAX || !isPortable(value))
     throw new Error("a key package is invalid");
   trialGroup ??= createKeys().then((keys) => groupOfOne("trial", "trial", keys, now));
-  await propose(await trialGroup, [value]);
-  // Only an encryption shows a key of another length or of a small order.
-  const { hpke } = await suite();
-  await hpke.seal(await hpke.importPublicKey(initKey), new Uint8Array(), new Uint8Array());
+  const cipherSuite = await suite();
+  // With `false`, the library checks everything in the package except its lifetime.
+  await applyProposals(await trialGroup, [additionOf(value)], toLeafIndex(0), emptyPskIndex, false, cipherSuite);
+  // Only a key agreement shows a key of another length or of a small order.
+  const agreement = { name: "X25519", public: await cipherSuite.hpke.importPublicKey(initKey) };
+  const { privateKey } = await (trialKeys ??= cipherSuite.hpke.generateKeyPair());
+  if (!new Uint8Array(await crypto.subtle.deriveBits(agreement, privateKey, 256)).some(Boolean))
+    throw new Error("a key package is invalid");
   const uniqueKeys = [`signature ${key}`, toBase64(initKey), toBase64(leafNode.hpkePublicKey)];
   return { id, key, uniqueKeys, value };
 }
@@ -179,18 +189,11 @@ async function groupOfOne(groupId, id, keys, now) {
   return createGroup(utf8(groupId), publicPackage, privatePackage, [], await suite());
 }
 
-/** Lets the library check packages, and returns the tree with their devices. @param {ClientState} state @param {Package[]} packages */
-async function propose(state, packages) {
-  const leafIndex = toLeafIndex(state.privatePath.leafIndex);
-  /** @type {import("ts-mls").ProposalOrRef[]} */
-  const proposals = packages.map((keyPackage) => ({
-    proposalOrRefType: "proposal",
-    proposal: { proposalType: "add", add: { keyPackage } },
-  }));
-  // With `false`, the library checks everything in the packages except their lifetimes.
-  const { tree, pskSecret } = await applyProposals(state, proposals, leafIndex, emptyPskIndex, false, await suite());
-  return { leafIndex, proposals, tree, pskSecret };
-}
+/** @param {Package} keyPackage @returns {import("ts-mls").ProposalOrRef} */
+const additionOf = (keyPackage) => ({
+  proposalOrRefType: "proposal",
+  proposal: { proposalType: "add", add: { keyPackage } },
+});
 
 /** Returns the part of a group that is stored. @param {ClientState} state */
 function stored({ groupContext, keySchedule, privatePath, ratchetTree, secretTree }) {
@@ -236,14 +239,22 @@ export async function create(groupId, id, keys, packages, now) {
 
 /**
  * Adds all members to a new group, by a commit without a path (RFC 9420, section 12.4.1). The library's `createCommit` has the
- * same steps, but compares the lifetimes with the clock of this device.
+ * same steps, but checks each package again, and compares its lifetime with the clock of this device.
  *
- * @param {ClientState} state @param {Package[]} packages
+ * @param {ClientState} state Group of one device. @param {Package[]} packages From `readPackage`, and without a shared key.
  */
 async function addMembers(state, packages) {
   const cipherSuite = await suite();
   const { hash, hpke, kdf, signature: signer } = cipherSuite;
-  const { leafIndex, proposals, tree, pskSecret } = await propose(state, packages);
+  const leafIndex = toLeafIndex(state.privatePath.leafIndex);
+  const proposals = packages.map(additionOf);
+  // A blank parent node lies between two leaves.
+  const nodes = packages.flatMap(({ leafNode: leaf }) => [
+    undefined,
+    /** @type {const} */ ({ nodeType: "leaf", leaf }),
+  ]);
+  const tree = extendRatchetTree([...state.ratchetTree, ...nodes]);
+  const pskSecret = new Uint8Array(kdf.size);
   const { signature, framedContent } = await createContentCommitSignature(
     state.groupContext,
     "mls_private_message",
@@ -272,21 +283,21 @@ async function addMembers(state, packages) {
   const tag = await createConfirmationTag(keySchedule.confirmationKey, groupContext.confirmedTranscriptHash, hash);
   const info = await createGroupInfoWithRatchetTree(groupContext, tag, state, tree, [], cipherSuite);
   const encryptedGroupInfo = await encryptGroupInfo(info, welcomeSecret, cipherSuite);
-  const secrets = await Promise.all(
-    packages.map(async (each) => {
-      const key = await hpke.importPublicKey(each.initKey);
-      const { enc, ct } = await encryptGroupSecrets(
-        key,
-        encryptedGroupInfo,
-        { joinerSecret, pathSecret: undefined, psks: [] },
-        hpke,
-      );
-      return {
-        newMember: await makeKeyPackageRef(each, hash),
-        encryptedGroupSecrets: { kemOutput: enc, ciphertext: ct },
-      };
-    }),
-  );
+  const limited = limiter(SECRETS_AT_ONCE);
+  const secretsFor = async (/** @type {Package} */ each) => {
+    const key = await hpke.importPublicKey(each.initKey);
+    const { enc, ct } = await encryptGroupSecrets(
+      key,
+      encryptedGroupInfo,
+      { joinerSecret, pathSecret: undefined, psks: [] },
+      hpke,
+    );
+    return {
+      newMember: await makeKeyPackageRef(each, hash),
+      encryptedGroupSecrets: { kemOutput: enc, ciphertext: ct },
+    };
+  };
+  const secrets = await Promise.all(packages.map((each) => limited(() => secretsFor(each))));
   const secretTree = await createSecretTree(leafWidth(tree.length), encryptionSecret, kdf);
   return {
     next: { ...state, groupContext, keySchedule, secretTree, ratchetTree: tree },

@@ -1,5 +1,6 @@
 // Outbound messages: encrypts them. The new state of the keys is stored before the message leaves.
 
+import { queue } from "./concurrency-limit.js";
 import { INVITATION, contentRows, outboxRow } from "./content-copies.js";
 import { withRetry } from "./device-directory.js";
 import { random, toHex } from "./encoding.js";
@@ -46,6 +47,10 @@ export class Outbound {
   #packages;
   #delayed;
   #neverClearText;
+  /** Order of the work on the next generation, by stream. @type {Map<string, ReturnType<typeof queue>>} */
+  #queues = new Map();
+  /** Groups whose next generation is being prepared. @type {Set<Conv>} */
+  #prepared = new Set();
 
   /**
    * @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Readers} readers
@@ -80,21 +85,64 @@ export class Outbound {
     }
   }
 
+  /** Begins the generation that the next message to a group needs. @param {Conv} conv */
+  async prepare(conv) {
+    if (this.#prepared.has(conv)) return;
+    this.#prepared.add(conv);
+    try {
+      const { users, isEncrypted } = await this.#readers.groupOf(conv);
+      // An invitation encrypts a group for good, so the first one waits for a message.
+      if (users.length > 1) await this.#generation(conv, conv, !!isEncrypted);
+    } finally {
+      this.#prepared.delete(conv);
+    }
+  }
+
+  /**
+   * Returns the readers and the group for the next message. Both are missing if the message is sent as it is.
+   *
+   * @param {Conv} conv @param {string} stream @param {boolean} invites Whether a pending invitation is sent.
+   */
+  async #generation(conv, stream, invites) {
+    const start = Date.now();
+    /** @param {number} [maxAge] */
+    const look = async (maxAge) => {
+      const audience = await this.#check(conv, maxAge);
+      return { audience, row: audience && (await this.#find(stream, audience)) };
+    };
+    const present = await look();
+    if (!present.audience || (present.row && !present.row.welcome)) return present;
+    return this.#alone(stream, async () => {
+      let { audience, row } = await look();
+      // The present group may contain a device that is missing in a chain of the last hour.
+      if (audience && !row) ({ audience, row } = await look(RECENT + Date.now() - start));
+      row ??= audience && (await this.#renew(stream, audience));
+      if (row && invites) await this.#invite(conv, row);
+      return { audience, row };
+    });
+  }
+
+  /**
+   * Runs one task of a stream at a time, in all tabs. So a message waits for a generation that is being prepared.
+   *
+   * @template T @param {string} stream @param {() => Promise<T>} task @returns {Promise<T>}
+   */
+  #alone(stream, task) {
+    const inOrder = this.#queues.get(stream) ?? queue();
+    this.#queues.set(stream, inOrder);
+    return inOrder(
+      () =>
+        new Promise((resolve, reject) => this.#vault.alone(`generation ${stream}`, () => task().then(resolve, reject))),
+    );
+  }
+
   /** @param {Conv} conv @param {Content} content @param {string} [cid] @returns {Promise<Content>} */
   async #close(conv, content, cid) {
     const stream = streamOf(this.#device.user, conv, this.#device.user);
-    const start = Date.now();
-    let audience = await this.#check(conv);
-    let row = audience && (await this.#find(stream, audience));
-    if (audience && !row) {
-      // The present group may contain a device that is missing in a chain of the last hour.
-      audience = await this.#check(conv, RECENT + Date.now() - start);
-      row = audience && ((await this.#find(stream, audience)) ?? (await this.#renew(stream, audience)));
-    }
+    const { audience, row } = await this.#generation(conv, stream, true);
     if (!row) return content;
     const { group } = row;
     const users = conv[0] === "g" ? audience?.users : undefined;
-    await this.#invite(conv, row);
     const packed = pack(content);
     return this.#vault.locked(async () => {
       const own = await this.#vault.get("senders", senderKey(group.id, group.leaf));
@@ -171,10 +219,11 @@ export class Outbound {
   async #renew(stream, audience) {
     const { id, keys, user } = this.#device;
     const { row: newest, members, lacking } = await this.#newest(stream, audience);
+    const checked = new Map();
     // As long as the lacking devices have no packages, those of the other members are not used up.
     const hasOthers = members.some((member) => !member.id.startsWith(`${user}/`));
-    if (lacking && hasOthers && !(await this.#packages.ofDevices(stream, lacking)).length) return newest;
-    const packages = await this.#packages.of(stream, audience);
+    if (lacking && hasOthers && !(await this.#packages.ofDevices(stream, lacking, checked)).length) return newest;
+    const packages = await this.#packages.of(stream, audience, checked);
     // The missing devices may have no packages. Then the present group is still the right one.
     const present = await this.#find(stream, audience);
     if (present) return present;

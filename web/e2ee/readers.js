@@ -3,11 +3,12 @@
 import { isSpare } from "./device-chain.js";
 import { withRetry } from "./device-directory.js";
 import { SealError } from "./error.js";
-import { step } from "./event-loop-yield.js";
-import { isShared } from "./public-account.js";
+import { SIZE_LIMITS, sizeOf } from "./group-size.js";
+import { DEVICES_MAX, isShared } from "./public-account.js";
 
 /** @import { Conv } from "../client/rookery.js" */
-/** @import { ChainRow, Directory } from "./device-directory.js" */
+/** @import { Devices, Directory } from "./device-directory.js" */
+/** @import { SizeLimits } from "./group-size.js" */
 /** @import { OwnDevice } from "./own-device.js" */
 /** @import { SealReasonCode } from "./seal.js" */
 /**
@@ -25,14 +26,26 @@ import { isShared } from "./public-account.js";
  *   are encrypted for the others.
  * @property {boolean} [isEncrypted] Whether a group is encrypted, even if this device has seen no encrypted message in it.
  * @property {string[]} [keyless] Members without keys.
+ * @property {boolean} [needsChoice] Whether a large group stays clear text until an admin encrypts it.
  */
 
-/** @typedef {Pick<Audience, "users" | "isEncrypted">} Group */
+/**
+ * Members of a conversation. `isChosen`: whether the nodes know the group as encrypted, or this user has chosen that as an admin.
+ *
+ * @typedef {Pick<Audience, "users" | "isEncrypted"> & { isAdmin?: boolean, isChosen?: boolean }} Group
+ */
+/**
+ * Facts about the groups of this device.
+ *
+ * @typedef {object} Groups
+ * @property {(conv: Conv) => number} versionOf Returns another number after each change of a group.
+ * @property {(conv: Conv, members: readonly string[]) => Promise<boolean>} isBegun Whether the user or the program has chosen
+ *   the encryption of a group.
+ * @property {(conv: Conv) => Promise<boolean>} hasInvitation Whether this device has sent or opened an invitation in a group.
+ */
 
-/** Devices in one group. */
-const DEVICES = 500;
-/** Users from which on a group is large: its device chains are loaded in the background. */
-const LARGE = 32;
+/** Users from which on the device chains of a group are loaded in the background. */
+const LAZY_FROM = 32;
 /** Time after which a refused chain is loaded again, in milliseconds. */
 const REFUSED_AGAIN = 10_000;
 /** Users that a reason names. */
@@ -41,9 +54,15 @@ const NAMES = 3;
 /** @typedef {Pick<Audience, "reason" | "reasonCode">} Cause */
 
 /** @type {Cause} */
-const TOO_MANY = {
+export const TOO_MANY = {
   reasonCode: "seal_too_many_devices",
-  reason: `conversations with more than ${DEVICES} devices cannot be encrypted`,
+  reason: `conversations with more than ${SIZE_LIMITS.large} devices cannot be encrypted`,
+};
+/** @type {Cause & Pick<Audience, "needsChoice">} */
+const NOT_CHOSEN = {
+  reasonCode: "seal_too_many_devices",
+  reason: `a group with more than ${SIZE_LIMITS.usual} devices is encrypted only if an admin chooses that`,
+  needsChoice: true,
 };
 /** @type {Cause} */
 const NO_KEYS = { reasonCode: "seal_device_without_keys", reason: "this device has no keys yet" };
@@ -61,8 +80,8 @@ export const withoutKeys = (users) => ({
 export class Readers {
   #device;
   #directory;
-  #versionOf;
-  #isBegun;
+  #groups;
+  #limits;
   /**
    * Descriptions of groups, with the number of changes at that time.
    *
@@ -72,17 +91,12 @@ export class Readers {
   /** Users whose chains were refused at the last look. @type {Map<string, { error: unknown, at: number }>} */
   #refused = new Map();
 
-  /**
-   * @param {OwnDevice} device @param {Directory} directory
-   * @param {(conv: Conv) => number} versionOf Returns another number after each change of a group.
-   * @param {(conv: Conv, members: readonly string[]) => Promise<boolean>} [isBegun] Whether the user or the program has chosen
-   *   the encryption of a group.
-   */
-  constructor(device, directory, versionOf, isBegun) {
-    this.#isBegun = isBegun;
+  /** @param {OwnDevice} device @param {Directory} directory @param {Groups} groups @param {SizeLimits} [limits] */
+  constructor(device, directory, groups, limits = SIZE_LIMITS) {
     this.#device = device;
     this.#directory = directory;
-    this.#versionOf = versionOf;
+    this.#groups = groups;
+    this.#limits = limits;
   }
 
   /** Changes of groups may have been missed. */
@@ -94,39 +108,49 @@ export class Readers {
   async groupOf(conv) {
     const { user } = this.#device;
     if (conv[0] !== "g") return { users: [...new Set([user, conv.slice(2)])] };
-    const version = this.#versionOf(conv);
+    const version = this.#groups.versionOf(conv);
     let members = this.#members.get(conv);
     if (members?.version !== version) {
       const group = withRetry(() => this.#directory.call("GET /v1/groups/{group}", { group: conv.slice(2) })).then(
-        (answer) => ({ users: answer.members.map((member) => member.user), isEncrypted: answer.encrypted }),
+        (answer) => ({
+          users: answer.members.map((member) => member.user),
+          isEncrypted: answer.encrypted,
+          isAdmin: answer.members.some((member) => member.user === user && member.role === "admin"),
+        }),
       );
       // The caller gets the error, and the next call makes another attempt.
       group.catch(() => this.#members.delete(conv));
       members = { version, group };
       this.#members.set(conv, members);
     }
-    const { users, isEncrypted } = await members.group;
-    return { users, isEncrypted: isEncrypted || (await this.#isBegun?.(conv, users)) };
+    const { users, isEncrypted, isAdmin } = await members.group;
+    const isBegun = !isEncrypted && (await this.#groups.isBegun(conv, users));
+    return { users, isAdmin, isEncrypted: isEncrypted || isBegun, isChosen: isEncrypted || (isBegun && isAdmin) };
   }
 
   /**
-   * Returns the chain of a user. Rejects until the nodes serve a valid one.
+   * Returns the chains of users, and the errors of the invalid ones. Those cost only their users, and never lead to clear text.
    *
-   * @param {string} user @param {Map<string, ChainRow> | undefined} rows Stored chains, in a large group. @param {number} [maxAge]
+   * @param {readonly string[]} users @param {number} [maxAge] @param {boolean} [isNew] As for `of`.
    */
-  async #chainOf(user, rows, maxAge) {
-    const refused = this.#refused.get(user);
-    if (refused && Math.abs(Date.now() - refused.at) < REFUSED_AGAIN) throw refused.error;
-    try {
-      const chain = await (rows && !refused
-        ? this.#directory.devicesOfMember(user, rows, maxAge)
-        : this.#directory.devices(user, refused ? 0 : maxAge));
-      this.#refused.delete(user);
-      return chain;
-    } catch (error) {
-      if (isAboutChain(error)) this.#refused.set(user, { error, at: Date.now() });
-      throw error;
+  async #chainsOf(users, maxAge, isNew) {
+    const isLazy = users.length >= LAZY_FROM;
+    const isDue = (/** @type {string} */ user) =>
+      Math.abs(Date.now() - (this.#refused.get(user)?.at ?? 0)) >= REFUSED_AGAIN;
+    const asked = users.filter(isDue);
+    const maxAgeOf = (/** @type {string} */ user) =>
+      this.#refused.has(user) ? 0 : isLazy && !isNew ? undefined : maxAge;
+    /** @type {Map<string, Devices | undefined>} */
+    const chains = new Map();
+    for (const [i, result] of (await this.#directory.devicesOfAll(asked, maxAgeOf, isLazy)).entries()) {
+      if (result.status === "fulfilled") {
+        this.#refused.delete(asked[i]);
+        chains.set(asked[i], result.value);
+      } else if (isAboutChain(result.reason)) this.#refused.set(asked[i], { error: result.reason, at: Date.now() });
+      else throw result.reason;
     }
+    const invalid = users.filter((user) => !chains.has(user));
+    return { chains, errors: new Map(invalid.map((user) => [user, this.#refused.get(user)?.error])) };
   }
 
   /**
@@ -135,13 +159,16 @@ export class Readers {
    * @returns {Promise<Audience>}
    */
   async of(conv, maxAge, isNew) {
-    return this.#ofGroup(await this.groupOf(conv), maxAge, isNew);
+    const { users, isEncrypted, isChosen } = await this.groupOf(conv);
+    // A lock that only this device has shown must not end the messages of older clients.
+    const mayBeLarge = async () => isChosen || this.#groups.hasInvitation(conv);
+    return this.#ofGroup({ users, isEncrypted }, mayBeLarge, maxAge, isNew);
   }
 
   /** Returns the users without whom a new group could be encrypted, because they have no keys. @param {string[]} users @param {number} maxAge */
   async keylessAmong(users, maxAge) {
     try {
-      const { isForSome, keyless = [] } = await this.#ofGroup({ users, isEncrypted: true }, maxAge);
+      const { isForSome, keyless = [] } = await this.#ofGroup({ users, isEncrypted: true }, async () => false, maxAge);
       return isForSome ? keyless : [];
     } catch (error) {
       // Such a group refuses its messages.
@@ -150,53 +177,57 @@ export class Readers {
     }
   }
 
-  /** @param {Group} group @param {number} [maxAge] @param {boolean} [isNew] @returns {Promise<Audience>} */
-  async #ofGroup(group, maxAge, isNew) {
+  /** Returns the size of a group of these users. @param {readonly string[]} users @param {number} maxAge */
+  async sizeOf(users, maxAge) {
+    if (users.length * DEVICES_MAX <= this.#limits.usual) return "usual";
+    const { chains } = await this.#chainsOf(users, maxAge, true);
+    return sizeOf(users.length, readingDevices(chains).size, this.#limits);
+  }
+
+  /**
+   * @param {Group} group @param {() => Promise<boolean>} mayBeLarge Whether the group is encrypted also if it is large.
+   * @param {number} [maxAge] @param {boolean} [isNew] @returns {Promise<Audience>}
+   */
+  async #ofGroup(group, mayBeLarge, maxAge, isNew) {
     const { user: me, keys, state } = this.#device;
+    const { users } = group;
     const { reason, reasonCode } = state.peek();
     const failure = reason === undefined ? undefined : { reason, reasonCode };
     /** @type {Audience} */
     const audience = { ...group, devices: new Map(), newKeys: [], held: [] };
     // Without keys, this browser cannot check any chain. Other devices of the user may still encrypt.
     if (!keys) return { ...audience, ...failure, isOpen: !(await this.#directory.served(me)).length };
-    let isActive = false;
     const open = (/** @type {Cause} */ cause) => ({ ...audience, ...cause, isOpen: true });
-    if (audience.users.length > DEVICES) return open(TOO_MANY);
-    /** @type {string[]} */
-    const without = [];
-    /** Errors of invalid chains. They cost only their users, and never lead to clear text. @type {unknown[]} */
-    const errors = [];
-    const rows = audience.users.length < LARGE ? undefined : await this.#directory.rows();
-    await Promise.all(
-      audience.users.map(async (user) => {
-        await step();
-        let chain;
-        try {
-          chain = await this.#chainOf(user, rows, rows && !isNew ? undefined : maxAge);
-        } catch (error) {
-          if (user === me || !isAboutChain(error)) throw error;
-          return void errors.push(error);
-        }
-        for (const [device, key] of chain?.active ?? [])
-          if (!isShared(key) && !isSpare(device)) audience.devices.set(`${user}/${device}`, key);
-        if (!chain?.active.size) without.push(user);
-        if (chain?.isNew && user !== me) audience.newKeys.push(user);
-        if (user === me) isActive = this.#device.isIn(chain);
-        if (chain?.isHeld && user !== me) audience.held.push(user);
-      }),
-    );
-    const others = without.filter((user) => user !== me);
-    const hasOthers = others.length + errors.length < audience.users.length - 1;
-    if (errors.length && !hasOthers) throw errors[0];
-    if (others.length) {
-      const isForSome = isActive && (hasOthers || audience.isEncrypted) && audience.devices.size <= DEVICES;
-      return { ...open(withoutKeys(others)), isForSome, keyless: others };
-    }
-    if (without.length) return open(failure ?? NO_KEYS);
-    if (audience.devices.size > DEVICES) return open(TOO_MANY);
-    if (isActive) return audience;
-    return { ...audience, ...(failure ?? NOT_APPROVED) };
+    if (users.length > this.#limits.usual && !(await mayBeLarge())) return open(NOT_CHOSEN);
+    const { chains, errors } = await this.#chainsOf(users, maxAge, isNew);
+    if (errors.has(me)) throw errors.get(me);
+    const contacts = [...chains.keys()].filter((user) => user !== me);
+    audience.devices = readingDevices(chains);
+    audience.newKeys = contacts.filter((user) => chains.get(user)?.isNew);
+    audience.held = contacts.filter((user) => chains.get(user)?.isHeld);
+    const keyless = contacts.filter((user) => !chains.get(user)?.active.size);
+    const hasOthers = keyless.length + errors.size < users.length - 1;
+    if (errors.size && !hasOthers) throw [...errors.values()][0];
+    const size = sizeOf(users.length, audience.devices.size, this.#limits);
+    if (size === "too-large") return open(TOO_MANY);
+    if (size === "large" && !(await mayBeLarge())) return open(NOT_CHOSEN);
+    const isActive = chains.has(me) && this.#device.isIn(chains.get(me));
+    if (keyless.length)
+      return { ...open(withoutKeys(keyless)), isForSome: isActive && (hasOthers || audience.isEncrypted), keyless };
+    if (chains.has(me) && !chains.get(me)?.active.size) return open(failure ?? NO_KEYS);
+    return isActive ? audience : { ...audience, ...(failure ?? NOT_APPROVED) };
   }
+}
+
+/** Returns the devices that read messages, with their keys. @param {Map<string, Devices | undefined>} chains */
+function readingDevices(chains) {
+  /** @type {Map<string, string>} */
+  const devices = new Map();
+  for (const [user, chain] of chains) {
+    for (const [device, key] of chain?.active ?? [])
+      if (!isShared(key) && !isSpare(device)) devices.set(`${user}/${device}`, key);
+  }
+  return devices;
 }
 
 /** @param {unknown} error */

@@ -110,7 +110,12 @@ export interface Encryption extends Seal {
   state(conv: Conv): Live<ConversationState>;
   /** Members who would keep a new group unencrypted, unless `encryptGroup` follows its creation. */
   keylessAmong(members: readonly string[]): Promise<string[]>;
-  /** Encrypts a group without its members who have no keys. This cannot be undone. */
+  /** Size of a group of the user and these members. Warn the user before an addition that changes the size of an encrypted group. */
+  groupSize(members: readonly string[]): Promise<GroupSize>;
+  /**
+   * Encrypts a group without its members who have no keys. This cannot be undone. Only an admin can encrypt a `large` group:
+   * warn the user first.
+   */
   encryptGroup(conv: Conv): Promise<void>;
   /** History for the new members of a group. The same object each time. */
   history(conv: Conv): Live<HistoryState>;
@@ -137,6 +142,12 @@ export interface Encryption extends Seal {
   /** Ends the encryption. `close` is the method that encrypts a message. */
   stop(): void;
 }
+
+/**
+ * `usual`: up to 500 devices. `large`: up to 2,048. Older clients cannot write in such a group if it is encrypted, so a clear one
+ * stays clear until `encryptGroup`. `too-large`: no client encrypts.
+ */
+export type GroupSize = "usual" | "large" | "too-large";
 
 /**
  * `different`: the nodes serve other keys than the link names, so warn the user. `unchecked`: the proof is incomplete, this
@@ -223,6 +234,8 @@ export interface ConversationState {
   /** Reason for the user why messages are not encrypted, or cannot be sent. */
   readonly reason?: string;
   readonly reasonCode?: ReasonCode;
+  /** Whether the group is too large to be encrypted without an admin's `encryptGroup`. */
+  readonly needsChoice?: boolean;
   /** Users whose keys have changed unexpectedly. `verify` removes a user from this list. */
   readonly newKeys: readonly string[];
   /**

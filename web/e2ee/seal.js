@@ -35,7 +35,7 @@ import { SHARED_STORE, keyStoreOf } from "./key-store.js";
 import { ANSWER, LinkProofs } from "./link-proofs.js";
 import { Outbound } from "./outbound.js";
 import { OwnDevice, REQUEST } from "./own-device.js";
-import { Readers, withoutKeys } from "./readers.js";
+import { Readers, TOO_MANY, withoutKeys } from "./readers.js";
 import { SPARE_HINT, Spares } from "./recovery/spares.js";
 import { Restores } from "./restores.js";
 import { isEncrypted } from "./streams.js";
@@ -44,8 +44,10 @@ import { Vault } from "./vault.js";
 /** @import { Chat, Conv, Events, Store } from "../client/rookery.js" */
 /** @import { Client } from "../client/chat.js" */
 /** @import { Live } from "../client/live.js" */
+/** @import { SizeLimits } from "./group-size.js" */
 /** @import { Audience } from "./readers.js" */
 /** @import * as seal from "./seal.js" */
+/** Options, with the lower limits of a test. @typedef {seal.SealOptions & { sizeLimits?: SizeLimits }} Options */
 
 export { codeLogin } from "./recovery/code-login.js";
 export { prfExtension, prfOf } from "./recovery/prf.js";
@@ -60,9 +62,15 @@ const SHOW_AFTER = 100;
 class Session {
   /**
    * @param {Client} chat @param {{ user: string, device: string }} me @param {Store | undefined} given
-   * @param {() => void} changed @param {seal.SealOptions} options
+   * @param {() => void} changed @param {Options} options
    */
-  constructor(chat, { user, device }, given, changed, { isPublic, neverClearText, settings, startsEncrypted }) {
+  constructor(
+    chat,
+    { user, device },
+    given,
+    changed,
+    { isPublic, neverClearText, settings, startsEncrypted, sizeLimits },
+  ) {
     const name = `${chat.name} ${user} seal`;
     const { store, sharedAs } = keyStoreOf(chat, name, given);
     this.vault = new Vault(
@@ -85,8 +93,12 @@ class Session {
     this.readers = new Readers(
       this.device,
       this.directory,
-      (conv) => chat.talk(conv).changes,
-      async (conv, users) => startsEncrypted?.(users) || this.conversations.isBegun(conv),
+      {
+        versionOf: (conv) => chat.talk(conv).changes,
+        isBegun: async (conv, users) => startsEncrypted?.(users) || this.conversations.isBegun(conv),
+        hasInvitation: async (conv) => (await this.vault.all("groups", conv)).some(({ welcome }) => !welcome),
+      },
+      sizeLimits,
     );
     this.invitations = new Invitations(chat, this.vault);
     this.outbound = new Outbound(
@@ -191,6 +203,10 @@ class Encryption {
       on("adding", (session, request) =>
         Promise.all([session.earlier.history.adding(request), session.markGroup(request.conv)]),
       ),
+      chat.on("composing", (conv) =>
+        // The message makes another attempt, and shows its failure.
+        this.#prepare(conv).catch((error) => console.debug("rookery: cannot prepare the keys of a group:", error)),
+      ),
       chat.on("removing", (name, waitFor) =>
         waitFor?.(this.#ready().then(({ device, directory }) => signOrder(device, directory, name))),
       ),
@@ -270,6 +286,15 @@ class Encryption {
     await device.ready();
     await restores.follow();
     return outbound.close(conversationId(conv), content, cid);
+  }
+
+  /** Begins the keys for the next message while the user types. Only those of a group take long. @param {Conv} conv */
+  async #prepare(conv) {
+    if (conv[0] !== "g" || this.#chat.link.peek().state !== "live") return;
+    const { device, restores, outbound } = await this.#ready();
+    await device.ready();
+    await restores.follow();
+    await outbound.prepare(conv);
   }
 
   /** @param {Events["message"]} message */
@@ -384,10 +409,23 @@ class Encryption {
     return this.#options.startsEncrypted?.(users) ? [] : readers.keylessAmong(users, OPENED);
   }
 
+  /** @param {readonly string[]} members */
+  async groupSize(members) {
+    const { device, readers } = await this.#ready();
+    await device.ready();
+    return readers.sizeOf([...new Set([device.user, ...members])], OPENED);
+  }
+
   /** @param {Conv} id */
   async encryptGroup(id) {
     const conv = conversationId(id);
-    await (await this.#withKeys()).conversations.begin(conv);
+    const { conversations, readers } = await this.#withKeys();
+    const { users, isAdmin, isChosen } = await readers.groupOf(conv);
+    const size = await readers.sizeOf(users, OPENED);
+    if (size === "too-large") throw new SealError(TOO_MANY.reasonCode, `${TOO_MANY.reason}`);
+    if (size === "large" && !isAdmin && !isChosen)
+      throw new SealError("seal_too_many_devices", "only an admin can encrypt a group of this size");
+    await conversations.begin(conv);
     await this.#check(conv);
     await this.#chat.talk(conv).send(INVITATION);
   }
@@ -404,12 +442,13 @@ class Encryption {
       // Messages cannot be sent, for example because a chain is forged.
       .catch(({ message, reasonCode }) => ({ reason: message, reasonCode, isOpen: true, newKeys: [], leftOut: [] }));
     if (device.isOver) return;
-    const { reason, reasonCode, isOpen, isEncrypted, newKeys, leftOut } = found;
+    const { reason, reasonCode, isOpen, isEncrypted, needsChoice, newKeys, leftOut } = found;
     const isClear = await outbound.allowsClearText(conv, found);
     /** @type {seal.ConversationState} */
-    const next = isClear
+    const shown = isClear
       ? { state: "open", reason, reasonCode, newKeys, leftOut: [] }
       : { state: "encrypted", ...(leftOut.length ? withoutKeys(leftOut) : { reason, reasonCode }), newKeys, leftOut };
+    const next = needsChoice ? { ...shown, needsChoice } : shown;
     // A user who has seen the lock relies on it. A browser without keys cannot tell whether the contacts have some.
     if ((!isOpen || isEncrypted) && !(await conversations.has(conv)) && device.keys) await marks.begin(conv);
     const state = this.#states.get(conv);

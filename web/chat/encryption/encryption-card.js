@@ -3,6 +3,7 @@
 import { digitBlocks } from "./device-approval.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { encryption, encryptionOf } from "./encryption.js";
+import { encryptLargeGroup } from "./large-groups.js";
 import { icon } from "../ui/icon.js";
 import { refill, showPage } from "../ui/sheet-page.js";
 import { ask } from "../ui/sheet.js";
@@ -116,6 +117,8 @@ export class EncryptionCard extends LiveElement {
   conv = /** @type {any} */ (undefined);
   /** Name of the contact. Missing for groups and notes to oneself. @type {string | undefined} */
   contact;
+  /** Missing for conversations that are no groups. @type {import("../../client/rookery.js").GroupTalk | undefined} */
+  talk;
   /** Shows the sheet again. */
   back = () => {};
 
@@ -145,17 +148,30 @@ export class EncryptionCard extends LiveElement {
 
   /** Shows the details. */
   open() {
-    const page = Object.assign(new EncryptionPage(), { conv: this.conv, contact: this.contact });
+    const page = Object.assign(new EncryptionPage(), { conv: this.conv, contact: this.contact, talk: this.talk });
     showPage(/** @type {HTMLElement} */ (this.closest("dialog > *")), t("Encryption"), this.back, page);
   }
 }
 customElements.define("encryption-card", EncryptionCard);
+
+/** @param {import("../../client/rookery.js").GroupTalk} talk */
+function encryptButton(talk) {
+  const button = el("button", { type: "button", class: "button primary", text: t("Encrypt") });
+  button.addEventListener("click", async () => {
+    button.disabled = true;
+    await encryptLargeGroup(talk).catch(toastError);
+    button.disabled = false;
+  });
+  return button;
+}
 
 class EncryptionPage extends LiveElement {
   /** @type {Conv} */
   conv = /** @type {any} */ (undefined);
   /** @type {string | undefined} */
   contact;
+  /** @type {EncryptionCard["talk"]} */
+  talk;
 
   connectedCallback() {
     this.className = "transfer";
@@ -163,7 +179,7 @@ class EncryptionPage extends LiveElement {
   }
 
   /** @param {import("../../e2ee/seal.js").ConversationState} state */
-  async #show({ state, reason, newKeys }) {
+  async #show({ state, reason, needsChoice, newKeys }) {
     // Without the keys of the contact, the page has no safety number.
     const keys = this.contact && (await encryption.value?.contact(this.conv.slice(2)).catch(() => undefined));
     if (!this.isConnected) return;
@@ -179,13 +195,16 @@ class EncryptionPage extends LiveElement {
             : t("Not end-to-end encrypted"),
       }),
       el("p", {
-        text: reason
-          ? reasonOf(new Error(reason))
-          : isLocked
-            ? t("Only the devices of the people in this conversation can read its messages. The server cannot.")
-            : "",
+        text: needsChoice
+          ? t("A group with more than 500 devices is encrypted only if an admin chooses that.")
+          : reason
+            ? reasonOf(new Error(reason))
+            : isLocked
+              ? t("Only the devices of the people in this conversation can read its messages. The server cannot.")
+              : "",
       }),
       ...(keys ? this.#safetyNumber(keys, newKeys.length > 0) : []),
+      ...(needsChoice && this.talk?.group.value.myRole === "admin" ? [encryptButton(this.talk)] : []),
     );
   }
 

@@ -1,9 +1,10 @@
-// Question to the creator of a group: whether to encrypt it without the members who have no keys.
+// Question to the creator of a group: whether to encrypt it without the members who have no keys, or despite its size.
 
 import { formatList, t } from "../i18n/translation.js";
 import { ask } from "../ui/sheet.js";
 import { toastError } from "../ui/toast.js";
 import { encryption } from "./encryption.js";
+import { askAboutLargeGroup, askAboutTooLargeGroup } from "./large-groups.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
 
@@ -18,13 +19,20 @@ const NAMES_MAX = 3;
  */
 export async function createGroup(chat, title, members) {
   const running = encryption.value;
-  const keyless = running?.device.value.state === "active" ? await running.keylessAmong(members) : [];
-  const answer = keyless.length ? await askAbout(keyless) : "needless";
+  const answer = running?.device.value.state === "active" ? await askIfNeeded(running, members) : "needless";
   if (!answer) return undefined;
   const talk = await chat.createGroup(title, members);
   // The group exists, so a failure must not lead to a second one.
   if (answer === "encrypt") await running?.encryptGroup(talk.conv).catch(toastError);
   return talk;
+}
+
+/** @param {import("../../e2ee/seal.js").Encryption} running @param {string[]} members */
+async function askIfNeeded(running, members) {
+  const size = await running.groupSize(members);
+  if (size !== "usual") return size === "large" ? askAboutLargeGroup(true) : askAboutTooLargeGroup();
+  const keyless = await running.keylessAmong(members);
+  return keyless.length ? askAbout(keyless) : "needless";
 }
 
 /** @param {string[]} keyless */

@@ -5,6 +5,7 @@ import { pictureButton } from "./picture-button.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { EncryptionCard } from "../encryption/encryption-card.js";
 import { HistoryCard } from "../encryption/group-history.js";
+import { addMembers } from "../encryption/large-groups.js";
 import { GalleryCard } from "../media/gallery.js";
 import { icon } from "../ui/icon.js";
 import { forgetInvite, inviteAddress, linkButtons, storedInvite, storeInvite } from "./invite-links.js";
@@ -47,7 +48,7 @@ export class GroupSheet extends LiveElement {
     this.#gallery.context = { chat, talk: this.#talk, me: chat.me.value?.user ?? "", group: true, nameOf };
     this.#gallery.back = () => this.#showHome();
     Object.assign(this.#history, { chat, conv: this.detail.conv });
-    Object.assign(this.#encryption, { conv: this.detail.conv, back: () => this.#showHome() });
+    Object.assign(this.#encryption, { conv: this.detail.conv, talk: this.#talk, back: () => this.#showHome() });
     this.#showHome();
     const show = () => this.#show();
     this.watch(this.#talk.group, show);
@@ -309,7 +310,7 @@ export class GroupSheet extends LiveElement {
     this.append(el("footer", { class: "sheet-foot" }, add));
     add.addEventListener("click", async () => {
       add.disabled = true;
-      if (await this.#attempt(() => this.#talk.add(...picker.chosen.keys()))) back();
+      await this.#attempt(async () => (await addMembers(this.#talk, [...picker.chosen.keys()])) && back());
       add.disabled = false;
     });
   }

@@ -15,8 +15,8 @@ import { create, createPackage, decrypt, encrypt, joinGroup, readBody, readPacka
 /** @import { OwnPackage } from "../mls.js" */
 /** Device with one key package. @typedef {{ id: string, keys: Keys, own: OwnPackage }} Device */
 
-/** Devices in the largest group that clients encrypt. */
-const DEVICES = 500;
+/** Devices of a group whose tree has several levels, and blank leaves. `tools/group-speed.js` tries the largest group. */
+const DEVICES = 40;
 
 /** @param {number} count @param {string} [prefix] @returns {Promise<Device[]>} */
 const devices = (count, prefix = "user") =>
@@ -56,7 +56,7 @@ test(`a group of ${DEVICES} devices reads a message, and after a change the remo
   assert.equal(await read(others[DEVICES - 2], first), "user-0/phone: hello");
   const [removed, ...rest] = others;
   const [added] = await devices(1, "new");
-  const second = await write(ann, [...rest.slice(-100), added], "good bye");
+  const second = await write(ann, [...rest.slice(-30), added], "good bye");
   assert.equal(await read(added, second), "user-0/phone: good bye");
   assert.ok(second.welcome && !refsOf(second.welcome).includes(removed.own.ref));
   await assert.rejects(read(removed, second), /No matching secret/);

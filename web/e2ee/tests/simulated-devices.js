@@ -1,5 +1,6 @@
 // Simulated devices, and a small node for them: the key directory over HTTP, and the messages in their order.
 
+import { createHash } from "node:crypto";
 import { createServer } from "node:http";
 import { Data } from "../../client/data.js";
 import { Nodes } from "../../client/http.js";
@@ -41,7 +42,7 @@ export class Node {
   chains = new Map();
   /** Key packages, by `USER/DEVICE`. @type {Map<string, { single: string[], last: string, long?: string }>} */
   packages = new Map();
-  /** Members of groups. @type {Map<string, string[]>} */
+  /** Members of groups. The first one is the admin. @type {Map<string, string[]>} */
   groups = new Map();
   /** @type {Sent[]} */
   messages = [];
@@ -53,6 +54,10 @@ export class Node {
   now = () => Date.now();
   /** Whether the cluster has the level for long-lived key packages. */
   takesLong = true;
+  /** Most users that an answer to a batch has. 0 for an older node, which lacks these calls. */
+  batchSize = 256;
+  /** Calls that have arrived. @type {string[]} */
+  calls = [];
   /** Changes an answer. @type {(call: string, answer: any) => any} */
   lie = (_, answer) => answer;
   #server = createServer(async (request, response) => {
@@ -64,6 +69,7 @@ export class Node {
     const path = decodeURIComponent(url).replace(/\?.*/, "");
     const me = (headers.authorization ?? "").replace("Bearer ", "");
     const isJson = headers["content-type"] === "application/json";
+    this.calls.push(`${method} ${path}`);
     const answer = this.lie(
       `${method} ${path}`,
       this.#answer(`${method} ${path}`, isJson ? JSON.parse(`${bytes}`) : bytes, me),
@@ -82,11 +88,12 @@ export class Node {
     return `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (this.#server.address()).port}`;
   }
 
-  /** @param {string} call @param {any} given @param {string} me */
+  /** @param {string} call @param {any} given @param {string} me @returns {any} */
   #answer(call, given, me) {
     const [user, device] = me.split("/");
     const [, name = "", part] = /^\w+ \/v1\/(?:users|groups|devices)\/([^/]+)(\/.+)?$/.exec(call) ?? [];
     if (call === "POST /v1/messages") return this.send(user, given);
+    if (call === "POST /v1/chains" || call === "POST /v1/keys") return this.#batch(call, given, me);
     if (call === "GET /v1/devices")
       return {
         devices: [...this.devices]
@@ -108,7 +115,7 @@ export class Node {
       return this.#active(user).has(device) ? this.packages.set(me, given) && {} : { code: "conflict" };
     }
     if (call.startsWith("GET /v1/groups/"))
-      return { members: this.groups.get(`g:${name}`)?.map((member) => ({ user: member })) };
+      return { members: this.groups.get(`g:${name}`)?.map((user, i) => ({ user, role: i ? "member" : "admin" })) };
     if (part === "/devices") return { entries: this.chains.get(name) ?? [] };
     if (part === "/keys") {
       const ids = [...this.#active(name)]
@@ -121,6 +128,19 @@ export class Node {
       return { keys, server_time_ms: this.now() };
     }
     return this.#file(call, given) ?? { code: "bad_request", message: call };
+  }
+
+  /** @param {string} call @param {{ users: string[], known?: string[] }} given @param {string} me @returns {object} */
+  #batch(call, { users, known }, me) {
+    if (!this.batchSize) return { code: "not_found" };
+    const [now, later] = [users.slice(0, this.batchSize), users.slice(this.batchSize)];
+    if (call === "POST /v1/keys") {
+      const taken = now.map((user) => ({ user, ...this.#answer(`POST /v1/users/${user}/keys`, {}, me) }));
+      return { users: taken, later, server_time_ms: this.now() };
+    }
+    const isKnown = (entry = "") => known?.includes(createHash("sha256").update(entry).digest("hex"));
+    const chains = now.map((user) => ({ user, entries: this.chains.get(user) ?? [] }));
+    return { chains: chains.filter(({ entries }) => !isKnown(entries.at(-1))), later };
   }
 
   /** Stores a file that arrives in one request, and returns it. @param {string} call @param {Buffer} bytes */
@@ -188,7 +208,7 @@ export class Device {
 
   /**
    * @param {Node} node @param {string} user @param {string} device @param {import("../../client/rookery.js").Store} [store]
-   * @param {import("../seal.js").SealOptions} [options]
+   * @param {import("../seal.js").SealOptions & { sizeLimits?: import("../group-size.js").SizeLimits }} [options]
    */
   constructor(node, user, device, store = memoryStore(), options = {}) {
     this.node = node;
@@ -214,7 +234,11 @@ export class Device {
         this.listeners[event] = listener;
         return () => {};
       },
-      talk: () => ({ changes: node.groups.size }),
+      talk: (/** @type {Conv} */ conv) => ({
+        changes: `${node.groups.size} ${node.groups.get(conv)}`,
+        send: async (/** @type {Content} */ content) =>
+          node.send(user, { to: conv, ...(await this.seal.close(conv, content)) }),
+      }),
       call: this.call,
       requests: { allowsAutomaticMessage: async () => !this.isHidden },
     };
@@ -279,7 +303,7 @@ export async function startDevices(t) {
     for (const device of devices) device.stop();
     node.stop();
   });
-  /** @param {string} user @param {string} name @param {Device["store"]} [store] @param {import("../seal.js").SealOptions} [options] */
+  /** @param {string} user @param {string} name @param {Device["store"]} [store] @param {import("../seal.js").SealOptions & { sizeLimits?: import("../group-size.js").SizeLimits }} [options] */
   const enter = (user, name, store, options) => {
     const device = new Device(node, user, name, store, options);
     devices.push(device);
