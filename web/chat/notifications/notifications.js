@@ -20,6 +20,8 @@ const SOUND = "sound";
 const ASKED = "notifications-offered";
 /** Device and server key of the browser's push subscription. */
 const SUBSCRIBED = "push-subscription";
+/** Length of the sound for a message, in milliseconds. */
+const RING_MS = 800;
 
 export function soundIsOn() {
   return localStorage.getItem(SOUND) !== "off";
@@ -45,6 +47,7 @@ export function setTextShown(chat, on) {
 /** @param {Chat} chat */
 export function startNotifications(chat) {
   const isFocused = focusOf(chat);
+  let rangAt = -Infinity;
   chat.on("message", async (message, talk) => {
     if (chat.blocked.value.has(message.from)) return;
     if (message.kind === "call" && !callOf(message)?.isMissed) {
@@ -53,7 +56,11 @@ export function startNotifications(chat) {
       if (isOnly && talk.conv.startsWith("u:")) talk.read();
       return;
     }
-    if (soundIsOn() && !isRequest(chat, talk.conv)) void ring();
+    // The sounds of a batch of messages would add up.
+    if (soundIsOn() && !isRequest(chat, talk.conv) && performance.now() - rangAt > RING_MS) {
+      rangAt = performance.now();
+      void ring();
+    }
     if (!(await isFocused())) await showNotification(chat, message);
   });
   chat.unread.subscribe(showUnread);
@@ -248,7 +255,7 @@ export async function ring() {
       tone.start(at);
       tone.stop(at + 0.45);
     }
-    await new Promise((resolve) => setTimeout(resolve, 800));
+    await new Promise((resolve) => setTimeout(resolve, RING_MS));
   } finally {
     await audio.close().catch(() => {
       // Without a sound device, the browser may have closed it.
