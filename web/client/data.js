@@ -259,6 +259,8 @@ const result = (request) =>
 export function indexedDbStore(name, onClosed) {
   /** @type {Promise<IDBDatabase> | undefined} */
   let opening;
+  /** Transaction that further reads can still join. @type {Promise<IDBTransaction> | undefined} */
+  let reading;
 
   const open = async () => {
     const request = indexedDB.open(name, 1);
@@ -282,12 +284,22 @@ export function indexedDbStore(name, onClosed) {
     });
   };
 
+  /** Returns one transaction for all reads that begin together: each transaction costs more than its request. */
+  const beginRead = () =>
+    (reading ??= begin("readonly")
+      .then((transaction) => {
+        // A failed request would otherwise abort the others.
+        transaction.onerror = (event) => event.preventDefault();
+        return transaction;
+      })
+      .finally(() => (reading = undefined)));
+
   /** @param {string} table @param {Key} key */
   const full = (table, key) => [table].concat(/** @type {any} */ (key));
 
   return {
     async read(table, { from, to, newestFirst, limit }) {
-      const rows = (await begin("readonly")).objectStore("rows");
+      const rows = (await beginRead()).objectStore("rows");
       let range = IDBKeyRange.bound(full(table, from), full(table, to));
       if (!newestFirst) return result(rows.getAll(range, limit));
       // A cursor reads one row at a time. It only finds the last key that is not wanted.
@@ -300,6 +312,8 @@ export function indexedDbStore(name, onClosed) {
       return (await result(rows.getAll(range))).reverse();
     },
     async write(changes) {
+      // Later reads must see these rows.
+      reading = undefined;
       const transaction = await begin("readwrite");
       const rows = transaction.objectStore("rows");
       try {

@@ -141,6 +141,12 @@ export class History {
     return (await this.stored({ from: time, to: `${time}~` })).find((row) => row.mid === mid);
   }
 
+  /** The same with one read, which does not load the silent messages about it. @param {string} mid */
+  async storedRowAlone(mid) {
+    const time = timeOf(mid);
+    return (await this.#read({ from: time, to: `${time}~` })).find((row) => row.mid === mid);
+  }
+
   /**
    * Returns messages of this device.
    *

@@ -13,6 +13,7 @@ import { Deletions, purgeRow } from "./rules.js";
 /** @import { History } from "../history.js" */
 /** @import { Row } from "../kinds.js" */
 /** @import { Purge } from "./rules.js" */
+/** Silent message, with the cause of the purge that has found it. @typedef {Row & Pick<Purge, "cause">} FoundNote */
 
 /** Number of rows that are read at once. */
 const PAGE = 200;
@@ -75,16 +76,15 @@ export class Purger {
     const data = this.#data;
     if (!purges.length) return;
     await data.idle;
-    for (const [, { conv, mid, cause }] of purges) {
-      for await (const notes of this.#pages("notes", [conv, mid ?? ""])) {
-        const edited = new Set(notes.flatMap(({ kind, reply_to }) => (kind === ".edit" && reply_to) || []));
-        const targets = cause === "erased" ? [] : [...edited].map((each) => this.#chat.talk(conv).storedRow(each));
-        const erased = (await Promise.all(targets)).flatMap((row) => (row?.erased ? row.mid : []));
-        await this.#remove(
-          "notes",
-          notes.filter(({ reply_to }) => cause === "erased" || erased.includes(reply_to)),
-        );
-      }
+    const all = purges.map(([, purge]) => purge);
+    const ofMessages = all.filter(({ mid }) => mid);
+    for (let start = 0; start < ofMessages.length; start += PAGE) {
+      const found = await Promise.all(ofMessages.slice(start, start + PAGE).map((purge) => this.#notesOf(purge)));
+      await this.#removeNotesOfErased(found.flat());
+    }
+    for (const { conv, cause } of all.filter(({ mid }) => !mid)) {
+      for await (const notes of this.#pages("notes", [conv, ""]))
+        await this.#removeNotesOfErased(notes.map((note) => ({ ...note, cause })));
     }
     await this.#forgetCopies(purges.flatMap(([, { mid, cause }]) => (cause === "erased" ? { mid, erased: true } : [])));
     this.#signal.throwIfAborted();
@@ -92,6 +92,27 @@ export class Purger {
     void data.commit(
       done.map(([key]) => ({ table: "purges", key })),
       this.#signal,
+    );
+  }
+
+  /** Returns the silent messages about the message of a purge. @param {Purge} purge */
+  async #notesOf({ conv, mid = "", cause }) {
+    /** @type {FoundNote[]} */
+    const found = [];
+    for await (const notes of this.#pages("notes", [conv, mid]))
+      found.push(...notes.map((note) => ({ ...note, cause })));
+    return found;
+  }
+
+  /** Removes those silent messages whose target is erased. @param {FoundNote[]} notes */
+  async #removeNotesOfErased(notes) {
+    const edits = notes.filter(({ kind, cause }) => kind === ".edit" && cause !== "erased");
+    const edited = new Map(edits.map(({ conv, reply_to }) => [`${conv} ${reply_to}`, { conv, reply_to }]));
+    const targets = [...edited.values()].map(({ conv, reply_to }) => this.#chat.talk(conv).storedRowAlone(reply_to));
+    const erased = (await Promise.all(targets)).flatMap((row) => (row?.erased ? `${row.conv} ${row.mid}` : []));
+    await this.#remove(
+      "notes",
+      notes.filter(({ conv, reply_to, cause }) => cause === "erased" || erased.includes(`${conv} ${reply_to}`)),
     );
   }
 

@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Data } from "../data.js";
+import { Disk, IDBKeyRange } from "../../tests/walk/disk.js";
+import { Data, indexedDbStore } from "../data.js";
 import { memoryStore } from "../rookery.js";
 
 test("a message that is written while a tab loads its tables stays in the outbox", async () => {
@@ -18,4 +19,19 @@ test("an unsent message that has waited for space keeps its place after a restar
   data.side = { changes: [unsent("a")] };
   await data.load();
   assert.deepEqual([...data.tables.outbox.keys()], ["a", "b"]);
+});
+
+test("reads that begin together share a transaction, unless a write lies between them", async (t) => {
+  let transactions = 0;
+  const tab = { mayWrite: () => true, work: (task) => (transactions++, task) };
+  Object.assign(globalThis, { indexedDB: new Disk().indexedDbFor(tab), IDBKeyRange });
+  t.after(() => delete globalThis.indexedDB);
+  const store = indexedDbStore("test");
+  const read = (key) => store.read("drafts", { from: key, to: key });
+  const write = (row) => store.write([{ table: "drafts", key: "a", row }]);
+  await write("old");
+  transactions = 0;
+  const results = await Promise.all([read("a"), read("b"), write("new"), read("a"), read("b")]);
+  assert.deepEqual(results, [["old"], [], undefined, ["new"], []]);
+  assert.equal(transactions, 3);
 });

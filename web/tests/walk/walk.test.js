@@ -21,7 +21,7 @@ const BUGS = {
   },
   "erased text stored": {
     file: "client/deletion/purger.js",
-    from: 'cause === "erased" || erased.includes(reply_to)',
+    from: 'cause === "erased" || erased.includes(`${conv} ${reply_to}`)',
     to: "false",
     steps: stepsFrom("send", "edit", "erase"),
   },
