@@ -8,6 +8,10 @@ import { previewIn } from "./kinds.js";
 /** @import { OutboxRow } from "./data.js" */
 /** @import { Row } from "./kinds.js" */
 /** @import { Frame } from "./rules/effects.js" */
+/** Event of the log with its data, or a message of the history without `ev`. @typedef {{ entry: Row | Frame, ev?: string, row: any }} Item */
+
+/** Number of messages and events that the encryption gets at once. */
+const BATCH_MAX = 256;
 
 /** Content in place of a message that only the encryption itself needs. A kind with a dot is not shown. */
 const HIDDEN = { kind: ".sealed", body: "" };
@@ -89,6 +93,7 @@ async function encrypt(chat, cid) {
 /**
  * Decrypts received messages in their order. A message that cannot be decrypted stays as it is.
  *
+ * The event `opening` has the messages for the next calls of `Seal.open`, so that the encryption can decrypt them together.
  * The encryption can keep copies of contents. The event `confirmed` has an own message as the nodes have it, and `erased`
  * the id of a message whose copies must be deleted. `regrouped` has a change of a group, and `placed` an own message to a
  * group, both in the order of the log. `deleted` has the ids of messages that the user has deleted, and `discarded` the
@@ -100,47 +105,95 @@ async function encrypt(chat, cid) {
  * @param {boolean} [areRows] Whether all are messages. A node can give a message the fields of an event.
  */
 export async function open(chat, received, areRows) {
-  const {
-    options: { seal },
-    data,
-    user,
-  } = chat;
-  for (const entry of received) {
+  const items = received.map((entry) => {
     const { ev, d: row = entry } = /** @type {Frame} */ (areRows ? {} : entry);
-    if (ev === "erased") await notify(chat, ev, row.mid);
-    if (ev === "erased" && row.conv[0] === "g") await notify(chat, "erasedInGroup", row);
-    if (ev === "group") await notify(chat, "regrouped", row);
-    // A message to oneself also arrives as `sent`.
-    if (ev && ev !== "sent" && (ev !== "message" || row.from === user)) continue;
+    return { entry, ev, row };
+  });
+  for (const batch of batchesOf(items)) {
+    await openMessages(chat, batch);
+    await notifyOfEvents(chat, batch);
+  }
+}
+
+/** Divides events where the encryption must have handled the earlier ones before it decrypts the next. @param {Item[]} items */
+function* batchesOf(items) {
+  let start = 0;
+  let hasEvents = false;
+  for (const [i, { ev, row }] of items.entries()) {
+    // Such a message can ask for earlier ones, whose erasures and places decide the answer.
+    const mayAsk = row?.kind === ".mls" && !row.reply_to;
+    if (i - start === BATCH_MAX || items[i - 1]?.ev === "group" || (mayAsk && hasEvents)) {
+      yield items.slice(start, i);
+      start = i;
+      hasEvents = false;
+    }
+    hasEvents ||= ev === "erased" || ev === "sent";
+  }
+  yield items.slice(start);
+}
+
+/** @param {Client} chat @param {Item[]} batch */
+async function openMessages(chat, batch) {
+  const { options, data, user } = chat;
+  // A message to oneself also arrives as `sent`.
+  const items = batch.filter(({ ev, row }) => !ev || ev === "sent" || (ev === "message" && row.from !== user));
+  /** @type {Item[]} */
+  const erased = [];
+  /** @type {Map<Row, Events["message"]>} */
+  const sealed = new Map();
+  for (const item of items) {
+    const { ev, row } = item;
     // The outbox has the content. A node must not get any other message past the encryption by naming a `cid`.
     const written = ev === "sent" && data.tables.outbox.get(row.cid ?? "");
     if (written) {
       await notify(chat, "confirmed", { ...row, ...written.sealed, from: user });
-      if (row.conv[0] === "g") await notify(chat, "placed", row);
       continue;
     }
     // Only the encryption can give a message a preview, not a node.
     delete row.preview;
-    if (row.erased) {
-      // The encryption does not check an erased message, so it must have no content.
-      delete row.kind;
-      delete row.body;
-      if (!(await isTrace(chat, row))) continue;
-      // Entries of the log cannot be left out, but they can be empty.
-      if (ev) Object.assign(entry, { ev: "none" });
-      else row.kind = ".erased";
-    }
-    if (!seal || row.erased || !(row.kind || row.body)) continue;
+    if (row.erased) erased.push(item);
+    else if (row.kind || row.body) sealed.set(row, { ...row, from: ev === "sent" ? user : (row.from ?? user) });
+  }
+  await Promise.all(erased.map((item) => empty(chat, item)));
+  if (!options.seal) return;
+  if (sealed.size > 1) {
+    await deliver(chat, "opening", [...sealed.values()]).catch(() => {
+      // Each message then makes its own attempt, and reports its failure.
+    });
+  }
+  for (const [row, message] of sealed) {
     try {
-      const message = /** @type {Events["message"]} */ ({ ...row, from: ev === "sent" ? user : (row.from ?? user) });
-      Object.assign(row, (await seal.open(message)) ?? HIDDEN);
+      Object.assign(row, (await options.seal.open(message)) ?? HIDDEN);
     } catch (error) {
       console.warn("rookery: cannot decrypt a message:", error);
       // Only a deletion that the encryption has accepted counts.
       if (row.kind === DELETE) Object.assign(row, HIDDEN);
     }
-    if (ev === "sent" && row.conv[0] === "g") await notify(chat, "placed", row);
   }
+}
+
+/** The encryption does not check an erased message, so it must have no content. @param {Client} chat @param {Item} item */
+async function empty(chat, { entry, ev, row }) {
+  delete row.kind;
+  delete row.body;
+  if (!(await isTrace(chat, row))) return;
+  // Entries of the log cannot be left out, but they can be empty.
+  if (ev) Object.assign(entry, { ev: "none" });
+  else row.kind = ".erased";
+}
+
+/** Emits the events of each kind together, so that one write can store their consequences. @param {Client} chat @param {Item[]} batch */
+async function notifyOfEvents(chat, batch) {
+  const rowsOf = (/** @type {string} */ kind) => batch.filter(({ ev }) => ev === kind).map(({ row }) => row);
+  const isInGroup = (/** @type {Row} */ { conv }) => conv[0] === "g";
+  const events = {
+    placed: rowsOf("sent").filter(isInGroup),
+    erased: rowsOf("erased").map(({ mid }) => mid),
+    erasedInGroup: rowsOf("erased").filter(isInGroup),
+    regrouped: rowsOf("group"),
+  };
+  for (const [event, values] of Object.entries(events))
+    await Promise.all(values.map((value) => notify(chat, event, value)));
 }
 
 /**

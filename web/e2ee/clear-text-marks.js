@@ -3,6 +3,7 @@
 
 import { isUnencrypted, sharedBy } from "../client/kinds.js";
 import { isSame, storedRow } from "./chat-rows.js";
+import { isEncrypted } from "./streams.js";
 
 /** @import { Conv, Events } from "../client/rookery.js" */
 /** @import { Client } from "../client/chat.js" */
@@ -16,6 +17,8 @@ export class Marks {
   #chat;
   #vault;
   #conversations;
+  /** Messages that have arrived before their conversation was encrypted. @type {WeakSet<Events["message"]>} */
+  #unmarked = new WeakSet();
 
   /** @param {Client} chat @param {Vault} vault @param {EncryptedConversations} conversations */
   constructor(chat, vault, conversations) {
@@ -40,12 +43,24 @@ export class Marks {
       .catch((error) => console.warn("rookery: cannot store that a conversation is encrypted:", error));
   }
 
+  /** Reads once for each conversation what the following calls of `open` need. @param {readonly Events["message"][]} messages */
+  async prepare(messages) {
+    const convs = [...new Set(messages.flatMap((message) => (isEncrypted(message) ? [] : message.conv)))];
+    const areEncrypted = await Promise.all(convs.map((conv) => this.#conversations.has(conv)));
+    const clear = new Set(convs.filter((_, i) => !areEncrypted[i]));
+    for (const message of messages) {
+      if (isEncrypted(message)) clear.delete(message.conv);
+      else if (clear.has(message.conv)) this.#unmarked.add(message);
+    }
+  }
+
   /** Returns the content of an unencrypted message, or nothing if it must not be shown. @param {Events["message"]} message */
   async open(message) {
     const { kind = "", body = "", mid, reply_to: target, client } = message;
     const conv = /** @type {Conv} */ (message.conv);
     // Settings of conversations are never encrypted.
-    if (kind === ".state" || !(await this.#conversations.has(conv))) return { kind, body };
+    if (kind === ".state" || this.#unmarked.has(message) || !(await this.#conversations.has(conv)))
+      return { kind, body };
     const marked = { kind, body, client: { ...client, unencrypted: true } };
     try {
       const known = await storedRow(this.#chat, { conv, mid, kind, reply_to: target });

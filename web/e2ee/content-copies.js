@@ -57,8 +57,8 @@ const midRows = (key, mid) => (mid ? [{ table: "mids", key: mid, row: { key } }]
 /** Deletes the contents of erased or deleted messages. @param {Vault} vault @param {string[]} mids */
 export function forgetContent(vault, ...mids) {
   const rowsOf = async (/** @type {string} */ mid) => {
-    const found = await vault.get("mids", mid);
-    const answers = /** @type {{ by: string }[]} */ (await vault.all("contents", mid));
+    /** @type {[{ key: string } | undefined, { by: string }[]]} */
+    const [found, answers] = await Promise.all([vault.get("mids", mid), vault.all("contents", mid)]);
     const keys = [...(found ? [found.key] : []), ...answers.map(({ by }) => [mid, by])];
     return [
       ...keys.map((key) => ({ table: "contents", key })),
@@ -100,7 +100,7 @@ export function forgetUnconfirmed(vault, outbox) {
 /**
  * Returns the stored content of a message. Undefined if the message was not opened before.
  *
- * @param {Vault} vault @param {string} stream @param {string} body Encrypted body. @param {string} mid
+ * @param {Pick<Vault, "get" | "write">} vault @param {string} stream @param {string} body Encrypted body. @param {string} mid
  * @param {number} [expires] Time at which the message disappears. @returns {Promise<Content | undefined>}
  */
 export async function storedContent(vault, stream, body, mid, expires = Infinity) {

@@ -5,6 +5,8 @@
 export class EncryptedConversations {
   #vault;
   #prefix;
+  /** Conversations whose entry this tab has seen in the vault. @type {Set<string>} */
+  #stored = new Set();
 
   /**
    * @param {Vault} vault
@@ -28,9 +30,11 @@ export class EncryptedConversations {
 
   /** @param {string} conv */
   async add(conv) {
+    if (this.#stored.has(conv)) return;
     const isStored = await this.#vault.get("conversations", conv);
     this.#withCopy((storage, prefix) => storage.setItem(prefix + conv, "yes"));
     if (!isStored) await this.#vault.write([{ table: "conversations", key: conv, row: { conv, since: Date.now() } }]);
+    this.#stored.add(conv);
   }
 
   /** Records that the user wants a group encrypted, even if no other member has keys. @param {string} conv */

@@ -1,21 +1,45 @@
 // Inbound messages: decrypts them, and checks which device has sent them.
+//
+// Messages are decrypted in batches, in their order and under the lock of the vault. One write has their contents and the keys
+// that follow, so a key is never used up without its content. A message that needs an answer of the nodes ends its batch:
+// no request runs under the lock.
 
 import { SHARED, contentRows, storedContent } from "./content-copies.js";
 import { isSpare } from "./device-chain.js";
 import { taskRows } from "./earlier-messages/exchange.js";
 import { isInternal } from "./earlier-messages/rules.js";
-import { decrypt, joinGroup, readBody, refsOf } from "./mls.js";
+import { hashOf } from "./encoding.js";
+import { decrypt, hasKey, joinGroup, readBody, readSenderData, refsOf } from "./mls.js";
 import { groupRows, memberRows, partsOf, senderKey, senderRows, streamOf, unpack, withGroup } from "./streams.js";
+import { VaultBatch } from "./vault-batch.js";
 
 /** @import { Conv, Events } from "../client/rookery.js" */
 /** @import { Content } from "./content-copies.js" */
 /** @import { Devices, Directory } from "./device-directory.js" */
 /** @import { Invitations } from "./invitation-files.js" */
-/** @import { Body, Member } from "./mls.js" */
+/** @import { Body, Group, Member, OwnPackage, Sender, SenderData } from "./mls.js" */
 /** @import { OwnDevice } from "./own-device.js" */
 /** @import { GroupRow } from "./streams.js" */
 /** @import { Change, Vault } from "./vault.js" */
 /** Parts of the own device that decryption needs. @typedef {Pick<OwnDevice, "user" | "keys" | "isIn" | "used">} Receiver */
+/** @typedef {Events["message"]} Message */
+/** @typedef {{ content: Content } | { error: unknown }} Outcome */
+/** Answer of the nodes that a message waits for. @typedef {"invitation" | "chain"} Need */
+/**
+ * Message that waits for its decryption.
+ *
+ * @typedef {object} Entry
+ * @property {Message} message
+ * @property {string} stream
+ * @property {Body} [parts] Missing if the body is damaged.
+ * @property {unknown} [error] Reason why the message cannot be decrypted.
+ * @property {SenderData} [senderData] Sender and number of the message, if its group is stored.
+ * @property {unknown} [chainError] Reason why the chain of the sender was not loaded.
+ * @property {Need[]} met Needs for which the nodes were asked.
+ */
+
+/** Number of changed rows at which a batch ends. An invitation to a large group alone has thousands. */
+const ROWS_MAX = 4_000;
 
 export class Inbound {
   #device;
@@ -23,6 +47,8 @@ export class Inbound {
   #directory;
   #invitations;
   #asked;
+  /** Results of `prepare`, until `open` takes them. @type {WeakMap<Message, Outcome>} */
+  #prepared = new WeakMap();
 
   /**
    * @param {Receiver} device @param {Vault} vault @param {Directory} directory @param {Invitations} invitations
@@ -36,90 +62,146 @@ export class Inbound {
     this.#asked = asked;
   }
 
+  /** Decrypts and stores messages together, for the following calls of `open`. @param {readonly Message[]} messages */
+  async prepare(messages) {
+    for (const [i, outcome] of (await this.#decryptAll(messages)).entries()) this.#prepared.set(messages[i], outcome);
+  }
+
   /**
    * Returns the content of a message, or nothing for one that is for the encryption itself.
    *
-   * @param {Events["message"]} message @returns {Promise<Content | undefined>}
+   * @param {Message} message @returns {Promise<Content | undefined>}
    */
   async open(message) {
-    const { conv, from, body = "", mid, at, ttl_s: ttl = Infinity } = message;
-    const stream = streamOf(this.#device.user, /** @type {Conv} */ (conv), from);
-    const content =
-      (await storedContent(this.#vault, stream, body, mid, at + ttl * 1_000)) ??
-      (await this.#decrypt(message, stream, readBody(body)));
-    return isInternal(content.kind) ? undefined : content;
+    const outcome = this.#prepared.get(message) ?? (await this.#openAlone(message));
+    this.#prepared.delete(message);
+    if ("error" in outcome) throw outcome.error;
+    return isInternal(outcome.content.kind) ? undefined : outcome.content;
   }
 
-  /** @param {Events["message"]} message @param {string} stream @param {Body} body */
-  async #decrypt(message, stream, body) {
-    const { from } = message;
-    if (partsOf(body.groupId).stream !== stream)
-      throw new Error("an encrypted message belongs to another conversation");
-    const parts = await this.#invitations.complete(body);
-    const known = await this.#directory.known(from);
-    const content =
-      (known && (await this.#read(message, stream, parts, known))) ??
-      // The sender may have added the device after the chain was loaded.
-      (await this.#read(message, stream, parts, await this.#directory.present(from)));
-    if (!content) throw new Error(`a device that ${from} has not approved sent this message`);
-    return content;
+  /** An own message has its content already, and needs neither keys nor the lock. @param {Message} message @returns {Promise<Outcome>} */
+  async #openAlone(message) {
+    const content = await contentOf(this.#vault, streamIn(message, this.#device.user), message);
+    return content ? { content } : (await this.#decryptAll([message]))[0];
+  }
+
+  /** Rejects if the vault fails. @param {readonly Message[]} messages */
+  async #decryptAll(messages) {
+    const waiting = messages.map((message) => entryOf(message, this.#device.user));
+    /** @type {Outcome[]} */
+    const outcomes = [];
+    while (waiting.length) {
+      const { done, need } = await this.#vault.locked(() => this.#decryptBatch(waiting));
+      outcomes.push(...done);
+      waiting.splice(0, done.length);
+      if (need === "invitation") await this.#loadInvitation(waiting[0]);
+      if (need === "chain") await this.#loadChains(waiting);
+    }
+    return outcomes;
+  }
+
+  /** Decrypts and stores the first messages. `need` is that of the next one. @param {readonly Entry[]} entries */
+  async #decryptBatch(entries) {
+    const batch = new VaultBatch(this.#vault);
+    const [chains] = await Promise.all([this.#chainsOf(entries), prefetch(batch, entries)]);
+    /** @type {Outcome[]} */
+    const done = [];
+    /** @type {Need | undefined} */
+    let need;
+    for (const entry of entries) {
+      const result = await this.#decrypt(batch, entry, chains.get(entry.message.from)).catch((error) => ({ error }));
+      if (typeof result === "string") need = result;
+      else done.push(result);
+      if (need || batch.size >= ROWS_MAX) break;
+    }
+    await batch.commit();
+    if (batch.hasChanged("members")) this.#device.used();
+    if (batch.hasChanged("tasks") || batch.hasChanged("history-parts")) this.#asked();
+    return { done, need };
+  }
+
+  /** Returns the stored chains of the senders. @param {readonly Entry[]} entries */
+  async #chainsOf(entries) {
+    const users = [...new Set(entries.map(({ message }) => message.from))];
+    const chains = await Promise.all(users.map((user) => this.#directory.known(user)));
+    return new Map(users.map((user, i) => [user, chains[i]]));
+  }
+
+  /** @param {Entry} entry */
+  async #loadInvitation(entry) {
+    entry.met.push("invitation");
+    try {
+      entry.parts &&= await this.#invitations.complete(entry.parts);
+    } catch (error) {
+      entry.error = error;
+    }
+  }
+
+  /** Loads the chain of the first sender, and those of all unknown ones. One answer serves all waiting messages. @param {readonly Entry[]} entries */
+  async #loadChains(entries) {
+    const unasked = entries.filter(({ met }) => !met.includes("chain"));
+    const load = async (/** @type {string} */ user) => {
+      const theirs = unasked.filter(({ message }) => message.from === user);
+      for (const { met } of theirs) met.push("chain");
+      await this.#directory.present(user).catch((error) => {
+        for (const entry of theirs) entry.chainError = error;
+      });
+    };
+    const chains = [...(await this.#chainsOf(unasked))];
+    await Promise.all(chains.filter(([, chain], i) => !i || !chain).map(([user]) => load(user)));
   }
 
   /**
-   * Decrypts and stores a message. Returns undefined if the chain lacks the sending device.
+   * Decrypts a message, and adds its changes to the batch. A message that fails or waits changes nothing.
    *
-   * @param {Events["message"]} message @param {string} stream @param {Body} parts @param {Devices} [sender]
-   * @returns {Promise<Content | undefined>}
+   * @param {VaultBatch} batch @param {Entry} entry @param {Devices} [chain] Of the sender. @returns {Promise<Outcome | Need>}
    */
-  #read({ conv, from, body = "", mid, at, seq, ttl_s: ttl = Infinity }, stream, parts, sender) {
-    return this.#vault.locked(async () => {
-      // The list of conversations and the log can bring a message at the same time.
-      const stored = await storedContent(this.#vault, stream, body, mid);
-      if (stored) return stored;
-      const now = this.#directory.clock.now();
-      /** @type {GroupRow[]} */
-      const rows = await this.#vault.all("groups", stream);
-      /** @type {Change[]} */
-      const changes = [];
-      const held = rows.find(({ group }) => group.id === parts.groupId);
-      const { group, senders } = held ? { ...held, senders: undefined } : await this.#join(parts, changes);
-      const { sender: device, content: plain } = await decrypt(group, parts.message, async (leaf) =>
-        senders ? senders.find((each) => each.leaf === leaf) : this.#vault.get("senders", senderKey(group.id, leaf)),
-      );
-      // A node can invent a chain of this user with a device of its own, but not with this one.
-      if (from === this.#device.user && !this.#device.isIn(sender)) return;
-      // A removed device is accepted: its messages can arrive after its removal.
-      if (device.id !== `${from}/${sender?.all.get(device.key)}`) return;
-      // The holder of a spare key must add a device, which the user sees.
-      if (isSpare(device.id.slice(from.length + 1))) return;
-      const content = unpack(plain);
-      if (senders) {
-        changes.push(...groupRows(withGroup(rows, { stream, group, since: Math.min(at, now), seen: Date.now() }, now)));
-        changes.push(...memberRows(group.id, senders), ...(await this.#directory.outdated(senders)));
-      }
-      const isOwn = from === this.#device.user && conv[0] === "g";
-      /** @type {Member[]} */
-      const members = isOwn ? (senders ?? (await this.#vault.get("members", group.id))) : [];
-      const users = isOwn ? [...new Set(members.map(({ id }) => id.split("/")[0]))] : undefined;
-      const tasks = taskRows({ mid, conv, from }, device, content);
-      if (content.kind === SHARED)
-        tasks.push({ table: "history-parts", key: mid, row: { mid, conv, from, at, seq, body: content.body } });
-      await this.#vault.write([
-        ...changes,
-        ...senderRows(group.id, [device]),
-        ...(await contentRows(body, { ...content, stream, mid, users }, now, at + ttl * 1_000)),
-        ...tasks,
-      ]);
-      if (!held) this.#device.used();
-      if (tasks.length) this.#asked();
-      return content;
-    });
+  async #decrypt(batch, entry, chain) {
+    const { message, stream, parts, error, met } = entry;
+    // The list of conversations and the log can bring a message at the same time.
+    const stored = !(await isUnopened(batch, entry)) && (await contentOf(batch, stream, message));
+    if (stored) return { content: stored };
+    if (!parts || error) return { error };
+    const held = await groupOf(batch, entry);
+    const mayHaveFile = !held && !parts.welcome && !met.includes("invitation");
+    if (mayHaveFile && (parts.file || (await batch.get("invitations", parts.groupId)))) return "invitation";
+    if (!chain && !met.includes("chain")) return "chain";
+    /** @type {Change[]} */
+    const changes = [];
+    const { group, senders } = held ? { ...held, senders: undefined } : await this.#join(batch, parts, changes);
+    const find = async (/** @type {number} */ leaf) =>
+      senders ? senders.find((each) => each.leaf === leaf) : batch.get("senders", senderKey(group.id, leaf));
+    const { sender: device, content: plain } = await decrypt(group, parts.message, find, entry.senderData);
+    if (!this.#isApproved(device, message.from, chain)) {
+      // The sender may have added the device after the chain was loaded.
+      if (!met.includes("chain")) return "chain";
+      throw entry.chainError ?? new Error(`a device that ${message.from} has not approved sent this message`);
+    }
+    const content = unpack(plain);
+    if (senders) changes.push(...(await this.#rowsOfGroup(batch, entry, group, senders)));
+    const isOwn = message.from === this.#device.user && message.conv[0] === "g";
+    const members = isOwn ? (senders ?? (await batch.get("members", group.id))) : undefined;
+    changes.push(...senderRows(group.id, [device]), ...(await this.#rowsOfContent(entry, content, device, members)));
+    await batch.write(changes);
+    return { content };
   }
 
-  /** Opens an invitation, and deletes the private keys for it. @param {Body} parts @param {Change[]} changes */
-  async #join({ welcome, groupId }, changes) {
+  /** @param {Member} device @param {string} from @param {Devices} [chain] */
+  #isApproved({ id, key }, from, chain) {
+    // A node can invent a chain of this user with a device of its own, but not with this one.
+    if (from === this.#device.user && !this.#device.isIn(chain)) return false;
+    // A removed device is accepted: its messages can arrive after its removal.
+    if (id !== `${from}/${chain?.all.get(key)}`) return false;
+    // The holder of a spare key must add a device, which the user sees.
+    return !isSpare(id.slice(from.length + 1));
+  }
+
+  /** Opens an invitation, and deletes the private keys for it. @param {VaultBatch} batch @param {Body} parts @param {Change[]} changes */
+  async #join(batch, { welcome, groupId }, changes) {
+    /** @type {(OwnPackage & { isLast?: boolean })[]} */
+    const packages = welcome ? await batch.all("packages", ({ ref }) => ref) : [];
     for (const ref of welcome ? refsOf(welcome) : []) {
-      const own = await this.#vault.get("packages", ref);
+      const own = packages.find((each) => each.ref === ref);
       if (!own || !welcome) continue;
       const joined = await joinGroup(welcome, own, this.#device.keys);
       if (joined.group.id !== groupId) break;
@@ -129,4 +211,97 @@ export class Inbound {
     }
     throw new Error("this device has no key for this message");
   }
+
+  /** @param {VaultBatch} batch @param {Entry} invitation @param {Group} group @param {readonly Sender[]} senders */
+  async #rowsOfGroup(batch, { message, stream }, group, senders) {
+    const now = this.#directory.clock.now();
+    const row = { stream, group, since: Math.min(message.at, now), seen: Date.now() };
+    return [
+      ...groupRows(withGroup(await groupsOf(batch, stream), row, now)),
+      ...memberRows(group.id, senders),
+      ...(await this.#directory.outdated(senders)),
+    ];
+  }
+
+  /**
+   * @param {Entry} entry @param {Content} content @param {Member} device Device that has sent the message.
+   * @param {readonly Member[]} [members] Readers of an own message to a group.
+   */
+  async #rowsOfContent({ message, stream }, content, device, members) {
+    const { conv, from, body = "", mid, at, seq } = message;
+    const users = members && [...new Set(members.map(({ id }) => id.split("/")[0]))];
+    const rows = await contentRows(
+      body,
+      { ...content, stream, mid, users },
+      this.#directory.clock.now(),
+      endOf(message),
+    );
+    if (content.kind === SHARED)
+      rows.push({ table: "history-parts", key: mid, row: { mid, conv, from, at, seq, body: content.body } });
+    return [...rows, ...taskRows({ mid, conv, from }, device, content)];
+  }
+}
+
+/** @param {Message} message @param {string} me */
+const streamIn = ({ conv, from }, me) => streamOf(me, /** @type {Conv} */ (conv), from);
+
+/** Returns the time at which a message disappears. @param {Message} message */
+const endOf = ({ at, ttl_s: ttl = Infinity }) => at + ttl * 1_000;
+
+/** @param {Vault | VaultBatch} rows @param {string} stream @param {Message} message */
+const contentOf = (rows, stream, message) =>
+  storedContent(rows, stream, message.body ?? "", message.mid, endOf(message));
+
+/** @param {VaultBatch} batch @param {string} stream @returns {Promise<GroupRow[]>} */
+const groupsOf = (batch, stream) => batch.all("groups", (row) => [row.stream, row.group.id], stream);
+
+/** Returns the stored group of a message. @param {VaultBatch} batch @param {Entry} entry */
+const groupOf = async (batch, { stream, parts }) =>
+  (await groupsOf(batch, stream)).find(({ group }) => group.id === parts?.groupId);
+
+/** @param {Message} message @param {string} me @returns {Entry} */
+function entryOf(message, me) {
+  const entry = { message, stream: streamIn(message, me), met: [] };
+  try {
+    const parts = readBody(message.body ?? "");
+    if (partsOf(parts.groupId).stream === entry.stream) return { ...entry, parts };
+    throw new Error("an encrypted message belongs to another conversation");
+  } catch (error) {
+    return { ...entry, error };
+  }
+}
+
+/**
+ * Whether the key of a message is unused, so that the message has no stored content. That does not follow in a replaced
+ * group: a repeated invitation renews all its keys after their expiry.
+ *
+ * @param {VaultBatch} batch @param {Entry} entry
+ */
+async function isUnopened(batch, entry) {
+  const { senderData } = entry;
+  const held = senderData && (await groupOf(batch, entry));
+  if (!held || held.replaced) return false;
+  const sender = await batch.get("senders", senderKey(held.group.id, senderData.leafIndex));
+  return !!sender && hasKey(sender, senderData.generation);
+}
+
+/**
+ * Reads the rows that the messages need. The reads of each step begin together, and so share a transaction of IndexedDB.
+ *
+ * @param {VaultBatch} batch @param {readonly Entry[]} entries
+ */
+async function prefetch(batch, entries) {
+  const groups = await Promise.all(entries.map((entry) => groupOf(batch, entry)));
+  await Promise.all(
+    entries.map(async (entry, i) => {
+      const [held, message] = [groups[i], entry.parts?.message];
+      // The decryption reports a damaged message.
+      if (held && message) entry.senderData ??= await readSenderData(held.group, message).catch(() => undefined);
+    }),
+  );
+  const areUnopened = await Promise.all(entries.map((entry) => isUnopened(batch, entry)));
+  const keys = await Promise.all(
+    entries.filter((_, i) => !areUnopened[i]).map(({ message }) => hashOf(message.body ?? "")),
+  );
+  await Promise.all(keys.map((key) => batch.get("contents", key)));
 }

@@ -393,15 +393,25 @@ export async function encrypt(group, own, { privateKey }, content) {
   return { sender, message: toBase64(message) };
 }
 
+/** Decrypts the place of the sender, and the number of a message. @param {Group} group @param {Body["message"]} message */
+export const readSenderData = async (group, message) =>
+  decryptSenderData(message, fromBase64(group.senderSecret), await suite());
+
+/** @typedef {NonNullable<Awaited<ReturnType<typeof readSenderData>>>} SenderData */
+
+/** Whether the key of message number `n` is unused. @param {Sender} sender @param {number} n */
+export const hasKey = ({ next, skipped }, n) => n >= next || !!skipped[n];
+
 /**
  * Decrypts a message. Returns its sender without the key of the message.
  *
  * @param {Group} group @param {Body["message"]} message
  * @param {(leaf: number) => Promise<Sender | undefined>} find Returns the sender at a place.
+ * @param {SenderData} [senderData] Result of `readSenderData`, if the caller has it.
  */
-export async function decrypt(group, message, find) {
+export async function decrypt(group, message, find, senderData) {
   const cipherSuite = await suite();
-  const data = await decryptSenderData(message, fromBase64(group.senderSecret), cipherSuite);
+  const data = senderData ?? (await readSenderData(group, message));
   const found = data && (await find(data.leafIndex));
   if (!data || !found || message.contentType !== "application")
     throw new Error("the sender of an encrypted message is unknown");

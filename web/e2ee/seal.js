@@ -193,6 +193,25 @@ class Encryption {
         waitFor?.(task);
         return task;
       });
+    /** Handles the events of one kind that are emitted together. @param {string} event @param {(session: Session, values: any[]) => Promise<unknown>} handle */
+    const onAll = (event, handle) => {
+      /** @type {{ values: unknown[], task: Promise<unknown> } | undefined} */
+      let waiting;
+      return chat.on(event, (value, waitFor) => {
+        /** @type {unknown[]} */
+        const values = waiting?.values ?? [];
+        values.push(value);
+        waiting ??= {
+          values,
+          task: inOrder(async () => {
+            waiting = undefined;
+            return handle(await this.#ready(), values);
+          }),
+        };
+        waitFor?.(waiting.task);
+        return waiting.task;
+      });
+    };
     this.#ends = [
       chat.me.subscribe((me) => this.#follow(me)),
       chat.link.subscribe(({ state, isErased }) => {
@@ -218,8 +237,10 @@ class Encryption {
           ),
         ),
       ),
+      // Not in order with the events below: a page of the history must not wait for the log.
+      chat.on("opening", (messages, waitFor) => waitFor?.(this.#openTogether(messages))),
       on("confirmed", (_, message) => this.open(message)),
-      on("erased", ({ vault }, mid) => forgetContent(vault, mid)),
+      onAll("erased", ({ vault }, mids) => forgetContent(vault, ...mids)),
       on("deleted", async ({ earlier, vault }, mids) => {
         earlier.schedule();
         await forgetContent(vault, ...mids);
@@ -229,8 +250,10 @@ class Encryption {
         readers.disconnected();
         return earlier.memberships.changed(change).then(() => earlier.history.regrouped(change));
       }),
-      on("erasedInGroup", ({ earlier }, event) => earlier.history.erased(event)),
-      on("placed", ({ earlier }, message) => earlier.memberships.sent(message)),
+      onAll("erasedInGroup", ({ earlier }, events) =>
+        Promise.all(events.map((event) => earlier.history.erased(event))),
+      ),
+      onAll("placed", ({ earlier }, messages) => earlier.memberships.sent(messages)),
       on("discarded", ({ vault }, body) =>
         forgetUnsent(vault, body).catch((error) => console.warn("rookery: cannot delete the copy of a text:", error)),
       ),
@@ -282,10 +305,19 @@ class Encryption {
 
   /** @param {Conv} conv @param {import("./content-copies.js").Content} content @param {string} [cid] */
   async close(conv, content, cid) {
-    const { device, restores, outbound } = await this.#ready();
+    const { device, readers, restores, outbound } = await this.#ready();
     await device.ready();
     await restores.follow();
+    // The event about a change of the members can be behind the backlog.
+    if (this.#chat.link.value.state === "catching-up") readers.disconnected();
     return outbound.close(conversationId(conv), content, cid);
+  }
+
+  /** The chat is about to call `open` for these messages. @param {readonly Events["message"][]} messages */
+  async #openTogether(messages) {
+    const { inbound, marks } = await this.#ready();
+    await marks.prepare(messages);
+    await inbound.prepare(messages.filter(isEncrypted));
   }
 
   /** Begins the keys for the next message while the user types. Only those of a group take long. @param {Conv} conv */

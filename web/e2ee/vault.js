@@ -10,6 +10,8 @@ import { queue } from "./concurrency-limit.js";
 /** Larger than all keys. */
 const LAST = "\uffff";
 const ENDED = "the encryption has ended";
+/** Tables that change with single messages. No state that a tab shows depends on them. */
+const UNSHOWN = ["contents", "ends", "mids", "senders", "wanted"];
 
 export class Vault {
   #store;
@@ -25,7 +27,7 @@ export class Vault {
   /**
    * @param {Store} store
    * @param {string} [name] Name for the other tabs. Missing if the store belongs to this tab alone.
-   * @param {() => void} [changed] Called after each change by any tab.
+   * @param {() => void} [changed] Called after each change by any tab, except those in `UNSHOWN`.
    * @param {(failure?: Failure) => void} [blocked] Called when writes wait for the store, and when they go on.
    */
   constructor(store, name, changed = () => {}, blocked = undefined) {
@@ -69,6 +71,7 @@ export class Vault {
   /** Writes all rows or none. Waits while the store is full. @param {Change[]} changes */
   async write(changes) {
     if (this.#isClosed || !(await this.#writes.write(changes))) throw new Error(ENDED);
+    if (changes.every(({ table }) => UNSHOWN.includes(table))) return;
     this.#channel?.postMessage(0);
     this.#changed();
   }

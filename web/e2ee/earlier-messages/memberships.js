@@ -4,6 +4,7 @@
 // arrival, which can be days later. A user who has joined in between cannot decrypt it, but has a right to its content.
 
 import { expiredGroupRows } from "../streams.js";
+import { VaultBatch } from "../vault-batch.js";
 
 /** @import { Events } from "../../client/rookery.js" */
 /** @import { ContentRow } from "../content-copies.js" */
@@ -41,20 +42,28 @@ export class Memberships {
   }
 
   /**
-   * An own message has its place in the log. Those who have joined before may ask for it. Only the first place counts: a node
+   * Own messages have their places in the log. Those who have joined before may ask for them. Only the first place counts: a node
    * could otherwise repeat old messages after it has added a member.
    *
-   * @param {{ conv: string, mid: string }} message
+   * @param {readonly { conv: string, mid: string }[]} messages
    */
-  async sent({ conv, mid }) {
-    const joined = (await this.#of(conv)).filter(({ isMember }) => isMember).map(({ user }) => user);
-    await this.#vault.locked(async () => {
-      const { key } = (await this.#vault.get("mids", mid)) ?? {};
-      /** @type {ContentRow | undefined} */
-      const row = key && (await this.#vault.get("contents", key));
-      if (row?.stream !== conv || !row.users || !row.awaitsPlace) return;
-      const users = [...new Set([...row.users, ...joined])];
-      await this.#vault.write([{ table: "contents", key, row: { ...row, users, awaitsPlace: false } }]);
+  sent(messages) {
+    return this.#vault.locked(async () => {
+      const batch = new VaultBatch(this.#vault);
+      const found = await Promise.all(messages.map(({ mid }) => batch.get("mids", mid)));
+      const place = async (/** @type {string} */ conv, /** @type {string} */ key) => {
+        /** @type {[MembershipRow[], ContentRow | undefined]} */
+        const [memberships, row] = await Promise.all([
+          batch.all("memberships", (each) => [each.conv, each.user], conv),
+          batch.get("contents", key),
+        ]);
+        if (row?.stream !== conv || !row.users || !row.awaitsPlace) return;
+        const joined = memberships.filter(({ isMember }) => isMember).map(({ user }) => user);
+        const users = [...new Set([...row.users, ...joined])];
+        await batch.write([{ table: "contents", key, row: { ...row, users, awaitsPlace: false } }]);
+      };
+      await Promise.all(messages.map(({ conv }, i) => found[i] && place(conv, found[i].key)));
+      await batch.commit();
     });
   }
 

@@ -352,7 +352,10 @@ test("a message that another device sends again appears with its stored reaction
   const [one, two] = [await talkOf(bob, ann).send("one"), await talkOf(bob, ann).send("two")];
   await talkOf(bob, ann).react(two, "👍");
   const talk = talkOf(ann, bob);
+  // The log must have stored the message. Otherwise it repeats it after the restart.
+  await lists(ann, "two");
   await eventually(async () => (await ann.messages(bob)).at(-1)?.reactions.length);
+  await ann.chat.data.idle;
   const row = await talk.storedRow(two.mid);
   await ann.stop();
   await ann.store.write([{ table: "messages", key: [bob.conv, placeOf(row)] }]);
