@@ -168,6 +168,7 @@ export class Client {
       for (const { table, row } of changes) if (table === "outbox" && row) this.leader?.submit(row);
     }
     if (frame) this.people.handleEvent(frame);
+    if (notice.opened) this.leader?.catchUp?.opened(notice.opened);
     if (notice.story) this.emit("story", notice.story);
     if (notice.delayed) this.emit("delayed", notice.delayed.conv, new Refusal(notice.delayed.fault));
     if (link) {
@@ -177,7 +178,7 @@ export class Client {
         this.people.watchAll();
         this.talks.resume();
         this.privacyState.refresh();
-      }
+      } else if (link.state === "catching-up") this.talks.reportOpen();
     }
     if (nodes && !this.leader) {
       this.nodes.replace(nodes.urls);

@@ -1,5 +1,6 @@
 // Leader tab: the tab that has the socket. It receives events, stores them, and sends the messages of all tabs.
 
+import { CatchUp, SHORT_BACKLOG } from "./catch-up.js";
 import { Wire } from "./connection.js";
 import { repeatDeletions } from "./deletion/actions.js";
 import { Purger } from "./deletion/purger.js";
@@ -10,7 +11,9 @@ import { Refusal, offline } from "./http.js";
 import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
 import { completeStates } from "./message-actions.js";
 import { loadConversations } from "./sign-in.js";
+import { Turns } from "./storage/turns.js";
 
+/** @import { Conv } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { Data, OutboxRow } from "./data.js" */
 /** @import { Row } from "./kinds.js" */
@@ -41,6 +44,9 @@ export class Leader {
   #queue = [];
   /** Messages that wait for the missed events, by `cid`, with the timer of their conversation before these. @type {Map<string, number | undefined>} */
   #held = new Map();
+  /** Set while a long backlog arrives. @type {CatchUp | undefined} */
+  catchUp;
+  #turns = new Turns();
   #timers;
   #isBusy = false;
   #isOver = false;
@@ -119,6 +125,7 @@ export class Leader {
   #hangUp() {
     const wire = this.#wire;
     this.#wire = undefined;
+    this.#endCatchUp();
     clearTimeout(this.#startTimer);
     clearTimeout(this.#tokenTimer);
     wire?.run((rules) => rules.shut());
@@ -172,8 +179,7 @@ export class Leader {
         refusal: { code: "unavailable", reasonCode: "unsent_too_long", message: "not sent for a month" },
       });
     if (progress !== undefined) return import("./media/send.js").then((part) => part.upload(this.#chat, cid));
-    if (this.#chat.link.value.state !== "live")
-      return void (this.#held.has(cid) || this.#held.set(cid, this.#data.talk(conv).timer?.ttl_s));
+    if (this.#chat.link.value.state !== "live" && !this.catchUp?.released.has(cid)) return this.#hold(conv, cid);
     if (this.#chat.options.seal && !sealed)
       return import("./seal.js").then((part) => part.close(this.#chat, cid, this));
     wire.send(/** @type {Letter} */ ({ to: conv, cid, ...letter, ...sealed })).then(
@@ -182,12 +188,19 @@ export class Leader {
     );
   }
 
-  /** Sends the messages that were written without a connection. A timer that was set meanwhile holds for them. */
-  #release() {
+  /** Keeps a message back until the missed messages of its conversation are known. @param {Conv} conv @param {string} cid */
+  #hold(conv, cid) {
+    if (!this.#held.has(cid)) this.#held.set(cid, this.#data.talk(conv).timer?.ttl_s);
+    this.catchUp?.want(conv);
+  }
+
+  /** Sends messages that were held. A timer that was set meanwhile holds for them. @param {string[]} cids */
+  #release(cids) {
     const { outbox } = this.#data.tables;
-    for (const [cid, before] of this.#held) {
+    for (const cid of cids) {
+      const before = this.#held.get(cid);
       let row = outbox.get(cid);
-      if (!row) continue;
+      if (!this.#held.delete(cid) || !row) continue;
       const ttl = this.#data.talk(row.conv).timer?.ttl_s;
       if (ttl && ttl !== before && !isSilent(row) && ttl < (row.ttl_s ?? Infinity)) {
         row = { ...row, ttl_s: ttl };
@@ -195,7 +208,28 @@ export class Leader {
       }
       this.submit(row);
     }
-    this.#held.clear();
+  }
+
+  /** Returns the held messages of a conversation, and earlier ones that are being encrypted: none may overtake these. @param {Conv} conv */
+  #heldIn(conv) {
+    const cids = [...this.#data.tables.outbox.values()]
+      .filter((row) => row.conv === conv && !row.mid && !row.refusal && row.progress === undefined)
+      .map(({ cid }) => cid);
+    return cids.slice(0, cids.findLastIndex((cid) => this.#held.has(cid)) + 1);
+  }
+
+  /** @param {number} head Newest event of the log. */
+  #beginCatchUp(head) {
+    const { position, tables } = this.#data;
+    if (!position || head - position.n <= SHORT_BACKLOG) return;
+    const outbox = { heldIn: this.#heldIn.bind(this), release: this.#release.bind(this) };
+    this.catchUp = new CatchUp(this.#chat, head, outbox, this.#turns, this.#end.signal);
+    for (const { conv, cid } of tables.outbox.values()) if (this.#held.has(cid)) this.catchUp.want(conv);
+  }
+
+  #endCatchUp() {
+    this.catchUp?.stop();
+    this.catchUp = undefined;
   }
 
   /** @param {Effect} effect */
@@ -203,6 +237,7 @@ export class Leader {
     if (this.#isOver) return;
     if (effect.do === "connected") {
       this.#welcome = effect;
+      this.#beginCatchUp(effect.head);
       this.#chat.share({ link: { state: "catching-up", node: effect.node } });
       this.#storeClock();
       this.#renewToken();
@@ -225,6 +260,7 @@ export class Leader {
   #disconnected({ why, retryIn }) {
     // This tab has hung up itself.
     if (why.is === "asked") return;
+    this.#endCatchUp();
     const { fault, code, reason } = /** @type {{ fault?: Fault, code?: number, reason?: string }} */ (why);
     if (retryIn === undefined) {
       this.#hangUp();
@@ -263,7 +299,11 @@ export class Leader {
     if (this.#isBusy) return;
     this.#isBusy = true;
     try {
-      while (this.#queue.length && !this.#isOver) await this.#data.recent.during(() => this.#storeBatch());
+      while (this.#queue.length && !this.#isOver) {
+        const received = [...this.#queue];
+        const convs = [...new Set(received.flatMap(({ n, d }) => (n && d?.conv) || []))];
+        await this.#turns.take(convs, () => this.#data.recent.during(() => this.#storeBatch(received)));
+      }
       if (this.#isLost && !this.#isOver) await this.#changeLog();
     } catch (error) {
       console.warn("rookery: cannot store received events:", error);
@@ -283,16 +323,18 @@ export class Leader {
     this.#chat.share({ link: { state: "connecting", retryAt: Date.now() + LONG_PAUSE } });
   }
 
-  async #storeBatch() {
+  /** @param {Frame[]} received First events of the queue. */
+  async #storeBatch(received) {
     const chat = this.#chat;
-    const received = [...this.#queue];
+    // After a logout, any access would create the database again.
+    if (this.#isOver) return;
     const isCaughtUp = received.some(({ ev }) => ev === "caught_up");
     const { frames: overdue, changes } = isCaughtUp ? overdueErasures(this.#data) : { frames: [], changes: [] };
     const batch = [...received, ...overdue];
     // Events about messages that are already stored.
     const stored = await Promise.all(
       batch.map((frame) =>
-        isAboutMessage(frame) ? chat.talk(frame.d.conv).storedRow(frame.d.mid) : repeatedRow(chat, frame),
+        isAboutMessage(frame) ? chat.talk(frame.d.conv).storedRowAlone(frame.d.mid) : repeatedRow(chat, frame),
       ),
     );
     this.#queue.splice(0, received.length);
@@ -327,14 +369,16 @@ export class Leader {
     const { state, node } = chat.link.value;
     for (const row of inbox.unread) if (state === "live" || row.at > Date.now() - FRESH) chat.talks.announce(row);
     if (isCaughtUp) {
+      this.#endCatchUp();
       chat.share({ link: { state: "live", node } });
       if (!this.#isListed) this.#loadList();
-      this.#release();
+      this.#release([...this.#held.keys()]);
       this.#timers.checkAll();
       this.repeatDeletions();
       void this.purger.run();
     } else if (state === "live")
       this.#timers.check(inbox.changes.flatMap(({ table, row }) => (table === "talks" ? row.conv : [])));
+    else if (n) this.catchUp?.advanced(received);
     if (isCaughtUp || (state === "live" && received.some(({ d }) => d?.conv === `u:${chat.user}`)))
       completeStates(chat);
   }

@@ -80,7 +80,7 @@ export interface Link {
   readonly state:
     | "opening" //     stored data is being read
     | "connecting" //  a node is dialled, now or at `retryAt`
-    | "catching-up" // connected; missed events are arriving
+    | "catching-up" // connected; missed events are arriving, after a long absence first those of subscribed conversations
     | "live" //        connected and up to date
     | "signed-out" //  a login is needed: `signIn`
     | "elsewhere" //   another tab or browser has the connection of this device: `takeOver`

@@ -12,7 +12,8 @@ import { Answers } from "./live.js";
  *
  * @typedef {{ changes?: Change[], frame?: Frame, link?: any, isNew?: boolean, isEnd?: boolean, isReload?: boolean, claim?: boolean,
  *   delayed?: { conv: string, fault: import("./http.js").Fault }, story?: object, nodes?: { urls: string[], silent: string[] },
- *   storage?: { failure?: "full" | "failing" }, ask?: number, request?: Request, answer?: number, ok?: unknown, err?: any }} Notice
+ *   opened?: import("./rookery.js").Conv, storage?: { failure?: "full" | "failing" }, ask?: number,
+ *   request?: Request, answer?: number, ok?: unknown, err?: any }} Notice
  */
 
 /** Request for the tab with the socket. @typedef {[op: string, d?: unknown, isRepeatable?: boolean]} Request */

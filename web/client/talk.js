@@ -87,6 +87,7 @@ export class Talk extends History {
 
   /** @param {boolean} isWatched */
   #open(isWatched) {
+    if (isWatched && this.chat.link.value.state === "catching-up") this.chat.share({ opened: this.conv });
     if (!this.#isOpen || this.#isPartial) {
       this.#isOpen = true;
       this.#isPartial = false;

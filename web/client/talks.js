@@ -79,6 +79,11 @@ export class Talks {
     }, NOTICE_AFTER);
   }
 
+  /** Tells the tab with the socket which conversations this tab shows, so that their missed messages come first. */
+  reportOpen() {
+    for (const [conv, talk] of this.#talks) if (talk.messages.isWatched) this.#chat.share({ opened: conv });
+  }
+
   /** Completes the conversations that were opened without a connection. */
   resume() {
     for (const talk of this.#talks.values()) talk.resume();

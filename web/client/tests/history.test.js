@@ -34,7 +34,15 @@ function talkOf(count, unread = 0, requests = 100) {
   const { tables } = data;
   tables.talks.set(conv, { ...data.talk(conv), unread, received: count, readUpTo: count - unread });
   return new Talk(
-    { user: "ann", data, tables, call, unseal: (rows) => rows, inbox: () => new Inbox(data, "ann") },
+    {
+      user: "ann",
+      data,
+      tables,
+      call,
+      link: { value: { state: "live" } },
+      unseal: (rows) => rows,
+      inbox: () => new Inbox(data, "ann"),
+    },
     conv,
   );
 }

@@ -21,7 +21,8 @@ export class Device {
     Device.running.push(this);
   }
 
-  async start() {
+  /** Starts without waiting for the connection. */
+  launch() {
     const seal = {
       close: async (conv, content, cid) =>
         content.kind === ".state" ? content : this.encryption.close(conv, content, cid),
@@ -30,6 +31,10 @@ export class Device {
     const settings = { theme: { get: () => this.theme, set: (value) => (this.theme = value) } };
     this.chat = open(this.url, this.user, { store: this.store, seal });
     this.encryption = openSeal(this.chat, this.vault, { settings });
+  }
+
+  async start() {
+    this.launch();
     await isLive(this.chat);
     await until(this.encryption.device, ({ state }) => state !== "starting");
     this.name = this.chat.me.value.device;
