@@ -135,9 +135,11 @@ export class Readers {
    */
   async #chainsOf(users, maxAge, isNew) {
     const isLazy = users.length >= LAZY_FROM;
-    const isDue = (/** @type {string} */ user) =>
-      Math.abs(Date.now() - (this.#refused.get(user)?.at ?? 0)) >= REFUSED_AGAIN;
-    const asked = users.filter(isDue);
+    /** @type {Map<string, unknown>} */
+    const errors = new Map();
+    for (const [user, { error, at }] of this.#refused)
+      if (Math.abs(Date.now() - at) < REFUSED_AGAIN && users.includes(user)) errors.set(user, error);
+    const asked = users.filter((user) => !errors.has(user));
     const maxAgeOf = (/** @type {string} */ user) =>
       this.#refused.has(user) ? 0 : isLazy && !isNew ? undefined : maxAge;
     /** @type {Map<string, Devices | undefined>} */
@@ -146,11 +148,12 @@ export class Readers {
       if (result.status === "fulfilled") {
         this.#refused.delete(asked[i]);
         chains.set(asked[i], result.value);
-      } else if (isAboutChain(result.reason)) this.#refused.set(asked[i], { error: result.reason, at: Date.now() });
-      else throw result.reason;
+      } else if (isAboutChain(result.reason)) {
+        this.#refused.set(asked[i], { error: result.reason, at: Date.now() });
+        errors.set(asked[i], result.reason);
+      } else throw result.reason;
     }
-    const invalid = users.filter((user) => !chains.has(user));
-    return { chains, errors: new Map(invalid.map((user) => [user, this.#refused.get(user)?.error])) };
+    return { chains, errors };
   }
 
   /**
