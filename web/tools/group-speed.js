@@ -3,9 +3,9 @@
 // have keys.
 
 import { spawn } from "node:child_process";
-import { createHmac } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { chromium } from "playwright-core";
 import { Nodes } from "../client/http.js";
 import { memoryStore } from "../client/rookery.js";
@@ -20,18 +20,17 @@ const MEMBERS = Number(process.argv[2] ?? 1_024);
 const DEVICES = MEMBERS * Number(process.argv[3] ?? 2);
 /** Longest time for a step, in milliseconds. */
 const PATIENCE = 600_000;
+/** Time for which a client uses the device chains for new keys without asking again. A real change is not so soon. */
+const CHAINS_RECENT = 10_000;
 const TERMINAL = process.env.ROOKERY_CHAT ?? join(dirname(program), "examples/chat");
 
 const cluster = await start(1);
 const [url] = cluster.urls;
 const nodes = new Nodes(url);
-const secret = /token_secret = "(.+)"/.exec(readFileSync(join(cluster.data, "cluster.toml"), "utf8"))?.[1] ?? "";
 
-/** Creates a member with keys. A token of the operator spares the node the hash of a password. @param {string} user @param {number} count */
+/** Creates a member with keys. @param {string} user @param {number} count Number of devices. */
 async function addMember(user, count) {
-  const parts = [{ alg: "HS256" }, { sub: user, iss: "dev", exp: Math.floor(Date.now() / 1_000) + 86_400 }];
-  const signed = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
-  const token = `${signed}.${createHmac("sha256", secret).update(signed).digest("base64url")}`;
+  const { token } = await nodes.call("POST /v1/register", { user, password: "correct horse" });
   const { chain, devices } = await enrol(user, count);
   for (const entry of chain) await nodes.call("POST /v1/devices", { entry }, token);
   for (const { device, packages } of devices)
@@ -99,7 +98,7 @@ try {
 
   const real = terminal ? ["bob", "cy"] : ["bob"];
   const others = Array.from({ length: MEMBERS - real.length - 1 }, (_, i) => `member-${i}`);
-  const limited = limiter(16);
+  const limited = limiter(8);
   // The real members have one device each, so some of the others have one more.
   const countOf = (/** @type {number} */ i) => Math.floor((DEVICES - real.length - 1 + i) / others.length);
   await Promise.all(others.map((user, i) => limited(() => addMember(user, countOf(i)))));
@@ -122,6 +121,7 @@ try {
     await inPage(({ chat }, [from, name]) => chat.talk(from).remove(name), [conv, user]);
     await shown(`${user}`);
     await terminal?.shows(`removed ${user}`);
+    await setTimeout(CHAINS_RECENT);
   };
   const invitation = () => page.waitForResponse((it) => it.url().endsWith("/v1/messages") && it.ok());
 
@@ -135,7 +135,7 @@ try {
       await page.getByRole("button", { name: "Encrypt", exact: true }).click();
       await page.getByRole("dialog", { name: "Encrypt this group?" }).getByRole("button", { name: "Encrypt" }).click();
       await invitation();
-      await page.keyboard.press("Escape");
+      await page.locator("dialog[open]").evaluate((/** @type {HTMLDialogElement} */ sheet) => sheet.close());
     }
     await send("one");
   });
