@@ -30,6 +30,8 @@ import { UNSENT, isSilent } from "./kinds.js";
 export const SHORT_BACKLOG = 32;
 /** Number of messages in a request, the maximum of the nodes. */
 const PAGE = 200;
+/** Number of events from which the share of a conversation in the backlog is estimated. */
+const RECENT = 64;
 
 /** Lasts from a login until the log has caught up, or until the connection is lost. */
 export class CatchUp {
@@ -49,8 +51,8 @@ export class CatchUp {
   #progress = new Map();
   /** Conversation that was opened last. It gets its new messages, too. @type {Conv | undefined} */
   #open;
-  /** Conversation with most events of the last batch. The log delivers it as fast as the history would. @type {string | undefined} */
-  #dominant;
+  /** Conversation of each recent event of the log. @type {(string | undefined)[]} */
+  #recent = [];
   /** `cid` of the messages that need not wait for the log. @type {Set<string>} */
   released = new Set();
 
@@ -87,11 +89,7 @@ export class CatchUp {
 
   /** The log has stored a batch. @param {readonly Frame[]} events */
   advanced(events) {
-    const convs = events.flatMap(({ n, d }) => (n ? [d?.conv] : []));
-    // A majority includes the middle of the sorted values.
-    const middle = convs.sort()[convs.length >> 1];
-    if (convs.length > SHORT_BACKLOG)
-      this.#dominant = convs.filter((conv) => conv === middle).length > convs.length / 2 ? middle : undefined;
+    this.#recent = [...this.#recent, ...events.flatMap(({ n, d }) => (n ? [d?.conv] : []))].slice(-RECENT);
     const again = [...this.#postponed, ...(this.#open ? [this.#open] : [])];
     this.#postponed.clear();
     for (const conv of again) this.want(conv);
@@ -122,7 +120,8 @@ export class CatchUp {
     this.#progress.set(conv, progress);
     // A message that is written during the request needs a later answer.
     const held = this.#outbox.heldIn(conv).filter((cid) => !this.released.has(cid));
-    const isLeftToLog = conv === this.#dominant;
+    // The log delivers a conversation with most of its events as fast as the history would.
+    const isLeftToLog = this.#recent.filter((other) => other === conv).length > RECENT / 2;
     if (isLeftToLog && !held.length) return void this.#postponed.add(conv);
     const after = Math.max(this.#position, isLeftToLog ? progress.scanned : progress.stored);
     const page = await this.#chat.call("GET /v1/conversations/{conv}/messages", { conv, after, limit: PAGE });

@@ -7,13 +7,13 @@ import { eventually } from "../../tests/support/eventually.js";
 import { Device } from "./backup/devices.js";
 
 /** Number of events that a node sends without an acknowledgement. */
-const WINDOW = 256;
+const WINDOW = 128;
 
 let cluster;
 const keyless = [];
 
 before(async () => {
-  if (!skip) cluster = await start(1, "", { url: "" });
+  if (!skip) cluster = await start(1, `[limits]\nwindow = ${WINDOW}`, { url: "" });
 });
 afterEach(() =>
   Promise.all([
@@ -42,6 +42,15 @@ async function keylessUser() {
   return keyless.at(-1);
 }
 
+/** Waits until the mailbox of a device has the newest message of a sender. The device need not run. */
+function arrived(device, sender, group) {
+  const newest = async ({ chat }, { conv }) => {
+    const { messages } = await chat.session.call("GET /v1/conversations/{conv}/messages", { conv, limit: 1 });
+    return `${messages[0]?.mid} ${messages[0]?.erased}`;
+  };
+  return eventually(async () => (await newest(device, group ?? sender)) === (await newest(sender, group ?? device)));
+}
+
 /** Starts a device whose log stops at a text. `reached` resolves there, and `finish` lets it catch up. */
 function startUntil(device, text) {
   const started = device.start();
@@ -56,23 +65,29 @@ function startUntil(device, text) {
   return { reached, finish: () => reached.then((release) => (release(), started)) };
 }
 
-test("a backlog of several chats needs fewer reads and writes than it has messages", { skip }, async (t) => {
+test("a backlog of several chats is read and written in batches", { skip }, async (t) => {
   const [ann, bob] = await devices("ann", "bob");
   const cat = await keylessUser();
   const group = await ann.chat.createGroup("Club", [bob.user]);
   for (const peer of [bob, group]) await write(ann, peer, ["hello"]);
   await bob.sees(group, "hello");
   await bob.stop();
-  const texts = numbered(60);
+  const texts = numbered(36);
   const [direct] = await Promise.all([write(ann, bob, texts), write(ann, group, texts), write(cat, bob, texts)]);
-  for (const message of direct.slice(0, 10)) await talkOf(ann, bob).erase(message);
+  for (const message of direct.slice(-8)) await talkOf(ann, bob).erase(message);
+  await Promise.all([arrived(bob, ann), arrived(bob, ann, group), arrived(bob, cat)]);
   const [reads, writes] = ["read", "write"].map((name) =>
     [bob.store, bob.vault].map((store) => t.mock.method(store, name).mock),
   );
-  await bob.start();
+  const started = bob.start();
+  // The number of batches must not depend on the speed of the node.
+  const received = new Promise((resolve) => (bob.chat.options.trace = (_, { ev }) => ev === "caught_up" && resolve()));
+  const unseal = bob.chat.unseal.bind(bob.chat);
+  bob.chat.unseal = (...given) => received.then(() => unseal(...given));
+  await started;
   const [readCount, writeCount] = [reads, writes].map(([chat, keys]) => chat.callCount() + keys.callCount());
-  assert.ok(readCount < 180 && writeCount < 20, `${readCount} reads, ${writeCount} writes`);
-  assert.deepEqual(textsOf(await bob.messages(ann)), ["hello", ...Array(10).fill("(erased)"), ...texts.slice(10)]);
+  assert.ok(readCount < 150 && writeCount < 20, `${readCount} reads, ${writeCount} writes`);
+  assert.deepEqual(textsOf(await bob.messages(ann)), ["hello", ...texts.slice(0, -8), ...Array(8).fill("(erased)")]);
   assert.deepEqual(textsOf(await bob.messages(group)), ["hello", ...texts]);
   assert.deepEqual(await bob.texts(cat), texts);
 });
@@ -90,6 +105,7 @@ test(
     // Another device of the sender begins a new generation.
     const laptop = await (await ann.protect()).recovered();
     await write(laptop, bob, numbered(3, "second"));
+    await arrived(bob, laptop);
     const disks = { store: bob.store, vault: bob.vault };
     let [allowed, hasCaughtUp] = [0, false];
     while (!hasCaughtUp) {
@@ -116,6 +132,7 @@ test("clear text before the first encrypted message of a batch gets no mark", { 
   for (const text of ["one", "two"]) await post(text);
   await write(ann, bob, ["secret"]);
   await post("three");
+  await arrived(bob, ann);
   await bob.start();
   const marks = (await bob.messages(ann)).map(({ body, client }) => [body, !!client?.unencrypted]);
   assert.deepEqual(Object.fromEntries(marks), { one: false, two: false, secret: false, three: true });
@@ -125,12 +142,16 @@ test("the open chat is shown and written to while the backlog of another one wai
   const [ann, bob] = await devices("ann", "bob");
   const cat = await keylessUser();
   await write(ann, bob, ["hello"]);
-  await bob.sees(ann, "hello");
+  // The list shows only messages of the log. A repeated one would share the held batch.
+  await until(bob.chat.conversations, ([first]) => first?.last?.body === "hello");
+  await bob.chat.data.idle;
   await bob.stop();
   await write(cat, bob, numbered(WINDOW));
+  await arrived(bob, cat);
   const [first] = await write(ann, bob, ["at six", "at the lake"]);
   await talkOf(ann, bob).edit(first, "at seven");
   await talkOf(ann, bob).setTimer(3_600);
+  await arrived(bob, ann);
 
   const { reached, finish } = startUntil(bob, "number 0");
   const early = talkOf(bob, ann).send("written before the login");
@@ -138,6 +159,7 @@ test("the open chat is shown and written to while the backlog of another one wai
   await early;
   assert.ok((await ann.sees(bob, "written before the login")).expiresAt);
   await write(ann, bob, ["are you there?"]);
+  await arrived(bob, ann);
   await bob.sees(ann, "are you there?");
   await write(bob, ann, ["yes"]);
   await ann.sees(bob, "yes");
@@ -158,12 +180,15 @@ test("a message to the chat with the backlog waits only for a timer in it", { sk
   await write(cat, bob, ["hello"]);
   await bob.sees(cat, "hello");
   await bob.stop();
-  await write(cat, bob, numbered(2 * WINDOW + 1));
+  // The device stops after at least one window, and more than one window before the end.
+  await write(cat, bob, numbered(3 * WINDOW + 1));
+  await arrived(bob, cat);
   const { reached, finish } = startUntil(bob, `number ${2 * WINDOW}`);
   await reached;
   await write(bob, cat, ["stays"]);
 
   await talkOf(cat, bob).setTimer(3_600);
+  await arrived(bob, cat);
   const call = bob.chat.call.bind(bob.chat);
   const scanned = new Promise((resolve) => (bob.chat.call = (...given) => call(...given).finally(resolve)));
   const sent = write(bob, cat, ["disappears"]);
