@@ -5,7 +5,7 @@ import { PeoplePicker } from "./people-picker.js";
 import { closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
 import { toastGroupError } from "./blocks.js";
 import { t } from "../i18n/translation.js";
-import { createGroup } from "../encryption/keyless-members.js";
+import { createGroup } from "../encryption/group-creation.js";
 import { pictureButton } from "./picture-button.js";
 
 export class NewGroupSheet extends HTMLElement {

@@ -1,4 +1,4 @@
-// Question to the creator of a group: whether to encrypt it without the members who have no keys, or despite its size.
+// Group creation: asks whether to encrypt a new group without the members who have no keys, or despite its size.
 
 import { formatList, t } from "../i18n/translation.js";
 import { ask } from "../ui/sheet.js";
