@@ -6,7 +6,7 @@ use std::time::Duration;
 use hyper::Method;
 use rookery_client_core::Client;
 use rookery_client_core::http::{self, Failed};
-use rookery_client_core::protocol::{Device, Fault};
+use rookery_client_core::protocol::{Device, Fault, Posters};
 use rookery_e2ee::{Supply, Upload};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -32,6 +32,8 @@ pub(super) struct Key {
 #[derive(Deserialize)]
 pub(super) struct Group {
     members: Vec<Member>,
+    #[serde(default)]
+    post: Posters,
     /// Whether the group has had an encrypted message.
     #[serde(default)]
     pub(super) encrypted: bool,
@@ -50,6 +52,10 @@ impl Group {
 
     pub(super) fn has_admin(&self, user: &str) -> bool {
         self.members.iter().any(|member| member.user == user && member.role == "admin")
+    }
+
+    pub(super) fn lets_post(&self, user: &str) -> bool {
+        self.post == Posters::All || self.has_admin(user)
     }
 }
 

@@ -63,13 +63,13 @@ impl EncryptionState {
                 Protection::None
             }
             Event::Group { change, .. } => {
-                self.members.lock().unwrap_or_else(PoisonError::into_inner).remove(&change.conv);
+                self.groups.lock().unwrap_or_else(PoisonError::into_inner).remove(&change.conv);
                 self.regrouped(change);
                 Protection::None
             }
             Event::Connected { .. } => {
                 // Changes of groups may have been missed.
-                self.members.lock().unwrap_or_else(PoisonError::into_inner).clear();
+                self.groups.lock().unwrap_or_else(PoisonError::into_inner).clear();
                 self.connected.notify_one();
                 let epoch = self.client.position().await.map(|position| position.epoch);
                 *self.epoch.lock().unwrap_or_else(PoisonError::into_inner) = epoch;

@@ -1,7 +1,7 @@
 //! Large groups: the size of a group, and an admin's choice to encrypt it.
 
 use rookery_client_core::protocol::{Fault, conversation_id};
-use rookery_e2ee::{GroupSize, Unencrypted};
+use rookery_e2ee::{GroupSize, Refusal, Rules, Unencrypted};
 
 use super::{Encryption, refused};
 
@@ -25,7 +25,8 @@ impl Encryption {
     /// clients cannot write in a large encrypted group.
     ///
     /// # Errors
-    /// `forbidden` unless the user is an admin. Otherwise as for [`Encryption::send`].
+    /// `forbidden` unless the user is an admin. Otherwise as for [`Encryption::send`]. A failure
+    /// before the invitation of the members leaves the group as it was.
     pub async fn encrypt_group(&self, conv: &str) -> Result<(), Fault> {
         let conv = conversation_id(conv);
         let group = self.0.directory.group(conv.strip_prefix("g:").unwrap_or(&conv)).await?;
@@ -35,7 +36,13 @@ impl Encryption {
         if self.group_size(&group.users()).await? == GroupSize::TooLarge {
             return Err(refused(&Unencrypted::TooManyDevices));
         }
-        self.0.change(|rules| rules.learn_encrypted(&conv))?;
-        self.prepare(&conv).await
+        let next_step = |rules: &mut Rules, members: &[String], now| {
+            rules.begin_encryption(&conv, members, now).map_err(|refusal| match refusal {
+                // The text of this refusal is about earlier messages, and the group may have none.
+                Refusal::Downgrade(reason) => refused(&reason),
+                other => refused(&other),
+            })
+        };
+        self.0.prepare(&conv, next_step).await
     }
 }

@@ -144,8 +144,8 @@ struct EncryptionState {
     directory: Directory,
     store: Mutex<Store>,
     turns: Turns,
-    /// Members of groups, until the next change of the group.
-    members: Mutex<BTreeMap<String, Vec<String>>>,
+    /// Descriptions of groups, until the next change of the group.
+    groups: Mutex<BTreeMap<String, Arc<directory::Group>>>,
     /// Held during an upload of key packages.
     uploads: tokio::sync::Mutex<()>,
     /// Epoch of the log from which the events come.
@@ -180,7 +180,7 @@ impl Encryption {
             directory: Directory::new(client.clone()),
             store: Mutex::new(Store::open(path, user, device)?),
             turns: Turns::default(),
-            members: Mutex::default(),
+            groups: Mutex::default(),
             uploads: tokio::sync::Mutex::default(),
             epoch: Mutex::default(),
             backup: backup::Backup::default(),

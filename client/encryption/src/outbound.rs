@@ -1,15 +1,16 @@
 //! Outbound: encrypts messages, and invites devices before them.
 
-use std::sync::PoisonError;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use rookery_client_core::media::MediaError;
 use rookery_client_core::protocol::{Accepted, Fault, Letter, Resume, conversation_id};
-use rookery_e2ee::{Outgoing, Refusal, SavedMessage, Sealed};
+use rookery_e2ee::{Outgoing, Refusal, Rules, SavedMessage, Sealed};
 
 use super::{Encryption, EncryptionState, refused};
 use crate::clock;
+use crate::directory::Group;
 use crate::turns::Turn;
 
 /// Attempts to get a key package of a user who has just begun to use encryption.
@@ -31,13 +32,21 @@ impl Encryption {
     }
 
     /// Begins the new keys that the next message to a group needs, which takes seconds in a large
-    /// one. Call it when the user begins to type. Does nothing in other conversations.
+    /// one. Call it when the user begins to type. Does nothing in other conversations, or if the
+    /// user cannot post.
     ///
     /// # Errors
     /// As for [`Encryption::send`], which makes another attempt.
     pub async fn prepare(&self, conv: &str) -> Result<(), Fault> {
         let conv = conversation_id(conv);
-        if conv.starts_with("g:") { self.0.prepare(&conv).await } else { Ok(()) }
+        // New keys take a single-use package of each device.
+        if !conv.starts_with("g:") || !self.0.group_of(&conv).await?.lets_post(&self.0.user()) {
+            return Ok(());
+        }
+        let next_step = |rules: &mut Rules, members: &[String], now| {
+            rules.prepare(&conv, members, now).map_err(|refusal| refused(&refusal))
+        };
+        self.0.prepare(&conv, next_step).await
     }
 
     /// Refuses all messages that cannot be encrypted, until the program ends. Groups leave out their
@@ -103,8 +112,12 @@ impl EncryptionState {
         }
     }
 
-    /// Begins the key generation for the next message to a group.
-    async fn prepare(&self, conv: &str) -> Result<(), Fault> {
+    /// Begins the key generation for the next message to a group, in the steps of a rule.
+    pub(super) async fn prepare(
+        &self,
+        conv: &str,
+        next_step: impl Fn(&mut Rules, &[String], Duration) -> Result<Option<Sealed>, Fault>,
+    ) -> Result<(), Fault> {
         let mut turn = self.turns.next(conv);
         turn.begin().await;
         self.wait_until_registered().await;
@@ -113,9 +126,9 @@ impl EncryptionState {
         loop {
             let step = self.change(|rules| {
                 rules.retire_groups(clock::since_epoch());
-                rules.prepare(conv, &members, self.now())
+                next_step(rules, &members, self.now())
             })?;
-            let Some(step) = step.map_err(|refusal| refused(&refusal))? else { return Ok(()) };
+            let Some(step) = step? else { return Ok(()) };
             self.take_step(conv, step).await?;
         }
     }
@@ -148,19 +161,22 @@ impl EncryptionState {
 
     /// Returns the members of a group. Empty for other conversations.
     pub(super) async fn members_of(&self, conv: &str) -> Result<Vec<String>, Fault> {
-        let Some(group) = conv.strip_prefix("g:") else { return Ok(Vec::new()) };
-        let known = self.members.lock().unwrap_or_else(PoisonError::into_inner).get(conv).cloned();
-        if let Some(members) = known {
-            return Ok(members);
+        Ok(if conv.starts_with("g:") { self.group_of(conv).await?.users() } else { Vec::new() })
+    }
+
+    /// Returns a group as the nodes have described it since its last change.
+    async fn group_of(&self, conv: &str) -> Result<Arc<Group>, Fault> {
+        let known = self.groups.lock().unwrap_or_else(PoisonError::into_inner).get(conv).cloned();
+        if let Some(group) = known {
+            return Ok(group);
         }
-        let group = self.directory.group(group).await?;
-        let members = group.users();
+        let group = Arc::new(self.directory.group(conv.strip_prefix("g:").unwrap_or(conv)).await?);
         if group.encrypted {
             self.change(|rules| rules.learn_encrypted(conv))?;
         }
-        let mut known = self.members.lock().unwrap_or_else(PoisonError::into_inner);
-        known.insert(conv.to_owned(), members.clone());
-        Ok(members)
+        let mut known = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
+        known.insert(conv.to_owned(), Arc::clone(&group));
+        Ok(group)
     }
 }
 

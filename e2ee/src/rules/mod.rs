@@ -263,8 +263,7 @@ impl Rules {
         self.encrypted.contains(conv)
     }
 
-    /// Records that a group has had an encrypted message, as the nodes report it, or that this user
-    /// begins its encryption as an admin.
+    /// Records that a group has had an encrypted message, as the nodes report it.
     pub fn learn_encrypted(&mut self, conv: &str) {
         self.encrypted.insert(conv.to_owned());
     }

@@ -183,6 +183,25 @@ impl Rules {
         Ok(step.filter(|step| matches!(step, Sealed::Needs(_)) || self.was_encrypted(conv)))
     }
 
+    /// Begins the encryption of a group by an admin's choice, in the steps of [`Rules::prepare`].
+    /// The group counts as encrypted from its invitation on, so an earlier failure leaves it clear.
+    ///
+    /// # Errors
+    /// The group cannot be encrypted.
+    pub fn begin_encryption(
+        &mut self,
+        conv: &str,
+        members: &[String],
+        now: Duration,
+    ) -> Result<Option<Sealed>, Refusal> {
+        let was_clear = self.encrypted.insert(conv.to_owned());
+        let step = self.prepare(conv, members, now);
+        if was_clear && !matches!(step, Ok(None | Some(Sealed::Invitation { .. }))) {
+            self.encrypted.remove(conv);
+        }
+        step
+    }
+
     /// Returns the group for the next message with its id, or the step that must come before.
     fn invited_group(
         &mut self,

@@ -140,3 +140,21 @@ fn a_prepared_generation_invites_only_to_a_group_that_was_encrypted() {
     let step = ann.prepare("g:club", &members, world.now);
     assert!(matches!(step, Ok(Some(Sealed::Invitation { .. }))), "{step:?}");
 }
+
+#[test]
+fn an_admins_choice_counts_only_from_the_invitation_on() {
+    let mut world = World::new();
+    let [mut ann, _bob] = world.devices(["ann/a", "bob/b"]);
+    let members = ["bot", "bob"].map(str::to_owned);
+    for (members, has_reader) in [(&members[..1], false), (&members[..], true)] {
+        let last = loop {
+            assert!(!ann.was_encrypted("g:club"));
+            match ann.begin_encryption("g:club", members, world.now) {
+                Ok(Some(Sealed::Needs(needs))) => world.supply(&mut ann, needs),
+                last => break last,
+            }
+        };
+        assert_eq!(matches!(last, Ok(Some(Sealed::Invitation { .. }))), has_reader, "{last:?}");
+        assert_eq!(ann.was_encrypted("g:club"), has_reader);
+    }
+}
