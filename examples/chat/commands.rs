@@ -368,8 +368,9 @@ async fn in_group(
             return Ok(Outcome::Who(info, progress));
         }
         Command::Add { users, is_confirmed } => {
-            if let Some(encryption) = encryption.filter(|_| !is_confirmed) {
-                large_groups::check_addition(client, &encryption, group, &users).await?;
+            if let Some(encryption) = encryption {
+                large_groups::prepare_addition(client, &encryption, group, &users, is_confirmed)
+                    .await?;
             }
             client.add_to_group(group, &borrow(&users)).await?;
         }

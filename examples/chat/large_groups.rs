@@ -10,14 +10,18 @@ const OLDER_APPS: &str =
     "older apps cannot write in an encrypted group with more than 500 devices, until their update";
 const NO_APP: &str = "nobody can write in an encrypted group with more than 2048 devices";
 
-/// Refuses an addition that changes the size of an encrypted group, and names the consequence.
-pub(super) async fn check_addition(
+/// Warns of an addition that changes the size of an encrypted group. After the user has confirmed
+/// the warning, makes sure that the group stays encrypted.
+pub(super) async fn prepare_addition(
     client: &Client,
     encryption: &Encryption,
     group: &str,
     added: &[String],
+    is_confirmed: bool,
 ) -> Result<(), GroupRefused> {
-    if matches!(encryption.next(&format!("g:{group}")).await?, Next::Unencrypted(_)) {
+    let conv = format!("g:{group}");
+    let next = encryption.next(&conv).await?;
+    if matches!(next, Next::Unencrypted(_)) {
         return Ok(());
     }
     let members = client.group(group).await?.members;
@@ -29,7 +33,14 @@ pub(super) async fn check_addition(
         GroupSize::Large if before == GroupSize::Usual => OLDER_APPS,
         _ => return Ok(()),
     };
-    Err(warning(&format!("{consequence}. To go on, use /add-anyway")))
+    if !is_confirmed {
+        return Err(warning(&format!("{consequence}. To go on, use /add-anyway")));
+    }
+    // A group without an encrypted message would be clear text at its new size.
+    if matches!(next, Next::Encrypted | Next::EncryptedExcept(_)) {
+        encryption.encrypt_group(&conv).await?;
+    }
+    Ok(())
 }
 
 /// Encrypts a group, after the user has confirmed the warning.

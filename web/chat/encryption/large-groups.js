@@ -2,7 +2,6 @@
 
 import { t } from "../i18n/translation.js";
 import { ask, tell } from "../ui/sheet.js";
-import { toastError } from "../ui/toast.js";
 import { encryption } from "./encryption.js";
 
 /** @import { GroupTalk } from "../../client/rookery.js" */
@@ -49,11 +48,16 @@ export async function encryptLargeGroup(talk) {
 export async function addMembers(talk, users) {
   const size = await sizeToWarnOf(talk, users);
   if (size && !(await askAboutAddition(size))) return false;
+  if (size) await keepEncrypted(talk);
   await talk.add(...users);
-  // A group without messages can have its lock only on this device. A large group needs an admin's choice.
-  if (size === "large" && encryption.value?.device.value.state === "active")
-    encryption.value.encryptGroup(talk.conv).catch(toastError);
   return true;
+}
+
+/** A group without messages can have its lock only on this device. At a larger size, the others would send clear text. @param {GroupTalk} talk */
+async function keepEncrypted(talk) {
+  const running = encryption.value;
+  if (running?.device.value.state === "active" && (await running.groupSize(usersOf(talk))) !== "too-large")
+    await running.encryptGroup(talk.conv);
 }
 
 /** Returns the size after an addition, if it is a further obstacle in an encrypted group. @param {GroupTalk} talk @param {string[]} users */
