@@ -5,7 +5,7 @@
 // other pages of the history. The log brings them again, and only then changes the list and the counts, and acknowledges them.
 
 import { repeatedRow } from "./eras.js";
-import { UNSENT, isSilent } from "./kinds.js";
+import { UNSENT, isSilent, isUnreadable } from "./kinds.js";
 
 /** @import { Conv } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -24,6 +24,7 @@ import { UNSENT, isSilent } from "./kinds.js";
  * @property {number} stored End of the messages that are stored ahead of the log.
  * @property {number} scanned End of the messages that were searched for settings.
  * @property {number} setting Newest of them that can be a timer or an invitation.
+ * @property {number} clear Newest of them in clear text.
  */
 
 /** Number of missed events up to which the log alone is fast enough. */
@@ -116,7 +117,7 @@ export class CatchUp {
 
   /** @param {Conv} conv */
   async #readPage(conv) {
-    const progress = this.#progress.get(conv) ?? { stored: 0, scanned: 0, setting: 0 };
+    const progress = this.#progress.get(conv) ?? { stored: 0, scanned: 0, setting: 0, clear: 0 };
     this.#progress.set(conv, progress);
     // A message that is written during the request needs a later answer.
     const held = this.#outbox.heldIn(conv).filter((cid) => !this.released.has(cid));
@@ -132,16 +133,30 @@ export class CatchUp {
     const end = page.next ?? rows.at(-1)?.n ?? after;
     const setting = rows.findLast((row) => isSilent(row) && !row.reply_to)?.n ?? 0;
     Object.assign(progress, { scanned: Math.max(progress.scanned, end), setting: Math.max(progress.setting, setting) });
+    progress.clear = Math.max(progress.clear, rows.findLast((row) => row.kind && !isUnreadable(row))?.n ?? 0);
     if (!isLeftToLog) {
       if (rows.length) await this.#turns.take([conv], () => this.#data.recent.during(() => this.#store(rows)));
       progress.stored = end;
     }
     if (page.more) this.#wanted.add(conv);
-    else if (Math.max(this.#position, progress.stored) < progress.setting) this.#postponed.add(conv);
+    else if (await this.#mustWait(conv, progress)) this.#postponed.add(conv);
     else if (!this.#isOver) {
       for (const cid of held) this.released.add(cid);
       this.#outbox.release(held);
     }
+  }
+
+  /** Whether an unsent message must wait for scanned messages that are not stored. @param {Conv} conv @param {Progress} progress */
+  async #mustWait(conv, { stored, setting, clear }) {
+    const end = Math.max(this.#position, stored);
+    if (end < setting) return true;
+    if (end >= clear) return false;
+    // After the first encrypted message, the encryption marks clear text and drops its edits. It answers whether this is the first.
+    await this.#chat.options.seal?.ready;
+    /** @type {Promise<boolean>[]} */
+    const answers = [];
+    this.#chat.emit("overtaking", conv, (/** @type {Promise<boolean>} */ answer) => answers.push(answer));
+    return (await Promise.all(answers)).includes(true);
   }
 
   /** @param {Row[]} page */

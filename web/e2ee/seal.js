@@ -239,6 +239,7 @@ class Encryption {
       ),
       // Not in order with the events below: a page of the history must not wait for the log.
       chat.on("opening", (messages, waitFor) => waitFor?.(this.#openTogether(messages))),
+      chat.on("overtaking", (conv, waitFor) => waitFor?.(this.#wouldBeginEncryption(conv))),
       on("confirmed", (_, message) => this.open(message)),
       onAll("erased", ({ vault }, mids) => forgetContent(vault, ...mids)),
       on("deleted", async ({ earlier, vault }, mids) => {
@@ -318,6 +319,16 @@ class Encryption {
     const { inbound, marks } = await this.#ready();
     await marks.prepare(messages);
     await inbound.prepare(messages.filter(isEncrypted));
+  }
+
+  /** Whether the next message would end the clear text of a conversation. @param {Conv} conv */
+  async #wouldBeginEncryption(conv) {
+    const { conversations, device, outbound, readers } = await this.#ready();
+    if (await conversations.has(conv)) return false;
+    await device.ready();
+    // The message reads the members anew, too.
+    readers.disconnected();
+    return !(await outbound.allowsClearText(conv, await readers.of(conv)));
   }
 
   /** Begins the keys for the next message while the user types. Only those of a group take long. @param {Conv} conv */

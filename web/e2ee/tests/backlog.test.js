@@ -199,3 +199,20 @@ test("a message to the chat with the backlog waits only for a timer in it", { sk
   const disappears = (text) => !!messages.find(({ body }) => body === text).expiresAt;
   assert.deepEqual(["stays", "disappears"].map(disappears), [false, true]);
 });
+
+test("the first encrypted message of a chat waits for the clear text before it", { skip }, async () => {
+  const [bob] = await devices("bob");
+  const cat = await keylessUser();
+  await bob.stop();
+  await write(cat, bob, numbered(2 * WINDOW + 1));
+  await arrived(bob, cat);
+  await new Device(cluster.urls[0], cat.chat.user).start();
+  const { reached, finish } = startUntil(bob, `number ${WINDOW}`);
+  await reached;
+  const asked = new Promise((resolve) => bob.chat.on("overtaking", resolve));
+  const sent = write(bob, cat, ["secret"]);
+  await Promise.race([asked, sent]);
+  await finish();
+  await sent;
+  assert.ok((await bob.messages(cat)).every(({ client }) => !client?.unencrypted));
+});
