@@ -65,6 +65,26 @@ export async function withRetry(request, attempts = ATTEMPTS) {
   }
 }
 
+/** Returns a function that repeats a request as often as the nodes ask for a pause. @param {() => boolean} isOver */
+export function pacer(isOver) {
+  /** Time at which the nodes accept the next request. They limit the requests of a user. */
+  let next = 0;
+  /** @template T @param {() => Promise<T>} request @returns {Promise<T>} */
+  return async (request) => {
+    for (;;) {
+      try {
+        return await request();
+      } catch (error) {
+        const { code, retryAfterMs = 1_000 } = /** @type {Refusal} */ (error);
+        if (code !== "rate_limited" || isOver()) throw error;
+        // Each waiting request gets a time of its own.
+        next = Math.max(next, Date.now()) + retryAfterMs;
+        await new Promise((resolve) => setTimeout(resolve, next - Date.now()));
+      }
+    }
+  };
+}
+
 export class Directory {
   #vault;
   #isOwn;
@@ -81,6 +101,8 @@ export class Directory {
   /** Users without a chain, and the times of these answers. @type {Map<string, number>} */
   #without = new Map();
   #limited = limiter(REQUESTS);
+  /** Waits out a rate limit. A known chain must not stand in then, because it can contain removed devices. */
+  #paced = pacer(() => this.#vault.isClosed);
   /** Stored chains, and the version of the table when they were read. @type {{ rows: Map<string, ChainRow>, version?: string }} */
   #all = { rows: new Map() };
 
@@ -201,7 +223,7 @@ export class Directory {
       at = Date.now();
       return this.call("POST /v1/chains", { users, known });
     };
-    const { chains, later } = await withRetry(ask, known.length === users.length ? 1 : undefined);
+    const { chains, later } = await withRetry(() => this.#paced(ask), known.length === users.length ? 1 : undefined);
     const changed = new Map(chains.map(({ user, entries }) => [user, entries]));
     /** @type {Map<string, string[]>} */
     const valid = new Map();
@@ -251,8 +273,9 @@ export class Directory {
 
   /** Returns the entries that the nodes have. @param {string} user @param {number} [attempts] @returns {Promise<string[]>} */
   async served(user, attempts) {
+    const ask = () => this.call("GET /v1/users/{user}/devices", { user });
     try {
-      return (await withRetry(() => this.call("GET /v1/users/{user}/devices", { user }), attempts)).entries;
+      return (await withRetry(() => this.#paced(ask), attempts)).entries;
     } catch (error) {
       if (/** @type {Refusal} */ (error).code === "not_found") return [];
       throw error;

@@ -1,13 +1,12 @@
 // Foreign key packages: the keys with which other devices are invited to a group.
 
-import { withRetry } from "./device-directory.js";
+import { pacer, withRetry } from "./device-directory.js";
 import { SealError } from "./error.js";
 import { limiter } from "./concurrency-limit.js";
 import { readPackage } from "./mls.js";
 import { namesOf } from "./readers.js";
 import { askInBatches } from "./user-batches.js";
 
-/** @import { Refusal } from "../client/rookery.js" */
 /** @import { Directory } from "./device-directory.js" */
 /** @import { ForeignPackage } from "./mls.js" */
 /** @import { OwnDevice } from "./own-device.js" */
@@ -29,8 +28,7 @@ export class Packages {
   #vault;
   #directory;
   #limited = limiter(REQUESTS);
-  /** Time at which the nodes accept the next request. They limit the requests of a user. */
-  #next = 0;
+  #paced = pacer(() => this.#device.isOver);
 
   /** @param {OwnDevice} device @param {Vault} vault @param {Directory} directory */
   constructor(device, vault, directory) {
@@ -125,7 +123,7 @@ export class Packages {
       return this.#vault.write(rows);
     };
     const left = await askInBatches(users, async (batch) => {
-      const answer = await withRetry(() => this.#take(() => this.#directory.call("POST /v1/keys", { users: batch })));
+      const answer = await withRetry(() => this.#paced(() => this.#directory.call("POST /v1/keys", { users: batch })));
       await clock.set(answer);
       await store(answer.users.filter(({ user }) => batch.includes(user)));
       return answer.later;
@@ -134,7 +132,7 @@ export class Packages {
     const loadOne = async (/** @type {string} */ user) => {
       if (isOver) return;
       const request = () => this.#directory.call("POST /v1/users/{user}/keys", { user });
-      const answer = await withRetry(() => this.#take(request));
+      const answer = await withRetry(() => this.#paced(request));
       await clock.set(answer);
       await store([{ user, keys: answer.keys }]);
     };
@@ -143,21 +141,6 @@ export class Packages {
       isOver = true;
     });
     return texts;
-  }
-
-  /** Makes a request, and repeats it as often as the nodes ask for a pause. @template T @param {() => Promise<T>} request */
-  async #take(request) {
-    for (;;) {
-      try {
-        return await request();
-      } catch (error) {
-        const { code, retryAfterMs = 1_000 } = /** @type {Refusal} */ (error);
-        if (code !== "rate_limited" || this.#device.isOver) throw error;
-        // Each waiting request gets a time of its own.
-        this.#next = Math.max(this.#next, Date.now()) + retryAfterMs;
-        await new Promise((resolve) => setTimeout(resolve, this.#next - Date.now()));
-      }
-    }
   }
 
   /** Records which devices have no package. @param {string} stream @param {string[]} ids @param {ReadonlySet<string>} present */

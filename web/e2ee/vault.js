@@ -40,6 +40,10 @@ export class Vault {
     this.#channel.onmessage = () => changed();
   }
 
+  get isClosed() {
+    return this.#isClosed;
+  }
+
   /** After the user has signed out, nothing may be read or stored: that would create the deleted database again. */
   get #open() {
     if (this.#isClosed) throw new Error(ENDED);
