@@ -34,6 +34,17 @@ import {
 /** @import { Absence, GroupRow } from "./streams.js" */
 /** @import { Vault } from "./vault.js" */
 
+/**
+ * Purpose of a generation.
+ *
+ * @typedef {object} Purpose
+ * @property {boolean} isFinal Whether the conversation is then encrypted for good: a pending invitation is sent, and this device
+ *   forbids clear text.
+ * @property {boolean} [isChoice] Whether the user is about to choose the encryption of a group.
+ */
+
+/** Longest wait for a generation of another tab, in milliseconds. A phone can suspend that tab while it has the lock. */
+const TAB_WAIT = 10_000;
 /** Age of the device chains from which a new group is made, in milliseconds. */
 const RECENT = 10_000;
 
@@ -50,7 +61,7 @@ export class Outbound {
   /** Order of the work on the next generation, by stream. @type {Map<string, ReturnType<typeof queue>>} */
   #queues = new Map();
   /** Groups whose next generation is being prepared. @type {Set<Conv>} */
-  #prepared = new Set();
+  #preparing = new Set();
 
   /**
    * @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Readers} readers
@@ -87,27 +98,33 @@ export class Outbound {
 
   /** Begins the generation that the next message to a group needs. @param {Conv} conv */
   async prepare(conv) {
-    if (this.#prepared.has(conv)) return;
-    this.#prepared.add(conv);
+    if (this.#preparing.has(conv)) return;
+    this.#preparing.add(conv);
     try {
       const { users, isEncrypted } = await this.#readers.groupOf(conv);
       // An invitation encrypts a group for good, so the first one waits for a message.
-      if (users.length > 1) await this.#generation(conv, conv, !!isEncrypted);
+      if (users.length > 1) await this.#generation(conv, conv, { isFinal: !!isEncrypted });
     } finally {
-      this.#prepared.delete(conv);
+      this.#preparing.delete(conv);
     }
+  }
+
+  /** Takes all steps before the first invitation of a group. The group stays clear text, also after a failure. @param {Conv} conv */
+  async prepareChoice(conv) {
+    const { row } = await this.#generation(conv, conv, { isFinal: false, isChoice: true });
+    if (row?.welcome) await this.#shorten(row, row.welcome);
   }
 
   /**
    * Returns the readers and the group for the next message. Both are missing if the message is sent as it is.
    *
-   * @param {Conv} conv @param {string} stream @param {boolean} invites Whether a pending invitation is sent.
+   * @param {Conv} conv @param {string} stream @param {Purpose} purpose
    */
-  async #generation(conv, stream, invites) {
+  async #generation(conv, stream, purpose) {
     const start = Date.now();
     /** @param {number} [maxAge] */
     const look = async (maxAge) => {
-      const audience = await this.#check(conv, maxAge);
+      const audience = await this.#check(conv, purpose, maxAge);
       return { audience, row: audience && (await this.#find(stream, audience)) };
     };
     const present = await look();
@@ -117,29 +134,27 @@ export class Outbound {
       // The present group may contain a device that is missing in a chain of the last hour.
       if (audience && !row) ({ audience, row } = await look(RECENT + Date.now() - start));
       row ??= audience && (await this.#renew(stream, audience));
-      if (row && invites) await this.#invite(conv, row);
+      if (row && purpose.isFinal) await this.#invite(conv, row);
       return { audience, row };
     });
   }
 
   /**
    * Runs one task of a stream at a time, in all tabs. So a message waits for a generation that is being prepared.
+   * The lock only saves key packages: `#renew` handles a faster tab.
    *
    * @template T @param {string} stream @param {() => Promise<T>} task @returns {Promise<T>}
    */
   #alone(stream, task) {
     const inOrder = this.#queues.get(stream) ?? queue();
     this.#queues.set(stream, inOrder);
-    return inOrder(
-      () =>
-        new Promise((resolve, reject) => this.#vault.alone(`generation ${stream}`, () => task().then(resolve, reject))),
-    );
+    return inOrder(() => this.#vault.aloneUntil(`generation ${stream}`, AbortSignal.timeout(TAB_WAIT), task));
   }
 
   /** @param {Conv} conv @param {Content} content @param {string} [cid] @returns {Promise<Content>} */
   async #close(conv, content, cid) {
     const stream = streamOf(this.#device.user, conv, this.#device.user);
-    const { audience, row } = await this.#generation(conv, stream, true);
+    const { audience, row } = await this.#generation(conv, stream, { isFinal: true });
     if (!row) return content;
     const { group } = row;
     const users = conv[0] === "g" ? audience?.users : undefined;
@@ -166,14 +181,14 @@ export class Outbound {
     return !this.#neverClearText && !hasFailed && !(await this.#conversations.has(conv));
   }
 
-  /** Returns the readers. Undefined if the message is sent as it is. @param {Conv} conv @param {number} [maxAge] */
-  async #check(conv, maxAge) {
-    const audience = await this.#readers.of(conv, maxAge, !!maxAge);
+  /** Returns the readers. Undefined if the message is sent as it is. @param {Conv} conv @param {Purpose} purpose @param {number} [maxAge] */
+  async #check(conv, { isFinal, isChoice }, maxAge) {
+    const audience = await this.#readers.of(conv, maxAge, !!maxAge, isChoice);
     const { reason, reasonCode, isOpen, isForSome, held } = audience;
     if (await this.allowsClearText(conv, audience)) return;
     if (reason && !isForSome)
       throw Object.assign(new SealError(reasonCode, reason), { isDowngrade: isOpen && !this.#neverClearText });
-    await this.#conversations.add(conv);
+    if (isFinal) await this.#conversations.add(conv);
     if (held.length)
       throw new SealError(
         "seal_new_keys",
@@ -253,28 +268,34 @@ export class Outbound {
    *
    * @param {Conv} conv @param {GroupRow} row
    */
-  async #invite(conv, { stream, group: { id }, welcome }) {
-    if (!welcome) return;
-    const { cid } = welcome;
-    const body = await this.#invitations.shorten(welcome.body);
-    /** @param {GroupRow["welcome"]} [next] */
-    const store = (next) =>
-      this.#vault.locked(async () => {
-        const { welcome: _, ...row } = await this.#vault.get("groups", [stream, id]);
-        const rows = groupRows([next ? { ...row, welcome: next } : row]);
-        await this.#vault.write([
-          ...rows,
-          ...(next ? await contentRows(body, { ...INVITATION, stream }, this.#directory.clock.now()) : []),
-        ]);
-      });
+  async #invite(conv, row) {
+    if (!row.welcome) return;
     // The message can return before the answer of the node.
-    await store({ cid, body });
+    const { cid, body } = await this.#shorten(row, row.welcome);
     await withRetry(() =>
       this.#directory.call("POST /v1/messages", { to: conv, kind: ".mls", cid, body }).catch((error) => {
         if (error.retry && error.limit) this.#delayed(conv, error.fault);
         throw error;
       }),
     );
-    await store();
+    await this.#storeInvitation(row);
+  }
+
+  /** Moves a long Welcome into a file, and stores the invitation as it is sent. @param {GroupRow} row @param {NonNullable<GroupRow["welcome"]>} welcome */
+  async #shorten(row, { cid, body }) {
+    const welcome = { cid, body: await this.#invitations.shorten(body) };
+    await this.#storeInvitation(row, welcome);
+    return welcome;
+  }
+
+  /** @param {GroupRow} row @param {GroupRow["welcome"]} [welcome] Missing when a node has the invitation. */
+  #storeInvitation({ stream, group: { id } }, welcome) {
+    return this.#vault.locked(async () => {
+      const { welcome: _, ...row } = await this.#vault.get("groups", [stream, id]);
+      await this.#vault.write([
+        ...groupRows([welcome ? { ...row, welcome } : row]),
+        ...(welcome ? await contentRows(welcome.body, { ...INVITATION, stream }, this.#directory.clock.now()) : []),
+      ]);
+    });
   }
 }

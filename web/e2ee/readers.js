@@ -104,8 +104,8 @@ export class Readers {
     this.#members.clear();
   }
 
-  /** @param {Conv} conv @returns {Promise<Group>} */
-  async groupOf(conv) {
+  /** @param {Conv} conv @param {boolean} [isChoice] As for `of`. @returns {Promise<Group>} */
+  async groupOf(conv, isChoice) {
     const { user } = this.#device;
     if (conv[0] !== "g") return { users: [...new Set([user, conv.slice(2)])] };
     const version = this.#groups.versionOf(conv);
@@ -124,7 +124,7 @@ export class Readers {
       this.#members.set(conv, members);
     }
     const { users, isEncrypted, isAdmin } = await members.group;
-    const isBegun = !isEncrypted && (await this.#groups.isBegun(conv, users));
+    const isBegun = !isEncrypted && (isChoice || (await this.#groups.isBegun(conv, users)));
     return { users, isAdmin, isEncrypted: isEncrypted || isBegun, isChosen: isEncrypted || (isBegun && isAdmin) };
   }
 
@@ -159,10 +159,11 @@ export class Readers {
   /**
    * @param {Conv} conv @param {number} [maxAge] Age from which the device chains are loaded again.
    * @param {boolean} [isNew] Whether a new MLS group needs them. Then this age holds for large groups, too.
+   * @param {boolean} [isChoice] Whether to answer as if the user had chosen the encryption of the group.
    * @returns {Promise<Audience>}
    */
-  async of(conv, maxAge, isNew) {
-    const { users, isEncrypted, isChosen } = await this.groupOf(conv);
+  async of(conv, maxAge, isNew, isChoice) {
+    const { users, isEncrypted, isChosen } = await this.groupOf(conv, isChoice);
     // A lock that only this device has shown must not end the messages of older clients.
     const mayBeLarge = async () => isChosen || this.#groups.hasInvitation(conv);
     return this.#ofGroup({ users, isEncrypted }, mayBeLarge, maxAge, isNew);

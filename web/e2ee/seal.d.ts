@@ -114,7 +114,7 @@ export interface Encryption extends Seal {
   groupSize(members: readonly string[]): Promise<GroupSize>;
   /**
    * Encrypts a group without its members who have no keys. This cannot be undone. Only an admin can encrypt a `large` group:
-   * warn the user first.
+   * warn the user first. A failure before the invitation of the members leaves the group as it was.
    */
   encryptGroup(conv: Conv): Promise<void>;
   /** History for the new members of a group. The same object each time. */

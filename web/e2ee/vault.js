@@ -101,6 +101,23 @@ export class Vault {
     else task();
   }
 
+  /**
+   * Runs a task while no other tab runs one of this name. Runs it without the lock if the signal ends the wait.
+   *
+   * @template T @param {string} name @param {AbortSignal} signal @param {() => Promise<T>} task @returns {Promise<T>}
+   */
+  async aloneUntil(name, signal, task) {
+    if (!this.#name || !globalThis.navigator?.locks) return task();
+    /** @type {Promise<T> | undefined} */
+    let result;
+    await navigator.locks
+      .request(`${this.#name} ${name}`, { signal }, () => (result = task()))
+      .catch((error) => {
+        if (!signal.aborted) throw error;
+      });
+    return result ?? task();
+  }
+
   /** Deletes all keys. */
   erase() {
     return this.#store.erase();

@@ -2,8 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Refusal } from "../../client/http.js";
+import { memoryStore } from "../../client/rookery.js";
 import { eventually } from "../../tests/support/eventually.js";
 import { createKeys, nextEntry, sign } from "../device-chain.js";
+import { Directory } from "../device-directory.js";
+import { Vault } from "../vault.js";
 import { Device, enrol, startDevices } from "./simulated-devices.js";
 
 /** @import { TestContext } from "node:test" */
@@ -109,6 +113,49 @@ test("typing begins the generation that the message uses, but encrypts no group 
   await Promise.all([ann.listeners.composing(CLUB), ann.send(CLUB, "two")]);
   assert.equal(calls().filter((call) => call === "POST /v1/keys").length, 1);
   assert.deepEqual(await bob.receive(), ["one", "two"]);
+});
+
+test("typing does not forbid clear text", async (t) => {
+  const { node, ann } = await setUp(t);
+  await ann.listeners.composing(CLUB);
+  node.groups.get(CLUB)?.push("bot");
+  assert.equal((await ann.send(CLUB, "hello")).kind, "text");
+});
+
+test("a failed choice leaves a group clear text", async (t) => {
+  const { node, ann } = await setUp(t, LOW);
+  node.lie = (call, answer) => (call === "POST /v1/keys" ? { code: "forbidden" } : answer);
+  await assert.rejects(ann.seal.encryptGroup(CLUB), { code: "forbidden" });
+  assert.equal((await ann.send(CLUB, "hello")).kind, "text");
+});
+
+test("a rate limit lets no old chain pass, in a batch or alone", async (t) => {
+  const { node, ann } = await setUp(t);
+  const directory = new Directory(new Vault(memoryStore()), async (call, given) => {
+    if (refusals-- > 0) throw new Refusal({ code: "rate_limited", retry: true, retry_after_ms: 0 });
+    return ann.call(call, given);
+  });
+  let refusals = 0;
+  for (const users of [OTHERS, ["new"]]) {
+    await directory.devicesOfAll(users, () => 0, false);
+    const { chain } = await enrol(users[0], 1);
+    node.chains.set(users[0], chain);
+    refusals = 2;
+    await directory.devicesOfAll(users, () => 0, false);
+    assert.deepEqual((await directory.known(users[0]))?.chain, chain);
+  }
+});
+
+test("a task does not wait without limit for the lock of a suspended tab", async (t) => {
+  const vault = new Vault(memoryStore(), "test");
+  const original = Object.getOwnPropertyDescriptor(globalThis, "navigator") ?? { value: undefined };
+  t.after(() => {
+    vault.close();
+    Object.defineProperty(globalThis, "navigator", original);
+  });
+  const request = async (/** @type {string} */ _, /** @type {LockOptions} */ { signal }) => signal?.throwIfAborted();
+  Object.defineProperty(globalThis, "navigator", { value: { locks: { request } }, configurable: true });
+  assert.equal(await vault.aloneUntil("keys", AbortSignal.abort(), async () => "done"), "done");
 });
 
 test("a large group stays clear text until an admin encrypts it", async (t) => {
