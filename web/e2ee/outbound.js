@@ -109,10 +109,19 @@ export class Outbound {
     }
   }
 
-  /** Takes all steps before the first invitation of a group. The group stays clear text, also after a failure. @param {Conv} conv */
-  async prepareChoice(conv) {
-    const { row } = await this.#generation(conv, conv, { isFinal: false, isChoice: true });
-    if (row?.welcome) await this.#shorten(row, row.welcome);
+  /**
+   * Records an admin's choice to encrypt a group, after `check`. Messages wait meanwhile. The record cannot be undone, so all
+   * steps that can fail come first.
+   *
+   * @param {Conv} conv @param {() => Promise<void>} check
+   */
+  choose(conv, check) {
+    return this.#alone(`choice ${conv}`, async () => {
+      await check();
+      const { row } = await this.#generation(conv, conv, { isFinal: false, isChoice: true });
+      if (row?.welcome) await this.#shorten(row, row.welcome);
+      await this.#conversations.begin(conv);
+    });
   }
 
   /**
@@ -154,6 +163,7 @@ export class Outbound {
   /** @param {Conv} conv @param {Content} content @param {string} [cid] @returns {Promise<Content>} */
   async #close(conv, content, cid) {
     const stream = streamOf(this.#device.user, conv, this.#device.user);
+    if (conv[0] === "g") await this.#alone(`choice ${conv}`, async () => {});
     const { audience, row } = await this.#generation(conv, stream, { isFinal: true });
     if (!row) return content;
     const { group } = row;

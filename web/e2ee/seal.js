@@ -462,16 +462,15 @@ class Encryption {
   /** @param {Conv} id */
   async encryptGroup(id) {
     const conv = conversationId(id);
-    const { conversations, outbound, readers, restores } = await this.#withKeys();
-    const { users, isAdmin, isChosen } = await readers.groupOf(conv);
-    const size = await readers.sizeOf(users, OPENED);
-    if (size === "too-large") throw new SealError(TOO_MANY.reasonCode, `${TOO_MANY.reason}`);
-    if (size === "large" && !isAdmin && !isChosen)
-      throw new SealError("seal_too_many_devices", "only an admin can encrypt a group of this size");
-    await restores.follow();
-    // The record of the choice cannot be undone, so the steps that can fail come first.
-    await outbound.prepareChoice(conv);
-    await conversations.begin(conv);
+    const { outbound, readers, restores } = await this.#withKeys();
+    await outbound.choose(conv, async () => {
+      const { users, isAdmin, isChosen } = await readers.groupOf(conv);
+      const size = await readers.sizeOf(users, OPENED);
+      if (size === "too-large") throw new SealError(TOO_MANY.reasonCode, `${TOO_MANY.reason}`);
+      if (size === "large" && !isAdmin && !isChosen)
+        throw new SealError("seal_too_many_devices", "only an admin can encrypt a group of this size");
+      await restores.follow();
+    });
     await this.#check(conv);
     await this.#chat.talk(conv).send(INVITATION);
   }

@@ -122,6 +122,12 @@ test("typing does not forbid clear text", async (t) => {
   assert.equal((await ann.send(CLUB, "hello")).kind, "text");
 });
 
+test("a message that is written during the choice waits for it", async (t) => {
+  const { ann } = await setUp(t, LOW);
+  const [, message] = await Promise.all([ann.seal.encryptGroup(CLUB), ann.send(CLUB, "hello")]);
+  assert.equal(message.kind, "mls");
+});
+
 test("a failed choice leaves a group clear text", async (t) => {
   const { node, ann } = await setUp(t, LOW);
   node.lie = (call, answer) => (call === "POST /v1/keys" ? { code: "forbidden" } : answer);
