@@ -18,6 +18,7 @@ mod ejabberd;
 mod figures;
 mod generator;
 mod kernel_counters;
+mod load;
 mod machine;
 mod nats;
 mod nginx;
@@ -36,7 +37,9 @@ use anyhow::Context;
 use clap::Parser;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use testkit::build_directory::build;
+use testkit::cluster::Program;
 
+use self::load::Load;
 use self::nodes::Nodes;
 use self::parts::Part;
 use self::report::{Page, Section};
@@ -85,10 +88,10 @@ struct Arguments {
     /// Path of the load example. By default, it is built.
     #[arg(long)]
     load: Option<PathBuf>,
-    /// Port of another server to measure. The program starts itself with this option. The option is
-    /// not in the group `parts`, because the usage line would then show it.
-    #[arg(long, hide = true)]
-    xmpp: Option<u16>,
+    /// Port of another server to measure, and the index of the load. The program starts itself with
+    /// this option. The option is not in the group `parts`, because the usage line would then show it.
+    #[arg(long, hide = true, num_args = 2)]
+    xmpp: Vec<u16>,
 }
 
 fn seconds(text: &str) -> Result<f64, String> {
@@ -131,6 +134,12 @@ impl Stage {
         eprintln!("    {what}");
     }
 
+    /// Returns the program for clusters of the test kit.
+    pub(crate) fn program(&self) -> anyhow::Result<Program> {
+        let leak = |path: &PathBuf| anyhow::Ok(&*path.canonicalize()?.display().to_string().leak());
+        Ok(Program { path: leak(&self.rookery)?, scratch: leak(&self.out)? })
+    }
+
     /// Returns how many of the wanted users can connect. Each user needs an open file in the load
     /// generator, and nodes share the users.
     pub(crate) fn users(&self, wanted: u64) -> u64 {
@@ -143,9 +152,11 @@ const FILES_SPARE: u64 = 512;
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    let done = match arguments.xmpp {
-        Some(port) => parts::talk(port, arguments.seconds).map(|()| true),
-        None => run(&arguments),
+    let done = match arguments.xmpp[..] {
+        [port, load] => {
+            xmpp::run(port, Load::ALL[usize::from(load)], arguments.seconds).map(|()| true)
+        }
+        _ => run(&arguments),
     };
     match done {
         Ok(true) => ExitCode::SUCCESS,

@@ -17,6 +17,7 @@ use tempfile::TempDir;
 use testkit::cluster::ports::Block;
 
 use crate::Stage;
+use crate::load::Load;
 
 /// First version with `sync_interval: always`.
 const OLDEST: [u32; 2] = [2, 10];
@@ -79,19 +80,13 @@ impl Nats {
     pub(crate) async fn measure(
         &self,
         positions: Positions,
-        pairs: u32,
-        outstanding: u32,
+        load: Load,
         seconds: f64,
     ) -> anyhow::Result<[f64; 3]> {
-        pairs::measure(&self.addresses, positions, pairs, outstanding, seconds).await.with_context(
-            || {
-                let log = fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
-                format!(
-                    "NATS failed after the log line `{}`",
-                    log.lines().last().unwrap_or_default()
-                )
-            },
-        )
+        pairs::measure(&self.addresses, positions, load, seconds).await.with_context(|| {
+            let log = fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
+            format!("NATS failed after the log line `{}`", log.lines().last().unwrap_or_default())
+        })
     }
 }
 

@@ -298,6 +298,11 @@ impl Nodes {
         disk_bytes(&self.dir.path().join(&self.nodes[index].name))
     }
 
+    /// Returns the disk space of a node's copies of files.
+    pub(crate) fn file_bytes(&self, index: usize) -> u64 {
+        disk_bytes(&self.dir.path().join(&self.nodes[index].name).join("media/files"))
+    }
+
     fn process(&self, index: usize) -> anyhow::Result<&NodeProcess> {
         self.nodes[index].process.as_ref().context("the node is not running")
     }

@@ -25,8 +25,8 @@ use tokio_tungstenite::tungstenite::http::{HeaderValue, header};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
-/// Size of a message body in bytes, as in the load example.
-const BODY: usize = 160;
+use crate::load::Load;
+
 /// Duration of sending before the measurement, as in the load example.
 const WARMUP: Duration = Duration::from_secs(1);
 /// Maximum wait for receipts after the measurement.
@@ -48,19 +48,15 @@ struct Counts {
 }
 
 /// Runs the measurement, and prints the counts like the load example.
-pub(crate) fn run(port: u16, pairs: usize, outstanding: usize, seconds: f64) -> anyhow::Result<()> {
+pub(crate) fn run(port: u16, load: Load, seconds: f64) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let report = LocalSet::new().block_on(&runtime, measure(port, pairs, outstanding, seconds))?;
+    let report = LocalSet::new().block_on(&runtime, measure(port, load, seconds))?;
     writeln!(std::io::stdout(), "{report}")?;
     Ok(())
 }
 
-async fn measure(
-    port: u16,
-    pairs: usize,
-    outstanding: usize,
-    seconds: f64,
-) -> anyhow::Result<serde_json::Value> {
+async fn measure(port: u16, load: Load, seconds: f64) -> anyhow::Result<serde_json::Value> {
+    let Load { pairs, outstanding, .. } = load;
     let counts = Rc::new(Counts {
         measuring: Cell::new(false),
         receipts: Cell::new(0),
@@ -81,6 +77,7 @@ async fn measure(
         let sender = Sender {
             socket,
             to: format!("r{pair}@localhost"),
+            load,
             next: 0,
             waiting: VecDeque::new(),
             until,
@@ -197,6 +194,7 @@ fn receipt(text: &str) -> Option<String> {
 struct Sender {
     socket: Socket,
     to: String,
+    load: Load,
     next: u64,
     waiting: VecDeque<(u64, Instant)>,
     until: Instant,
@@ -229,7 +227,7 @@ impl Sender {
 
     async fn send(&mut self) -> anyhow::Result<()> {
         self.next += 1;
-        let (to, id, body) = (&self.to, self.next, "x".repeat(BODY));
+        let (to, id, body) = (&self.to, self.next, self.load.body(0));
         let message = format!(
             "<message xmlns='jabber:client' to='{to}' id='{id}' type='chat'><body>{body}</body>\
              <request xmlns='urn:xmpp:receipts'/></message>"

@@ -296,9 +296,7 @@ impl Member {
         let mut group = clients.group.borrow_mut();
         let index = group.posts.len();
         group.posts.push(Post { intended, ..Post::default() });
-        let mut body = format!("{}:{index}:", clients.salt);
-        let padding = clients.arguments.body_bytes.saturating_sub(body.len());
-        body.extend(std::iter::repeat_n('x', padding));
+        let body = clients.padded(format!("{}:{index}:", clients.salt));
         let letter = Letter::text(&group.conv, format!("{}-{index}", clients.salt), &body);
         match self.connection.send(letter) {
             Ok(_) => {

@@ -7,6 +7,7 @@
 //! from there. A slow cluster cannot hide its delay by slowing down the users.
 //!
 //! ```text
+//! cargo run --release --example load -- --pairs 400 --outstanding 1 --body-bytes 572
 //! cargo run --release --example load -- --pairs 50 --outstanding 8 --seconds 10
 //! cargo run --release --example load -- --rate 2000 --seconds 30 --json
 //! cargo run --release --example load -- --group 100 --posters 10 --rate 50 --seconds 30
@@ -77,7 +78,7 @@ struct Arguments {
     /// Time to wait for late messages after the last arrival, in seconds.
     #[arg(long, default_value_t = 15.0, value_parser = seconds)]
     grace: f64,
-    /// Size of each message body in bytes, at most 32768. The program always needs a few bytes.
+    /// Size of each message body in bytes, at most 32768. It has a few numbers, and random letters.
     #[arg(long, default_value_t = 160, value_parser = body_bytes)]
     body_bytes: usize,
     /// Number of additional users who only send heartbeats.

@@ -106,9 +106,7 @@ impl Sender {
         let clients = &self.clients;
         self.intended.push(intended);
         let number = self.intended.len();
-        let mut body = format!("{}:{number}:{intended}:", clients.salt);
-        let padding = clients.arguments.body_bytes.saturating_sub(body.len());
-        body.extend(std::iter::repeat_n('x', padding));
+        let body = clients.padded(format!("{}:{number}:{intended}:", clients.salt));
         let cid = format!("{}-{number}", clients.salt);
         let letter = Letter::text(&self.to, cid, &body);
         self.in_flight += 1;

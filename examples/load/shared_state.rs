@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
+use rand::distr::{Alphanumeric, SampleString};
 use rookery_client::{Connection, Credential, Event, Fault, Format, Happened, Options, Why};
 use tokio::sync::Semaphore;
 
@@ -143,6 +144,13 @@ impl Clients {
         let from = self.opened.get().saturating_add((self.arguments.warmup * 1e6) as u64);
         let until = from.saturating_add((self.arguments.seconds * 1e6) as u64);
         (from..until).contains(&intended)
+    }
+
+    /// Fills a body up to its size. Random letters do not compress, like encrypted text.
+    pub(crate) fn padded(&self, mut body: String) -> String {
+        let padding = self.arguments.body_bytes.saturating_sub(body.len());
+        Alphanumeric.append_string(&mut rand::rng(), &mut body, padding);
+        body
     }
 
     pub(crate) fn options(&self, user: &str, turn: usize, device: &str) -> Options {

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use actors::clock;
 use anyhow::Context;
-use futures_util::future::try_join_all;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use hdrhistogram::Histogram;
 use serde_json::json;
 use tokio::task::JoinSet;
@@ -18,9 +18,10 @@ use tokio::time::timeout_at;
 
 use super::Positions;
 use super::client::{Client, Message};
+use crate::load::Load;
 
-/// Size of a message body in bytes, as in the load example.
-const BODY: usize = 160;
+/// Number of pairs whose consumers are created at the same time.
+const AT_ONCE: usize = 50;
 /// Duration of sending before the measurement, as in the load example.
 const WARMUP: Duration = Duration::from_secs(1);
 /// Maximum wait for receipts after the measurement, as in the load example.
@@ -28,7 +29,7 @@ const GRACE: Duration = Duration::from_secs(15);
 /// Time for which an acknowledgement waits for further deliveries, as in `rookery_client`.
 const ACK_WAIT: Duration = Duration::from_millis(20);
 
-/// User of a pair. Each body is a number: that of the message, or of the newest received one.
+/// User of a pair. Each body begins with a number: that of the message, or of the newest received one.
 struct User {
     client: Client,
     /// Subject of the other user's mailbox.
@@ -47,26 +48,25 @@ struct User {
 pub(super) async fn measure(
     servers: &[SocketAddr],
     positions: Positions,
-    pairs: u32,
-    outstanding: u32,
+    load: Load,
     seconds: f64,
 ) -> anyhow::Result<[f64; 3]> {
     let stream =
         json!({"name": "chat", "subjects": ["mailbox.*"], "storage": "file", "num_replicas": 3});
     Client::request(servers[0], "STREAM.CREATE.chat", &stream).await?;
-    let pairs = (0..pairs as usize).map(async |pair| {
+    let pairs = (0..load.pairs).map(async |pair| {
         let (sender, receiver) = (2 * pair, 2 * pair + 1);
         let user = |user, peer| User::new(servers, positions, user, peer);
         tokio::try_join!(user(sender, receiver), user(receiver, sender))
     });
-    let pairs = try_join_all(pairs).await?;
+    let pairs: Vec<_> = stream::iter(pairs).buffered(AT_ONCE).try_collect().await?;
     let begin = clock::monotonic() + WARMUP;
     let end = begin + Duration::from_secs_f64(seconds);
     let mut tasks = JoinSet::new();
     for (sender, receiver) in pairs {
         tasks.spawn(timeout_at((end + GRACE).into(), async move {
             tokio::select! {
-                times = sender.send(outstanding as usize, begin..end) => times,
+                times = sender.send(load, begin..end) => times,
                 Err(error) = receiver.receive() => Err(error),
             }
         }));
@@ -103,20 +103,16 @@ impl User {
     }
 
     /// Sends messages. Returns the time until the receipt for each one sent during `measured`.
-    async fn send(
-        mut self,
-        outstanding: usize,
-        measured: Range<Instant>,
-    ) -> anyhow::Result<Vec<Duration>> {
+    async fn send(mut self, load: Load, measured: Range<Instant>) -> anyhow::Result<Vec<Duration>> {
         let (mut sent, mut times) = (Vec::new(), Vec::new());
         loop {
             let now = clock::monotonic();
             if now >= measured.end && self.newest == sent.len() {
                 return Ok(times);
             }
-            while now < measured.end && sent.len() < self.confirmed + outstanding {
+            while now < measured.end && sent.len() < self.confirmed + load.outstanding {
                 sent.push(now);
-                self.client.publish(&self.peer, sent.len(), &format!("{:0BODY$}", sent.len()));
+                self.client.publish(&self.peer, sent.len(), &load.body(sent.len()));
             }
             let before = self.newest;
             self.exchange().await?;
@@ -150,7 +146,7 @@ impl User {
                 continue;
             };
             self.deliveries += 1;
-            self.newest = body.parse()?;
+            self.newest = body.split(':').next().unwrap_or_default().parse()?;
             let due = self.ack.take().map_or_else(|| clock::monotonic() + ACK_WAIT, |(due, _)| due);
             self.ack = Some((due, ack));
         }

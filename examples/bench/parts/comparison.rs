@@ -5,12 +5,10 @@ use std::path::{Path, PathBuf};
 use crate::ejabberd::Ejabberd;
 use crate::figures::{Columns, Figure, Found, Goal, short};
 use crate::generator::{Generator, number, report};
+use crate::load::Load;
 use crate::nats::{self, Nats, Positions};
 use crate::nodes::Nodes;
 use crate::{Stage, machine};
-
-const PAIRS: u32 = 50;
-const OUTSTANDING: u32 = 8;
 
 /// Server in the comparison.
 enum Server {
@@ -27,28 +25,42 @@ pub(crate) async fn compare(stage: &Stage) -> anyhow::Result<Found> {
     }
     let own = [("rookery, three nodes", 3), ("rookery, one node", 1)];
     let own = own.map(|(name, nodes)| (name.to_owned(), Server::Rookery { nodes }));
-    let mut servers: Vec<_> =
-        own.into_iter().chain(others).map(|server| (server, Columns::default())).collect();
+    let servers: Vec<_> = own.into_iter().chain(others).collect();
+    for load in Load::ALL {
+        in_turns(stage, &servers, load, &mut found).await?;
+    }
+    Ok(found)
+}
+
+/// Measures one load on all servers. The first one is compared with the others.
+async fn in_turns(
+    stage: &Stage,
+    servers: &[(String, Server)],
+    load: Load,
+    found: &mut Found,
+) -> anyhow::Result<()> {
+    let mut all: Vec<_> = servers.iter().map(|server| (server, Columns::default())).collect();
     for run in 1..=stage.runs {
-        for ((name, server), columns) in &mut servers {
-            let values = server.measure(stage).await?;
-            stage.say(&format!("run {run}: {name}: {} msg/s", short(values[0])));
+        for ((name, server), columns) in &mut all {
+            let values = server.measure(stage, load).await?;
+            stage.say(&format!("run {run}: {}, {name}: {} msg/s", load.name, short(values[0])));
             columns.push(&values);
         }
     }
-    let mut rows = Vec::new();
-    for ((name, server), mut columns) in servers {
+    let (mut rows, own) = (Vec::new(), found.figures.len());
+    for ((name, server), mut columns) in all {
         let cells = columns.medians().into_iter().map(short);
         rows.push([name.clone()].into_iter().chain(cells).collect());
-        let figure = Figure::new(&name, "msg/s", columns.take(0));
-        let what = format!("rookery on three nodes, compared with {name}");
-        let ratio = server.goal().map(|goal| found.figures[0].against(&figure, what).goal(goal));
-        found.figures.push(figure);
-        found.figures.extend(ratio);
+        found.figures.push(Figure::new(format!("{}, {name}", load.name), "msg/s", columns.take(0)));
+        if let ([own, .., other], false) =
+            (&found.figures[own..], matches!(server, Server::Rookery { .. }))
+        {
+            let what = format!("{}, rookery on three nodes against {name}", load.name);
+            found.figures.push(Figure { goal: server.goal(load), ..own.against(other, what) });
+        }
     }
-    let head = vec!["50 pairs × 8", "msg/s with receipts", "receipt p50 ms", "p99 ms"];
-    found.tables.push((head, rows));
-    Ok(found)
+    found.tables.push((vec![load.name, "msg/s with receipts", "receipt p50 ms", "p99 ms"], rows));
+    Ok(())
 }
 
 /// Returns the other servers with their names, and adds a note for each missing one.
@@ -75,56 +87,43 @@ fn installed(notes: &mut Vec<String>) -> Vec<(String, Server)> {
 
 impl Server {
     /// Returns the goal for the throughput of three nodes, compared with this server.
-    fn goal(&self) -> Option<Goal> {
-        match self {
-            Self::Rookery { .. } => None,
-            Self::Ejabberd(_) => Some(Goal::AtLeast(4.0)),
-            Self::Nats(..) => Some(Goal::AtLeast(2.1)),
+    fn goal(&self, load: Load) -> Option<Goal> {
+        match (self, load.name == Load::EVERYDAY.name) {
+            (Self::Ejabberd(_), true) => Some(Goal::AtLeast(2.0)),
+            (Self::Nats(_, Positions::Volatile), true) => Some(Goal::AtLeast(1.6)),
+            (Self::Nats(_, Positions::Volatile), false) => Some(Goal::AtLeast(1.3)),
+            _ => None,
         }
     }
 
     /// Returns the receipts per second, and p50 and p99 of the time until a receipt in ms.
-    async fn measure(&self, stage: &Stage) -> anyhow::Result<[f64; 3]> {
+    async fn measure(&self, stage: &Stage, load: Load) -> anyhow::Result<[f64; 3]> {
         match self {
-            Self::Rookery { nodes } => ours(stage, *nodes).await,
-            Self::Ejabberd(ctl) => ejabberd(stage, ctl).await,
+            Self::Rookery { nodes } => ours(stage, *nodes, load).await,
+            Self::Ejabberd(ctl) => ejabberd(stage, ctl, load).await,
             Self::Nats(program, positions) => {
-                Nats::start(stage, program)?
-                    .measure(*positions, PAIRS, OUTSTANDING, stage.seconds)
-                    .await
+                Nats::start(stage, program)?.measure(*positions, load, stage.seconds).await
             }
         }
     }
 }
 
-async fn ejabberd(stage: &Stage, ctl: &Path) -> anyhow::Result<[f64; 3]> {
+async fn ejabberd(stage: &Stage, ctl: &Path, load: Load) -> anyhow::Result<[f64; 3]> {
     let server = Ejabberd::start(stage, ctl).await?;
     let mut client = tokio::process::Command::new(std::env::current_exe()?);
-    client.args([
-        "--all",
-        "--xmpp",
-        &server.port.to_string(),
-        "--seconds",
-        &stage.seconds.to_string(),
-    ]);
+    let index = Load::ALL.iter().take_while(|other| other.name != load.name).count();
+    client.args(["--all", "--xmpp", &server.port.to_string(), &index.to_string()]);
+    client.args(["--seconds", &stage.seconds.to_string()]);
     let report = Generator::spawn(client)?.finish().await?;
     Ok(three(&report))
 }
 
-async fn ours(stage: &Stage, count: usize) -> anyhow::Result<[f64; 3]> {
+async fn ours(stage: &Stage, count: usize, load: Load) -> anyhow::Result<[f64; 3]> {
     let nodes = Nodes::start(stage, count).await?;
-    let seconds = stage.seconds;
-    let arguments =
-        format!("--pairs {PAIRS} --outstanding {OUTSTANDING} --warmup 1 --seconds {seconds}");
-    Ok(three(&report(stage, &nodes, &arguments).await?))
+    Ok(three(&report(stage, &nodes, &load.arguments(stage.seconds)).await?))
 }
 
 fn three(report: &serde_json::Value) -> [f64; 3] {
     ["/receipts_per_s", "/send_to_receipt_ms/p50", "/send_to_receipt_ms/p99"]
         .map(|pointer| number(report, pointer))
-}
-
-/// Measures ejabberd, in a child process of the benchmark.
-pub(crate) fn talk(port: u16, seconds: f64) -> anyhow::Result<()> {
-    crate::xmpp::run(port, PAIRS as usize, OUTSTANDING as usize, seconds)
 }

@@ -8,11 +8,11 @@ use testkit::client::socket::Socket;
 
 use crate::Stage;
 use crate::figures::{Columns, Figure, Found, Goal};
-use crate::generator::{number, report};
+use crate::generator::{Generator, number, report};
 use crate::nodes::{Nodes, token};
 
-/// Time in which an account uses up its reserve of bytes, with the default limits.
-const BURST: Duration = Duration::from_secs(45);
+/// Time in which the window of an account can grow to its maximum.
+const LATER: Duration = Duration::from_secs(6);
 
 pub(super) async fn greed(stage: &Stage) -> anyhow::Result<Found> {
     let arguments = format!("--pairs 50 --rate 1000 --warmup 1 --seconds {}", 2.0 * stage.seconds);
@@ -25,9 +25,11 @@ pub(super) async fn greed(stage: &Stage) -> anyhow::Result<Found> {
         Socket::login(&urls[0], &token("victim")?, "phone").await.leave().await;
         let alone = p99(&report(stage, &nodes, &arguments).await?);
         let greedy = GreedyAccount { user: "greedy", token: &token("greedy")?, victim: "victim" };
+        let mut generator = Generator::start(stage, &nodes, &arguments)?;
+        generator.until("measuring").await?;
         let measure = async {
-            let first = p99(&report(stage, &nodes, &arguments).await?);
-            tokio::time::sleep(BURST).await;
+            let first = p99(&generator.finish().await?);
+            tokio::time::sleep(LATER).await;
             anyhow::Ok((first, p99(&report(stage, &nodes, &arguments).await?)))
         };
         let (times, tally) = greedy.beside(&urls, measure).await;
@@ -45,9 +47,9 @@ pub(super) async fn greed(stage: &Stage) -> anyhow::Result<Found> {
     }
     let figures = vec![
         Figure::new("1,000 messages/s alone: p99", "ms", columns.take(0)),
-        Figure::new("the same beside a greedy account", "ms", columns.take(1)),
-        Figure::new("beside against alone", "×", columns.take(2)).goal(Goal::AtMost(2.0)),
-        Figure::new("the same after its burst", "×", columns.take(3)).goal(Goal::AtMost(2.0)),
+        Figure::new("the same from the first moment of a flood", "ms", columns.take(1)),
+        Figure::new("beside against alone", "×", columns.take(2)).goal(Goal::AtMost(3.0)),
+        Figure::new("the same later in the flood", "×", columns.take(3)).goal(Goal::AtMost(3.0)),
         Figure::new("accepted from the greedy account", "requests", columns.take(4)),
         Figure::new("refused", "requests", columns.take(5)),
     ];

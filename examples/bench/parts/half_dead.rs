@@ -1,7 +1,7 @@
 //! Half-dead machines: the time from the start of a defect until all clients go on.
 
 use std::ops::Range;
-use std::path::Path;
+
 use std::process::Stdio;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -60,8 +60,7 @@ impl Delays {
 }
 
 pub(crate) async fn half_dead(stage: &Stage) -> anyhow::Result<Found> {
-    let leak = |path: &Path| anyhow::Ok(&*path.canonicalize()?.display().to_string().leak());
-    let program = Program { path: leak(&stage.rookery)?, scratch: leak(&stage.out)? };
+    let program = stage.program()?;
     let (mut found, mut rows) = (Found::default(), Vec::new());
     for (defect, what, goal) in DEFECTS {
         let reader_goal = if defect == Defect::Silent { READER_GOAL } else { goal };

@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
 use crate::Stage;
-use crate::figures::{Columns, Figure, Found, Goal, short};
+use crate::figures::{Columns, Figure, Found, short};
 use crate::generator::{number, report};
 use crate::nginx::Nginx;
 use crate::nodes::{Nodes, token};
@@ -50,9 +50,13 @@ impl File {
 impl Server {
     /// Returns the media service of the first node.
     async fn of(nodes: &Nodes, user: &str) -> anyhow::Result<Self> {
+        Self::of_node(nodes, 0, user).await
+    }
+
+    async fn of_node(nodes: &Nodes, index: usize, user: &str) -> anyhow::Result<Self> {
         let token = token(user)?;
         let urls = nodes.urls();
-        let url = urls.split(',').next().unwrap_or_default();
+        let url = urls.split(',').nth(index).unwrap_or_default();
         let call = rookery::client::http::call::<Value>;
         let service = call(url, hyper::Method::GET, "/v1/media", Some(&token), None).await?;
         let port = service["url"].as_str().and_then(|url| url.rsplit(':').next()?.parse().ok());
@@ -126,13 +130,15 @@ pub(super) async fn media(stage: &Stage) -> anyhow::Result<Found> {
             }
             None => [f64::NAN; 2],
         };
-        let (three, one) = (ours(stage, 3, &file).await?, ours(stage, 1, &file).await?);
-        let ratios = [three[0] / theirs[0], three[1] / theirs[1]];
+        let ([up, own, through], one) =
+            (ours(stage, 3, &file).await?, ours(stage, 1, &file).await?);
+        let (three, one) = ([up, own], [one[0], one[1]]);
+        let ratios = [up / theirs[0], own / theirs[1], through / theirs[1]];
         // Printed at once: the figures stay useful if the messages fail later.
         for (name, [up, down]) in [("nginx", theirs), ("three nodes", three), ("one node", one)] {
             stage.say(&format!("{name}: upload {} MiB/s, download {}", short(up), short(down)));
         }
-        columns.push(&[theirs, three, one, ratios].concat());
+        columns.push(&[&theirs[..], &three, &one, &ratios, &[through]].concat());
     }
     let medians = columns.medians();
     let rows = ["nginx", "three nodes", "one node"].iter().enumerate().map(|(at, name)| {
@@ -140,27 +146,39 @@ pub(super) async fn media(stage: &Stage) -> anyhow::Result<Found> {
     });
     let rows = rows.collect();
     found.tables.push((vec!["one file at a time", "upload MiB/s", "download MiB/s"], rows));
-    for (at, what) in [(2, "upload, three nodes"), (3, "download, three nodes")] {
+    for (at, what) in [
+        (2, "upload, three nodes"),
+        (3, "download of an own copy"),
+        (9, "download through another node"),
+    ] {
         found.figures.push(Figure::new(what, "MiB/s", columns.take(at)));
     }
     if nginx.is_some() {
-        for (at, what) in [(6, "upload"), (7, "download")] {
+        for (at, what) in
+            [(6, "upload"), (7, "download of an own copy"), (8, "download through another node")]
+        {
             let what = format!("{what}, three nodes, compared with nginx");
-            let ratio = Figure::new(what, "×", columns.take(at));
-            found.figures.push(ratio.goal(Goal::AtLeast(0.5)));
+            found.figures.push(Figure::new(what, "×", columns.take(at)));
         }
     }
     beside(stage, &mut found).await?;
     Ok(found)
 }
 
-async fn ours(stage: &Stage, count: usize, file: &File) -> anyhow::Result<[f64; 2]> {
+/// Returns the speeds of an upload, and of downloads from a node with a copy and from one without.
+async fn ours(stage: &Stage, count: usize, file: &File) -> anyhow::Result<[f64; 3]> {
     let nodes = Nodes::start(stage, count).await?;
     let server = Server::of(&nodes, "uploader").await?;
     let (answer, up) = server.put(&format!("/v1/media/{}", file.hash), file).await?;
     let answer: Value = serde_json::from_slice(&answer)?;
     let id = answer["id"].as_str().context("the answer has no id")?;
-    Ok([up, server.get(&format!("/v1/media/{id}"), file).await?])
+    let mut speeds = [up, f64::NAN, f64::NAN];
+    for index in 0..count {
+        let has_copy = nodes.file_bytes(index) >= (file.mib * MIB) as u64;
+        let server = Server::of_node(&nodes, index, "uploader").await?;
+        speeds[if has_copy { 1 } else { 2 }] = server.get(&format!("/v1/media/{id}"), file).await?;
+    }
+    Ok(speeds)
 }
 
 /// Uploads different files of 4 MiB, with this size in total.

@@ -6,6 +6,7 @@ mod backup;
 mod comparison;
 mod connections;
 mod directory;
+mod distance;
 mod failures;
 mod file_step_costs;
 mod greed;
@@ -15,13 +16,13 @@ mod machine_limits;
 mod media;
 mod messages;
 mod shards;
+mod thread_shares;
 mod variants;
 
 use clap::ValueEnum;
 
 use crate::Stage;
 use crate::figures::{Found, short};
-pub(crate) use comparison::talk;
 
 /// Number of open files for the largest measurement, with one for each user.
 pub(crate) const FILES_WANTED: u64 = 15_000 + 512;
@@ -49,7 +50,7 @@ pub(crate) enum Part {
     Accounts,
     /// CPU time of an idle cluster, before and after traffic between all of 256 shards.
     Shards,
-    /// CPU time and throughput with four lanes, compared with one.
+    /// CPU time, throughput and the share of each thread with four lanes, compared with one.
     Lanes,
     /// CPU time and throughput, compared with the program of --baseline. Not part of --all.
     Baseline,
@@ -57,6 +58,8 @@ pub(crate) enum Part {
     Storm,
     /// Delivery times beside an account that floods all nodes.
     Greed,
+    /// Round trips to the check mark, and imports, between distant nodes.
+    Distance,
     /// Search for people among 100,000 accounts.
     Directory,
     /// Loss of a node under load.
@@ -77,7 +80,7 @@ pub(crate) enum Part {
 
 impl Part {
     /// Parts of `--all`, in the order of measurement.
-    pub(crate) const ALL: [Self; 19] = [
+    pub(crate) const ALL: [Self; 20] = [
         Self::Throughput,
         Self::Latency,
         Self::Offline,
@@ -90,6 +93,7 @@ impl Part {
         Self::Lanes,
         Self::Storm,
         Self::Greed,
+        Self::Distance,
         Self::Directory,
         Self::Failover,
         Self::HalfDead,
@@ -119,6 +123,7 @@ impl Part {
             Self::Baseline => "Comparison with another version",
             Self::Storm => "Logins and reconnect storm",
             Self::Greed => "A greedy account",
+            Self::Distance => "Distance",
             Self::Directory => "Directory",
             Self::Failover => "Loss of a node",
             Self::HalfDead => "Half-dead machines",
@@ -195,8 +200,9 @@ impl Part {
                  time is that of all three nodes."
             }
             Self::Lanes | Self::Baseline => {
-                "50 pairs of users, first at a fixed rate and then at full speed. CPU time is that\n\
-                 of all three nodes. The two variants run in turns, each time as a new cluster."
+                "50 pairs of users at a fixed rate, then the two loads of `compare` at full speed. CPU\n\
+                 time is that of all three nodes. The two variants run in turns, each time as a new\n\
+                 cluster."
             }
             Self::Storm => {
                 "*Logins*: 128 users at a time connect, authenticate with an existing token,\n\
@@ -207,6 +213,11 @@ impl Part {
                 "50 pairs send at a fixed rate. The greedy account has two sockets on each node,\n\
                  with 64 unanswered requests each: messages of 32,000 bytes and of one, new groups\n\
                  and signals. It ignores refusals, and shares the cores with the nodes."
+            }
+            Self::Distance => {
+                "Proxies delay the links. Round trips are counted at 200 ms, as the mean of 36 senders,\n\
+                 without the first message of a socket. An import is one account that writes to\n\
+                 itself as fast as the otherwise idle nodes answer."
             }
             Self::Directory => {
                 "One node with 100,000 accounts, or 5,000 with `--quick`. It restarts before the\n\
@@ -231,7 +242,9 @@ impl Part {
                  A node asks its clients to move with `goaway`. No other connection should end."
             }
             Self::Compare => {
-                "The same load, 50 pairs × 8, with XMPP over WebSocket (RFC 7395) and receipts\n\
+                "The everyday load is 400 senders, each with one unanswered message of 572 random\n\
+                 bytes. 50 × 8 is 50 senders, each with 8 of 160 bytes.\n\
+                 ejabberd gets them as XMPP over WebSocket (RFC 7395) with receipts\n\
                  (XEP-0184). Messages are addressed to a user, not to a resource. One ejabberd\n\
                  keeps one volatile copy of each message, without accounts and archive. Three\n\
                  rookery nodes keep three flushed copies, and one node keeps one. Three NATS\n\
@@ -272,6 +285,7 @@ impl Part {
             Self::Baseline => variants::baseline(stage).await,
             Self::Storm => failures::storm(stage).await,
             Self::Greed => greed::greed(stage).await,
+            Self::Distance => distance::distance(stage).await,
             Self::Directory => directory::directory(stage).await,
             Self::Failover => failures::failover(stage).await,
             Self::HalfDead => half_dead::half_dead(stage).await,
