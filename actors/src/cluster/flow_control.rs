@@ -48,7 +48,7 @@ pub struct Credit {
 enum Distance {
     /// It is trusted at least until this time.
     Known { until: Duration },
-    /// Packets are refused until a round trip has begun on the empty link.
+    /// Packets wait until a round trip has begun on the empty link.
     Doubted { full_at: Duration },
 }
 
@@ -70,17 +70,34 @@ impl Default for Credit {
 impl Credit {
     /// Returns whether more packets of this class can be queued.
     pub fn admits(&mut self, class: Class) -> bool {
+        let admitted = self.room(class) > 0;
+        if !admitted && class != Class::Control {
+            self.refused();
+        }
+        admitted
+    }
+
+    /// Returns the bytes of a class that can be sent before further confirmations.
+    #[must_use]
+    pub fn room(&self, class: Class) -> u64 {
         let limit = match class {
             Class::Control => CONTROL_BYTES_MAX,
-            _ if self.is_doubted() => return false,
+            _ if self.is_doubted() => 0,
             Class::Normal => self.limit,
             Class::Bulk => self.limit / 4,
         };
-        let admitted = self.under_way(class) < limit;
-        if !admitted && class != Class::Control {
-            self.starved = true;
-        }
-        admitted
+        limit.saturating_sub(self.under_way(class))
+    }
+
+    /// Returns the bytes of normal packets that may wait for credit: about 0.4 s of traffic.
+    #[must_use]
+    pub fn queue_room(&self) -> u64 {
+        (4 * self.limit).min(CREDIT_BYTES_MAX)
+    }
+
+    /// Records that a packet had no credit.
+    pub const fn refused(&mut self) {
+        self.starved |= !self.is_doubted();
     }
 
     /// Records queued bytes of a class.

@@ -213,7 +213,21 @@ pub fn unpack_hello(body: &[u8]) -> Option<Hello> {
     codec::decode(body).ok()
 }
 
-/// Packs packets of one class into frames. Encodes each packet directly into its frame.
+/// Appends a packet in the form of a frame's body.
+pub(super) fn append(out: &mut Vec<u8>, packet: &Packet) -> Result<(), TooLong> {
+    let start = out.len();
+    out.extend([0; LENGTH_BYTES]);
+    codec::append(out, packet);
+    let length = out.len() - start - LENGTH_BYTES;
+    let Some(prefix) = u32::try_from(length).ok().filter(|_| length <= PACKET_BYTES_MAX) else {
+        out.truncate(start);
+        return Err(TooLong(length));
+    };
+    out[start..start + LENGTH_BYTES].copy_from_slice(&prefix.to_le_bytes());
+    Ok(())
+}
+
+/// Packs packets of one class into frames.
 #[derive(Debug, Default)]
 pub struct Packer {
     open: Vec<u8>,
@@ -225,23 +239,23 @@ pub struct Packer {
 impl Packer {
     /// Adds a packet. Returns the number of bytes that it adds to frame bodies.
     pub fn push(&mut self, packet: &Packet) -> Result<u64, TooLong> {
+        let mut encoded = Vec::new();
+        append(&mut encoded, packet)?;
+        self.push_encoded(&encoded);
+        Ok(encoded.len() as u64)
+    }
+
+    /// Adds a packet in the form of [`append`].
+    pub(super) fn push_encoded(&mut self, packet: &[u8]) {
         if self.open.is_empty() {
             self.open = std::mem::take(&mut self.spare);
             self.open.resize(HEAD_BYTES, 0);
         }
-        let start = self.open.len();
-        self.open.extend([0; LENGTH_BYTES]);
-        codec::append(&mut self.open, packet);
-        let length = self.open.len() - start - LENGTH_BYTES;
-        let Some(prefix) = u32::try_from(length).ok().filter(|_| length <= PACKET_BYTES_MAX) else {
-            self.open.truncate(start);
-            return Err(TooLong(length));
-        };
-        self.open[start..start + LENGTH_BYTES].copy_from_slice(&prefix.to_le_bytes());
-        if self.open.len() > FRAME_BYTES_MAX {
-            self.overflow(start);
+        if self.open.len() + packet.len() > FRAME_BYTES_MAX {
+            self.overflow(packet);
+        } else {
+            self.open.extend_from_slice(packet);
         }
-        Ok((length + LENGTH_BYTES) as u64)
     }
 
     /// Returns the frames packed so far, with empty headers, and removes them.
@@ -260,15 +274,9 @@ impl Packer {
         }
     }
 
-    /// Removes all packets.
-    pub fn clear(&mut self) {
-        *self = Self::default();
-    }
-
-    /// Moves the packet at `start` to new frames, because the present frame is full.
-    fn overflow(&mut self, start: usize) {
-        let packet = self.open.split_off(start);
-        if start > HEAD_BYTES {
+    /// Puts a packet into new frames, because the present frame has no room for it.
+    fn overflow(&mut self, packet: &[u8]) {
+        if self.open.len() > HEAD_BYTES {
             self.full.push(std::mem::take(&mut self.open));
         }
         let mut pieces = packet.chunks(FRAME_BYTES_MAX - HEAD_BYTES).peekable();

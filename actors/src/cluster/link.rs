@@ -2,7 +2,8 @@
 //!
 //! Owns      the sessions with its peer, the choice of the current one, and the count of received
 //!           bytes.
-//! Promises  between `up` and `down`, packets of one class arrive in order and without gaps.
+//! Promises  between `up` and `down`, packets of one class and shard arrive in order and without
+//!           gaps.
 //! Never     blocks, because it shares its thread with a shard worker.
 //! Fails by  ending all its sessions. A new link replaces it, and both ends start over.
 
@@ -204,14 +205,15 @@ impl State {
         let now = self.shared.now();
         self.detector.heard(now);
         self.clock = Some((head.clock, now));
+        let mut has_queues = false;
         if self.handshake.is_current(head.echo) {
-            self.buffer.taken(head.taken);
+            has_queues = self.buffer.taken(head.taken);
             self.measure(head.clock_echo);
         }
         if let Kind::Packets(class) = head.kind {
             self.deliver(class, head.rest, body);
         }
-        if self.confirmations.is_due() {
+        if has_queues || self.confirmations.is_due() {
             self.confirm();
         }
     }
@@ -258,7 +260,7 @@ impl State {
         }
     }
 
-    /// Confirms received bytes, with waiting packets or in a frame of their own.
+    /// Sends the waiting packets. Confirms received bytes with them, or in a frame of their own.
     fn confirm(&mut self) {
         self.flush();
         if self.confirmations.is_due() {

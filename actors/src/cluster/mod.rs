@@ -2,10 +2,10 @@
 //!
 //! Owns      the `ractor_cluster` node server and the actors that other nodes address, on a thread of
 //!           their own. Also a `Link` actor per peer, on the thread of a shard worker.
-//! Promises  between `up` and `down`, packets of one class arrive in order and without gaps.
-//!           Unconfirmed bytes to a peer are limited, and further packets are refused. A silent
+//! Promises  between `up` and `down`, packets of one class and shard arrive in order and without
+//!           gaps. Bytes on their way to a peer are limited, and further packets are refused. A silent
 //!           peer is disconnected within about a second and dialed until it is back.
-//! Never     blocks, and never stores or resends packets. Senders that need an answer set their own
+//! Never     blocks, and never resends packets. Senders that need an answer set their own
 //!           timeout.
 //! Fails by  losing unconfirmed packets when a session ends. `down` reports the loss, and `up`
 //!           reports the next session.
@@ -34,12 +34,14 @@ mod encryption;
 pub mod flow_control;
 pub mod frame;
 mod frame_receiver;
+mod intake;
 mod link;
 mod links;
 mod reorder_buffer;
 pub mod rules;
 mod send_buffer;
 mod session;
+mod shard_queues;
 mod shared_state;
 mod substitute_heartbeat;
 #[cfg(test)]
@@ -62,6 +64,7 @@ use crate::ids::{BootId, NodeId};
 use crate::packet::{Beat, Packet};
 
 pub use rules::{Class, Timing};
+pub(crate) use shard_queues::QueueId;
 pub use unlinked_lookup::Lookup;
 
 /// Time that `stop` waits for hanging name lookups.
@@ -95,7 +98,7 @@ pub struct LinksConfig {
 /// Receiver of packets and link events. Calls must not block. They are in order for one peer, and can
 /// run at the same time for different peers.
 pub trait Inbound: Send + Sync + 'static {
-    /// Handles packets of one class from a peer, in the order in which they were sent.
+    /// Handles packets of one class from a peer. Those for one shard are in the order of the sender.
     fn packets(&self, from: NodeId, packets: Vec<Packet>);
     /// Handles a new link. `boot` identifies the peer's process.
     fn up(&self, peer: NodeId, boot: BootId);
@@ -132,7 +135,7 @@ pub enum Refused {
     /// The node has no link at present. Wait for `up`.
     #[error("no link to the node")]
     Down,
-    /// Too many bytes are unconfirmed. Try again later, or refuse new work.
+    /// Too many bytes wait, in all or for the shard of one of the packets. Try again later, or refuse new work.
     #[error("too many unconfirmed bytes on the link to the node")]
     NoCredit,
     /// A packet exceeds the maximum length. Split it.

@@ -1,21 +1,24 @@
 //! Peer send buffer: packets from all threads that wait for the link to one peer.
 //!
-//! Senders encode their packets directly into the next frame. The first packet after a flush wakes
-//! the link. Packets that arrive before the link runs are sent in the same frames. So a busy link
-//! sends large batches, and an idle link adds no delay. The lock is held only for short times.
+//! Senders pass their packets through the `intake`. The first packet after a flush wakes the link.
+//! Packets that arrive before the link runs are sent in the same frames. So a busy link sends large
+//! batches, and an idle link adds no delay. Normal packets without credit wait in `shard_queues`.
 //!
 //! Packets that can wait do not wake the link. They leave with the next others, or after `COMPANY`.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::mpsc::Receiver;
+use std::sync::{Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 
 use ractor::ActorRef;
 
 use super::flow_control::Credit;
 use super::frame::Packer;
+use super::intake::{Intake, Parcel};
 use super::link;
 use super::rules::Class;
+use super::shard_queues::ShardQueues;
 use super::substitute_heartbeat::SubstituteHeartbeat;
 use super::{PeerStatus, Refused};
 use crate::ids::{BootId, NodeId};
@@ -60,28 +63,38 @@ pub(super) struct PackedFrame {
 pub(super) struct SendBuffer {
     /// Id of the peer.
     pub(super) node: NodeId,
-    up: AtomicBool,
+    intake: Intake,
+    /// Whether the link is about to send.
+    waking: AtomicBool,
+    /// Whether the link will be woken after `COMPANY`.
+    timed: AtomicBool,
+    link: RwLock<Option<ActorRef<link::Msg>>>,
+    /// State of the link. Senders never lock it.
     inner: Mutex<Inner>,
 }
 
-#[derive(Default)]
 struct Inner {
+    parcels: Receiver<Parcel>,
+    outgoing: Outgoing,
+    /// Number of refusals that the credit knows of.
+    refusals: u64,
+    boot: Option<BootId>,
+    generation: u32,
+    /// Time of the last frame, and the means to send another one.
+    pulse: Option<(Duration, SubstituteHeartbeat)>,
+    counts: Counts,
+}
+
+/// Unsent packets and flow control of one session.
+#[derive(Default)]
+struct Outgoing {
+    queues: ShardQueues,
     packers: [Packer; 3],
     /// Route of the packets in the packer of control traffic.
     control_route: Route,
     /// Frames that precede those in the packers.
     packed: Vec<PackedFrame>,
     credit: Credit,
-    /// Whether the link is about to send.
-    waking: bool,
-    /// Whether the link will be woken after `COMPANY`.
-    timed: bool,
-    boot: Option<BootId>,
-    generation: u32,
-    link: Option<ActorRef<link::Msg>>,
-    /// Time of the last frame, and the means to send another one.
-    pulse: Option<(Duration, SubstituteHeartbeat)>,
-    counts: Counts,
 }
 
 /// Counters of a link since the start of this node, and the last known state of the peer.
@@ -95,15 +108,24 @@ pub(super) struct Counts {
     pub(super) undecodable: u64,
     pub(super) stale: u64,
     pub(super) reaped: u64,
-    pub(super) no_credit: u64,
-    pub(super) too_long: u64,
+
     pub(super) cookie_differs: bool,
 }
 
 impl SendBuffer {
     pub(super) fn new(node: NodeId, first_generation: u32) -> Self {
-        let inner = Inner { generation: first_generation, ..Inner::default() };
-        Self { node, up: AtomicBool::new(false), inner: Mutex::new(inner) }
+        let (intake, parcels) = Intake::new();
+        let inner = Mutex::new(Inner {
+            parcels,
+            outgoing: Outgoing::default(),
+            refusals: 0,
+            boot: None,
+            generation: first_generation,
+            pulse: None,
+            counts: Counts::default(),
+        });
+        let (waking, timed) = (AtomicBool::new(false), AtomicBool::new(false));
+        Self { node, intake, waking, timed, link: RwLock::default(), inner }
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -128,70 +150,58 @@ impl SendBuffer {
         packets: &[Packet],
         route: impl Fn(&Packet) -> Route,
     ) -> Result<(), Refused> {
-        if !self.is_up() {
-            return Err(Refused::Down);
+        let added = self.intake.add(class, packets, route);
+        if matches!(added, Err(Refused::Down | Refused::NoCredit)) {
+            return added;
         }
-        let mut inner = self.lock();
-        if inner.boot.is_none() {
-            return Err(Refused::Down);
-        }
-        if !inner.credit.admits(class) {
-            inner.counts.no_credit += 1;
-            return Err(Refused::NoCredit);
-        }
-        let mut too_long = false;
-        for packet in packets {
-            match inner.packer(class, route(packet)).push(packet) {
-                Ok(bytes) => inner.credit.sent(class, bytes),
-                Err(refused) => {
-                    tracing::error!(%refused, node = %self.node, "packet dropped");
-                    inner.counts.too_long += 1;
-                    too_long = true;
-                }
+        if !packets.iter().all(Packet::can_wait) {
+            if !self.waking.swap(true, Ordering::SeqCst) {
+                self.tell(link::Msg::Flush);
             }
+        } else if !self.timed.swap(true, Ordering::SeqCst)
+            && let Some(link) = &*self.link.read().unwrap_or_else(PoisonError::into_inner)
+        {
+            link.send_after(COMPANY, || link::Msg::FlushDue);
         }
-        let can_wait = packets.iter().all(Packet::can_wait);
-        let is_planned = inner.waking || can_wait && inner.timed;
-        if !is_planned {
-            (inner.waking, inner.timed) = (!can_wait, inner.timed || can_wait);
-        }
-        let wake = inner.link.clone().filter(|_| !is_planned);
-        drop(inner);
-        // Sending fails only if the link has failed. The next link starts with an empty buffer.
-        match wake {
-            Some(link) if can_wait => drop(link.send_after(COMPANY, || link::Msg::FlushDue)),
-            Some(link) => drop(link.cast(link::Msg::Flush)),
-            None => {}
-        }
-        if too_long {
-            return Err(Refused::TooLong);
-        }
-        Ok(())
+        added
     }
 
-    /// Removes and returns all frames, the most urgent class first. The next packet wakes the link
-    /// again.
+    /// Removes and returns the frames that have credit, the most urgent class first. The next packet
+    /// wakes the link again.
     pub(super) fn take(&self) -> Vec<PackedFrame> {
-        let mut inner = self.lock();
-        inner.waking = false;
-        for class in Class::ALL {
-            inner.finish_frames(class);
+        // A swap, so that the packets of a sender who has seen the flag are visible here.
+        self.waking.swap(false, Ordering::SeqCst);
+        let Inner { parcels, outgoing, counts, .. } = &mut *self.lock();
+        let had_queues = !outgoing.queues.is_empty();
+        for parcel in parcels.try_iter().filter(|parcel| self.intake.take(parcel)) {
+            outgoing.add(&parcel);
         }
-        let frames = std::mem::take(&mut inner.packed);
-        inner.counts.frames_out += frames.len() as u64;
+        let frames = outgoing.take();
+        self.publish_room(outgoing, had_queues);
+        counts.frames_out += frames.len() as u64;
         frames
+    }
+
+    /// Tells the senders how much the link can take.
+    fn publish_room(&self, Outgoing { queues, credit, .. }: &Outgoing, had_queues: bool) {
+        self.intake.set_room(Class::Control, credit.room(Class::Control));
+        self.intake.set_room(Class::Normal, credit.queue_room());
+        self.intake.set_room(Class::Bulk, credit.room(Class::Bulk));
+        if had_queues || !queues.is_empty() {
+            self.intake.set_full(|queue| queues.is_full(queue, credit.queue_room()));
+        }
     }
 
     /// Records that the time `COMPANY` has passed.
     pub(super) fn waited(&self) {
-        self.lock().timed = false;
+        self.timed.swap(false, Ordering::SeqCst);
     }
 
     /// Takes sent frames back, so that the next ones need no new memory.
     pub(super) fn sent(&self, frames: Vec<PackedFrame>, now: Duration, pulse: SubstituteHeartbeat) {
         let mut inner = self.lock();
         for frame in frames {
-            inner.packers[frame.class.index()].reuse(frame.bytes);
+            inner.outgoing.packers[frame.class.index()].reuse(frame.bytes);
         }
         inner.pulse = inner.boot.map(|_| (now, pulse));
     }
@@ -205,13 +215,12 @@ impl SendBuffer {
 
     /// Sets the link actor that sends the frames.
     pub(super) fn serve(&self, link: ActorRef<link::Msg>) {
-        self.lock().link = Some(link);
+        *self.link.write().unwrap_or_else(PoisonError::into_inner) = Some(link);
     }
 
     /// Sends a message to the link actor, if there is one.
     pub(super) fn tell(&self, message: link::Msg) {
-        let link = self.lock().link.clone();
-        if let Some(link) = link {
+        if let Some(link) = &*self.link.read().unwrap_or_else(PoisonError::into_inner) {
             // Sending fails only if the link has failed. A new link will replace it.
             let _ = link.cast(message);
         }
@@ -227,35 +236,50 @@ impl SendBuffer {
 
     /// Empties the buffer and opens it for packets to this process of the peer.
     pub(super) fn open(&self, boot: BootId) {
-        let mut inner = self.lock();
-        inner.clear();
-        inner.boot = Some(boot);
-        self.up.store(true, Ordering::Release);
+        self.reset(Some(boot));
     }
 
     /// Empties the buffer and closes it. Returns whether it was open.
     pub(super) fn close(&self) -> bool {
-        let mut inner = self.lock();
-        inner.clear();
-        inner.boot = None;
-        self.up.swap(false, Ordering::AcqRel)
+        self.reset(None)
     }
 
-    /// Applies the peer's confirmations: total received bytes by class.
-    pub(super) fn taken(&self, totals: [u64; 3]) {
-        self.lock().credit.taken(totals);
+    fn reset(&self, boot: Option<BootId>) -> bool {
+        let mut inner = self.lock();
+        let was_open = self.intake.set_open(false);
+        inner.parcels.try_iter().for_each(|parcel| _ = self.intake.take(&parcel));
+        (inner.outgoing, inner.pulse, inner.boot) = (Outgoing::default(), None, boot);
+        self.publish_room(&inner.outgoing, true);
+        self.waking.store(false, Ordering::SeqCst);
+        self.timed.store(false, Ordering::SeqCst);
+        self.intake.set_open(boot.is_some());
+        was_open
+    }
+
+    /// Applies the peer's confirmations: total received bytes by class. Returns whether packets wait
+    /// for credit.
+    pub(super) fn taken(&self, totals: [u64; 3]) -> bool {
+        let outgoing = &mut self.lock().outgoing;
+        outgoing.credit.taken(totals);
+        self.publish_room(outgoing, false);
+        !outgoing.queues.is_empty()
     }
 
     /// Records a round trip.
     pub(super) fn round_trip(&self, rtt: Duration) {
         let mut inner = self.lock();
         inner.counts.rtt = Some(rtt);
-        inner.credit.round_trip(rtt);
+        inner.outgoing.credit.round_trip(rtt);
     }
 
     /// Updates the estimate of the peer's speed.
     pub(super) fn sample(&self, now: Duration) {
-        self.lock().credit.sample(now);
+        let Inner { outgoing, refusals, .. } = &mut *self.lock();
+        let all = self.intake.refusals.load(Ordering::Relaxed);
+        if std::mem::replace(refusals, all) != all {
+            outgoing.credit.refused();
+        }
+        outgoing.credit.sample(now);
     }
 
     /// Changes the counters.
@@ -264,20 +288,20 @@ impl SendBuffer {
     }
 
     pub(super) fn is_up(&self) -> bool {
-        self.up.load(Ordering::Acquire)
+        self.intake.is_open()
     }
 
     /// Returns the status of the link.
     pub(super) fn status(&self) -> PeerStatus {
         let inner = self.lock();
-        let counts = inner.counts;
+        let (counts, Outgoing { credit, queues, .. }) = (inner.counts, &inner.outgoing);
         PeerStatus {
             node: self.node,
             up: inner.boot.is_some(),
             boot: inner.boot,
             rtt: counts.rtt,
-            queue_delay: inner.credit.queue_delay(),
-            bytes_queued: inner.credit.under_way_in_all(),
+            queue_delay: credit.queue_delay(),
+            bytes_queued: credit.under_way_in_all() + queues.bytes() + self.intake.bytes(),
             frames_in: counts.frames_in,
             frames_out: counts.frames_out,
             reports: counts.reports,
@@ -285,21 +309,47 @@ impl SendBuffer {
             undecodable: counts.undecodable,
             stale: counts.stale,
             reaped: counts.reaped,
-            no_credit: counts.no_credit,
-            too_long: counts.too_long,
+            no_credit: self.intake.refusals.load(Ordering::Relaxed),
+            too_long: self.intake.too_long.load(Ordering::Relaxed),
             cookie_differs: counts.cookie_differs,
         }
     }
 }
 
-impl Inner {
-    /// Returns the packer for a packet. Another route begins a new frame, which keeps the order.
-    fn packer(&mut self, class: Class, route: Route) -> &mut Packer {
+impl Outgoing {
+    fn add(&mut self, parcel: &Parcel) {
+        for (packet, route, queue) in parcel.packets() {
+            let is_free = parcel.class != Class::Normal
+                || self.queues.is_empty() && self.credit.admits(Class::Normal);
+            if is_free {
+                self.pack(parcel.class, route, packet);
+            } else {
+                self.queues.push(queue, packet);
+            }
+        }
+    }
+
+    fn take(&mut self) -> Vec<PackedFrame> {
+        while !self.queues.is_empty()
+            && self.credit.admits(Class::Normal)
+            && let Some(packet) = self.queues.pop()
+        {
+            self.pack(Class::Normal, Route::Bulk, &packet);
+        }
+        for class in Class::ALL {
+            self.finish_frames(class);
+        }
+        std::mem::take(&mut self.packed)
+    }
+
+    /// Adds a packet to a frame. Another route begins a new frame, which keeps the order.
+    fn pack(&mut self, class: Class, route: Route, packet: &[u8]) {
         if class == Class::Control && route != self.control_route {
             self.finish_frames(class);
             self.control_route = route;
         }
-        &mut self.packers[class.index()]
+        self.packers[class.index()].push_encoded(packet);
+        self.credit.sent(class, packet.len() as u64);
     }
 
     fn finish_frames(&mut self, class: Class) {
@@ -307,12 +357,58 @@ impl Inner {
         let frames = self.packers[class.index()].take();
         self.packed.extend(frames.into_iter().map(|bytes| PackedFrame { class, route, bytes }));
     }
+}
 
-    fn clear(&mut self) {
-        self.packed.clear();
-        self.packers.iter_mut().for_each(Packer::clear);
-        self.credit = Credit::default();
-        (self.waking, self.timed) = (false, false);
-        self.pulse = None;
+#[cfg(test)]
+mod tests {
+    use super::super::flow_control::CREDIT_BYTES_MIN;
+    use super::super::frame::{HEAD_BYTES, unpack};
+    use super::*;
+    use crate::ids::ShardId;
+
+    fn open() -> SendBuffer {
+        let buffer = SendBuffer::new(NodeId(2), 1);
+        buffer.open(BootId(1));
+        buffer
+    }
+
+    fn packet(shard: u16, bytes: usize) -> [Packet; 1] {
+        [Packet::Raft(ShardId(shard), vec![0; bytes].into())]
+    }
+
+    fn packets(frames: &[PackedFrame]) -> Vec<Packet> {
+        frames.iter().flat_map(|frame| unpack(&frame.bytes[HEAD_BYTES..]).0).collect()
+    }
+
+    #[test]
+    fn a_full_link_refuses_only_the_shard_that_fills_it() {
+        let (buffer, mut accepted, mut sent) = (open(), 0, Vec::new());
+        while buffer.send(Class::Normal, &packet(1, 32_000)).is_ok() {
+            accepted += 1;
+            sent.extend(buffer.take());
+        }
+        assert_eq!(packets(&sent).len() as u64, CREDIT_BYTES_MIN.div_ceil(32_000));
+        assert_eq!(buffer.send(Class::Normal, &packet(2, 100)), Ok(()));
+        assert!(buffer.take().is_empty(), "no packet has credit");
+        let mut later = Vec::new();
+        while buffer.taken([u64::MAX; 3]) {
+            later.extend(packets(&buffer.take()));
+        }
+        assert!(later[..2].contains(&packet(2, 100)[0]), "the small packet passes the others");
+        assert_eq!(packets(&sent).len() + later.len(), accepted + 1);
+        assert_eq!(buffer.send(Class::Normal, &packet(1, 32_000)), Ok(()));
+    }
+
+    #[test]
+    fn senders_need_no_lock_of_the_link_and_no_packet_outlasts_its_session() {
+        let buffer = open();
+        let locked = buffer.lock();
+        assert_eq!(buffer.send(Class::Normal, &packet(1, 1)), Ok(()));
+        drop(locked);
+        assert!(buffer.close());
+        assert_eq!(buffer.send(Class::Control, &packet(1, 2)), Err(Refused::Down));
+        buffer.open(BootId(2));
+        assert_eq!(buffer.send(Class::Normal, &packet(1, 3)), Ok(()));
+        assert_eq!(packets(&buffer.take()), packet(1, 3));
     }
 }

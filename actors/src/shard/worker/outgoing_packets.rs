@@ -9,7 +9,7 @@ use std::sync::Arc;
 use raft::eraftpb::{Message, MessageType};
 
 use super::{Host, Msg};
-use crate::cluster::{Class, Refused};
+use crate::cluster::{Class, QueueId, Refused};
 use crate::features::groups::Roster;
 use crate::ids::{NodeId, ReplicaId, SessionId, ShardId};
 use crate::message::Entry;
@@ -48,7 +48,8 @@ impl OutgoingPackets {
             let load = self.loads.entry(ReplicaId(message.to).node()).or_default();
             let packet = Packet::Raft(shard, wire::encode(&message));
             match message.get_msg_type() {
-                MessageType::MsgAppend | MessageType::MsgAppendResponse => load.normal.push(packet),
+                MessageType::MsgAppend => load.normal.push(packet),
+                // Confirmations are small, and a commit must not wait for the traffic of the other direction.
                 _ => load.control.push(packet),
             }
         }
@@ -134,6 +135,7 @@ impl OutgoingPackets {
                 // the limit is dropped, and the link counts it.
                 debug_assert_ne!(refused, Refused::TooLong);
                 if refused == Refused::NoCredit {
+                    packets = send_by_queue(&self.router, node, class, packets);
                     let no_room = backlog.put(take_sessions(&mut packets));
                     let _no_link = self.router.send(node, Class::Control, &no_room);
                 }
@@ -152,6 +154,14 @@ impl OutgoingPackets {
     pub(super) fn is_waiting(&self) -> bool {
         self.backlogs.values().any(|backlog| !backlog.is_empty())
     }
+}
+
+/// Sends the packets of each shard on their own, after a link has refused them together. Returns
+/// those that it refuses again.
+fn send_by_queue(router: &Router, to: NodeId, class: Class, mut all: Vec<Packet>) -> Vec<Packet> {
+    all.sort_by_key(QueueId::of);
+    let queues = all.chunk_by(|one, next| QueueId::of(one) == QueueId::of(next));
+    queues.filter(|packets| router.send(to, class, packets).is_err()).flatten().cloned().collect()
 }
 
 /// Divides group messages into packets of a size that links accept.
