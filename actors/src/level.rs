@@ -85,6 +85,7 @@
 //! (`features/keys/recovery.rs`).
 //! The owner can undo the steps of older tokens (`features/standing/mod.rs`,
 //! `features/keys/provisional.rs`). Operators revoke the invitations of locked accounts.
+//! One of a user's sessions can have a lease on `cid`s (`shard/leader/cid_leases.rs`).
 //!
 //! # Adding a level
 //!

@@ -23,7 +23,9 @@ pub use heartbeat::{Beat, ShardHealth};
 pub use presence::{Presence, PresenceRequest, Typing};
 pub use profiles::{ProfileChange, ProfilesRequest};
 pub use questions::*;
-pub use reservation::{Cost, GroupClaim, GroupClaimKind, MessageClaim, Reserved, Verdict};
+pub use reservation::{
+    CID_LEASE, Cost, GroupClaim, GroupClaimKind, MessageClaim, Reserved, Verdict,
+};
 pub(crate) use wire::Handler;
 pub use wire::Wire;
 
@@ -197,6 +199,11 @@ pub enum ShardRequest {
         /// Accepted messages whose copies have not reached the session.
         copies: Vec<CidUse>,
     },
+    /// Own mailbox: answer to `ShardEvent::LeaseRecalled`. Since level 4.
+    ReturnLease {
+        /// Sent messages whose copies have not reached the session.
+        in_flight: Vec<CidUse>,
+    },
 }
 
 /// Position from which an attached session continues.
@@ -346,6 +353,15 @@ pub enum ShardEvent {
     Signal(Box<Signal>),
     /// The device must erase its data. Since level 4.
     Erase,
+    /// For [`CID_LEASE`], the session may use `cid`s as if it were the only one. Since level 4.
+    Lease {
+        /// Generation of the attachment, with which the lease ends.
+        generation: u32,
+        /// Short hashes of the `cid`s in use that the log does not have yet.
+        pending: Vec<u32>,
+    },
+    /// The lease has ended. The session answers with `ShardRequest::ReturnLease`. Since level 4.
+    LeaseRecalled,
 }
 
 /// Reason for which an attachment ended.

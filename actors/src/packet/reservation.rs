@@ -1,6 +1,8 @@
 //! Reservations: requests for a part of an account's storage, made before anything is stored.
 //! `mailbox/shares/mod.rs` describes the whole feature. Since level 3.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use super::Question;
@@ -10,6 +12,8 @@ use crate::message::{CidUse, Send};
 
 /// Bytes charged for each copy beside its content: header, index rows, receipts and erasure.
 const COPY_BYTES: u64 = 256;
+/// Duration of a session's lease on the `cid`s of its user.
+pub const CID_LEASE: Duration = Duration::from_secs(600);
 /// Assumed number of shards to which a group sends an entry.
 const GROUP_SHARDS: u64 = 8;
 

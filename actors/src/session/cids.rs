@@ -2,7 +2,8 @@
 //!
 //! The first send of a session asks the user's mailbox which ids are in use. The session learns
 //! later ids from the log entries that it forwards. Nearly every send therefore leaves at once.
-//! Only a send with a doubtful id waits for the mailbox's answer.
+//! Only a send with a doubtful id waits for the mailbox's answer. While the user has other sessions,
+//! each id is doubtful, unless this session has the lease (`shard/leader/cid_leases.rs`).
 //!
 //! The same question reserves storage. Its answer has a credit for further sends, and a send beyond
 //! that credit waits, too.
@@ -12,7 +13,7 @@ use std::time::Duration;
 
 use super::RequestRef;
 use crate::message::{CidUse, Send};
-use crate::packet::{Cost, MessageClaim, Question, Verdict};
+use crate::packet::{CID_LEASE, Cost, MessageClaim, Question, Verdict};
 
 /// Maximum number of ids kept (64 KiB). If the user has more, the mailbox is asked about each send.
 const KNOWN_MAX: usize = 16_384;
@@ -30,6 +31,8 @@ pub(super) struct Cids {
     questions: u32,
     /// Cost of the sends that may leave without a question.
     credit: Cost,
+    /// Generation of the attachment that has a lease, and the end of the lease.
+    lease: Option<(u32, Duration)>,
 }
 
 /// Ids known to be in use, as short forms (32-bit hashes).
@@ -94,6 +97,21 @@ impl Cids {
         let rest = rest.filter(|_| !self.is_doubtful(claim.cid, knows_all_cids));
         self.credit = rest.unwrap_or(self.credit);
         rest.is_some()
+    }
+
+    /// Takes a lease, with the ids in use that the log does not have yet.
+    pub(super) fn lease(&mut self, generation: u32, pending: Vec<u32>, now: Duration) {
+        pending.into_iter().for_each(|cid| self.learn(cid));
+        self.lease = Some((generation, now + CID_LEASE));
+    }
+
+    /// Returns whether no other session can use an id without the knowledge of this one.
+    pub(super) fn has_lease(&self, generation: u32, now: Duration) -> bool {
+        self.lease.is_some_and(|(of, until)| of == generation && now < until)
+    }
+
+    pub(super) const fn end_lease(&mut self) {
+        self.lease = None;
     }
 
     /// Replaces the credit.

@@ -196,8 +196,14 @@ impl Session {
     pub fn needs_tick(&self) -> bool {
         let asks = || self.pending.is_some() || self.watching.as_ref().is_some_and(|w| w.asks());
         matches!(self.stage, Stage::WaitingForLeader { .. })
-            || (self.stage == Stage::Attached
-                && (asks() || self.streams.as_ref().is_some_and(|s| !s.is_empty())))
+            || (self.stage == Stage::Attached && asks())
+            || self.has_messages_in_flight()
+    }
+
+    /// Returns whether an attached session waits for the reply to a message.
+    #[must_use]
+    pub fn has_messages_in_flight(&self) -> bool {
+        self.stage == Stage::Attached && self.streams.as_ref().is_some_and(|it| !it.is_empty())
     }
 
     /// Acknowledges all entries up to `n`. Numbers beyond the entries sent on this socket are
@@ -272,9 +278,17 @@ impl Session {
                 self.others = others && generation == self.generation
             }
             ShardEvent::Used { cid } => {
-                if let Some(streams) = &mut self.streams {
-                    streams.cids().learn(cid);
-                }
+                self.with_streams(now, |streams, _| streams.cids().learn(cid))
+            }
+            ShardEvent::Lease { generation, pending } => {
+                self.with_streams(now, |streams, _| streams.cids().lease(generation, pending, now));
+            }
+            ShardEvent::LeaseRecalled => {
+                let in_flight = self.streams.as_deref_mut().map(Streams::return_lease);
+                self.ask(
+                    ShardRequest::ReturnLease { in_flight: in_flight.unwrap_or_default() },
+                    out,
+                );
             }
             ShardEvent::Presence(user, told) => self.presence_reported(user, told, now, out),
             ShardEvent::Typing { conv, from, on } => out.push(Output::Typing { conv, from, on }),
@@ -441,15 +455,15 @@ impl Session {
     }
 
     fn with_streams(&mut self, now: Duration, act: impl FnOnce(&mut Streams, Context<'_>)) {
+        let Some(streams) = &mut self.streams else { return };
+        let is_alone = !self.others || streams.cids().has_lease(self.generation, now);
         // A detached session cannot ask the mailbox about ids. The user's messages are then sent
         // without that question, as far as the known ids allow.
-        let knows_all = !self.others && self.head <= self.sent;
+        let knows_all = is_alone && self.head <= self.sent;
         let knows_all_cids = self.stage != Stage::Attached || knows_all;
         let (session, own_shard, shards) = (self.id, self.own_shard, self.shards);
         let (limits, watching) = (&*self.limits, self.watching.as_deref());
         let context = Context { session, own_shard, limits, now, shards, knows_all_cids, watching };
-        if let Some(streams) = &mut self.streams {
-            act(streams, context);
-        }
+        act(streams, context);
     }
 }

@@ -93,6 +93,13 @@ impl Streams {
         self.accepted.iter().copied().collect()
     }
 
+    /// Ends the lease on ids. Returns the sent messages whose copies have not come back.
+    pub(super) fn return_lease(&mut self) -> Vec<CidUse> {
+        self.cids.end_lease();
+        let forwarded = self.to.values().flat_map(|stream| &stream.waiting);
+        forwarded.map(|pending| pending.cid).chain(self.accepted.iter().copied()).collect()
+    }
+
     /// Handles the copy of a message, which the user has sent from any device.
     pub(super) fn copied(&mut self, cid: &Cid) {
         let cid = CidUse::short_of(cid);

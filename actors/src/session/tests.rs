@@ -779,3 +779,35 @@ fn a_refused_device_can_ask_questions_and_authenticate_again() {
     assert_eq!(attached[0], Output::Attached(position(10, 20)));
     session.check();
 }
+
+#[test]
+fn a_session_with_the_lease_sends_without_a_question_and_returns_its_ids() {
+    let mut session = ready();
+    let mut number = 0;
+    let mut is_asked = |session: &mut Session, cid: &str, now| {
+        number += 1;
+        let out = did(|out| session.send(RequestRef(number), message("bob", cid, "hi"), now, out));
+        let questions = asked(&out);
+        for (request, ..) in &questions {
+            did(|out| session.tell(cids_told(*request, &[true], None), now, out));
+        }
+        !questions.is_empty()
+    };
+    let lease = |generation| {
+        let pending = vec![CidUse::short_of(&Cid::parse("theirs").unwrap())];
+        ShardEvent::Lease { generation, pending }
+    };
+    did(|out| session.tell(ShardEvent::OtherSessions { generation: 1, others: true }, at(1), out));
+    did(|out| session.tell(lease(0), at(1), out));
+    assert!(is_asked(&mut session, "c1", at(1)), "the lease is that of another attachment");
+    did(|out| session.tell(lease(1), at(1), out));
+    assert!(!is_asked(&mut session, "c2", at(2)));
+    assert!(is_asked(&mut session, "theirs", at(2)));
+    let returned = did(|out| session.tell(ShardEvent::LeaseRecalled, at(3), out));
+    let [Output::LeaderRequest(LeaderRequest { ask, .. })] = &returned[..] else { panic!() };
+    let in_flight = vec![message("bob", "c2", "hi").cid_use()];
+    assert_eq!(*ask, ShardRequest::ReturnLease { in_flight });
+    assert!(is_asked(&mut session, "c3", at(3)));
+    did(|out| session.tell(lease(1), at(4), out));
+    assert!(is_asked(&mut session, "c4", at(4) + crate::packet::CID_LEASE));
+}

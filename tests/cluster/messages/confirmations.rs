@@ -172,6 +172,28 @@ async fn a_cid_with_a_different_recipient_is_a_conflict_on_any_socket() {
     assert_eq!((problem.status, problem.body["code"].as_str()), (409, Some("conflict")));
 }
 
+/// The socket that has sent before has the lease on the `cid`s, and asks nobody.
+#[tokio::test]
+async fn of_two_devices_that_use_a_cid_at_the_same_moment_one_gets_a_conflict() {
+    let cluster = shared().await;
+    let (bob, carol) = (cluster.user("bob").await, cluster.user("carol").await);
+    let message = |to: &User| json!({"to": to.conv(), "cid": "once", "kind": "text", "body": "hi"});
+    let race = async |number: usize| {
+        let (alice, urls) = (cluster.user_without_account("alice"), cluster.urls());
+        let mut phone = Socket::login(&urls[number % 3], &alice.token, "phone").await;
+        let mut tablet = Socket::login(&urls[number / 3 % 3], &alice.token, "tablet").await;
+        phone.send(&bob.conv(), "first", "hi").await;
+        phone.event("sent").await;
+        let (one, other) = tokio::join!(
+            tablet.request("send", message(&carol)),
+            phone.request("send", message(&bob))
+        );
+        let refusals: Vec<_> = [one, other].into_iter().filter_map(Result::err).collect();
+        assert!(matches!(&refusals[..], [only] if only["code"] == "conflict"), "{refusals:?}");
+    };
+    futures_util::future::join_all((0..18).map(race)).await;
+}
+
 #[tokio::test]
 async fn messages_to_unknown_users_and_groups_are_refused() {
     let cluster = shared().await;

@@ -85,6 +85,9 @@ impl ShardLeader {
     fn decide_cids(&mut self, state: &State, asked: &CidQuestion, out: &mut Vec<Output>) -> bool {
         let CidQuestion { ref user, requester, ref uses, ref claims, all } = *asked;
         let (session, now) = (requester.session, state.now());
+        if self.cid_leases.holds_up(user, session, out) {
+            return false;
+        }
         let none = Cids::default();
         let cids = state.mailbox(user).map_or(&none, Mailbox::cids);
         let pending: Vec<CidUse> = self.pending_cids.of(user).collect();
@@ -121,6 +124,7 @@ impl ShardLeader {
             None => Answer::Cids { taken, all },
         };
         out.push(Output::answer(requester, Ok(answer)));
+        out.push(Output::OfferLease(user.clone(), session));
         true
     }
 }

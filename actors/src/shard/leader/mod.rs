@@ -10,6 +10,7 @@
 //! methods of `ShardLeader` pass requests and results between these parts. `ShardLeader::ask` is
 //! the entry for all requests of sessions.
 
+mod cid_leases;
 mod cid_questions;
 mod deferred_reads;
 mod disappearing;
@@ -43,7 +44,8 @@ use super::replica::{Origin, Replica};
 use super::state::{Command, ShardEffect};
 use crate::disk_space::{DiskSpace, Shortage};
 use crate::ids::{
-    Conversation, DeviceId, Epoch, MessageId, Number, ShardId, Timestamp, UserId, shard_of,
+    Conversation, DeviceId, Epoch, MessageId, Number, SessionId, ShardId, Timestamp, UserId,
+    shard_of,
 };
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::{Effect, Policy};
@@ -55,6 +57,7 @@ use crate::packet::{
 };
 use crate::router::group_message_cache::GroupMessageCache;
 use crate::user::rules as user;
+use cid_leases::CidLeases;
 use cid_questions::CidQuestions;
 use deferred_reads::DeferredReads;
 use disappearing::DisappearanceTimer;
@@ -104,6 +107,8 @@ pub struct ShardLeader {
     pending_cids: PendingCids,
     /// Questions about client ids whose use is undecided.
     cid_questions: CidQuestions,
+    /// Sessions that use client ids without asking.
+    cid_leases: CidLeases,
     /// Reports of read messages that may not be applied yet.
     read_reports: ReadReports,
     /// Lists and pages waiting for the earlier writes of their user.
@@ -138,6 +143,7 @@ impl ShardLeader {
             outbox_sender: OutboxSender::default(),
             pending_cids: PendingCids::default(),
             cid_questions: CidQuestions::default(),
+            cid_leases: CidLeases::default(),
             read_reports: ReadReports::default(),
             deferred_reads: DeferredReads::default(),
             searches: SearchQueue::default(),
@@ -182,14 +188,7 @@ impl ShardLeader {
             ShardRequest::Send { .. } => self.send(replica, ask, MessageId::new(wall, chance), out),
             ShardRequest::Attach { .. } => self.attach(replica, ask, wall, chance, out),
             ShardRequest::Detach { generation } => {
-                self.ended(*session, generation);
-                // This session will not repeat its cursor to another leader.
-                if replica.has_piggybacked_cursor(user) {
-                    replica.propose_piggybacked();
-                    replica.release();
-                }
-                let input = user::Input::Detach { session: *session, generation };
-                out.push(Output::Connected(user.clone(), input));
+                self.detach(replica, user, *session, generation, out)
             }
             ShardRequest::Acknowledge { generation, n } => {
                 let input = user::Input::Acknowledge { session: *session, generation, n };
@@ -225,6 +224,9 @@ impl ShardLeader {
                     let refusal = Output::Tell(ask.session, unknown);
                     self.confirm_unknown(replica, ask.user, ask.session, refusal, out);
                 }
+            }
+            ShardRequest::ReturnLease { in_flight } => {
+                self.lease_returned(replica.state(), &ask.user, ask.session, in_flight, out);
             }
             ShardRequest::Settled { ticket, copies } => {
                 self.deferred_reads.session_answered(ticket, copies);
@@ -334,6 +336,24 @@ impl ShardLeader {
         let change = Change::LogIn { device: device.clone(), epoch, grant: grant.clone() };
         let user = ask.user.clone();
         self.replies.propose_change(replica, user, change, PendingReply::Attach(ask), out);
+    }
+
+    fn detach(
+        &mut self,
+        replica: &mut Replica,
+        user: &UserId,
+        session: SessionId,
+        generation: u32,
+        out: &mut Vec<Output>,
+    ) {
+        self.ended(session, generation);
+        self.cid_leases.end(user, session);
+        // This session will not repeat its cursor to another leader.
+        if replica.has_piggybacked_cursor(user) {
+            replica.propose_piggybacked();
+            replica.release();
+        }
+        out.push(Output::Connected(user.clone(), user::Input::Detach { session, generation }));
     }
 
     fn finish_attach(&self, replica: &Replica, ask: LeaderRequest, out: &mut Vec<Output>) {

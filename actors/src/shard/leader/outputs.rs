@@ -40,6 +40,9 @@ pub enum Output {
     /// Client message id (`cid`, short form) about to be used for this user. The user's sessions
     /// are told, unless the id comes from one of them.
     Used(UserId, SessionId, u32),
+    /// Session whose question about client ids was answered. If it is one of several attached ones,
+    /// the worker calls `lease_cids`.
+    OfferLease(UserId, SessionId),
     /// Question of this user, by its ticket: the user's sessions are asked which of their messages
     /// were accepted. Afterwards the worker calls `settling`.
     Settle(UserId, u64),

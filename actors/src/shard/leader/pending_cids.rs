@@ -5,8 +5,8 @@
 //!
 //! Here, an id counts as used as soon as the copy arrives, before it is committed. Earlier than
 //! that, the id can only be reserved: HTTP requests, and sessions of users with several sessions,
-//! ask before they use an id. Until the result of the message is known, a reserved id is neither
-//! free nor taken.
+//! ask before they use an id, unless they have a lease (`cid_leases`). Until the result of the message
+//! is known, a reserved id is neither free nor taken.
 //!
 //! All this is volatile state of the leader. A new leader declares no id free until the copies in
 //! transit have been sent to it again.
@@ -109,6 +109,13 @@ impl PendingCids {
             .into_iter()
             .filter_map(|all| all.get(&key));
         !self.complete || reservations.any(|(by, reserved)| *by != session && reserved.clashes(cid))
+    }
+
+    /// Returns whether another session has reserved any id of the user.
+    pub(super) fn is_reserved_beside(&self, user: &UserId, session: SessionId) -> bool {
+        let of_user = (user.clone(), 0)..=(user.clone(), u64::MAX);
+        let all = [&self.reservations, &self.old_reservations].map(|it| it.range(of_user.clone()));
+        all.into_iter().flatten().any(|(_, (by, _))| *by != session)
     }
 
     /// Drops expired reservations.

@@ -21,6 +21,7 @@ impl ShardLeader {
             return;
         }
         self.pending_cids.tick(now);
+        self.cid_leases.tick(now);
         self.read_reports.tick(replica.state(), now);
         self.settle_overdue(replica, now, out);
         self.reservations.tick(now);

@@ -454,6 +454,16 @@ impl ConnectedUsers {
         let sessions = &self.by_user.get(user)?.sessions;
         sessions.iter().find(|a| a.session == session).map(|a| a.device.clone())
     }
+
+    /// Returns the generation of a session's attachment, if the user has further sessions.
+    pub(super) fn generation_among_several(
+        &self,
+        user: &UserId,
+        session: SessionId,
+    ) -> Option<u32> {
+        let sessions = &self.by_user.get(user)?.sessions;
+        sessions.iter().find(|a| sessions.len() > 1 && a.session == session).map(|a| a.generation)
+    }
 }
 
 #[cfg(test)]

@@ -404,6 +404,7 @@ impl WorkerCore {
         self.lost_nodes.lost(node, self.now());
         for (shard, hosted) in &mut self.shards {
             hosted.replica.link_lost(node, |other| self.router.is_up(other));
+            hosted.leader.end_leases_on(node);
             self.flushes.mark_due(*shard);
         }
         self.schedule();

@@ -1,6 +1,6 @@
 //! Outputs of shard leaders and child actors, and the worker's action for each.
 
-use super::WorkerCore;
+use super::{HostedShard, WorkerCore};
 use crate::group;
 use crate::ids::{Conversation, DeviceId, Number, Seq, SessionId, ShardId, UserId};
 use crate::mailbox::change::Change;
@@ -56,6 +56,7 @@ impl WorkerCore {
                         self.outgoing.tell(session, ShardEvent::Used { cid });
                     }
                 }
+                Output::OfferLease(user, session) => self.offer_lease(shard, &user, session),
                 Output::Settle(user, ticket) => self.settle(shard, &user, ticket),
                 Output::Urgent(user, n) => self.wake_devices(shard, &user, n),
                 Output::Signal(user, asked, signal) => self.signal(shard, &user, asked, &signal),
@@ -115,6 +116,16 @@ impl WorkerCore {
         let mut out = Vec::new();
         hosted.leader.hurry(&hosted.replica, user, n, &connected, now, &mut out);
         self.carry_out(shard, out);
+    }
+
+    /// Lets a session send without questions, if its user has further sessions.
+    fn offer_lease(&mut self, shard: ShardId, user: &UserId, session: SessionId) {
+        if let Some(generation) = self.users.generation_among_several(user, session)
+            && let Some(HostedShard { leader, replica, .. }) = self.shards.get_mut(&shard)
+            && let Some(lease) = leader.lease_cids(replica.state(), user, session, generation)
+        {
+            self.outgoing.tell(session, lease);
+        }
     }
 
     /// Asks all sessions of a user which of their messages were accepted.
