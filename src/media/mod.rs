@@ -299,9 +299,14 @@ impl Media {
     }
 
     fn status(&self) -> NodeStatus {
-        let has_space = self.disk.has_space();
+        let room = self.disk.free().checked_sub(self.settings.free_min);
         let expiry_clock = Timestamp(self.expiry_clock.load(Ordering::Relaxed));
-        NodeStatus { has_space, single_copies: self.single_copies(), expiry_clock }
+        NodeStatus {
+            has_space: room.is_some(),
+            room: room.or(Some(0)),
+            single_copies: self.single_copies(),
+            expiry_clock,
+        }
     }
 
     /// Sets the time that decides about deletions. Messages follow the same clock, so no file is

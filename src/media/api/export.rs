@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::api::{Code, Problem};
 use crate::media::Media;
 use crate::media::replication::backend::PIECE;
+use crate::media::replication::download::Download;
 use crate::media::replication::error::StoreError;
 use crate::media::replication::peer_client::Peer;
 
@@ -120,15 +121,12 @@ async fn piece(
 ) -> Result<Bytes, Problem> {
     let id = FileId::from_str(&id)?;
     let found = media.find(&id).await?.ok_or(StoreError::Missing)?;
-    let length = found.stored.size.saturating_sub(from).min(PIECE as u64) as usize;
-    let mut failed = StoreError::Missing;
-    for store in &found.stores {
-        match async { store.open(&id).await?.read(from, length).await }.await {
-            Ok(bytes) => return Ok(bytes),
-            Err(error) => failed = error,
-        }
+    let part = from..found.stored.size.min(from.saturating_add(PIECE as u64));
+    let (mut download, mut bytes) = (Download::new(&found, part), Vec::new());
+    while let Some(piece) = download.next().await? {
+        bytes.extend_from_slice(&piece);
     }
-    Err(failed.into())
+    Ok(bytes.into())
 }
 
 impl Media {

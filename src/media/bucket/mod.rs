@@ -16,6 +16,7 @@ mod records;
 mod uploads;
 
 use std::collections::HashMap;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -24,12 +25,13 @@ use actors::clock;
 use actors::files::{FileId, Plan, Progress, Stored, UploadName};
 use actors::ids::Timestamp;
 use bytes::Bytes;
-use futures_util::TryStreamExt;
+use futures_util::{TryStreamExt, stream};
 use hyper::Method;
 use object_store::path::Path;
-use object_store::{ObjectStoreExt, PutMode};
+use object_store::{GetOptions, ObjectStoreExt, PutMode};
 
 use crate::config;
+use crate::media::replication::backend::Pieces;
 use crate::media::replication::error::StoreError;
 use crate::object_storage::{self, Backend, BadBucket};
 use uploads::OpenUpload;
@@ -172,16 +174,14 @@ impl Bucket {
         self.delete(&self.path(&format!("files/{id}"))).await
     }
 
-    /// Reads bytes of a file. Returns fewer than `length` at the end.
-    pub(super) async fn read(
-        &self,
-        id: &FileId,
-        from: u64,
-        length: usize,
-    ) -> Result<Bytes, StoreError> {
-        let range = from..from + length as u64;
+    /// Returns a part of a file as it arrives.
+    pub(super) async fn read(&self, id: &FileId, part: Range<u64>) -> Result<Pieces, StoreError> {
+        let options = GetOptions { range: Some(part.into()), ..GetOptions::default() };
         let path = self.path(&format!("files/{id}"));
-        Ok(in_time(self.backend.get_range(&path, range)).await??)
+        let pieces = in_time(self.backend.get_opts(&path, options)).await??.into_stream();
+        Ok(Box::pin(stream::try_unfold(pieces, |mut pieces| async move {
+            Ok(in_time(pieces.try_next()).await??.map(|piece| (piece, pieces)))
+        })))
     }
 
     /// Returns an address at which a client can fetch the file without this node.

@@ -1,6 +1,7 @@
 //! Storage backend: files on this node's disk, on another node, or in a bucket.
 
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use actors::files::{Disk, FileId, Plan, Progress, Reader, Stored, UploadName};
 use actors::ids::{NodeId, Timestamp};
 use axum::body::Body;
 use bytes::Bytes;
-use futures_util::stream::{self, FuturesOrdered, StreamExt};
+use futures_util::stream::{self, BoxStream, FuturesOrdered, StreamExt};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -23,6 +24,9 @@ const IN_FLIGHT: usize = 4;
 const PATIENCE: Duration = Duration::from_secs(20);
 /// Bytes that a node copies from another one in one piece.
 pub(crate) const PIECE: usize = 1 << 20;
+
+/// Bytes of a file, in order.
+pub(crate) type Pieces = BoxStream<'static, Result<Bytes, StoreError>>;
 
 /// Place for files.
 #[derive(Clone)]
@@ -157,12 +161,12 @@ impl Store {
         }
     }
 
-    /// Opens a file for several reads.
-    pub(crate) async fn open(&self, id: &FileId) -> Result<OpenFile, StoreError> {
+    /// Returns a part of a file as it arrives. The stream can end before the part does.
+    pub(crate) async fn read(&self, id: &FileId, part: Range<u64>) -> Result<Pieces, StoreError> {
         match self {
-            Self::Here(_, disk) => Ok(OpenFile::Here(disk.reader(id).await?)),
-            Self::There(peer) => Ok(OpenFile::There(Arc::clone(peer), format!("files/{id}"))),
-            Self::Bucket(bucket) => Ok(OpenFile::Bucket(Arc::clone(bucket), *id)),
+            Self::Here(_, disk) => Ok(read_here(disk.reader(id).await?, part)),
+            Self::There(peer) => peer.stream(id, part).await,
+            Self::Bucket(bucket) => bucket.read(id, part).await,
         }
     }
 
@@ -274,24 +278,12 @@ impl Writer {
     }
 }
 
-/// Open file of one store.
-pub(crate) enum OpenFile {
-    /// On this node's disk.
-    Here(Reader),
-    /// On another node, with its path there.
-    There(Arc<Peer>, String),
-    /// In a bucket.
-    Bucket(Arc<Bucket>, FileId),
-}
-
-impl OpenFile {
-    /// Reads up to `length` bytes, at most to the next multiple of [`PIECE`]. Aligned reads of a
-    /// whole piece are the fastest.
-    pub(crate) async fn read(&self, from: u64, length: usize) -> Result<Bytes, StoreError> {
-        match self {
-            Self::Here(reader) => Ok(reader.read(from, length).await?),
-            Self::There(peer, file) => peer.read(file, from, length).await,
-            Self::Bucket(bucket, id) => bucket.read(id, from, length).await,
-        }
-    }
+/// Reads a part of a file on this node's disk, in pieces that end at multiples of [`PIECE`].
+fn read_here(reader: Reader, part: Range<u64>) -> Pieces {
+    Box::pin(stream::try_unfold((reader, part), |(reader, part)| async move {
+        let length = usize::try_from(part.end - part.start).unwrap_or(PIECE).min(PIECE);
+        let piece = reader.read(part.start, length).await?;
+        let rest = part.start + piece.len() as u64..part.end;
+        Ok((!piece.is_empty()).then_some((piece, (reader, rest))))
+    }))
 }

@@ -1,5 +1,6 @@
-//! Download: reads a stored file piece by piece, from any store that has it.
+//! Download: reads a stored file as one stream, from any store that has it.
 
+use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -7,9 +8,9 @@ use actors::files::FileId;
 use axum::body::Body;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use tokio::sync::mpsc;
+use tokio::sync::{Mutex, mpsc};
 
-use super::backend::{OpenFile, PIECE, Store};
+use super::backend::{Pieces, Store};
 use super::error::StoreError;
 use super::lookup::FileLocation;
 use crate::media::policy::limits::Transfer;
@@ -20,44 +21,68 @@ use crate::shares::hold_until_sent;
 /// `sendfile` would save a copy, but would skip the comparison of each block with its checksum.
 pub(crate) struct Download {
     id: FileId,
-    stores: std::vec::IntoIter<Store>,
-    file: Option<OpenFile>,
+    /// Stores that have not failed, the one in use first.
+    stores: VecDeque<Store>,
+    /// Stream that has brought bytes. The lock only makes the download `Sync`.
+    pieces: Option<Mutex<Pieces>>,
     part: Range<u64>,
 }
 
 impl Download {
     pub(crate) fn new(found: &FileLocation, part: Range<u64>) -> Self {
-        Self { id: found.id, stores: found.stores.clone().into_iter(), file: None, part }
+        Self::from_stores(found.id, found.stores.clone(), part)
+    }
+
+    pub(crate) fn from_stores(id: FileId, stores: Vec<Store>, part: Range<u64>) -> Self {
+        Self { id, stores: stores.into(), pieces: None, part }
     }
 
     /// Returns the next bytes, or `None` at the end.
     pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, StoreError> {
-        while !self.part.is_empty() {
-            let error = match &self.file {
-                Some(file) => {
-                    let aligned = PIECE as u64 - self.part.start % PIECE as u64;
-                    let length = aligned.min(self.part.end - self.part.start);
-                    let length = usize::try_from(length).unwrap_or(PIECE);
-                    match file.read(self.part.start, length).await {
-                        Ok(bytes) if !bytes.is_empty() => {
-                            self.part.start += bytes.len() as u64;
-                            return Ok(Some(bytes));
-                        }
-                        Ok(_) => StoreError::Missing,
-                        Err(error) => error,
-                    }
-                }
-                None => StoreError::Missing,
-            };
-            if self.file.take().is_some() {
-                tracing::warn!(file = %self.id, %error, "reading from another node");
-            }
-            while self.file.is_none() {
-                let Some(store) = self.stores.next() else { return Err(error) };
-                self.file = store.open(&self.id).await.ok();
-            }
+        if self.part.is_empty() {
+            return Ok(None);
         }
-        Ok(None)
+        let next = match &mut self.pieces {
+            Some(pieces) => pieces.get_mut().next().await,
+            None => None,
+        };
+        let mut piece = match next {
+            Some(Ok(piece)) => piece,
+            // A store also ends the stream of a slow client, so it gets a further turn.
+            Some(Err(_)) => {
+                self.stores.rotate_left(1);
+                self.resume().await?
+            }
+            // A node of an earlier release ends the stream after each MiB.
+            None => self.resume().await?,
+        };
+        piece.truncate(usize::try_from(self.part.end - self.part.start).unwrap_or(usize::MAX));
+        self.part.start += piece.len() as u64;
+        Ok(Some(piece))
+    }
+
+    /// Opens a stream for the rest at the first store that sends bytes, and returns these.
+    async fn resume(&mut self) -> Result<Bytes, StoreError> {
+        let (has_begun, mut failed) = (self.pieces.take().is_some(), StoreError::Missing);
+        while let Some(store) = self.stores.front() {
+            let opened = async {
+                let mut pieces = store.read(&self.id, self.part.clone()).await?;
+                let first = pieces.try_next().await?.filter(|first| !first.is_empty());
+                Ok((first.ok_or(StoreError::Missing)?, pieces))
+            };
+            match opened.await {
+                Ok((first, pieces)) => {
+                    self.pieces = Some(Mutex::new(pieces));
+                    return Ok(first);
+                }
+                Err(error) => failed = error,
+            }
+            if has_begun || failed != StoreError::Missing {
+                tracing::warn!(file = %self.id, %store, error = %failed, "file not readable");
+            }
+            self.stores.pop_front();
+        }
+        Err(failed)
     }
 
     /// Returns the part as the body of a request or an answer. `first` are its first bytes, if they

@@ -1,5 +1,6 @@
 //! Peer client: storage of another node, over signed HTTP requests.
 
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -11,11 +12,13 @@ use axum::body::Body;
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderName, Method, Request, StatusCode};
 use bytes::Bytes;
+use futures_util::{TryFutureExt as _, TryStreamExt as _, stream};
 use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::backend::Pieces;
 use super::error::StoreError;
 use super::signature::{self, SignedParts};
 use crate::http::client::{self, KeepAlive, PlainClient};
@@ -73,6 +76,9 @@ pub(crate) struct PeerEnv {
 pub(crate) struct NodeStatus {
     /// Whether the node has space for new files.
     pub(crate) has_space: bool,
+    /// Space for new files, in bytes. `None` from nodes of earlier versions.
+    #[serde(default)]
+    pub(crate) room: Option<u64>,
     /// Number of files that only this node has, although others should have them, too. Nodes of
     /// earlier versions add up these numbers.
     pub(crate) single_copies: u64,
@@ -286,16 +292,39 @@ impl Peer {
         length: usize,
     ) -> Result<Bytes, StoreError> {
         let target = format!("/nodes/{what}/bytes?from={from}&length={length}");
-        let exchange = async {
+        self.soon(async {
             let body = self.send(Method::GET, &target, Body::empty()).await?;
             let bytes = Limited::new(body, length).collect().await;
             bytes.map(http_body_util::Collected::to_bytes).map_err(|error| self.failed(&error))
-        };
+        })
+        .await
+    }
+
+    /// Returns a part of a file as it arrives. A node of an earlier release sends at most 1 MiB.
+    pub(crate) async fn stream(
+        self: &Arc<Self>,
+        id: &FileId,
+        Range { start, end }: Range<u64>,
+    ) -> Result<Pieces, StoreError> {
+        let target = format!("/nodes/files/{id}/bytes?from={start}&length={}", end - start);
+        let body = self.soon(self.send(Method::GET, &target, Body::empty())).await?;
+        let state = (Arc::clone(self), body.into_data_stream());
+        Ok(Box::pin(stream::try_unfold(state, |(peer, mut body)| async move {
+            let piece = peer.soon(body.try_next().map_err(|error| peer.failed(&error))).await?;
+            Ok(piece.map(|piece| (piece, (peer, body))))
+        })))
+    }
+
+    /// Waits for bytes from the node, which can fall silent in the middle of its answer.
+    async fn soon<T>(
+        &self,
+        bytes: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
         tokio::select! {
-            read = tokio::time::timeout(SOON, exchange) => {
+            biased;
+            read = tokio::time::timeout(SOON, bytes) => {
                 read.map_err(|_| self.failed(&"no answer in time"))?
             }
-            // The node can fall silent in the middle of its answer.
             () = self.unlinked() => Err(self.disconnect(&"no link and no answer")),
         }
     }

@@ -12,6 +12,7 @@ use actors::files::{Entries, FileId, FilesError, Plan, Progress, Stored, UploadN
 use actors::ids::{BadName, Timestamp};
 use axum::body::Body;
 use axum::extract::{DefaultBodyLimit, Path, Query, State};
+use axum::http::header::CONTENT_LENGTH;
 use axum::http::{Request, StatusCode};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
@@ -22,6 +23,7 @@ use http_body_util::BodyExt;
 use serde::Deserialize;
 
 use super::backend::{PIECE, Store, Writer};
+use super::download::Download;
 use super::error::StoreError;
 use super::peer_client::{Finish, NodeStatus, SIGNATURE};
 use super::signature::{self, SignedParts};
@@ -189,8 +191,17 @@ async fn read(
     State(media): State<Arc<Media>>,
     Path(id): Path<String>,
     Query(Span { from, length }): Query<Span>,
-) -> Result<Bytes, PeerRefusal> {
-    Ok(media.disk.read(&FileId::from_str(&id)?, from, length.min(PIECE)).await?)
+) -> Result<Response, PeerRefusal> {
+    let id = FileId::from_str(&id)?;
+    let stored = media.disk.stored(&id).await?.ok_or(PeerRefusal(StoreError::Missing))?;
+    if stored.blocked {
+        return Err(PeerRefusal(StoreError::Blocked));
+    }
+    let part = from.min(stored.size)..from.saturating_add(length as u64).min(stored.size);
+    let length = [(CONTENT_LENGTH, part.end - part.start)];
+    let mut download = Download::from_stores(id, vec![media.here()], part);
+    let first = download.next().await.map_err(PeerRefusal)?;
+    Ok((length, download.into_body(first, None)).into_response())
 }
 
 /// New expiry date.

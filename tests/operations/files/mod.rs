@@ -3,5 +3,6 @@ pub(crate) mod bucket;
 mod cache_and_scanner;
 mod copies;
 mod plain_bucket;
+mod streams;
 mod transfers;
 mod user_backups;

@@ -8,7 +8,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::http::request::Parts;
 use hyper::{Method, Request, Response};
-use testkit::client::files::{File, MIB, ask, create, offset, patch, upload};
+use testkit::client::files::{File, MIB, ask, create, download, offset, patch, upload};
 use testkit::client::mock_server;
 use testkit::cluster::Cluster;
 use testkit::cluster::commands::done;
@@ -27,6 +27,8 @@ struct Bucket {
     refused: BTreeSet<String>,
     /// Whether the id of a multipart upload cannot be written.
     is_failing: bool,
+    /// Number of requests for the content of files.
+    reads: usize,
 }
 
 impl Bucket {
@@ -101,7 +103,13 @@ fn start() -> (Arc<Mutex<Bucket>>, String) {
             let (head, body) = request.into_parts();
             let body = body.collect().await.unwrap().to_bytes();
             let (status, body) = bucket.lock().unwrap().answer(&head, body);
-            let answer = Response::builder().status(status).header("etag", "e");
+            let mut answer = Response::builder().status(status).header("etag", "e");
+            // The tests read only whole files.
+            if head.headers.contains_key("range") {
+                bucket.lock().unwrap().reads += 1;
+                let range = format!("bytes 0-{}/{}", body.len() - 1, body.len());
+                answer = answer.status(206).header("content-range", range);
+            }
             answer.header("content-length", body.len()).body(Full::new(body)).unwrap()
         }
     });
@@ -129,8 +137,10 @@ async fn a_bucket_without_conditional_writes_stores_large_files() {
     bucket.lock().unwrap().is_failing = false;
     let last = patch(&url, &ann, 3_000, file.bytes.slice(3_000..)).await;
     assert_eq!(last.status, 204, "{last:?}");
-    let bucket = bucket.lock().unwrap();
-    let name = format!("files/{}", last.headers["media-id"].to_str().unwrap());
+    let id = last.headers["media-id"].to_str().unwrap();
+    assert!(download(&node, &ann, &format!("{id}?redirect=false")).await.bytes == file.bytes);
+    let (bucket, name) = (bucket.lock().unwrap(), format!("files/{id}"));
+    assert_eq!(bucket.reads, 1, "a download is one stream");
     assert!(bucket.objects[&name] == file.bytes && bucket.multiparts.is_empty());
     assert_eq!(bucket.refused.len(), 1, "the node remembers the first refusal");
 }

@@ -1,9 +1,10 @@
-//! Promise: a nearly full disk refuses new messages and files, while everything else goes on.
+//! Promise: a nearly full disk refuses new messages and files, while everything else goes on. Before
+//! that, it refuses the files of the largest accounts.
 
 use bytes::Bytes;
 use hyper::Method;
 use serde_json::{Value, json};
-use testkit::client::files::{File, ask, download, upload};
+use testkit::client::files::{File, MIB, ask, download, upload};
 use testkit::client::key_directory::publish;
 use testkit::client::socket::Socket;
 use testkit::client::web::{self, PASSWORD};
@@ -110,4 +111,40 @@ async fn a_full_follower_stops_new_messages_until_it_is_stopped() {
     .await;
     cluster.kill9("c");
     notes_meet(None, &cluster, &ann).await;
+}
+
+#[tokio::test]
+async fn a_filling_disk_refuses_the_files_of_the_largest_accounts_first() {
+    let cluster = Cluster::prepared(ROOKERY, 1, "[media]\nfree_min_mib = 128");
+    let Some(disk) = SmallDisk::mount(&cluster.data("a"), 256) else {
+        testkit::skip("mounting a small file system needs root rights");
+        return;
+    };
+    cluster.start_all();
+    cluster.ready().await;
+    let (node, mut stored) = (cluster.url("a"), Vec::new());
+    disk.leave((128 + 18) << 20).unwrap();
+    let put = async |user: &User, file: &File| {
+        let url = format!("{node}/v1/media/{}", file.hex());
+        ask(Method::PUT, &url, user, &[], file.bytes.clone()).await
+    };
+    for _ in 0..2 {
+        let (large, mut ids) = (cluster.user("large").await, Vec::new());
+        let refused = loop {
+            let answer = put(&large, &File::new(MIB)).await;
+            match answer.body["id"].as_str() {
+                Some(id) => ids.push(id.to_owned()),
+                None => break answer,
+            }
+        };
+        assert_eq!((refused.status, &refused.body["limit"]), (413, &json!("stored_files")));
+        stored.push((large, ids));
+    }
+    assert!(stored[0].1.len() > stored[1].1.len() && !stored[1].1.is_empty());
+    let small = cluster.user("small").await;
+    upload(&node, &small, &File::new(100_000)).await;
+    upload(&node, &small, &File::new(100_000)).await;
+    let (large, ids) = &stored[0];
+    assert_eq!(put(large, &File::new(100)).await.status, 413);
+    assert_eq!(download(&node, &small, &ids[0]).await.bytes.len(), MIB);
 }

@@ -13,13 +13,14 @@ use actors::clock;
 use actors::files::{Plan, Stored, UploadName};
 use actors::ids::UserId;
 use actors::message::uploaders::{Charge, ChargeKind};
+use actors::message::{self, Limit};
 use futures_util::future::join_all;
 
 use crate::api::{Code, Problem};
 use crate::config;
 use crate::media::Media;
 use crate::media::replication::upload::OngoingUpload;
-use rules::{DAY, FILE_COST_MIN, Refusal, Rules};
+use rules::{DAY, FILE_COST_MIN, Refusal, Rules, share_of_room};
 
 pub(crate) use rules::End;
 
@@ -96,9 +97,33 @@ impl Media {
             ChargeKind::Reserve | ChargeKind::Cancel => (self.clock)().after(DAY),
             ChargeKind::Store | ChargeKind::Keep => self.until(),
         };
-        let (bytes, bytes_max) = (size.max(FILE_COST_MIN), self.settings.user_stored_max);
+        let (bytes, usual_max) = (size.max(FILE_COST_MIN), self.settings.user_stored_max);
+        let room = (kind == ChargeKind::Reserve).then(|| self.room()).flatten();
+        let bytes_max = room.map_or(usual_max, |room| usual_max.min(share_of_room(room, bytes)));
         let charge = Charge { kind, upload: name.short_hash(), bytes, until, bytes_max };
-        Ok(self.api.accounts.charge_file(user, charge).await?)
+        match self.api.accounts.charge_file(user, charge).await {
+            Err(message::Refusal::Limit(Limit::StoredFiles)) if bytes_max < usual_max => {
+                let detail = "the server's disks are filling up, and you have stored more than \
+                              others; wait until old files have expired, or tell the operator";
+                Err(Problem::new(Code::TooLarge, detail).limit("stored_files"))
+            }
+            charged => Ok(charged?),
+        }
+    }
+
+    /// Returns the space for new files that enough nodes have for all copies, in bytes. `None` if a
+    /// bucket stores them, or if too few nodes report their space.
+    fn room(&self) -> Option<u64> {
+        let peers = self.peers.all();
+        let staying = peers.values().filter(|peer| self.peers.stays(peer.id));
+        let own = self.peers.stays(self.me).then(|| self.status());
+        let statuses = staying.filter_map(|peer| peer.status()).chain(own);
+        let mut rooms: Vec<u64> = statuses.filter_map(|status| status.room).collect();
+        rooms.sort_unstable();
+        rooms
+            .into_iter()
+            .nth_back(self.copies().saturating_sub(1))
+            .filter(|_| self.bucket.is_none())
     }
 
     /// Deletes an upload, and ends its reservations.

@@ -13,6 +13,16 @@ const SWEEP_EVERY: Duration = Duration::from_secs(3_600);
 /// Minimum size at which a file counts, in bytes, so that the quota also limits their number.
 pub(super) const FILE_COST_MIN: u64 = 16 << 10;
 
+/// Returns the total up to which an account can begin an upload, if the disks have this room.
+///
+/// The limit falls as the disks fill, so it reaches the largest accounts first. However many they
+/// are, room remains for the others. The first file of an account is left to the disks.
+///
+/// Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet Switches".
+pub(super) fn share_of_room(room: u64, upload: u64) -> u64 {
+    room.saturating_mul(2).max(upload)
+}
+
 /// Uploads of all users through one node.
 pub(super) struct Rules {
     open_max: usize,
