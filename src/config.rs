@@ -329,7 +329,7 @@ impl Default for Link {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Process {
-    /// Number of worker threads; each runs a part of the shards and sockets.
+    /// Number of worker threads; each runs a part of the shards and sockets. 0: by the cores.
     pub lanes: u16,
     /// Time that a stopping node has to move its clients to other nodes.
     #[serde(rename = "drain_timeout_s", deserialize_with = "units::seconds")]
@@ -354,10 +354,21 @@ pub enum LogFormat {
     Json,
 }
 
+impl Process {
+    /// Returns the number of worker threads for a process that may use this many cores. The other
+    /// half of the cores serves the journal, checkpoints, files and the kernel.
+    #[must_use]
+    pub fn workers_on(&self, cores: usize) -> usize {
+        /// One journal writer serves about this many busy workers.
+        const DEFAULT_MAX: usize = 8;
+        if self.lanes == 0 { (cores / 2).clamp(1, DEFAULT_MAX) } else { self.lanes.into() }
+    }
+}
+
 impl Default for Process {
     fn default() -> Self {
         Self {
-            lanes: 1,
+            lanes: 0,
             drain_timeout: Duration::from_secs(30),
             drain_notice: Duration::from_secs(5),
             log: "info".to_owned(),

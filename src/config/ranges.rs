@@ -66,7 +66,7 @@ pub(super) const RANGES: &[(&str, RangeInclusive<u64>)] = &[
     ("turn.allocations_max", 1..=20_000),
     ("turn.allocations_per_user", 1..=20_000),
     ("turn.user_mib_per_second", 1..=1_000),
-    ("process.lanes", 1..=256),
+    ("process.lanes", 0..=256),
     ("process.drain_timeout_s", 0..=3_600),
     ("process.drain_notice_s", 0..=600),
 ];

@@ -205,7 +205,7 @@ fn values_out_of_their_range_are_refused() {
     check("expiry_days = 30", "expiry_days = 0", "mailbox.expiry_days", "1 to 3650");
     check("body_bytes_max = 32768", "body_bytes_max = 32769", "limits.body_bytes_max", "32768");
     check("checkpoint_seconds = 5", "checkpoint_seconds = 0", "storage.checkpoint_seconds", "1 to");
-    check("lanes = 1", "lanes = 0", "process.lanes", "1 to 256");
+    check("lanes = 0", "lanes = 257", "process.lanes", "0 to 256");
     check("tick_ms = 100", "tick_ms = 1", "raft.tick_ms", "5 to 1000");
 }
 
@@ -327,7 +327,7 @@ fn nodes_on_machines_of_their_own_may_use_the_same_ports() {
 
 #[test]
 fn all_errors_are_reported_in_one_run() {
-    let text = example("window = 256", "window = 0").replace("lanes = 1", "lanes = 0");
+    let text = example("window = 256", "window = 0").replace("lanes = 0", "lanes = 257");
     let error = Config::parse("my.toml", &text).unwrap_err().to_string();
     assert_eq!(error.lines().count(), 2, "{error}");
 }
@@ -683,4 +683,12 @@ fn browsers_are_notified_through_public_hosts() {
     }
     let error = Config::parse("my.toml", &with("web_contact = \"me\"")).unwrap_err().to_string();
     assert!(error.contains("push.web_contact: must be mailto:name@host"), "{error}");
+}
+
+#[test]
+fn the_lanes_follow_the_cores_unless_they_are_set() {
+    let (usual, set) =
+        (super::Process::default(), super::Process { lanes: 3, ..Default::default() });
+    assert_eq!([1, 2, 3, 4, 16, 128].map(|cores| usual.workers_on(cores)), [1, 1, 1, 2, 8, 8]);
+    assert_eq!(set.workers_on(128), 3);
 }

@@ -41,7 +41,9 @@ pub(super) fn of(
     store.journal.wrote = Some(|took| {
         metrics::histogram!("rookery_journal_write_seconds").record(took.as_secs_f64());
     });
-    let workers = usize::from(config.process.lanes);
+    // This number follows the affinity of the process and the quota of its control group.
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let workers = config.process.workers_on(cores);
     store.checkpoints.readers = (store.checkpoints.readers * workers).min(READERS_MAX);
     if config.storage.unsafe_disk {
         store.disk = DiskTrust::Unsafe;
