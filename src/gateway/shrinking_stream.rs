@@ -5,17 +5,31 @@
 //! library does not tell whether they are empty. This stream therefore follows the frame headers
 //! (RFC 6455, section 5.2). Between two messages, the connection gets a new WebSocket with small
 //! buffers.
+//!
+//! The library reads only as many bytes at a time as an idle connection may keep. So this stream reads
+//! ahead through a buffer of the thread, and keeps the surplus until the library has taken it.
 
+use std::cell::RefCell;
 use std::io;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
+use bytes::{Buf, Bytes};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+/// Maximum size of one read from the connection, in bytes.
+const READ_BYTES: usize = 16 * 1024;
+
+thread_local! {
+    static SCRATCH: RefCell<Vec<u8>> = RefCell::new(vec![0; READ_BYTES]);
+}
 
 /// Connection that counts bytes and follows the frames of its client.
 #[derive(Debug)]
 pub(super) struct ShrinkingStream<Io> {
     io: Io,
+    /// Bytes that were read, but not passed on.
+    ahead: Bytes,
     frames: Frames,
     /// Bytes read and written since the last call of `take_moved`.
     moved: usize,
@@ -23,7 +37,7 @@ pub(super) struct ShrinkingStream<Io> {
 
 impl<Io> ShrinkingStream<Io> {
     pub(super) fn new(io: Io) -> Self {
-        Self { io, frames: Frames::default(), moved: 0 }
+        Self { io, ahead: Bytes::new(), frames: Frames::default(), moved: 0 }
     }
 
     /// Returns whether all received messages are complete.
@@ -99,11 +113,38 @@ impl<Io: AsyncRead + Unpin> AsyncRead for ShrinkingStream<Io> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
-        let polled = Pin::new(&mut self.io).poll_read(context, buffer);
+        if self.ahead.is_empty() {
+            ready!(SCRATCH.with_borrow_mut(|scratch| self.read(context, scratch, buffer)))?;
+        } else {
+            let length = self.ahead.len().min(buffer.remaining());
+            buffer.put_slice(&self.ahead[..length]);
+            self.ahead.advance(length);
+            if self.ahead.is_empty() {
+                // An empty part would keep the memory of the whole.
+                self.ahead = Bytes::new();
+            }
+        }
         let new = &buffer.filled()[before..];
         self.moved += new.len();
         self.frames.read(new);
-        polled
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl<Io: AsyncRead + Unpin> ShrinkingStream<Io> {
+    /// Reads from the connection, and keeps the bytes for which `buffer` has no room.
+    fn read(
+        &mut self,
+        context: &mut Context<'_>,
+        scratch: &mut [u8],
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let mut read = ReadBuf::new(scratch);
+        ready!(Pin::new(&mut self.io).poll_read(context, &mut read))?;
+        let (now, later) = read.filled().split_at(read.filled().len().min(buffer.remaining()));
+        buffer.put_slice(now);
+        self.ahead = Bytes::copy_from_slice(later);
+        Poll::Ready(Ok(()))
     }
 }
 

@@ -81,6 +81,15 @@ impl Outgoing {
         let (Self::Entry(entry) | Self::Stored(entry)) = self else { return false };
         matches!(entry.what, EntryKind::Message { .. } | EntryKind::GroupMessage { .. })
     }
+
+    /// Returns whether this is a new receipt, or the copy of a message that this device has sent.
+    pub(crate) fn can_wait(&self, own: Option<&DeviceId>) -> bool {
+        let Self::Entry(entry) = self else { return false };
+        match &entry.what {
+            EntryKind::Sent { device, .. } => Some(device) == own,
+            what => matches!(what, EntryKind::Receipt { .. }),
+        }
+    }
 }
 
 /// Result of a request.
