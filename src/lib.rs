@@ -37,6 +37,7 @@
 //! | `protocol` | rules that the WebSocket and the HTTP API share: [`codes`], names, message fields |
 //! | `addresses` | public and private network addresses |
 //! | `cipher` | encrypts backups in buckets, and audit logs between nodes |
+//! | `fair_admission` | limits the work that each account has in flight |
 //! | `object_storage` | connects to buckets |
 //! | `private_file` | replaces files that can contain secrets |
 //! | `shares` | places that each account or address holds of a common resource |
@@ -66,6 +67,7 @@ pub mod auth;
 #[doc(hidden)]
 pub mod cipher;
 pub mod config;
+mod fair_admission;
 #[doc(hidden)]
 pub mod fuzzing;
 pub mod gateway;

@@ -128,7 +128,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     background.extend(tasks);
     let operators =
         operators.merge(admin::drain_routes(&view, &drain)).merge(files.operator_routes());
-    let env = gateway_env(&config, &own, &node, &registry, &tokens, senders.web, started);
+    let env = gateway_env(&config, &own, &node, &registry, &rest, senders.web, started);
     let services = clients.merge(files.information(&rest));
     let clients = client_routes(&config, &own, node.router(), env, &view, &rest, services);
     let routes = (clients, admin_api::routes(&config, &own, node.router(), &view, rest, operators));
@@ -226,15 +226,17 @@ fn gateway_env(
     own: &config::Node,
     node: &chat::Node,
     registry: &Arc<ConnectionRegistry>,
-    tokens: &Arc<Tokens>,
+    rest: &Rest,
     web_push: Option<Arc<WebPush>>,
     started: Instant,
 ) -> Arc<GatewayEnv> {
     let (limits, router) = (&config.limits, node.router());
+    rest.admission.watch(node.runtimes());
     Arc::new(GatewayEnv {
+        admission: Arc::clone(&rest.admission),
         workers: node.runtimes().into(),
         backend: Arc::new(router.clone()),
-        tokens: Arc::new(SocketTokens::new(Arc::clone(tokens), router.clone())),
+        tokens: Arc::new(SocketTokens::new(Arc::clone(&rest.tokens), router.clone())),
         registry: Arc::clone(registry),
         limits: gateway::Limits {
             heartbeat: limits.heartbeat,

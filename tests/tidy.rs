@@ -75,7 +75,10 @@ const SERVER: &[(&str, &[&str])] = &[
             "traffic_metrics",
         ],
     ),
-    ("gateway", &["audit", "auth", "config", "protocol", "push", "traffic_metrics"]),
+    (
+        "gateway",
+        &["audit", "auth", "config", "fair_admission", "protocol", "push", "traffic_metrics"],
+    ),
     (
         "rest",
         &[
@@ -84,6 +87,7 @@ const SERVER: &[(&str, &[&str])] = &[
             "audit",
             "auth",
             "config",
+            "fair_admission",
             "http",
             "previews",
             "protocol",
@@ -110,7 +114,17 @@ const SERVER: &[(&str, &[&str])] = &[
     ),
     (
         "api",
-        &["accounts", "audit", "auth", "config", "http", "protocol", "shares", "traffic_metrics"],
+        &[
+            "accounts",
+            "audit",
+            "auth",
+            "config",
+            "fair_admission",
+            "http",
+            "protocol",
+            "shares",
+            "traffic_metrics",
+        ],
     ),
     ("accounts", &["audit", "auth"]),
     ("previews", &["addresses"]),
@@ -122,6 +136,7 @@ const SERVER: &[(&str, &[&str])] = &[
     ("auth", &["audit", "config", "http"]),
     ("audit", &[]),
     ("http", &["config", "shares", "traffic_metrics"]),
+    ("fair_admission", &[]),
     ("shares", &[]),
     ("traffic_metrics", &["protocol"]),
     ("protocol", &[]),

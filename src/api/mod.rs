@@ -35,6 +35,7 @@ use crate::accounts::{Accounts, Backend};
 use crate::audit;
 use crate::auth::{Passwords, Tokens, VerifiedToken};
 use crate::config::{Config, origin_of};
+use crate::fair_admission::FairAdmission;
 use crate::http::Peer;
 use rate_limits::RateLimits;
 use request_shares::RequestShares;
@@ -61,6 +62,7 @@ pub struct Api {
     pub(crate) tokens: Arc<Tokens>,
     pub(crate) passwords: Passwords,
     pub(crate) rate_limits: RateLimits,
+    pub(crate) admission: Arc<FairAdmission>,
     /// Whether users can log in with a password.
     pub(crate) login: bool,
     pub(crate) cors_origins: Vec<String>,
@@ -91,6 +93,7 @@ impl Api {
             permits: Arc::new(Semaphore::new(limits.http_requests_in_flight_max as usize)),
             shares: RequestShares::new(limits.http_requests_in_flight_max as usize),
             backup_files: OnceLock::new(),
+            admission: Arc::default(),
         }
     }
 

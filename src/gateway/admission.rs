@@ -47,10 +47,6 @@ impl Connection {
     }
 
     fn has_slot(&self, limits: &Limits) -> Result<(), (Error, Cause)> {
-        if !self.in_flight.share.has_account_room(limits.requests_max) {
-            let message = "too many messages of this user wait for a reply; try again later";
-            return Err((Error::too_fast(message, TICK).limit("unanswered_messages"), Cause::Own));
-        }
         self.in_flight.share.room(limits.sends_max).map_err(|wait| {
             (Error::too_fast("node overloaded; try again later", wait), Cause::NoSlot)
         })

@@ -82,20 +82,13 @@ pub struct ConnectionRegistry {
     sockets: Mutex<BTreeMap<SessionId, Arc<Pulse>>>,
     /// Time before which no timer of a connection expires, in milliseconds since `started`.
     first_due_ms: Arc<AtomicU64>,
-    users: Mutex<BTreeMap<UserId, Account>>,
+    /// Number of connections of each user.
+    users: Mutex<BTreeMap<UserId, usize>>,
     rates: Mutex<SharedRates>,
     /// Rate limiter for new connections.
     coming: Mutex<Bucket>,
     /// Number of unauthenticated connections for each address.
     unauthenticated: Mutex<BTreeMap<IpAddr, usize>>,
-}
-
-/// Connections of one user.
-#[derive(Debug, Default)]
-struct Account {
-    sockets: usize,
-    /// Messages in flight.
-    sends: Arc<AtomicUsize>,
 }
 
 /// Timer of one connection.
@@ -197,18 +190,12 @@ impl ConnectionRefused {
 pub(super) struct UserSlot {
     registry: Arc<ConnectionRegistry>,
     user: UserId,
-    /// Messages in flight of all connections of the user.
-    pub(super) sends: Arc<AtomicUsize>,
 }
 
 impl UserSlot {
     /// Charges received frames to the account. Returns the pause before the next one is read.
     pub(super) fn charge(&self, traffic: Traffic, limits: &Limits, now: Duration) -> Duration {
-        let pause = lock(&self.registry.rates).traffic(&self.user, traffic, limits, now);
-        if !pause.is_zero() {
-            metrics::counter!("rookery_socket_pauses_total").increment(1);
-        }
-        pause
+        lock(&self.registry.rates).traffic(&self.user, traffic, limits, now)
     }
 
     /// Returns a request if the rates of the whole account permit it.
@@ -228,7 +215,7 @@ impl UserSlot {
 impl Drop for UserSlot {
     fn drop(&mut self) {
         let mut users = lock(&self.registry.users);
-        if let Some(Account { sockets, .. }) = users.get_mut(&self.user) {
+        if let Some(sockets) = users.get_mut(&self.user) {
             *sockets -= 1;
             if *sockets == 0 {
                 users.remove(&self.user);
@@ -300,7 +287,7 @@ impl ConnectionRegistry {
     /// Returns the number of connections of a user to this node.
     #[must_use]
     pub fn sockets_of(&self, user: &UserId) -> usize {
-        lock(&self.users).get(user).map_or(0, |account| account.sockets)
+        lock(&self.users).get(user).copied().unwrap_or_default()
     }
 
     /// Returns the number of connections that are still being upgraded to a WebSocket.
@@ -362,12 +349,12 @@ impl ConnectionRegistry {
     /// Reserves a connection of this user; `None` at the limit.
     pub(super) fn take_user_slot(self: &Arc<Self>, user: &UserId, max: usize) -> Option<UserSlot> {
         let mut users = lock(&self.users);
-        let Account { sockets, sends } = users.entry(user.clone()).or_default();
+        let sockets = users.entry(user.clone()).or_default();
         if *sockets >= max {
             return None;
         }
         *sockets += 1;
-        Some(UserSlot { registry: Arc::clone(self), user: user.clone(), sends: Arc::clone(sends) })
+        Some(UserSlot { registry: Arc::clone(self), user: user.clone() })
     }
 
     /// Adds a connection.

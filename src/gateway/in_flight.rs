@@ -10,6 +10,7 @@ use actors::session::RequestRef;
 use super::load_limit::Share;
 use super::message_order::Mark;
 use super::wire::{Body, Error, GroupBody, Request};
+use crate::fair_admission::{Cost, Ticket};
 use crate::protocol::group_links::{self, GroupLink};
 
 /// User, group, device or message that a request names, for the error message if it does not exist.
@@ -39,6 +40,8 @@ pub(super) struct PendingRequest {
     /// Mark and arrival time of a message.
     pub(super) message: Option<(Mark, Duration)>,
     pub(super) named: RequestSubject,
+    /// Place in the window of the account.
+    ticket: Option<Ticket>,
 }
 
 /// Requests of one connection that wait for a reply.
@@ -81,8 +84,14 @@ impl InFlight {
         if message.is_some() {
             self.share.take();
         }
-        self.waiting.push(PendingRequest { request, id, message, named });
+        self.waiting.push(PendingRequest { request, id, message, named, ticket: None });
         request
+    }
+
+    /// Returns the place for the ticket of the newest request, if it waits and has none.
+    pub(super) fn unpaid(&mut self) -> Option<&mut Option<Ticket>> {
+        let newest = self.waiting.last_mut().filter(|waiting| waiting.request.0 == self.newest)?;
+        newest.ticket.is_none().then_some(&mut newest.ticket)
     }
 
     /// Replaces the name that the error message of a request refers to.
@@ -101,6 +110,7 @@ impl InFlight {
                 id: None,
                 message: None,
                 named: RequestSubject::Nothing,
+                ticket: None,
             };
         };
         let waiting = self.waiting.swap_remove(index);
@@ -160,6 +170,16 @@ pub(super) fn weight_of(request: &Request, burst: u32) -> u32 {
         // The shard leader of each named user gets a request.
         Request::Presence(asked) => (10 + asked.names()).min(burst.max(1).saturating_mul(10)),
         _ => 10,
+    }
+}
+
+/// Returns the cost of a request in the window of its account.
+pub(super) fn cost_of(request: &Request) -> Cost {
+    match request {
+        Request::Send(draft) => Cost::of_message(&draft.to, &draft.content),
+        Request::Group(asked) => Cost::of_group_command(asked.names()),
+        Request::Signal(asked) => Cost::of_bytes(asked.body.len()),
+        _ => Cost::of_bytes(0),
     }
 }
 

@@ -22,8 +22,7 @@ use actors::ids::millis;
 
 /// Minimum limit: allows a burst after a quiet time, and messages that wait for a new shard leader.
 const LIMIT_MIN: usize = 2_048;
-/// Maximum number of messages in flight of one account, unless a single connection may have more.
-const ACCOUNT_MAX: usize = LIMIT_MIN / 4;
+
 /// Divisor of the maximum that gives the reserved part: 1/8 is for connections without messages in
 /// flight.
 const RESERVED_PART: usize = 8;
@@ -105,27 +104,14 @@ impl LoadLimit {
 #[derive(Debug)]
 pub(super) struct Share {
     of: Arc<LoadLimit>,
-    /// Messages in flight of all connections of the account, after the login.
-    account: Option<Arc<AtomicUsize>>,
+
     in_flight: usize,
     without_slot: usize,
 }
 
 impl Share {
     pub(super) fn of(load_limit: &Arc<LoadLimit>) -> Self {
-        Self { of: Arc::clone(load_limit), account: None, in_flight: 0, without_slot: 0 }
-    }
-
-    /// Counts the connection's messages for its account, too. Must precede the first message.
-    pub(super) fn join(&mut self, account: &Arc<AtomicUsize>) {
-        self.account.get_or_insert_with(|| Arc::clone(account));
-    }
-
-    /// Returns whether the account may have one more message in flight. Each of its devices can
-    /// always send one.
-    pub(super) fn has_account_room(&self, connection_max: usize) -> bool {
-        let taken = self.account.as_ref().map_or(0, |account| account.load(Ordering::Relaxed));
-        self.in_flight == 0 || taken < ACCOUNT_MAX.max(connection_max)
+        Self { of: Arc::clone(load_limit), in_flight: 0, without_slot: 0 }
     }
 
     /// Checks that one more message can be in flight, of at most `most`. Otherwise returns the time
@@ -145,9 +131,7 @@ impl Share {
     /// Counts a message that is now in flight.
     pub(super) fn take(&mut self) {
         self.in_flight += 1;
-        for counter in self.counters() {
-            counter.fetch_add(1, Ordering::Relaxed);
-        }
+        self.of.in_flight.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts a message that got any reply.
@@ -174,13 +158,7 @@ impl Share {
 
     fn release(&mut self, messages: usize) {
         self.in_flight -= messages;
-        for counter in self.counters() {
-            counter.fetch_sub(messages, Ordering::Relaxed);
-        }
-    }
-
-    fn counters(&self) -> impl Iterator<Item = &AtomicUsize> {
-        self.account.as_deref().into_iter().chain([&self.of.in_flight])
+        self.of.in_flight.fetch_sub(messages, Ordering::Relaxed);
     }
 }
 

@@ -58,6 +58,7 @@ use futures_util::future::BoxFuture;
 use tokio::runtime::Handle;
 
 pub use crate::auth::{TokenRefused, VerifiedToken};
+pub use crate::fair_admission::FairAdmission;
 pub use crate::protocol::group_links::GroupLinks;
 use crate::push::WebPush;
 pub use asyncapi::asyncapi;
@@ -77,6 +78,8 @@ pub struct GatewayEnv {
     pub tokens: Arc<dyn Tokens>,
     /// Registry of all connections of this node.
     pub registry: Arc<ConnectionRegistry>,
+    /// Windows of the accounts, which the HTTP API uses, too.
+    pub admission: Arc<FairAdmission>,
     /// Limits and timeouts.
     pub limits: Limits,
     /// Maker of group links.

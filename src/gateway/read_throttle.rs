@@ -1,4 +1,4 @@
-//! Read throttle: reads a socket more slowly while its account exceeds its rate of frames or bytes.
+//! Read throttle: reads a socket more slowly while its account exceeds a rate or its pace.
 //!
 //! A refusal would cost processor time, too. A pause only lets TCP hold the client back.
 
@@ -36,7 +36,16 @@ impl ReadThrottle {
         self.uncharged.bytes += frame.bytes;
         if self.uncharged.weight >= BATCH.weight || self.uncharged.bytes >= BATCH.bytes {
             let wait = charge(std::mem::take(&mut self.uncharged));
-            self.pause = (!wait.is_zero()).then(|| Box::pin(sleep(wait)));
+            self.pause_for(wait);
+        }
+    }
+
+    /// Pauses for at least this time.
+    pub(super) fn pause_for(&mut self, wait: Duration) {
+        if !wait.is_zero() {
+            metrics::counter!("rookery_socket_pauses_total").increment(1);
+            let both = self.pause.take().into_iter().chain([Box::pin(sleep(wait))]);
+            self.pause = both.max_by_key(|pause| pause.deadline());
         }
     }
 

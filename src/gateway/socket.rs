@@ -21,7 +21,7 @@ use super::action::Action;
 use super::close_handshake::send_close_reason;
 use super::close_reason::{BadFrame, CloseReason, NotAdmitted};
 use super::connection_registry::{ConnectionSlot, Pulse, UserSlot};
-use super::in_flight::weight_of;
+use super::in_flight::{cost_of, weight_of};
 use super::load_limit::Share;
 use super::read_throttle::{ReadThrottle, Traffic};
 use super::rules::Connection;
@@ -29,6 +29,7 @@ use super::shrinking_stream::ShrinkingStream;
 use super::thread_affinity::ShardReport;
 use super::wire::{Encoder, Format, Greeting, Outgoing, Request, decode};
 use super::{GatewayEnv, VerifiedToken, audit_events};
+use crate::fair_admission::{Cost, Window};
 use crate::traffic_metrics;
 
 /// Size of the read buffer of an idle connection, in bytes.
@@ -89,6 +90,8 @@ struct ConnectionGuard {
     inbox: Inbox<Box<Inbound>>,
     pulse: Arc<Pulse>,
     user_slot: Option<UserSlot>,
+    /// Window of the account, from the first request that has waited for a reply.
+    window: Option<Arc<Window>>,
     throttle: ReadThrottle,
     slot: ConnectionSlot,
     report: ShardReport,
@@ -103,7 +106,18 @@ impl ConnectionGuard {
         let connection = Connection::new(session, share, &env.limits, env.now());
         let pulse = env.registry.enter(id);
         let throttle = ReadThrottle::new();
-        Self { env, id, connection, inbox, pulse, user_slot: None, throttle, slot, report }
+        Self {
+            env,
+            id,
+            connection,
+            inbox,
+            pulse,
+            user_slot: None,
+            window: None,
+            throttle,
+            slot,
+            report,
+        }
     }
 }
 
@@ -139,6 +153,8 @@ struct Socket<Io> {
     format: Format,
     /// Time of the last growth of the buffers.
     burst: Option<Duration>,
+    /// Whether frames wait in the write buffer for a reply that follows them.
+    holds_frames: bool,
     guard: ConnectionGuard,
 }
 
@@ -170,7 +186,7 @@ enum Event {
 impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
     fn new(io: Io, format: Format, guard: ConnectionGuard) -> Self {
         let ws = websocket(ShrinkingStream::new(io), &guard.env);
-        Self { ws, format, burst: None, guard }
+        Self { ws, format, burst: None, holds_frames: false, guard }
     }
 
     async fn run(mut self: Box<Self>) -> (Box<Self>, End) {
@@ -179,8 +195,11 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
         }
         loop {
             let now = self.guard.env.now();
+            let reads = self.guard.reads();
+            if !reads {
+                self.guard.connection.heartbeat.heard(now.running);
+            }
             self.guard.pulse.set_due(self.guard.connection.due(now));
-            let reads = self.guard.connection.reads();
             let event = tokio::select! {
                 frame = self.guard.throttle.after_pause(self.ws.next()), if reads => Event::Frame(frame),
                 inbound = self.guard.inbox.recv() => Event::Inbound(inbound),
@@ -202,7 +221,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
             self.burst = Some(now);
         }
         let over = self.burst.is_some_and(|burst| now.saturating_sub(burst) >= wait);
-        over && stream.between_messages()
+        over && stream.between_messages() && !self.holds_frames
     }
 
     /// Replaces the WebSocket by one with small buffers, on the same connection.
@@ -210,7 +229,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
     fn shrunk(self: Box<Self>) -> Box<Self> {
         let Self { ws, format, guard, .. } = *self;
         let ws = websocket(ws.into_inner(), &guard.env);
-        Box::new(Self { ws, format, burst: None, guard })
+        Box::new(Self { ws, format, burst: None, holds_frames: false, guard })
     }
 
     async fn greet(&mut self) -> Result<(), End> {
@@ -237,10 +256,10 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
     /// Handles all events that are ready, and then sends all resulting frames.
     async fn turn(&mut self, event: Event) -> Result<Read, End> {
         let mut actions = Vec::new();
-        let mut read = Read::Some;
+        let (mut read, is_check) = (Read::Some, matches!(event, Event::Nudge));
         let mut end = self.take(event, &mut actions).await.err();
         for _ in 0..FRAMES_AT_ONCE {
-            if end.is_some() || !self.guard.connection.reads() || self.guard.throttle.is_paused() {
+            if end.is_some() || !self.guard.reads() || self.guard.throttle.is_paused() {
                 break;
             }
             let Some(frame) = self.ws.next().now_or_never() else {
@@ -258,6 +277,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
             return Err(End::SaidOnly(CloseReason::SlowConsumer));
         }
         let outgoing = self.perform(actions);
+        self.holds_frames = !is_check && self.can_hold(&outgoing);
         let written = self.write(&outgoing).await;
         match (end, written, outgoing.close_reason) {
             (Some(end), ..) | (None, Err(end), _) => Err(end),
@@ -354,10 +374,20 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
         outgoings
     }
 
+    /// Returns whether frames can share the system call of the reply to a message in flight. Without
+    /// a reply, they leave at the next check of the session's timeouts.
+    fn can_hold(&self, output: &TurnOutput) -> bool {
+        let session = self.guard.connection.session();
+        (self.holds_frames || !output.said.is_empty())
+            && session.has_messages_in_flight()
+            && output.ping.is_none()
+            && output.said.iter().all(|outgoing| outgoing.can_wait(session.device()))
+    }
+
     async fn write(&mut self, outgoings: &TurnOutput) -> Result<(), End> {
         let session = self.guard.connection.session();
         let encoder = Encoder { format: self.format, device: session.device() };
-        let (ws, format) = (&mut self.ws, self.format);
+        let (ws, format, holds) = (&mut self.ws, self.format, self.holds_frames);
         let messages = outgoings.said.iter().filter(|outgoing| outgoing.is_message()).count();
         let write = async {
             for outgoing in &outgoings.said {
@@ -366,7 +396,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
             if let Some(ping) = outgoings.ping {
                 ws.feed(Message::Ping(Bytes::copy_from_slice(&ping.to_be_bytes()))).await?;
             }
-            ws.flush().await
+            if holds { Ok(()) } else { ws.flush().await }
         };
         match timeout(self.guard.env.limits.flush, write).await {
             Ok(Ok(())) => {
@@ -437,7 +467,6 @@ impl ConnectionGuard {
         let (env, user_slot, own) = (&self.env, &mut self.user_slot, &mut self.slot);
         let now = env.now();
         if let Some(slot) = user_slot {
-            self.connection.in_flight.share.join(&slot.sends);
             frame.request = frame.request.and_then(|it| slot.admit(it, &env.limits, now.running));
         }
         let admit = |token: &str| {
@@ -455,8 +484,27 @@ impl ConnectionGuard {
             Ok(verified)
         };
         let weight = frame.request.as_ref().map_or(10, |it| weight_of(it, env.limits.frames_burst));
+        let cost = frame.request.as_ref().ok().map(cost_of);
         self.connection.frame(frame, &env.limits, now, admit, actions);
         self.count(weight, bytes.len());
+        cost.into_iter().for_each(|cost| self.pay(cost));
+    }
+
+    /// Returns whether to read frames. A connection can always have one request in flight, so its own
+    /// replies end each wait for the window.
+    fn reads(&self) -> bool {
+        let has_room = || self.window.as_ref().is_none_or(|window| window.has_room());
+        self.connection.reads() && (self.connection.in_flight.len() == 0 || has_room())
+    }
+
+    /// Counts the newest request in the window of the account, if it waits for a reply.
+    fn pay(&mut self, cost: Cost) {
+        let Connection { session, in_flight, .. } = &mut self.connection;
+        let (Some(user), Some(place)) = (session.user(), in_flight.unpaid()) else { return };
+        let window = self.window.get_or_insert_with(|| self.env.admission.window(user));
+        let (ticket, pause) = window.begin(cost);
+        *place = Some(ticket);
+        self.throttle.pause_for(pause);
     }
 
     /// Counts a frame for the rates of the account.

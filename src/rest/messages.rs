@@ -4,6 +4,7 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::time::Duration;
 
 use actors::clock;
 use actors::ids::{Cid, Conversation, DeviceId, UserId};
@@ -20,6 +21,7 @@ use utoipa::ToSchema;
 use super::Rest;
 use super::authentication::Authenticated;
 use crate::api::{Code, Problem, input};
+use crate::fair_admission::{Cost, Ticket};
 use crate::protocol::draft::{Draft, DraftFields, Fault, FieldValue, InvalidField};
 use crate::protocol::schemas::{self, Conv, Mid};
 use crate::traffic_metrics;
@@ -136,6 +138,7 @@ async fn answer(rest: &Rest, from: UserId, request: Request<Body>) -> Result<Res
     rest.rate_limits.message_bytes(&from, bytes.len())?;
     let send = compose(rest.message_body_max, from, key, &bytes)?;
     let to = send.to.clone();
+    let _ticket = admitted(rest, &send).await?;
     let sent = rest.accounts.backend.send_once(send, rest.accounts.timeout).await;
     let Accepted { mid, seq, at, dup } = sent.map_err(|refusal| match (refusal, &to) {
         (Refusal::NotFound, Conversation::User(user)) => {
@@ -149,6 +152,19 @@ async fn answer(rest: &Rest, from: UserId, request: Request<Body>) -> Result<Res
     let status = if dup { StatusCode::OK } else { StatusCode::CREATED };
     let stored = SendMessageResponse { mid: mid.to_string(), seq: seq.0, at: at.0, dup };
     Ok((status, Json(stored)).into_response())
+}
+
+/// Waits until a message fits into the window of its sender.
+async fn admitted(rest: &Rest, send: &message::Send) -> Result<Ticket, Problem> {
+    const WAIT_MAX: Duration = Duration::from_secs(5);
+    let (window, cost) =
+        (rest.admission.window(&send.from), Cost::of_message(&send.to, &send.content));
+    tokio::time::timeout(WAIT_MAX, window.wait(cost)).await.map_err(|_| {
+        let detail = "too many messages of this user wait for a reply; send fewer at the same time";
+        Problem::new(Code::RateLimited, detail)
+            .after(Duration::from_secs(1))
+            .limit("unanswered_messages")
+    })
 }
 
 /// Parses a request body into a message. `key` is the value of the `Idempotency-Key` header.

@@ -182,19 +182,3 @@ proptest! {
         prop_assert_eq!((figures.in_flight, figures.without_slot), (0, 0));
     }
 }
-
-#[test]
-fn the_connections_of_an_account_share_a_quarter_of_the_minimum_limit() {
-    let (node, account) = (Arc::default(), Arc::default());
-    let devices = [(); 3].map(|()| {
-        let mut share = Share::of(&node);
-        share.join(&account);
-        while share.in_flight < 256 && share.has_account_room(256) {
-            share.take();
-        }
-        share
-    });
-    assert_eq!(devices.each_ref().map(|share| share.in_flight), [256, 256, 1]);
-    drop(devices);
-    assert_eq!(account.load(Ordering::Relaxed), 0);
-}

@@ -289,6 +289,7 @@ pub(super) fn node(change: impl FnOnce(&mut Limits)) -> Node {
         workers: Arc::default(),
         tokens: Arc::new(SessionsSupervisor),
         registry,
+        admission: Arc::default(),
         limits,
         group_links: super::super::GroupLinks::default(),
         web_push: None,

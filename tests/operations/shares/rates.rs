@@ -5,6 +5,7 @@ use hyper::Method;
 use serde_json::{Value, json};
 use testkit::client::key_directory::call;
 use testkit::client::socket::Socket;
+use testkit::client::web;
 use testkit::cluster::{User, unique};
 
 use super::kit::Scene;
@@ -46,24 +47,22 @@ async fn each_account_has_its_own_http_rates_and_export() {
 }
 
 #[tokio::test]
-async fn the_sockets_of_an_account_share_its_unanswered_messages() {
+async fn the_sockets_of_an_account_wait_for_its_window_and_get_no_refusal() {
     let scene = Scene::start(1, "").await;
     let (url, greedy) = (scene.cluster.first_url(), &scene.greedy);
     let burst = async |device: &str| {
         let (mut socket, mut asked) =
             (Socket::login(&url, &greedy.token, device).await, Vec::new());
-        for _ in 0..250 {
+        for _ in 0..80 {
             asked.push(socket.ask("send", note(greedy, 1)).await.unwrap());
         }
         for id in asked {
-            if socket.reply(&id).await.is_err_and(|it| it["limit"] == "unanswered_messages") {
-                return true;
-            }
+            socket.reply(&id).await.unwrap();
         }
-        false
     };
-    let devices = ["a", "b", "c", "d", "e", "f", "g", "h"];
-    let work = async { while !join_all(devices.map(&burst)).await.contains(&true) {} };
-    scene.beside_ordinary_users(work).await;
-    assert!(scene.refusals("unanswered_messages").await > 0);
+    scene
+        .beside_ordinary_users(join_all(["a", "b", "c", "d", "e", "f", "g", "h"].map(burst)))
+        .await;
+    let metrics = web::get(&format!("{}/metrics", scene.cluster.admin_url("a"))).await.unwrap();
+    assert!(metrics.text.contains("\nrookery_socket_pauses_total"), "the account was paced");
 }

@@ -1,0 +1,193 @@
+//! Admission rules: the window and the pace of one account.
+
+use std::time::Duration;
+
+use actors::ids::Conversation;
+use actors::message::Content;
+use actors::rate_limit::charge;
+
+/// Cost of a request without its content, in bytes.
+const REQUEST_BYTES: u32 = 1 << 10;
+/// Factor for a message to a group. Only the group knows its size, and it also limits its backlog.
+const GROUP_FAN_OUT: u32 = 4;
+/// Smallest window, in bytes: one message of the largest size, or about 20 usual ones.
+const WINDOW_BYTES: u32 = 32 << 10;
+/// Lowest pace beside others, in bytes per second.
+const PACE_BYTES: u32 = 256 << 10;
+/// Time for which an account can save up its pace.
+const PACE_BURST: Duration = Duration::from_millis(125);
+/// Number of times that window and pace can double: to 512 KiB, and 4 MiB per second.
+pub(super) const DOUBLINGS_MAX: u8 = 4;
+/// Rate below which an account is light, in bytes per second.
+const LIGHT_BYTES: u32 = 64 << 10;
+/// Time at that rate for which an account must have sent in advance to be heavy.
+const HEAVY_FROM: Duration = Duration::from_secs(1);
+/// Time after its request for which a light account counts as present.
+pub(super) const OTHERS_FOR: Duration = Duration::from_secs(1);
+/// Time without an answer after which the largest window applies. Such requests wait for a leader or
+/// a distant node, and load nothing.
+pub(super) const STALL: Duration = Duration::from_millis(500);
+
+/// Work that a request causes, in bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Cost(u32);
+
+/// Part of the node that an account can use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Share {
+    /// No light account sends: the largest window, and no pace.
+    Alone,
+    /// The smallest window and the lowest pace, doubled this many times.
+    BesideOthers { doublings: u8 },
+}
+
+/// Recent traffic of an account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Weight {
+    Light,
+    Between,
+    Heavy,
+}
+
+/// Requests of one account.
+#[derive(Debug, Default)]
+pub(super) struct Account {
+    /// Cost of the unanswered requests.
+    in_flight: u32,
+    /// Time of the last answer, or of the first request after it.
+    progress_at: Duration,
+    /// State of the rate limit for the pace.
+    paced_until: Duration,
+    /// Time from which the account is light again.
+    light_at: Duration,
+}
+
+impl Cost {
+    /// Returns the cost of a request with this content.
+    pub(crate) fn of_bytes(bytes: usize) -> Self {
+        Self::times(bytes, 1)
+    }
+
+    pub(crate) fn of_message(to: &Conversation, content: &Content) -> Self {
+        let fan_out = if matches!(to, Conversation::Group(_)) { GROUP_FAN_OUT } else { 1 };
+        Self::times(content.weight(), fan_out)
+    }
+
+    /// Returns the cost of a command to a group that names this many users.
+    pub(crate) fn of_group_command(names: u32) -> Self {
+        Self::times(0, GROUP_FAN_OUT.saturating_add(names))
+    }
+
+    fn times(bytes: usize, fan_out: u32) -> Self {
+        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).saturating_add(REQUEST_BYTES);
+        Self(bytes.saturating_mul(fan_out).min(WINDOW_BYTES << DOUBLINGS_MAX))
+    }
+
+    fn at(self, bytes_per_second: u32) -> Duration {
+        Duration::from_secs(self.0.into()) / bytes_per_second
+    }
+}
+
+impl Account {
+    /// Counts a request.
+    pub(super) fn begin(&mut self, cost: Cost, share: Share, now: Duration) -> Weight {
+        if self.in_flight == 0 {
+            self.progress_at = now;
+        }
+        self.in_flight += cost.0;
+        if let Share::BesideOthers { doublings } = share {
+            let time = cost.at(PACE_BYTES << doublings);
+            self.paced_until = charge(self.paced_until, now, time, PACE_BURST).0;
+        }
+        let was_light = self.is_light(now);
+        let (light_at, excess) = charge(self.light_at, now, cost.at(LIGHT_BYTES), HEAVY_FROM);
+        self.light_at = light_at.min(now + HEAVY_FROM * 2);
+        match (was_light, excess.is_zero()) {
+            (_, false) => Weight::Heavy,
+            (true, true) => Weight::Light,
+            (false, true) => Weight::Between,
+        }
+    }
+
+    /// Counts an answer.
+    pub(super) const fn end(&mut self, cost: Cost, now: Duration) {
+        self.in_flight -= cost.0;
+        self.progress_at = now;
+    }
+
+    /// Returns whether a further request fits, whatever it costs.
+    pub(super) fn has_room(&self, share: Share, now: Duration) -> bool {
+        let doublings = match share {
+            Share::BesideOthers { doublings } if now < self.progress_at + STALL => doublings,
+            Share::BesideOthers { .. } | Share::Alone => DOUBLINGS_MAX,
+        };
+        self.in_flight < WINDOW_BYTES << doublings
+    }
+
+    /// Returns the time until the next request is within the pace.
+    pub(super) fn pause(&self, now: Duration) -> Duration {
+        self.paced_until.saturating_sub(now + PACE_BURST)
+    }
+
+    pub(super) fn is_light(&self, now: Duration) -> bool {
+        self.light_at <= now
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BUSY: Share = Share::BesideOthers { doublings: 0 };
+    const START: Duration = Duration::from_secs(9);
+    const KIB: Cost = Cost(1 << 10);
+
+    /// Returns the number of requests that fit without an answer.
+    fn fill(account: &mut Account, share: Share, now: Duration) -> usize {
+        let begin = || account.has_room(share, now).then(|| account.begin(KIB, share, now));
+        std::iter::from_fn(begin).count()
+    }
+
+    #[test]
+    fn the_window_follows_the_share_and_opens_while_nothing_is_answered() {
+        let shares = [BUSY, Share::BesideOthers { doublings: 2 }, Share::Alone];
+        assert_eq!(shares.map(|it| fill(&mut Account::default(), it, START)), [32, 128, 512]);
+        let mut account = Account::default();
+        fill(&mut account, BUSY, START);
+        account.end(KIB, START + STALL);
+        assert_eq!(fill(&mut account, BUSY, START + STALL), 1);
+        assert_eq!(fill(&mut account, BUSY, START + STALL * 2), 512 - 32);
+    }
+
+    #[test]
+    fn an_account_is_paced_only_beside_others() {
+        let requests_in_10_s = |share| {
+            let (mut account, mut now, mut count) = (Account::default(), START, 0);
+            while now < START + Duration::from_secs(10) {
+                account.begin(KIB, share, now);
+                account.end(KIB, now);
+                now += account.pause(now).max(Duration::from_millis(1));
+                count += 1;
+            }
+            count
+        };
+        assert_eq!([BUSY, Share::Alone].map(requests_in_10_s), [2_560 + 32, 10_000]);
+    }
+
+    #[test]
+    fn a_fast_typist_is_light_and_a_paced_account_is_heavy() {
+        let last_weight = |per_second: u32| {
+            let mut account = Account::default();
+            let times =
+                (0..per_second * 3).map(|n| START + Duration::from_secs(n.into()) / per_second);
+            times.fold(None, |_, now| Some(account.begin(KIB, BUSY, now)))
+        };
+        assert_eq!([20, 256].map(last_weight), [Some(Weight::Light), Some(Weight::Heavy)]);
+    }
+
+    #[test]
+    fn no_request_costs_more_than_the_largest_window() {
+        assert_eq!(Cost::of_group_command(u32::MAX), Cost::of_bytes(usize::MAX));
+        assert_eq!(Cost::of_bytes(usize::MAX).0, 512 << 10);
+    }
+}
