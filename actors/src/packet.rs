@@ -199,7 +199,7 @@ pub enum ShardRequest {
         /// Accepted messages whose copies have not reached the session.
         copies: Vec<CidUse>,
     },
-    /// Own mailbox: answer to `ShardEvent::LeaseRecalled`. Since level 4.
+    /// Own mailbox: answer to `ShardEvent::LeaseRecalled`, or a holder closes. Since level 4.
     ReturnLease {
         /// Sent messages whose copies have not reached the session.
         in_flight: Vec<CidUse>,

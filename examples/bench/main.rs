@@ -89,7 +89,8 @@ struct Arguments {
     #[arg(long)]
     load: Option<PathBuf>,
     /// Port of another server to measure, and the index of the load. The program starts itself with
-    /// this option. The option is not in the group `parts`, because the usage line would then show it.
+    /// this option. The option is not in the group `parts`, because the usage line would then show
+    /// it.
     #[arg(long, hide = true, num_args = 2)]
     xmpp: Vec<u16>,
 }

@@ -205,7 +205,7 @@ fn values_out_of_their_range_are_refused() {
     check("expiry_days = 30", "expiry_days = 0", "mailbox.expiry_days", "1 to 3650");
     check("body_bytes_max = 32768", "body_bytes_max = 32769", "limits.body_bytes_max", "32768");
     check("checkpoint_seconds = 5", "checkpoint_seconds = 0", "storage.checkpoint_seconds", "1 to");
-    check("lanes = 0", "lanes = 257", "process.lanes", "0 to 256");
+    check("#lanes = 0", "lanes = 257", "process.lanes", "0 to 256");
     check("tick_ms = 100", "tick_ms = 1", "raft.tick_ms", "5 to 1000");
 }
 
@@ -327,7 +327,7 @@ fn nodes_on_machines_of_their_own_may_use_the_same_ports() {
 
 #[test]
 fn all_errors_are_reported_in_one_run() {
-    let text = example("window = 256", "window = 0").replace("lanes = 0", "lanes = 257");
+    let text = example("window = 256", "window = 0").replace("#lanes = 0", "lanes = 257");
     let error = Config::parse("my.toml", &text).unwrap_err().to_string();
     assert_eq!(error.lines().count(), 2, "{error}");
 }

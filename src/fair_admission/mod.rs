@@ -1,9 +1,11 @@
 //! Fair admission: limits the work that each account has in flight on this node.
 //!
-//! Owns      a window for each account that has lately sent, and the measurement of the workers' delay.
-//! Promises  an account that floods waits itself. An account that is alone has a window that fills a
-//!           distant link.
-//! Never     refuses a request of a socket. The socket is read later, and TCP holds the client back.
+//! Owns      a window for each account that has lately sent, and the measurement of the workers'
+//!           delay.
+//! Promises  an account that floods waits itself. An account that is alone has a window that fills
+//!           a distant link.
+//! Never     refuses a request of a socket. The socket is read later, and TCP holds the client
+//!           back.
 //! Fails by  nothing: a dropped ticket returns its cost.
 //!
 //! Rates do not protect others, because a permitted burst fills the queues of workers and links.
@@ -26,7 +28,11 @@ use tokio::time::{sleep, timeout};
 
 use queue_delay::QueueDelay;
 pub(crate) use rules::Cost;
-use rules::{Account, OTHERS_FOR, STALL, Share, Weight};
+use rules::{Account, OTHERS_FOR, Share, Weight};
+
+/// Longest wait for room in a window. Requests that take longer wait for a leader, and load
+/// nothing.
+pub(crate) const STALL: Duration = Duration::from_millis(500);
 
 /// Windows of all accounts on one node.
 #[derive(Debug)]
@@ -41,6 +47,8 @@ struct NodeLoad {
     started: Instant,
     /// Time until which the last light account counts as present, in microseconds.
     light_until_us: AtomicU64,
+    /// The same for the light account before that one.
+    earlier_until_us: AtomicU64,
     delay: QueueDelay,
 }
 
@@ -60,13 +68,18 @@ pub(crate) struct Window {
 #[derive(Debug)]
 pub(crate) struct Ticket {
     window: Arc<Window>,
-    cost: Cost,
+    bytes: u32,
 }
 
 impl Default for FairAdmission {
     fn default() -> Self {
-        let (started, light_until_us) = (clock::monotonic(), AtomicU64::new(0));
-        let node = Arc::new(NodeLoad { started, light_until_us, delay: QueueDelay::default() });
+        let (light_until_us, earlier_until_us, delay) = Default::default();
+        let node = Arc::new(NodeLoad {
+            started: clock::monotonic(),
+            light_until_us,
+            earlier_until_us,
+            delay,
+        });
         Self { windows: Mutex::default(), node }
     }
 }
@@ -80,7 +93,12 @@ impl FairAdmission {
         }
     }
 
-    /// Returns the window of an account. It outlasts a reconnect.
+    /// Returns the pause that an account has earned, so that a new connection avoids none.
+    pub(crate) fn pause_of(&self, user: &UserId) -> Duration {
+        lock(&self.windows).get(user).map_or(Duration::ZERO, |window| window.pause())
+    }
+
+    /// Returns the window of an account.
     pub(crate) fn window(&self, user: &UserId) -> Arc<Window> {
         let mut windows = lock(&self.windows);
         if windows.len() == windows.capacity() {
@@ -110,29 +128,24 @@ impl Window {
     pub(crate) fn begin(self: &Arc<Self>, cost: Cost) -> (Ticket, Duration) {
         let now = self.node.now();
         let share = self.share(now);
-        let mut account = lock(&self.account);
-        match account.begin(cost, share, now) {
-            Weight::Light => {
-                let until = micros(now + OTHERS_FOR);
-                self.own_mark.store(until, Ordering::Relaxed);
-                self.node.light_until_us.store(until, Ordering::Relaxed);
-            }
+        let (mut account, bytes) = (lock(&self.account), cost.bytes(share));
+        match account.begin(bytes, share, now) {
+            Weight::Light => self.mark(micros(now + OTHERS_FOR)),
             Weight::Heavy if share != Share::Alone => self.node.delay.want(now),
             Weight::Heavy | Weight::Between => {}
         }
-        (Ticket { window: Arc::clone(self), cost }, account.pause(now))
+        (Ticket { window: Arc::clone(self), bytes }, account.pause(now))
     }
 
     /// Returns whether the account may begin a further request.
     pub(crate) fn has_room(&self) -> bool {
-        let now = self.node.now();
-        lock(&self.account).has_room(self.share(now), now)
+        lock(&self.account).has_room(self.share(self.node.now()))
     }
 
     /// Counts an HTTP request when its turn has come.
     pub(crate) async fn wait(self: &Arc<Self>, cost: Cost) -> Ticket {
         let _turn = self.turn.lock().await;
-        let pause = lock(&self.account).pause(self.node.now());
+        let pause = self.pause();
         if !pause.is_zero() {
             sleep(pause).await;
         }
@@ -146,9 +159,24 @@ impl Window {
         self.begin(cost).0
     }
 
+    fn pause(&self) -> Duration {
+        lock(&self.account).pause(self.node.now())
+    }
+
+    /// Shows all other accounts that this light one is present.
+    fn mark(&self, until_us: u64) {
+        let last = self.node.light_until_us.swap(until_us, Ordering::Relaxed);
+        if last != self.own_mark.swap(until_us, Ordering::Relaxed) {
+            self.node.earlier_until_us.store(last, Ordering::Relaxed);
+        }
+    }
+
     fn share(&self, now: Duration) -> Share {
-        let until = self.node.light_until_us.load(Ordering::Relaxed);
-        if until <= micros(now) || until == self.own_mark.load(Ordering::Relaxed) {
+        let mut until = self.node.light_until_us.load(Ordering::Relaxed);
+        if until == self.own_mark.load(Ordering::Relaxed) {
+            until = self.node.earlier_until_us.load(Ordering::Relaxed);
+        }
+        if until <= micros(now) {
             return Share::Alone;
         }
         Share::BesideOthers { doublings: self.node.delay.doublings() }
@@ -157,7 +185,7 @@ impl Window {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        lock(&self.window.account).end(self.cost, self.window.node.now());
+        lock(&self.window.account).end(self.bytes);
         self.window.freed.notify_one();
     }
 }
@@ -201,6 +229,8 @@ mod tests {
         ann.begin(Cost::of_bytes(1));
         let beside = Share::BesideOthers { doublings: 0 };
         assert_eq!((ann.share(now), bob.share(now)), (Share::Alone, beside));
+        bob.begin(Cost::of_bytes(1));
+        assert_eq!(bob.share(now), beside, "an own request hides no earlier one");
         assert_eq!(bob.share(admission.node.now() + OTHERS_FOR), Share::Alone);
     }
 

@@ -24,13 +24,16 @@ const LIGHT_BYTES: u32 = 64 << 10;
 const HEAVY_FROM: Duration = Duration::from_secs(1);
 /// Time after its request for which a light account counts as present.
 pub(super) const OTHERS_FOR: Duration = Duration::from_secs(1);
-/// Time without an answer after which the largest window applies. Such requests wait for a leader or
-/// a distant node, and load nothing.
-pub(super) const STALL: Duration = Duration::from_millis(500);
+/// Longest pause. Clients take a node that reads nothing for a second for a dead one.
+const PAUSE_MAX: Duration = Duration::from_millis(750);
 
 /// Work that a request causes, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Cost(u32);
+pub(crate) struct Cost {
+    bytes: u32,
+    /// Factor for the work on other mailboxes.
+    fan_out: u32,
+}
 
 /// Part of the node that an account can use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,8 +57,7 @@ pub(super) enum Weight {
 pub(super) struct Account {
     /// Cost of the unanswered requests.
     in_flight: u32,
-    /// Time of the last answer, or of the first request after it.
-    progress_at: Duration,
+
     /// State of the rate limit for the pace.
     paced_until: Duration,
     /// Time from which the account is light again.
@@ -80,27 +82,28 @@ impl Cost {
 
     fn times(bytes: usize, fan_out: u32) -> Self {
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX).saturating_add(REQUEST_BYTES);
-        Self(bytes.saturating_mul(fan_out).min(WINDOW_BYTES << DOUBLINGS_MAX))
+        Self { bytes, fan_out }
     }
 
-    fn at(self, bytes_per_second: u32) -> Duration {
-        Duration::from_secs(self.0.into()) / bytes_per_second
+    /// Returns the bytes that count. The fan-out would only slow down an account that is alone.
+    pub(super) fn bytes(self, share: Share) -> u32 {
+        let fan_out = if share == Share::Alone { 1 } else { self.fan_out };
+        self.bytes.saturating_mul(fan_out).min(WINDOW_BYTES << DOUBLINGS_MAX)
     }
 }
 
 impl Account {
     /// Counts a request.
-    pub(super) fn begin(&mut self, cost: Cost, share: Share, now: Duration) -> Weight {
-        if self.in_flight == 0 {
-            self.progress_at = now;
-        }
-        self.in_flight += cost.0;
+    pub(super) fn begin(&mut self, bytes: u32, share: Share, now: Duration) -> Weight {
+        let time_at = |bytes_per_second: u32| Duration::from_secs(bytes.into()) / bytes_per_second;
+        self.in_flight += bytes;
         if let Share::BesideOthers { doublings } = share {
-            let time = cost.at(PACE_BYTES << doublings);
-            self.paced_until = charge(self.paced_until, now, time, PACE_BURST).0;
+            let (until, _) =
+                charge(self.paced_until, now, time_at(PACE_BYTES << doublings), PACE_BURST);
+            self.paced_until = until.min(now + PACE_BURST + PAUSE_MAX);
         }
         let was_light = self.is_light(now);
-        let (light_at, excess) = charge(self.light_at, now, cost.at(LIGHT_BYTES), HEAVY_FROM);
+        let (light_at, excess) = charge(self.light_at, now, time_at(LIGHT_BYTES), HEAVY_FROM);
         self.light_at = light_at.min(now + HEAVY_FROM * 2);
         match (was_light, excess.is_zero()) {
             (_, false) => Weight::Heavy,
@@ -110,16 +113,15 @@ impl Account {
     }
 
     /// Counts an answer.
-    pub(super) const fn end(&mut self, cost: Cost, now: Duration) {
-        self.in_flight -= cost.0;
-        self.progress_at = now;
+    pub(super) const fn end(&mut self, bytes: u32) {
+        self.in_flight -= bytes;
     }
 
     /// Returns whether a further request fits, whatever it costs.
-    pub(super) fn has_room(&self, share: Share, now: Duration) -> bool {
+    pub(super) const fn has_room(&self, share: Share) -> bool {
         let doublings = match share {
-            Share::BesideOthers { doublings } if now < self.progress_at + STALL => doublings,
-            Share::BesideOthers { .. } | Share::Alone => DOUBLINGS_MAX,
+            Share::BesideOthers { doublings } => doublings,
+            Share::Alone => DOUBLINGS_MAX,
         };
         self.in_flight < WINDOW_BYTES << doublings
     }
@@ -140,23 +142,22 @@ mod tests {
 
     const BUSY: Share = Share::BesideOthers { doublings: 0 };
     const START: Duration = Duration::from_secs(9);
-    const KIB: Cost = Cost(1 << 10);
+    const KIB: u32 = 1 << 10;
 
     /// Returns the number of requests that fit without an answer.
     fn fill(account: &mut Account, share: Share, now: Duration) -> usize {
-        let begin = || account.has_room(share, now).then(|| account.begin(KIB, share, now));
+        let begin = || account.has_room(share).then(|| account.begin(KIB, share, now));
         std::iter::from_fn(begin).count()
     }
 
     #[test]
-    fn the_window_follows_the_share_and_opens_while_nothing_is_answered() {
+    fn the_window_follows_the_share() {
         let shares = [BUSY, Share::BesideOthers { doublings: 2 }, Share::Alone];
         assert_eq!(shares.map(|it| fill(&mut Account::default(), it, START)), [32, 128, 512]);
         let mut account = Account::default();
         fill(&mut account, BUSY, START);
-        account.end(KIB, START + STALL);
-        assert_eq!(fill(&mut account, BUSY, START + STALL), 1);
-        assert_eq!(fill(&mut account, BUSY, START + STALL * 2), 512 - 32);
+        account.end(KIB);
+        assert_eq!(fill(&mut account, BUSY, START), 1);
     }
 
     #[test]
@@ -165,7 +166,7 @@ mod tests {
             let (mut account, mut now, mut count) = (Account::default(), START, 0);
             while now < START + Duration::from_secs(10) {
                 account.begin(KIB, share, now);
-                account.end(KIB, now);
+                account.end(KIB);
                 now += account.pause(now).max(Duration::from_millis(1));
                 count += 1;
             }
@@ -186,8 +187,10 @@ mod tests {
     }
 
     #[test]
-    fn no_request_costs_more_than_the_largest_window() {
-        assert_eq!(Cost::of_group_command(u32::MAX), Cost::of_bytes(usize::MAX));
-        assert_eq!(Cost::of_bytes(usize::MAX).0, 512 << 10);
+    fn the_cost_of_a_request_and_its_pause_are_limited() {
+        let (cost, mut account) = (Cost::of_group_command(u32::MAX), Account::default());
+        assert_eq!([BUSY, Share::Alone].map(|share| cost.bytes(share)), [512 * KIB, KIB]);
+        account.begin(cost.bytes(BUSY), BUSY, START);
+        assert_eq!(account.pause(START), PAUSE_MAX);
     }
 }

@@ -49,6 +49,8 @@ pub(super) struct PendingRequest {
 pub(super) struct InFlight {
     newest: u32,
     waiting: Vec<PendingRequest>,
+    /// Whether a reply or a first request came since the last call of `take_progress`.
+    has_progress: bool,
     /// Share of this connection in the node's limit for messages in flight.
     pub(super) share: Share,
 }
@@ -60,11 +62,16 @@ impl InFlight {
     /// Creates an empty table. `share` is the connection's part of the node's limit for messages in
     /// flight.
     pub(super) fn sharing(share: Share) -> Self {
-        Self { newest: 0, waiting: Vec::new(), share }
+        Self { newest: 0, waiting: Vec::new(), has_progress: false, share }
     }
 
     pub(super) fn len(&self) -> usize {
         self.waiting.len()
+    }
+
+    /// Returns whether the wait for the next reply has begun anew since the last call.
+    pub(super) fn take_progress(&mut self) -> bool {
+        std::mem::take(&mut self.has_progress)
     }
 
     pub(super) fn has(&self, id: &str) -> bool {
@@ -84,6 +91,7 @@ impl InFlight {
         if message.is_some() {
             self.share.take();
         }
+        self.has_progress |= self.waiting.is_empty();
         self.waiting.push(PendingRequest { request, id, message, named, ticket: None });
         request
     }
@@ -114,6 +122,7 @@ impl InFlight {
             };
         };
         let waiting = self.waiting.swap_remove(index);
+        self.has_progress = true;
         if waiting.message.is_some() {
             self.share.give_back();
         }

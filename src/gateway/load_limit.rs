@@ -104,7 +104,6 @@ impl LoadLimit {
 #[derive(Debug)]
 pub(super) struct Share {
     of: Arc<LoadLimit>,
-
     in_flight: usize,
     without_slot: usize,
 }

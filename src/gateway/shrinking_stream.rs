@@ -6,8 +6,9 @@
 //! (RFC 6455, section 5.2). Between two messages, the connection gets a new WebSocket with small
 //! buffers.
 //!
-//! The library reads only as many bytes at a time as an idle connection may keep. So this stream reads
-//! ahead through a buffer of the thread, and keeps the surplus until the library has taken it.
+//! The library reads only as many bytes at a time as an idle connection may keep. So this stream
+//! reads ahead through a buffer of the thread, and keeps the surplus until the library has taken
+//! it.
 
 use std::cell::RefCell;
 use std::io;

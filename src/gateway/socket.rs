@@ -29,7 +29,7 @@ use super::shrinking_stream::ShrinkingStream;
 use super::thread_affinity::ShardReport;
 use super::wire::{Encoder, Format, Greeting, Outgoing, Request, decode};
 use super::{GatewayEnv, VerifiedToken, audit_events};
-use crate::fair_admission::{Cost, Window};
+use crate::fair_admission::{Cost, STALL, Window};
 use crate::traffic_metrics;
 
 /// Size of the read buffer of an idle connection, in bytes.
@@ -92,6 +92,8 @@ struct ConnectionGuard {
     user_slot: Option<UserSlot>,
     /// Window of the account, from the first request that has waited for a reply.
     window: Option<Arc<Window>>,
+    /// Time of the last reply, or of the first request after all were answered.
+    progress_at: Duration,
     throttle: ReadThrottle,
     slot: ConnectionSlot,
     report: ShardReport,
@@ -114,6 +116,7 @@ impl ConnectionGuard {
             pulse,
             user_slot: None,
             window: None,
+            progress_at: Duration::ZERO,
             throttle,
             slot,
             report,
@@ -195,7 +198,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
         }
         loop {
             let now = self.guard.env.now();
-            let reads = self.guard.reads();
+            let reads = self.guard.takes_frames();
             if !reads {
                 self.guard.connection.heartbeat.heard(now.running);
             }
@@ -257,9 +260,14 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
     async fn turn(&mut self, event: Event) -> Result<Read, End> {
         let mut actions = Vec::new();
         let (mut read, is_check) = (Read::Some, matches!(event, Event::Nudge));
+        // Events go first, because one of them can recall the lease for the next message.
+        if !matches!(event, Event::Inbound(_)) {
+            self.guard.take_inbound(&mut actions);
+        }
         let mut end = self.take(event, &mut actions).await.err();
+        self.guard.take_inbound(&mut actions);
         for _ in 0..FRAMES_AT_ONCE {
-            if end.is_some() || !self.guard.reads() || self.guard.throttle.is_paused() {
+            if end.is_some() || !self.guard.takes_frames() || self.guard.throttle.is_paused() {
                 break;
             }
             let Some(frame) = self.ws.next().now_or_never() else {
@@ -267,11 +275,6 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
                 break;
             };
             end = self.take(Event::Frame(frame), &mut actions).await.err();
-        }
-        for _ in 0..INBOUND_AT_ONCE {
-            let Some(inbound) = self.guard.inbox.next() else { break };
-            let now = self.guard.env.now();
-            self.guard.connection.inbound(*inbound, now, &mut actions);
         }
         if self.guard.inbox.len() > INBOUND_MAX {
             return Err(End::SaidOnly(CloseReason::SlowConsumer));
@@ -374,8 +377,8 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
         outgoings
     }
 
-    /// Returns whether frames can share the system call of the reply to a message in flight. Without
-    /// a reply, they leave at the next check of the session's timeouts.
+    /// Returns whether frames can share the system call of the reply to a message in flight.
+    /// Without a reply, they leave at the next check of the session's timeouts.
     fn can_hold(&self, output: &TurnOutput) -> bool {
         let session = self.guard.connection.session();
         (self.holds_frames || !output.said.is_empty())
@@ -465,6 +468,7 @@ impl ConnectionGuard {
             let _late = timeout(self.env.limits.auth_deadline, prepared).await;
         }
         let (env, user_slot, own) = (&self.env, &mut self.user_slot, &mut self.slot);
+        let mut earned = Duration::ZERO;
         let now = env.now();
         if let Some(slot) = user_slot {
             frame.request = frame.request.and_then(|it| slot.admit(it, &env.limits, now.running));
@@ -477,6 +481,7 @@ impl ConnectionGuard {
                 let slot = env.registry.take_user_slot(&verified.user, max);
                 *user_slot = Some(slot.ok_or(NotAdmitted::TooMany)?);
                 own.is_known();
+                earned = env.admission.pause_of(&verified.user);
             }
             if let Some(report) = self.report.take() {
                 let _stopping = report.send(shard_of(&verified.user, env.backend.shards()));
@@ -487,14 +492,29 @@ impl ConnectionGuard {
         let cost = frame.request.as_ref().ok().map(cost_of);
         self.connection.frame(frame, &env.limits, now, admit, actions);
         self.count(weight, bytes.len());
+        self.throttle.pause_for(earned);
         cost.into_iter().for_each(|cost| self.pay(cost));
     }
 
-    /// Returns whether to read frames. A connection can always have one request in flight, so its own
-    /// replies end each wait for the window.
-    fn reads(&self) -> bool {
-        let has_room = || self.window.as_ref().is_none_or(|window| window.has_room());
-        self.connection.reads() && (self.connection.in_flight.len() == 0 || has_room())
+    fn take_inbound(&mut self, actions: &mut Vec<Action>) {
+        for _ in 0..INBOUND_AT_ONCE {
+            let Some(inbound) = self.inbox.next() else { break };
+            let now = self.env.now();
+            self.connection.inbound(*inbound, now, actions);
+        }
+    }
+
+    /// Returns whether the connection reads, and the window of its account permits it. A connection
+    /// can always have one request in flight, so its own replies end each wait for the window.
+    fn takes_frames(&mut self) -> bool {
+        let (in_flight, now) = (&mut self.connection.in_flight, self.env.now().running);
+        if in_flight.take_progress() {
+            self.progress_at = now;
+        }
+        let has_room = in_flight.len() == 0
+            || now >= self.progress_at + STALL
+            || self.window.as_ref().is_none_or(|window| window.has_room());
+        has_room && self.connection.reads()
     }
 
     /// Counts the newest request in the window of the account, if it waits for a reply.

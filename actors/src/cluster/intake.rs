@@ -24,6 +24,10 @@ pub(super) struct Parcel {
 }
 
 impl Parcel {
+    pub(super) const fn len(&self) -> u64 {
+        self.bytes.len() as u64
+    }
+
     /// Returns each packet in the form of a frame's body.
     pub(super) fn packets(&self) -> impl Iterator<Item = (&[u8], Route, QueueId)> {
         let mut start = 0;
@@ -94,13 +98,13 @@ impl Intake {
                 parcel.packets.push((parcel.bytes.len(), route(packet), QueueId::of(packet)));
             }
         }
-        self.bytes[class.index()].fetch_add(parcel.bytes.len() as u64, Ordering::Relaxed);
+        self.bytes[class.index()].fetch_add(parcel.len(), Ordering::Relaxed);
         self.parcels.send(parcel).map_err(|_| Refused::Down).and(result)
     }
 
     /// Counts a parcel as taken by the link. Returns whether it is for the present session.
     pub(super) fn take(&self, parcel: &Parcel) -> bool {
-        self.bytes[parcel.class.index()].fetch_sub(parcel.bytes.len() as u64, Ordering::Relaxed);
+        self.bytes[parcel.class.index()].fetch_sub(parcel.len(), Ordering::Relaxed);
         parcel.opening == self.opening.load(Ordering::Acquire)
     }
 

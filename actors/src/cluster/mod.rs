@@ -3,8 +3,8 @@
 //! Owns      the `ractor_cluster` node server and the actors that other nodes address, on a thread of
 //!           their own. Also a `Link` actor per peer, on the thread of a shard worker.
 //! Promises  between `up` and `down`, packets of one class and shard arrive in order and without
-//!           gaps. Bytes on their way to a peer are limited, and further packets are refused. A silent
-//!           peer is disconnected within about a second and dialed until it is back.
+//!           gaps. Bytes on their way to a peer are limited, and further packets are refused. A
+//!           silent peer is disconnected within about a second and dialed until it is back.
 //! Never     blocks, and never resends packets. Senders that need an answer set their own
 //!           timeout.
 //! Fails by  losing unconfirmed packets when a session ends. `down` reports the loss, and `up`
@@ -98,7 +98,8 @@ pub struct LinksConfig {
 /// Receiver of packets and link events. Calls must not block. They are in order for one peer, and can
 /// run at the same time for different peers.
 pub trait Inbound: Send + Sync + 'static {
-    /// Handles packets of one class from a peer. Those for one shard are in the order of the sender.
+    /// Handles packets of one class from a peer. Those for one shard are in the order of the
+    /// sender.
     fn packets(&self, from: NodeId, packets: Vec<Packet>);
     /// Handles a new link. `boot` identifies the peer's process.
     fn up(&self, peer: NodeId, boot: BootId);
@@ -135,7 +136,8 @@ pub enum Refused {
     /// The node has no link at present. Wait for `up`.
     #[error("no link to the node")]
     Down,
-    /// Too many bytes wait, in all or for the shard of one of the packets. Try again later, or refuse new work.
+    /// Too many bytes wait, in all or for the shard of one of the packets. Try again later, or
+    /// refuse new work.
     #[error("too many unconfirmed bytes on the link to the node")]
     NoCredit,
     /// A packet exceeds the maximum length. Split it.

@@ -108,7 +108,6 @@ pub(super) struct Counts {
     pub(super) undecodable: u64,
     pub(super) stale: u64,
     pub(super) reaped: u64,
-
     pub(super) cookie_differs: bool,
 }
 
@@ -166,15 +165,22 @@ impl SendBuffer {
         added
     }
 
-    /// Removes and returns the frames that have credit, the most urgent class first. The next packet
-    /// wakes the link again.
+    /// Removes and returns the frames that have credit, the most urgent class first. The next
+    /// packet wakes the link again.
     pub(super) fn take(&self) -> Vec<PackedFrame> {
         // A swap, so that the packets of a sender who has seen the flag are visible here.
         self.waking.swap(false, Ordering::SeqCst);
         let Inner { parcels, outgoing, counts, .. } = &mut *self.lock();
         let had_queues = !outgoing.queues.is_empty();
-        for parcel in parcels.try_iter().filter(|parcel| self.intake.take(parcel)) {
-            outgoing.add(&parcel);
+        // Later senders wake the link again. They must not keep it here.
+        let mut waiting = self.intake.bytes();
+        while waiting > 0
+            && let Ok(parcel) = parcels.try_recv()
+        {
+            waiting = waiting.saturating_sub(parcel.len());
+            if self.intake.take(&parcel) {
+                outgoing.add(&parcel);
+            }
         }
         let frames = outgoing.take();
         self.publish_room(outgoing, had_queues);
@@ -256,8 +262,8 @@ impl SendBuffer {
         was_open
     }
 
-    /// Applies the peer's confirmations: total received bytes by class. Returns whether packets wait
-    /// for credit.
+    /// Applies the peer's confirmations: total received bytes by class. Returns whether packets
+    /// wait for credit.
     pub(super) fn taken(&self, totals: [u64; 3]) -> bool {
         let outgoing = &mut self.lock().outgoing;
         outgoing.credit.taken(totals);

@@ -14,8 +14,12 @@ use crate::packet::Packet;
 pub(crate) struct QueueId(u16);
 
 impl QueueId {
-    /// Queue of the packets for no shard, such as those for sessions. All lower numbers are shards.
-    const OTHERS: u16 = 256;
+    /// Queue of the messages of large groups. They should arrive before the references to them.
+    const GROUPS: u16 = 0;
+    /// Number of queues for shards.
+    const SHARDS: u16 = 256;
+    /// Queue of all other packets, such as those for sessions.
+    const OTHERS: u16 = Self::SHARDS + 1;
     pub(super) const COUNT: usize = Self::OTHERS as usize + 1;
 
     /// Returns the queue of the shard that receives a packet.
@@ -25,9 +29,12 @@ impl QueueId {
             | Packet::Envelopes { to: shard, .. }
             | Packet::EnvelopesTaken { from: shard, .. } => *shard,
             Packet::LeaderRequest(request) => request.shard,
+            Packet::GroupMessages(_) | Packet::Fetch(_) | Packet::Fetched(_) => {
+                return Self(Self::GROUPS);
+            }
             _ => return Self(Self::OTHERS),
         };
-        Self(shard.0 % Self::OTHERS)
+        Self(1 + shard.0 % Self::SHARDS)
     }
 
     pub(super) fn all() -> impl Iterator<Item = Self> {

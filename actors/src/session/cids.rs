@@ -2,8 +2,8 @@
 //!
 //! The first send of a session asks the user's mailbox which ids are in use. The session learns
 //! later ids from the log entries that it forwards. Nearly every send therefore leaves at once.
-//! Only a send with a doubtful id waits for the mailbox's answer. While the user has other sessions,
-//! each id is doubtful, unless this session has the lease (`shard/leader/cid_leases.rs`).
+//! Only a send with a doubtful id waits for the mailbox's answer. While the user has other
+//! sessions, each id is doubtful, unless this session has the lease (`shard/leader/cid_leases.rs`).
 //!
 //! The same question reserves storage. Its answer has a credit for further sends, and a send beyond
 //! that credit waits, too.
@@ -108,6 +108,11 @@ impl Cids {
     /// Returns whether no other session can use an id without the knowledge of this one.
     pub(super) fn has_lease(&self, generation: u32, now: Duration) -> bool {
         self.lease.is_some_and(|(of, until)| of == generation && now < until)
+    }
+
+    /// Returns whether the session has got a lease, and has not returned it.
+    pub(super) const fn owes_lease(&self) -> bool {
+        self.lease.is_some()
     }
 
     pub(super) const fn end_lease(&mut self) {

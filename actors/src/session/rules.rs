@@ -283,13 +283,7 @@ impl Session {
             ShardEvent::Lease { generation, pending } => {
                 self.with_streams(now, |streams, _| streams.cids().lease(generation, pending, now));
             }
-            ShardEvent::LeaseRecalled => {
-                let in_flight = self.streams.as_deref_mut().map(Streams::return_lease);
-                self.ask(
-                    ShardRequest::ReturnLease { in_flight: in_flight.unwrap_or_default() },
-                    out,
-                );
-            }
+            ShardEvent::LeaseRecalled => self.return_lease(out),
             ShardEvent::Presence(user, told) => self.presence_reported(user, told, now, out),
             ShardEvent::Typing { conv, from, on } => out.push(Output::Typing { conv, from, on }),
             // A client that is logging in gets the reply first.
@@ -362,6 +356,9 @@ impl Session {
     /// Ends the session after its socket was closed.
     pub fn close(&mut self, out: &mut Vec<Output>) {
         self.unwatch_all(out);
+        if self.streams.as_mut().is_some_and(|streams| streams.cids().owes_lease()) {
+            self.return_lease(out);
+        }
         if self.generation > 0 {
             self.ask(ShardRequest::Detach { generation: self.generation }, out);
             out.push(Output::Unwatch(self.own_shard));
@@ -439,6 +436,11 @@ impl Session {
             self.head = self.head.max(head);
             out.push(Output::CaughtUp { head });
         }
+    }
+
+    fn return_lease(&mut self, out: &mut Vec<Output>) {
+        let in_flight = self.streams.as_deref_mut().map(Streams::return_lease).unwrap_or_default();
+        self.ask(ShardRequest::ReturnLease { in_flight }, out);
     }
 
     fn acknowledge(&self, out: &mut Vec<Output>) {

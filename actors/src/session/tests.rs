@@ -810,4 +810,7 @@ fn a_session_with_the_lease_sends_without_a_question_and_returns_its_ids() {
     assert!(is_asked(&mut session, "c3", at(3)));
     did(|out| session.tell(lease(1), at(4), out));
     assert!(is_asked(&mut session, "c4", at(4) + crate::packet::CID_LEASE));
+    let closed = did(|out| session.close(out));
+    let Output::LeaderRequest(LeaderRequest { ask, .. }) = &closed[0] else { panic!() };
+    assert!(matches!(ask, ShardRequest::ReturnLease { .. }), "a closing session returns its lease");
 }

@@ -29,7 +29,8 @@ const GRACE: Duration = Duration::from_secs(15);
 /// Time for which an acknowledgement waits for further deliveries, as in `rookery_client`.
 const ACK_WAIT: Duration = Duration::from_millis(20);
 
-/// User of a pair. Each body begins with a number: that of the message, or of the newest received one.
+/// User of a pair. Each body begins with a number: that of the message, or of the newest received
+/// one.
 struct User {
     client: Client,
     /// Subject of the other user's mailbox.

@@ -10,8 +10,8 @@ use crate::generator::Generator;
 use crate::load::Load;
 use crate::nodes::Nodes;
 
-/// Returns the threads of the first node with their shares in per cent, the largest first. Threads of
-/// one name count together.
+/// Returns the threads of the first node with their shares in per cent, the largest first. Threads
+/// of one name count together.
 pub(super) async fn measure(stage: &Stage, nodes: &Nodes) -> anyhow::Result<Vec<(String, f64)>> {
     let arguments = Load::EVERYDAY.arguments(stage.seconds.max(5.0));
     let mut generator = Generator::start(stage, nodes, &arguments)?;

@@ -1,5 +1,5 @@
-//! Promise: a nearly full disk refuses new messages and files, while everything else goes on. Before
-//! that, it refuses the files of the largest accounts.
+//! Promise: a nearly full disk refuses new messages and files, while everything else goes on.
+//! Before that, it refuses the files of the largest accounts.
 
 use bytes::Bytes;
 use hyper::Method;

@@ -1,4 +1,5 @@
-//! Leases of client ids: one of a user's several sessions sends without asking first. Since level 4.
+//! Leases of client ids: one of a user's several sessions sends without asking first. Since level
+//! 4.
 //!
 //! Two sessions must not use one `cid` for different messages, so each would ask the mailbox before
 //! each message. People write on one device at a time. So the session that has asked gets a lease,
@@ -16,15 +17,16 @@ use crate::shard::state::State;
 
 /// Level from which all nodes know leases.
 const LEVEL: u8 = 4;
-/// Time for which the leader keeps a lease beyond its end, because the holder counts from its arrival.
+/// Time for which the leader keeps a lease beyond its end, because the holder counts from its
+/// arrival.
 const MARGIN: Duration = Duration::from_secs(60);
-/// Time after which a holder that does not answer a recall counts as failed.
+/// Time for which questions wait for a holder that does not answer a recall.
 const RECALL_WITHIN: Duration = Duration::from_secs(1);
 
 struct Lease {
     holder: SessionId,
     until: Duration,
-    is_recalled: bool,
+    recalled_at: Option<Duration>,
 }
 
 /// Leases of a shard's users.
@@ -41,27 +43,30 @@ impl CidLeases {
     pub(super) fn holds_up(&mut self, user: &UserId, by: SessionId, out: &mut Vec<Output>) -> bool {
         let is_valid = |lease: &&mut Lease| lease.holder != by && self.now < lease.until;
         let Some(lease) = self.by_user.get_mut(user).filter(is_valid) else { return false };
-        if !lease.is_recalled {
-            (lease.is_recalled, lease.until) = (true, self.now + RECALL_WITHIN);
+        let is_late = lease.recalled_at.is_some_and(|at| self.now >= at + RECALL_WITHIN);
+        // The recall or its answer may be lost. Until the holder answers, nobody else gets a lease.
+        if is_late || lease.recalled_at.is_none() {
             out.push(Output::Tell(lease.holder, ShardEvent::LeaseRecalled));
         }
-        true
+        lease.recalled_at.get_or_insert(self.now);
+        !is_late
     }
 
     /// Gives a lease, or renews it. Returns whether it did.
     fn grant(&mut self, user: &UserId, holder: SessionId) -> bool {
         let known = self.by_user.get(user).filter(|lease| self.now < lease.until);
-        let is_free = known.is_none_or(|lease| lease.holder == holder && !lease.is_recalled);
+        let is_free =
+            known.is_none_or(|lease| lease.holder == holder && lease.recalled_at.is_none());
         if is_free {
             let until = self.now + CID_LEASE + MARGIN;
-            self.by_user.insert(user.clone(), Lease { holder, until, is_recalled: false });
+            self.by_user.insert(user.clone(), Lease { holder, until, recalled_at: None });
         }
         is_free
     }
 
     /// Ends a recalled lease. A late answer to an earlier recall ends none.
     fn returned(&mut self, user: &UserId, holder: SessionId) {
-        if self.by_user.get(user).is_some_and(|lease| lease.is_recalled) {
+        if self.by_user.get(user).is_some_and(|lease| lease.recalled_at.is_some()) {
             self.end(user, holder);
         }
     }
@@ -83,7 +88,8 @@ impl CidLeases {
 }
 
 impl ShardLeader {
-    /// Gives a lease to an attached session, if no other one has just sent. Returns the event for it.
+    /// Gives a lease to an attached session, if no other one has just sent. Returns the event for
+    /// it.
     pub fn lease_cids(
         &mut self,
         state: &State,
@@ -145,12 +151,13 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_holder_loses_its_lease() {
-        let (mut leases, ann, [_, laptop]) = setup();
+    fn a_silent_holder_is_asked_again_and_its_lease_ends_only_with_its_time() {
+        let ((mut leases, ann, [_, laptop]), mut out) = (setup(), Vec::new());
         leases.tick(CID_LEASE);
-        assert!(leases.holds_up(&ann, laptop, &mut Vec::new()));
+        assert!(leases.holds_up(&ann, laptop, &mut out));
         leases.tick(CID_LEASE + RECALL_WITHIN);
-        assert!(!leases.holds_up(&ann, laptop, &mut Vec::new()));
+        assert!(!leases.holds_up(&ann, laptop, &mut out) && !leases.grant(&ann, laptop));
+        assert_eq!(out.len(), 2);
         leases.tick(CID_LEASE + MARGIN);
         assert!(leases.by_user.is_empty());
     }

@@ -5,8 +5,8 @@
 //!
 //! Here, an id counts as used as soon as the copy arrives, before it is committed. Earlier than
 //! that, the id can only be reserved: HTTP requests, and sessions of users with several sessions,
-//! ask before they use an id, unless they have a lease (`cid_leases`). Until the result of the message
-//! is known, a reserved id is neither free nor taken.
+//! ask before they use an id, unless they have a lease (`cid_leases`). Until the result of the
+//! message is known, a reserved id is neither free nor taken.
 //!
 //! All this is volatile state of the leader. A new leader declares no id free until the copies in
 //! transit have been sent to it again.

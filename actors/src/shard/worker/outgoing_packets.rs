@@ -49,7 +49,8 @@ impl OutgoingPackets {
             let packet = Packet::Raft(shard, wire::encode(&message));
             match message.get_msg_type() {
                 MessageType::MsgAppend => load.normal.push(packet),
-                // Confirmations are small, and a commit must not wait for the traffic of the other direction.
+                // Confirmations are small, and a commit must not wait for the traffic of the other
+                // direction.
                 _ => load.control.push(packet),
             }
         }

@@ -103,8 +103,8 @@ impl Media {
         let charge = Charge { kind, upload: name.short_hash(), bytes, until, bytes_max };
         match self.api.accounts.charge_file(user, charge).await {
             Err(message::Refusal::Limit(Limit::StoredFiles)) if bytes_max < usual_max => {
-                let detail = "the server's disks are filling up, and you have stored more than \
-                              others; wait until old files have expired, or tell the operator";
+                let detail = "the server's disks are filling up, and your files take more than twice \
+                              the space that is left; wait until old files expire, or tell the operator";
                 Err(Problem::new(Code::TooLarge, detail).limit("stored_files"))
             }
             charged => Ok(charged?),
@@ -112,13 +112,14 @@ impl Media {
     }
 
     /// Returns the space for new files that enough nodes have for all copies, in bytes. `None` if a
-    /// bucket stores them, or if too few nodes report their space.
+    /// bucket stores them, or if too few nodes answer.
     fn room(&self) -> Option<u64> {
         let peers = self.peers.all();
         let staying = peers.values().filter(|peer| self.peers.stays(peer.id));
         let own = self.peers.stays(self.me).then(|| self.status());
         let statuses = staying.filter_map(|peer| peer.status()).chain(own);
-        let mut rooms: Vec<u64> = statuses.filter_map(|status| status.room).collect();
+        let mut rooms: Vec<u64> =
+            statuses.map(|it| it.room.unwrap_or(if it.has_space { u64::MAX } else { 0 })).collect();
         rooms.sort_unstable();
         rooms
             .into_iter()

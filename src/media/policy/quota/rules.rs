@@ -18,7 +18,8 @@ pub(super) const FILE_COST_MIN: u64 = 16 << 10;
 /// The limit falls as the disks fill, so it reaches the largest accounts first. However many they
 /// are, room remains for the others. The first file of an account is left to the disks.
 ///
-/// Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet Switches".
+/// Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet
+/// Switches".
 pub(super) fn share_of_room(room: u64, upload: u64) -> u64 {
     room.saturating_mul(2).max(upload)
 }
