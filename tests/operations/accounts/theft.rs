@@ -8,7 +8,7 @@ use testkit::client::backup_owner::{Owner, SPARE, proof, recover, signed};
 use testkit::client::key_directory::add;
 use testkit::client::socket::Socket;
 use testkit::client::web::{Answer, PASSWORD, ok, refused, text};
-use testkit::cluster::{Cluster, User};
+use testkit::cluster::{Cluster, User, unique};
 use testkit::deadline::eventually;
 
 use super::closed_server::{Client, ClosedServer};
@@ -137,6 +137,15 @@ async fn after_its_time_a_closed_account_is_like_one_that_was_deleted_at_once() 
         let code = recover(&url, &proof(&url, ann, SPARE).await).await.status;
         (account, members, chain, code)
     };
+    // The clock of a shard moves with its entries, and an idle one has one in ten minutes.
+    let after_its_time = actors::clock::wall().0 + 2_000;
+    eventually("the shard of the closed account should pass its time", || async {
+        let to = format!("u:{}", deleted[0].0);
+        let note = json!({"to": to, "cid": unique("c"), "kind": "text", "body": "hello"});
+        let at = bob.send("POST /v1/messages", note).await.body["at"].as_u64();
+        at.is_none_or(|at| at >= after_its_time).then_some(())
+    })
+    .await;
     eventually("the node should erase the closed account", || async {
         cluster.log("a").contains("closed account deleted").then_some(())
     })
