@@ -104,6 +104,8 @@ async function run(internet, [a, b, c, successor, last], browser) {
     sleepers.push({ context: page.context(), address: page.url() });
     await page.close();
   }
+  // An open tab loads further screens from the files that its service worker has fetched.
+  await Promise.all([ann, bob].map(installed));
   await reaches(ann, bob, "The word is wolpertinger");
   assert.match(await a.status(0, () => true), /does not survive the loss of a: it is the only machine/);
 
