@@ -118,10 +118,17 @@ pub fn encode<T: Serialize>(value: &T) -> Vec<u8> {
 
 /// Encodes a value like `encode`, with `prefix` in front of it.
 pub fn encode_after<T: Serialize>(prefix: &[u8], value: &T) -> Vec<u8> {
+    collect(|bytes| {
+        bytes.extend_from_slice(prefix);
+        append(bytes, value);
+    })
+}
+
+/// Returns the bytes that `write` appends to an empty vector, with one allocation.
+pub(crate) fn collect(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let mut scratch = SCRATCH.take();
     scratch.clear();
-    scratch.extend_from_slice(prefix);
-    append(&mut scratch, value);
+    write(&mut scratch);
     let bytes = scratch.as_slice().to_vec();
     if scratch.capacity() <= SCRATCH_BYTES_MAX {
         SCRATCH.set(scratch);

@@ -18,14 +18,13 @@ use tokio::sync::oneshot;
 use tokio::time::Sleep;
 
 use super::encryption::Tls;
+use super::frame::SPARE_BYTES_MAX;
 
 /// Free space in the buffer before each read, in bytes.
 const READ_BYTES: usize = 16 * 1024;
 /// Maximum number of bytes from a connection before its session is ready. A handshake takes a few
 /// hundred.
 pub(super) const EARLY_BYTES_MAX: usize = 16 * 1024;
-/// Size up to which an empty buffer for unsent bytes is kept.
-const KEPT_BYTES_MAX: usize = 64 * 1024;
 
 /// First bytes of encrypted messages. Others begin with a length, whose first byte is 0.
 const TLS_RECORDS: RangeInclusive<u8> = 0x14..=0x17;
@@ -276,7 +275,7 @@ impl Wire {
 /// Clears a buffer. A small one keeps its memory.
 fn clear(bytes: &mut Vec<u8>) {
     bytes.clear();
-    if bytes.capacity() > KEPT_BYTES_MAX {
+    if bytes.capacity() > SPARE_BYTES_MAX {
         *bytes = Vec::new();
     }
 }

@@ -238,6 +238,7 @@ impl Tls {
     /// connection.
     pub(super) fn open(&self, sealed: &mut BytesMut, plain: &mut BytesMut) -> io::Result<bool> {
         let mut connection = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        plain.reserve(sealed.len());
         while !sealed.is_empty() {
             let taken = connection.read_tls(&mut &sealed[..])?;
             if taken == 0 {

@@ -37,8 +37,9 @@ pub const HEAD_BYTES: usize = 60;
 const VERSION: u8 = 1;
 const MORE: u8 = 1;
 const LENGTH_BYTES: usize = 4;
-/// Maximum size of the memory that is kept for the next frame.
-const SPARE_BYTES_MAX: usize = 64 * 1024;
+/// Maximum size of a buffer that a link keeps for the next frames. A busy link fills whole frames,
+/// and a vector can grow to twice its content.
+pub(super) const SPARE_BYTES_MAX: usize = 2 * FRAME_BYTES_MAX;
 
 /// Kind of a frame, which determines its body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

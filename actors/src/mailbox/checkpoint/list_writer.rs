@@ -50,7 +50,6 @@ pub(super) struct ListWriter<'a> {
 }
 
 /// Consecutive rows in their stored form.
-#[derive(Default)]
 struct EncodedRows {
     rows: u64,
     bytes: Vec<u8>,
@@ -208,15 +207,17 @@ impl<'a> ListWriter<'a> {
         list: List,
         rows: &mut impl Iterator<Item = (u64, T)>,
     ) -> EncodedRows {
-        let mut run = EncodedRows::default();
-        for (numbers, row) in rows {
-            codec::append(&mut run.bytes, &row);
-            run.rows += numbers;
-            if self.is_full(list, run.rows, run.bytes.len()) {
-                break;
+        let mut count = 0;
+        let bytes = codec::collect(|bytes| {
+            for (numbers, row) in rows {
+                codec::append(bytes, &row);
+                count += numbers;
+                if self.is_full(list, count, bytes.len()) {
+                    break;
+                }
             }
-        }
-        run
+        });
+        EncodedRows { rows: count, bytes }
     }
 
     fn is_full(&self, list: List, rows: u64, bytes: usize) -> bool {

@@ -392,7 +392,7 @@ impl ShardLeader {
     pub fn happened(
         &mut self,
         replica: &Replica,
-        happened: Vec<ShardEffect>,
+        happened: impl IntoIterator<Item = ShardEffect>,
         now: Duration,
         out: &mut Vec<Output>,
     ) {

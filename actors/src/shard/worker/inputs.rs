@@ -1,6 +1,7 @@
 //! Inputs of a worker's shards: requests of sessions, packets of nodes, and the steps of Raft.
 
 use super::backup::Backups;
+use super::outputs::keep;
 use super::transfer::IncomingTransfer;
 use super::{WorkerCore, checkpoint};
 use crate::ids::{NodeId, ShardId};
@@ -130,7 +131,8 @@ impl WorkerCore {
     pub(super) fn advance(&mut self, shard: ShardId, records: &mut Vec<Record>) {
         let (now, wall) = (self.now(), self.wall());
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
-        let mut done = Outputs::default();
+        let happened = std::mem::take(&mut self.spare_effects);
+        let mut done = Outputs { happened, ..Outputs::default() };
         hosted.replica.advance(now, wall, &mut done);
         hosted.backups.observe(hosted.replica.state());
         if hosted.replica.wants_journal() {
@@ -150,7 +152,7 @@ impl WorkerCore {
             self.drop_arrival(shard);
         }
         if done.is_empty() {
-            return;
+            return keep(&mut self.spare_effects, done.happened);
         }
         if shard == map::SHARD {
             self.offer_map();
@@ -167,8 +169,9 @@ impl WorkerCore {
             hosted.leader.lost(shard, origin, &mut out);
         }
         if hosted.role.serves {
-            hosted.leader.happened(&hosted.replica, done.happened, now, &mut out);
+            hosted.leader.happened(&hosted.replica, done.happened.drain(..), now, &mut out);
         }
+        keep(&mut self.spare_effects, done.happened);
         let writes = done.writes.into_iter().map(|write| Record {
             shard,
             ticket: write.ticket,

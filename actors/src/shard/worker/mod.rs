@@ -71,6 +71,7 @@ use ractor::{ActorProcessingErr, RpcReplyPort};
 
 use super::leader::Output;
 use super::replica::{Pace, Replica};
+use super::state::ShardEffect;
 use crate::fitness::TickMeter;
 use crate::ids::{NodeId, ShardId, Timestamp};
 use crate::mailbox::rules::Policy;
@@ -129,6 +130,8 @@ pub struct WorkerCore {
     tick_meter: TickMeter,
     /// Empty list for the next outputs of a shard leader, which saves its allocation.
     spare_outputs: Vec<Output>,
+    /// The same for the next effects of a shard's commands.
+    spare_effects: Vec<ShardEffect>,
     /// Number of the newest checkpoint transfer, in either direction.
     last_transfer: u64,
     transfer_queue: TransferQueue,
@@ -174,6 +177,7 @@ impl WorkerCore {
             ticks: 0,
             tick_meter: TickMeter::default(),
             spare_outputs: Vec::new(),
+            spare_effects: Vec::new(),
             last_transfer: 0,
             transfer_queue: TransferQueue::new(workers),
             catch_up: CatchUp::new(workers),

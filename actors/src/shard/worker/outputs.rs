@@ -12,17 +12,23 @@ use crate::shard::replica::Origin;
 use crate::shard::state::Command;
 use crate::user::rules as user;
 
-/// Maximum capacity of a list of outputs that is used again.
-const SPARE_OUTPUTS_MAX: usize = 1024;
+/// Maximum capacity of a list that is used again.
+const SPARE_MAX: usize = 1024;
+
+/// Empties a list, and keeps its memory in `spare` unless it is large.
+pub(super) fn keep<T>(spare: &mut Vec<T>, mut list: Vec<T>) {
+    if (spare.capacity()..=SPARE_MAX).contains(&list.capacity()) {
+        list.clear();
+        *spare = list;
+    }
+}
 
 impl WorkerCore {
     /// Carries out the outputs of the shard leader.
     pub(super) fn carry_out(&mut self, shard: ShardId, mut outputs: Vec<Output>) {
         let Some(term) = self.shards.get(&shard).map(|hosted| hosted.role.term) else { return };
         self.carry_out_each(shard, term, outputs.drain(..));
-        if (self.spare_outputs.capacity()..=SPARE_OUTPUTS_MAX).contains(&outputs.capacity()) {
-            self.spare_outputs = outputs;
-        }
+        keep(&mut self.spare_outputs, outputs);
     }
 
     fn carry_out_each(&mut self, shard: ShardId, term: u64, outputs: impl Iterator<Item = Output>) {
