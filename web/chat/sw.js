@@ -47,7 +47,8 @@ worker.addEventListener("install", (event) => {
     });
   event.waitUntil(storeAllFiles());
 });
-worker.addEventListener("activate", (event) => event.waitUntil(deleteOtherCaches()));
+// The tab of the first visit also loads its further screens from the cache, because its node can be gone by then.
+worker.addEventListener("activate", (event) => event.waitUntil(deleteOtherCaches().then(() => worker.clients.claim())));
 worker.addEventListener("message", (event) => {
   const { data } = event;
   if (data === "activate") void worker.skipWaiting();

@@ -28,16 +28,21 @@ export async function registerServiceWorker(chat) {
   // The policy of the page allows the address of this one script.
   const { trustedTypes } = /** @type {any} */ (window);
   const policy = trustedTypes?.createPolicy("worker", { createScriptURL: () => SCRIPT });
+  let { controller } = serviceWorker;
+  const isFirstVisit = !controller;
+  serviceWorker.addEventListener("controllerchange", () => {
+    // The files of two versions do not fit together, so all tabs reload.
+    if (controller) void reloadWhenIdle(/** @type {Client} */ (chat));
+    ({ controller } = serviceWorker);
+  });
   const registration = await serviceWorker.register(policy ? policy.createScriptURL("") : SCRIPT);
   // A worker cannot read the setting.
   void serviceWorker.ready.then(({ active, waiting }) => {
     for (const worker of [active, waiting]) worker?.postMessage({ language: chooseLanguage(languageSetting()) });
   });
-  if (serviceWorker.controller) {
-    // The files of two versions do not fit together, so all tabs reload.
-    serviceWorker.addEventListener("controllerchange", () => void reloadWhenIdle(/** @type {Client} */ (chat)));
+  if (!isFirstVisit) {
     void updateOrOffer(registration);
-    serviceWorker.controller.postMessage("refresh");
+    controller?.postMessage("refresh");
     registration.addEventListener("updatefound", () => {
       const next = registration.installing;
       next?.addEventListener("statechange", () => {

@@ -80,6 +80,19 @@ browserTest("a full storage loses no message, and an eviction is explained", asy
 });
 
 browserTest(
+  "the tab of the first visit opens a further screen without its node",
+  async (visit) => {
+    const ann = await visit.join("Ann");
+    await installed(ann);
+    await (await ann.context().newCDPSession(ann)).send("Network.clearBrowserCache");
+    await ann.context().setOffline(true);
+    await ann.getByRole("button", { name: "New conversation" }).click();
+    await ann.getByRole("dialog").getByText("New group").waitFor();
+  },
+  { hasServiceWorker: true },
+);
+
+browserTest(
   "an update waits for a recording and its upload in another tab, and keeps unsent texts",
   async (visit) => {
     // The policy of the page allows only one address for the worker. Another address plays the next version.
