@@ -147,16 +147,6 @@ async fn asleep(cluster: &Cluster, user: &User, device: &str) {
     Socket::login(&cluster.url("a"), &user.token, device).await.leave().await;
 }
 
-/// Waits until the shard of a user has stopped moving after the start of the cluster.
-async fn wait_for_preferred_leader(cluster: &Cluster, user: &User) {
-    let url = format!("{}/admin/where?user={}", cluster.admin_url("a"), user.name);
-    eventually("the first replica should lead the shard", || async {
-        let place = web::get(&url).await.ok()?.body;
-        (place["leader"].as_str()? == place["replicas"][0]["node"]).then_some(())
-    })
-    .await;
-}
-
 fn ids(heard: &[Heard]) -> BTreeSet<&str> {
     heard.iter().map(|heard| heard.body["id"].as_str().unwrap()).collect()
 }
@@ -357,7 +347,7 @@ async fn an_urgent_message_wakes_sleeping_devices_at_once() {
     let cluster = Cluster::with(ROOKERY, 3, &settings).await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
     // A new leader knows of no connection until the sessions have attached again.
-    wait_for_preferred_leader(&cluster, &bob).await;
+    cluster.preferred_leader_of(&bob.name, "a").await;
     asleep(&cluster, &bob, "phone").await;
     let _awake = Socket::login(&cluster.url("b"), &bob.token, "laptop").await;
     let mut a = Socket::login(&cluster.url("a"), &ann.token, "phone").await;

@@ -189,6 +189,8 @@ async fn a_browser_without_a_page_gets_encrypted_notifications() {
     cluster.kill9_all();
     cluster.start_all();
     cluster.ready().await;
+    // Each further leader would repeat a notification.
+    let leader = cluster.preferred_leader_of(&bob.name, "a").await;
     let mut a = Socket::login(&cluster.url("a"), &ann.token, "phone").await;
     let seen = service.at("/bob").len();
     ring(&mut a, &bob, "m2").await;
@@ -205,7 +207,6 @@ async fn a_browser_without_a_page_gets_encrypted_notifications() {
     visit(&cluster.url("c"), &bob, Some(&gone)).await;
     ring(&mut a, &bob, "m3").await;
     service.next("/gone/bob", 0).await;
-    let leader = cluster.leader_of(&bob.name, "a").await;
     let metrics = format!("{}/metrics", cluster.admin_url(&leader));
     eventually("the subscription should be removed", || async {
         let page = web::get(&metrics).await.ok()?.text;

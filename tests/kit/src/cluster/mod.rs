@@ -346,6 +346,18 @@ impl Cluster {
         .await
     }
 
+    /// Like `leader_of`, but waits until the shard has stopped moving after a start of the nodes.
+    /// All its replicas must run.
+    pub async fn preferred_leader_of(&self, user: &str, asked: &str) -> String {
+        let url = format!("{}/admin/where?user={user}", self.admin_url(asked));
+        eventually("the first replica should lead the shard", || async {
+            let place = web::get(&url).await.ok()?.body;
+            let leader = place["leader"].as_str()?;
+            (leader == place["replicas"][0]["node"]).then(|| leader.to_owned())
+        })
+        .await
+    }
+
     /// Creates an account with a unique name that begins with `name`.
     pub async fn user(&self, name: &str) -> User {
         self.user_via(name, &self.first_url()).await
