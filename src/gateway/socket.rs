@@ -497,9 +497,10 @@ impl ConnectionGuard {
     }
 
     fn take_inbound(&mut self, actions: &mut Vec<Action>) {
+        let mut now = None;
         for _ in 0..INBOUND_AT_ONCE {
             let Some(inbound) = self.inbox.next() else { break };
-            let now = self.env.now();
+            let now = *now.get_or_insert_with(|| self.env.now());
             self.connection.inbound(*inbound, now, actions);
         }
     }
@@ -507,13 +508,13 @@ impl ConnectionGuard {
     /// Returns whether the connection reads, and the window of its account permits it. A connection
     /// can always have one request in flight, so its own replies end each wait for the window.
     fn takes_frames(&mut self) -> bool {
-        let (in_flight, now) = (&mut self.connection.in_flight, self.env.now().running);
+        let (in_flight, now) = (&mut self.connection.in_flight, || self.env.now().running);
         if in_flight.take_progress() {
-            self.progress_at = now;
+            self.progress_at = now();
         }
         let has_room = in_flight.len() == 0
-            || now >= self.progress_at + STALL
-            || self.window.as_ref().is_none_or(|window| window.has_room());
+            || self.window.as_ref().is_none_or(|window| window.has_room())
+            || now() >= self.progress_at + STALL;
         has_room && self.connection.reads()
     }
 
