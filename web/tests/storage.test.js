@@ -12,6 +12,7 @@ import {
   say,
   talkTo,
   TICK,
+  UNREACHABLE,
 } from "./support/browser.js";
 import { eventually } from "./support/eventually.js";
 
@@ -89,7 +90,7 @@ browserTest(
     await ann.getByRole("button", { name: "New conversation" }).click();
     await ann.getByRole("dialog").getByText("New group").waitFor();
   },
-  { hasServiceWorker: true },
+  { allowed: UNREACHABLE, hasServiceWorker: true },
 );
 
 browserTest(

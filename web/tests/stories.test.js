@@ -106,7 +106,7 @@ browserTest(
     await bob.clock.install({ time: Date.now() + 48 * 3_600_000 });
     await bob.reload();
     await bob.getByRole("heading", { name: "Chats" }).waitFor();
-    // From the second visit on, the page needs no connection.
+    // The stored page needs no connection.
     await installed(ann);
     await ann.reload();
     await ann.getByRole("button", { name: "New conversation" }).click();

@@ -227,7 +227,7 @@ export async function talkTo(page, user) {
   await page.getByRole("textbox", { name: "Message" }).waitFor();
 }
 
-/** Waits until the service worker has stored the app. It serves the pages that are opened from then on. @param {Page} page */
+/** Waits until the service worker has stored the app. It serves all pages from then on. @param {Page} page */
 export const installed = (page) =>
   eventually(() =>
     page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"),
