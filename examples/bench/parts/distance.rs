@@ -23,12 +23,14 @@ const SENDERS: usize = 36;
 const MESSAGES: u32 = 5;
 /// Size of the bodies and number of unanswered messages of each import.
 const IMPORTS: [(usize, usize); 2] = [(572, 256), (32_000, 64)];
+/// Settings with which the window of an account limits an import, and not the rate of its frames.
+const NO_RATE: &str = "limits.frames_per_second = 1000000";
 
 pub(super) async fn distance(stage: &Stage) -> anyhow::Result<Found> {
     let (mut columns, mut names) = (Columns::default(), Vec::new());
     for run in 1..=stage.runs {
         stage.say(&format!("run {run}: check marks, then imports"));
-        let cluster = FaultyCluster::start(stage.program()?, "").await;
+        let cluster = FaultyCluster::start(stage.program()?, NO_RATE).await;
         set_round_trip(&cluster, FAR);
         let mut values = vec![round_trips(&cluster, 1).await, round_trips(&cluster, 2).await];
         names =
