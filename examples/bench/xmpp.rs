@@ -19,6 +19,7 @@ use futures_util::{FutureExt, SinkExt, StreamExt};
 use hdrhistogram::Histogram;
 use tokio::net::TcpStream;
 use tokio::task::{JoinSet, LocalSet};
+use tokio::time::error::Elapsed;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::http::{HeaderValue, header};
@@ -106,8 +107,16 @@ async fn measure(port: u16, load: Load, seconds: f64) -> anyhow::Result<serde_js
     }))
 }
 
-/// Connects, logs in, binds a resource, and sends the first presence.
+/// Logs in. The server sometimes leaves one of many new connections without an answer.
 async fn enter(port: u16, user: &str) -> anyhow::Result<Socket> {
+    match log_in(port, user).await {
+        Err(error) if error.is::<Elapsed>() => log_in(port, user).await,
+        entered => entered,
+    }
+}
+
+/// Connects, authenticates, binds a resource, and sends the first presence.
+async fn log_in(port: u16, user: &str) -> anyhow::Result<Socket> {
     let entering = async {
         let stream = TcpStream::connect(("127.0.0.1", port)).await?;
         stream.set_nodelay(true)?;
