@@ -23,6 +23,8 @@ const SENDERS: usize = 36;
 const MESSAGES: u32 = 5;
 /// Size of the bodies and number of unanswered messages of each import.
 const IMPORTS: [(usize, usize); 2] = [(572, 256), (32_000, 64)];
+/// Time after which the earlier senders no longer reduce the window of an importing account.
+const UNTIL_ALONE: Duration = Duration::from_secs(2);
 /// Settings with which the window of an account limits an import, and not the rate of its frames.
 const NO_RATE: &str = "limits.frames_per_second = 1000000";
 
@@ -36,6 +38,7 @@ pub(super) async fn distance(stage: &Stage) -> anyhow::Result<Found> {
         names =
             vec![("round trips to the check mark, one device online".to_owned(), "round trips")];
         names.push(("the same with two devices online".to_owned(), "round trips"));
+        tokio::time::sleep(UNTIL_ALONE).await;
         for round_trip in [Duration::ZERO, ZONES] {
             set_round_trip(&cluster, round_trip);
             for (bytes, window) in IMPORTS {
