@@ -57,8 +57,9 @@ async fn a_message_to_a_group_reaches_all_members_and_is_acknowledged() {
         assert_eq!((message.conv, message.from, message.seq), (conv.clone(), "alice".into(), 2));
     }
     let acked = |user: &str| (user.to_owned(), "main".to_owned());
+    // The later of the two may acknowledge the message together with the other's receipt.
     wait_for(&model, |world| {
-        ["bob", "cat"].iter().all(|user| world.acked.get(&acked(user)) == Some(&2))
+        ["bob", "cat"].iter().all(|user| world.acked.get(&acked(user)) >= Some(&2))
     })
     .await;
     assert_eq!(cat.groups().await.unwrap()[0].role, Role::Member);
