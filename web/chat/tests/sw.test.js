@@ -66,6 +66,7 @@ function browser(languages = ["en-GB"]) {
     const hear = {};
     const self = {
       registration,
+      clients: { claim: async () => {} },
       addEventListener: (/** @type {string} */ name, /** @type {(event: any) => void} */ run) => {
         hear[name] = run;
       },
