@@ -18,6 +18,8 @@ const PACE_BYTES: u32 = 256 << 10;
 const PACE_BURST: Duration = Duration::from_millis(125);
 /// Number of times that window and pace can double: to 512 KiB, and 4 MiB per second.
 pub(super) const DOUBLINGS_MAX: u8 = 4;
+/// Window of an account that is alone, in bytes. It fills a link with a round trip of 40 ms.
+const ALONE_BYTES: u32 = 1 << 20;
 /// Rate below which an account is light, in bytes per second.
 const LIGHT_BYTES: u32 = 64 << 10;
 /// Time at that rate for which an account must have sent in advance to be heavy.
@@ -88,7 +90,7 @@ impl Cost {
     /// Returns the bytes that count. The fan-out would only slow down an account that is alone.
     pub(super) fn bytes(self, share: Share) -> u32 {
         let fan_out = if share == Share::Alone { 1 } else { self.fan_out };
-        self.bytes.saturating_mul(fan_out).min(WINDOW_BYTES << DOUBLINGS_MAX)
+        self.bytes.saturating_mul(fan_out).min(ALONE_BYTES)
     }
 }
 
@@ -119,11 +121,11 @@ impl Account {
 
     /// Returns whether a further request fits, whatever it costs.
     pub(super) const fn has_room(&self, share: Share) -> bool {
-        let doublings = match share {
-            Share::BesideOthers { doublings } => doublings,
-            Share::Alone => DOUBLINGS_MAX,
+        let window = match share {
+            Share::BesideOthers { doublings } => WINDOW_BYTES << doublings,
+            Share::Alone => ALONE_BYTES,
         };
-        self.in_flight < WINDOW_BYTES << doublings
+        self.in_flight < window
     }
 
     /// Returns the time until the next request is within the pace.
@@ -153,7 +155,7 @@ mod tests {
     #[test]
     fn the_window_follows_the_share() {
         let shares = [BUSY, Share::BesideOthers { doublings: 2 }, Share::Alone];
-        assert_eq!(shares.map(|it| fill(&mut Account::default(), it, START)), [32, 128, 512]);
+        assert_eq!(shares.map(|it| fill(&mut Account::default(), it, START)), [32, 128, 1024]);
         let mut account = Account::default();
         fill(&mut account, BUSY, START);
         account.end(KIB);
@@ -189,7 +191,7 @@ mod tests {
     #[test]
     fn the_cost_of_a_request_and_its_pause_are_limited() {
         let (cost, mut account) = (Cost::of_group_command(u32::MAX), Account::default());
-        assert_eq!([BUSY, Share::Alone].map(|share| cost.bytes(share)), [512 * KIB, KIB]);
+        assert_eq!([BUSY, Share::Alone].map(|share| cost.bytes(share)), [ALONE_BYTES, KIB]);
         account.begin(cost.bytes(BUSY), BUSY, START);
         assert_eq!(account.pause(START), PAUSE_MAX);
     }
