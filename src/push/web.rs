@@ -35,6 +35,10 @@ const UNUSABLE: Reply = Reply::Status(403, None);
 const URGENCY: HeaderName = HeaderName::from_static("urgency");
 const TOPIC: HeaderName = HeaderName::from_static("topic");
 
+/// Push services that do not throttle pushes with a topic. Google passes 20 such pushes to a device,
+/// and then one in three minutes.
+const TAKE_TOPICS: [&str; 2] = ["updates.push.services.mozilla.com", "web.push.apple.com"];
+
 /// Settings of Web Push.
 #[derive(Debug, Clone)]
 pub struct WebSettings {
@@ -82,21 +86,20 @@ pub enum TestResult {
 struct Push<'a> {
     user: &'a UserId,
     subscription: &'a str,
-    /// Input of the topic.
-    subject: String,
+    /// Conversation of a message, whose newest push can replace the waiting ones.
+    replaces: Option<&'a Conversation>,
     kept: Duration,
     body: Vec<u8>,
 }
 
 impl<'a> Push<'a> {
     fn of(notice: &'a Notice) -> Option<Self> {
-        // A short-lived ring must not replace the notice of a message.
-        let (subject, kept) = match notice.signal {
-            Some(_) => (format!("call {}", notice.conv), RING_LIFE),
-            None => (notice.conv.to_string(), KEPT),
+        let (replaces, kept) = match notice.signal {
+            Some(_) => (None, RING_LIFE),
+            None => (Some(&notice.conv), KEPT),
         };
         let subscription = notice.subscription.as_deref()?;
-        Some(Self { user: &notice.user, subscription, subject, kept, body: body(notice)? })
+        Some(Self { user: &notice.user, subscription, replaces, kept, body: body(notice)? })
     }
 }
 
@@ -154,7 +157,7 @@ impl WebPush {
     ) -> Result<TestResult, BadSubscription> {
         self.check(subscription)?;
         let body = serde_json::json!({"user": user.as_str(), "kind": "test"}).to_string().into();
-        let push = Push { user, subscription, subject: "test".to_owned(), kept: RING_LIFE, body };
+        let push = Push { user, subscription, replaces: None, kept: RING_LIFE, body };
         Ok(match self.send(&push).await {
             Reply::Status(200..=299, _) => TestResult::Accepted,
             Reply::Status(410, _) => TestResult::Ended,
@@ -192,13 +195,13 @@ impl WebPush {
         let Subscription { endpoint, public, auth } =
             Subscription::parse(push.subscription, &self.settings.hosts).ok()?;
         let authorization = self.authorization(&endpoint, key)?;
-        let topic = topic(&auth, push);
+        let topic = topic(&endpoint, &auth, push);
         let builder = WebPushBuilder::new(endpoint, public, auth).with_valid_duration(push.kept);
         let mut request = builder.build(push.body.clone()).ok()?;
         let headers = request.headers_mut();
         headers.insert(AUTHORIZATION, authorization);
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
-        headers.insert(TOPIC, topic.try_into().ok()?);
+        headers.extend(topic.map(|topic| (TOPIC, topic)));
         // A dozing phone gets pushes of a lower urgency many minutes late.
         headers.insert(URGENCY, HeaderValue::from_static("high"));
         Some(request.map(|body| Full::new(body.into())))
@@ -213,10 +216,13 @@ impl WebPush {
     }
 }
 
-/// Returns the topic of a notice. The push service keeps only the newest notice of a topic. Without
-/// the secret of the subscription, the service cannot guess the conversation.
-fn topic(auth: &[u8], push: &Push<'_>) -> String {
+/// Returns the topic of a push, if it gets one. The push service keeps only the newest push of a
+/// topic. Without the secret of the subscription, the service cannot guess the conversation.
+fn topic(endpoint: &Uri, auth: &[u8], push: &Push<'_>) -> Option<HeaderValue> {
+    let host = endpoint.host()?;
+    let conv =
+        push.replaces.filter(|_| TAKE_TOPICS.iter().any(|it| it.eq_ignore_ascii_case(host)))?;
     let key = hmac::Key::new(hmac::HMAC_SHA256, auth);
-    let tag = hmac::sign(&key, format!("{}\n{}", push.user, push.subject).as_bytes());
-    URL_SAFE_NO_PAD.encode(&tag.as_ref()[..24])
+    let tag = hmac::sign(&key, format!("{}\n{conv}", push.user).as_bytes());
+    URL_SAFE_NO_PAD.encode(&tag.as_ref()[..24]).try_into().ok()
 }

@@ -102,11 +102,10 @@ async fn a_request_is_encrypted_and_signed() {
     let ring = request_for(Notice { signal: Some(1), ..one.clone() });
     let request = request_for(one);
     assert_eq!(ring.headers()["ttl"], "45");
-    assert_ne!(ring.headers()["topic"], request.headers()["topic"]);
     assert_eq!(request.uri(), "https://push.example.org/v1/b0b");
     let header = |name: &str| request.headers()[name].to_str().unwrap().to_owned();
     assert_eq!((header("ttl"), header("content-encoding")), ("604800".into(), "aes128gcm".into()));
-    assert_eq!((header("urgency"), header("topic").len()), ("high".into(), 32));
+    assert_eq!(header("urgency"), "high");
 
     let authorization = header("authorization");
     let (token, key) = authorization.strip_prefix("vapid t=").unwrap().split_once(", k=").unwrap();
@@ -126,6 +125,25 @@ async fn a_request_is_encrypted_and_signed() {
     let text = web_push_native::decrypt(body.into(), &browser, &AUTH.into()).unwrap();
     let text: Value = serde_json::from_slice(&text).unwrap();
     assert_eq!((&text["conv"], &text["unread"]), (&json!("u:ann"), &json!(2)));
+}
+
+#[tokio::test]
+async fn only_messages_have_a_topic_and_only_at_services_that_do_not_throttle_it() {
+    let topic = |host: &str, from: &str, signal| {
+        let (web, _ended) = WebPush::new(settings(&[host])).unwrap();
+        let subscription = Some(subscription(&format!("https://{host}/b0b")).into());
+        let notice = Notice { subscription, signal, ..notice("bob", from, 5) };
+        let request = web.request(&Push::of(&notice).unwrap(), &web.keys[0]).unwrap();
+        request.headers().get("topic").cloned()
+    };
+    for host in ["fcm.googleapis.com", "wns2-par02p.notify.windows.com", "push.example.org"] {
+        assert_eq!([None, Some(1)].map(|signal| topic(host, "ann", signal)), [None, None]);
+    }
+    for host in ["updates.push.services.mozilla.com", "web.push.apple.com"] {
+        assert_eq!(topic(host, "ann", Some(1)), None);
+        assert_eq!(topic(host, "ann", None).unwrap().len(), 32);
+        assert_ne!(topic(host, "ann", None), topic(host, "cat", None));
+    }
 }
 
 #[test]
