@@ -37,6 +37,15 @@ impl Metadata {
             picture: first(["og:image:secure_url", "og:image", "twitter:image"], VALUE_MAX),
         })
     }
+
+    /// Returns whether the start of a page has all tags that a preview prefers.
+    pub(super) fn is_complete(html: &[u8]) -> bool {
+        let html = String::from_utf8_lossy(html);
+        let values = values(&html);
+        // A value at the cut may lack its end.
+        let is_whole = |name: &&str| values.get(*name).is_some_and(|value| !html.ends_with(value));
+        ["og:title", "og:description", "og:image"].iter().all(is_whole)
+    }
 }
 
 /// Returns the encoding that a media type names.

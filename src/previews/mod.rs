@@ -8,6 +8,7 @@
 
 mod metadata;
 mod network;
+mod response;
 mod rules;
 #[cfg(test)]
 mod tests;
@@ -23,10 +24,9 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use http_body_util::{BodyExt, Empty};
-use hyper::body::Incoming;
-use hyper::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_TYPE, HOST, LOCATION, USER_AGENT};
-use hyper::{Request, Response};
+use http_body_util::Empty;
+use hyper::Request;
+use hyper::header::{ACCEPT, ACCEPT_ENCODING, HOST, USER_AGENT};
 use hyper_rustls::ConfigBuilderExt;
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
@@ -39,6 +39,7 @@ use utoipa::ToSchema;
 
 use metadata::Metadata;
 use network::Network;
+use response::{Body, PAGE, PICTURE, Reply, Wanted, read};
 use rules::Link;
 
 pub(crate) use network::Internet;
@@ -51,10 +52,6 @@ const REDIRECTS_MAX: usize = 3;
 const ADDRESSES_MAX: u32 = 12;
 /// Delay between connection attempts to these addresses (RFC 8305).
 const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
-
-const PAGE: Wanted = Wanted { types: "text/html,application/xhtml+xml", bytes_max: 512 << 10 };
-const PICTURE: Wanted =
-    Wanted { types: "image/jpeg,image/png,image/webp,image/gif", bytes_max: 2 << 20 };
 
 /// Preview of a web page. All of it comes from that page: treat it as untrusted.
 #[derive(Debug, PartialEq, Eq, Serialize, ToSchema)]
@@ -87,25 +84,6 @@ pub(crate) enum NoPreview {
 pub(crate) struct Fetcher<N> {
     network: N,
     tls: TlsConnector,
-}
-
-/// Acceptable body of a response.
-#[derive(Clone, Copy)]
-struct Wanted {
-    /// Media types, separated by commas.
-    types: &'static str,
-    bytes_max: usize,
-}
-
-enum Reply {
-    Redirect(String),
-    Body(Body),
-}
-
-struct Body {
-    content_type: String,
-    /// Content, cut one byte after its maximum size.
-    bytes: Vec<u8>,
 }
 
 impl Fetcher<Internet> {
@@ -197,26 +175,4 @@ impl<N: Network> Fetcher<N> {
             }
         }
     }
-}
-
-async fn read(response: Response<Incoming>, wanted: Wanted) -> Option<Reply> {
-    let (head, mut body) = response.into_parts();
-    if head.status.is_redirection() {
-        let to = head.headers.get(LOCATION)?.as_bytes();
-        return Some(Reply::Redirect(String::from_utf8_lossy(to).into_owned()));
-    }
-    let content_type = head.headers.get(CONTENT_TYPE)?.to_str().ok()?.to_owned();
-    let kind = content_type.split(';').next()?.trim();
-    if !head.status.is_success() || !wanted.types.split(',').any(|it| it.eq_ignore_ascii_case(kind))
-    {
-        return None;
-    }
-    let mut bytes = Vec::new();
-    while bytes.len() <= wanted.bytes_max
-        && let Some(frame) = body.frame().await
-    {
-        bytes.extend_from_slice(&frame.ok()?.into_data().unwrap_or_default());
-    }
-    bytes.truncate(wanted.bytes_max + 1);
-    Some(Reply::Body(Body { content_type, bytes }))
 }

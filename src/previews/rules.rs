@@ -14,9 +14,13 @@ const LINK_MAX: usize = 2_048;
 pub(super) struct Link(Url);
 
 impl Link {
-    /// Reads a link as browsers do. `base` is the page that names it.
+    /// Reads a link as browsers do. `base` is the page that names it. Its links with `http` are
+    /// tried with `https`.
     pub(super) fn parse(text: &str, base: Option<&Self>) -> Option<Self> {
-        let url = Url::options().base_url(base.map(|base| &base.0)).parse(text).ok()?;
+        let mut url = Url::options().base_url(base.map(|base| &base.0)).parse(text).ok()?;
+        if base.is_some() && url.scheme() == "http" {
+            url.set_scheme("https").ok()?;
+        }
         let is_plain =
             url.port().is_none() && url.username().is_empty() && url.password().is_none();
         let has_name = url.domain()?.trim_matches('.').contains('.');
@@ -48,9 +52,13 @@ mod tests {
     fn a_link_has_https_a_name_and_the_usual_port() {
         let link = Link::parse(" HTTPS://Bücher.example.:443/a b?c#secret", None).unwrap();
         assert_eq!((link.host(), link.target()), ("xn--bcher-kva.example", "/a%20b?c"));
-        let refused = "http://a.example ftp://a.example file:///a //a.example:8443 //me@a.example \
-                       //:pw@a.example //localhost //localhost. //127.0.0.1 //127.1 //0x7f.1 \
-                       //2130706433 //0177.0.0.1. //１２７.0.0.1 //[::1] //[::ffff:10.0.0.1]";
+        assert_eq!(Link::parse("http://a.example", None), None);
+        let secure = Link::parse("https://a.example/b", None);
+        assert_eq!(Link::parse("http://a.example:80/b", Some(&link)), secure);
+        let refused = "http://a.example:81 ftp://a.example file:///a //a.example:8443 \
+                       //me@a.example //:pw@a.example //localhost //localhost. //127.0.0.1 \
+                       //127.1 //0x7f.1 //2130706433 //0177.0.0.1. //１２７.0.0.1 //[::1] \
+                       //[::ffff:10.0.0.1]";
         for text in refused.split(' ').chain([&*"a".repeat(LINK_MAX + 1)]) {
             assert_eq!(Link::parse(text, Some(&link)), None, "{text}");
         }

@@ -7,7 +7,7 @@ use std::sync::Mutex;
 
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{RootCertStore, ServerConfig};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 
@@ -53,12 +53,39 @@ async fn answer(tls: TlsAcceptor, stream: TcpStream) -> io::Result<()> {
             "200 OK\r\ncontent-type: Text/HTML; charset=utf-8\r\n\r\n<title>Rooks</title>\
              <meta name=description content=Birds><meta property=og:image content='{picture}'>"
         ),
+        ("/late", form) => return answer_late(stream, form).await,
         ("/silent", _) => return stream.read_u8().await.map(drop),
         _ => "404 Not Found\r\ncontent-type: text/html\r\n\r\n<title>Lost</title>".to_owned(),
     };
     stream.write_all(format!("HTTP/1.1 {text}").as_bytes()).await?;
     if target.ends_with("?endless") {
         tokio::io::copy(&mut tokio::io::repeat(b' '), &mut stream).await?;
+    }
+    stream.shutdown().await
+}
+
+/// Answers with tags behind a long script. `form` is its size in KiB, a dash, and the encoding. A
+/// page without compression never ends.
+async fn answer_late(mut stream: impl AsyncWrite + Unpin, form: &str) -> io::Result<()> {
+    let (size, encoding) = form.split_once('-').unwrap();
+    let script = "x".repeat(size.parse::<usize>().unwrap() << 10);
+    let page = format!(
+        "<script>{script}</script><meta property=og:title content=Rooks>\
+         <meta property=og:description content=Birds>\
+         <meta property=og:image content=http://site.test/png>{script}"
+    );
+    let (page, level) = (page.as_bytes(), flate2::Compression::fast());
+    let mut body = Vec::new();
+    match encoding {
+        "gzip" => io::copy(&mut flate2::read::GzEncoder::new(page, level), &mut body),
+        "deflate" => io::copy(&mut flate2::read::ZlibEncoder::new(page, level), &mut body),
+        _ => io::copy(&mut &*page, &mut body),
+    }?;
+    let head = format!("200 OK\r\ncontent-type: text/html\r\ncontent-encoding: {encoding}");
+    stream.write_all(&[format!("HTTP/1.1 {head}\r\n\r\n").into_bytes(), body].concat()).await?;
+    stream.flush().await?;
+    if encoding == "identity" {
+        std::future::pending::<()>().await;
     }
     stream.shutdown().await
 }
@@ -103,6 +130,16 @@ async fn a_page_behind_three_redirects_has_a_preview() {
 }
 
 #[tokio::test]
+async fn tags_are_found_in_the_first_two_mebibytes_of_a_page_with_any_encoding() {
+    for path in ["/late?700-identity", "/late?1900-gzip", "/to?http://site.test/late?9-deflate"] {
+        assert_eq!(fetch(path, &[PUBLIC; 3]).await.0, Ok(rooks(Some("PNG"))), "{path}");
+    }
+    for path in ["/late?2048-identity", "/late?2048-gzip"] {
+        assert_eq!(fetch(path, &[PUBLIC]).await.0, Err(NoPreview::Untitled), "{path}");
+    }
+}
+
+#[tokio::test]
 async fn no_name_redirect_or_picture_leads_to_a_private_address() {
     let once = || vec![PUBLIC.to_owned()];
     for private in [PRIVATE, OWN] {
@@ -111,7 +148,7 @@ async fn no_name_redirect_or_picture_leads_to_a_private_address() {
         assert_eq!(fetch("/to?/page", &changing).await, (Err(NoPreview::Unreachable), once()));
         assert_eq!(fetch("/page?/png", &changing).await, (Ok(rooks(None)), once()));
     }
-    for link in ["//127.0.0.1/png", "http://site.test/png", "//site.test:8443/png"] {
+    for link in ["//127.0.0.1/png", "http://127.0.0.1/png", "//site.test:8443/png"] {
         assert_eq!(fetch(&format!("/to?{link}"), &[PUBLIC; 2]).await.1, once());
         assert_eq!(fetch(&format!("/page?{link}"), &[PUBLIC; 2]).await, (Ok(rooks(None)), once()));
     }
