@@ -326,6 +326,7 @@ fn pages_settings(
     pages::Settings {
         files: config.http.chat_files.clone(),
         nodes: Some(Arc::new(nodes)),
+        origin: config::origin_of(&own.url),
         demo: demo
             .map(|config::DemoAccount { user, name, password }| pages::DemoAccount {
                 user,

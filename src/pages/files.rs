@@ -9,7 +9,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::source::Source;
+use super::source::{PAGE, Source};
 
 /// Script that keeps the files of the chat in the browser. It contains their list.
 pub(super) const SERVICE_WORKER: &str = "chat/sw.js";
@@ -24,6 +24,9 @@ const PARTS_CONTENT: &[u8] = br#"{"parts":["seal"]}"#;
 
 /// Place for the list in the service worker.
 const LIST: &str = "/* FILES */";
+
+/// Start of the picture's address in the page. Other messengers need it with an origin.
+const PICTURE: &str = r#"property="og:image" content=""#;
 
 /// Most files in the cache. Each build in a directory adds files with other names.
 const CACHED_MAX: usize = 2_000;
@@ -55,12 +58,13 @@ fn tag(bytes: &[u8]) -> String {
 /// Cache of the served files.
 pub(super) struct Files {
     pub(super) source: Source,
+    origin: String,
     cached: Mutex<BTreeMap<String, Arc<File>>>,
 }
 
 impl Files {
-    pub(super) fn new(source: Source) -> Arc<Self> {
-        Arc::new(Self { source, cached: Mutex::default() })
+    pub(super) fn new(source: Source, origin: String) -> Arc<Self> {
+        Arc::new(Self { source, origin, cached: Mutex::default() })
     }
 
     /// Returns the file with this path, such as `chat/index.html`.
@@ -80,6 +84,8 @@ impl Files {
         if let Some(cached) = cached.filter(|cached| cached.tag == tag) {
             return Some(cached);
         }
+        // The tag ignores the origin, because a service worker expects the same one of all nodes.
+        let bytes = if path == PAGE { self.with_origin(&bytes) } else { bytes };
         let file = Arc::new(File::new(&path, bytes, tag));
         let mut cached = self.cached();
         if cached.len() >= CACHED_MAX {
@@ -95,6 +101,11 @@ impl Files {
             SERVICE_WORKER => Some(self.with_list(&self.source.read(path)?)),
             _ => self.source.read(path),
         }
+    }
+
+    fn with_origin(&self, page: &[u8]) -> Bytes {
+        let origin = self.origin.replace('"', "%22");
+        String::from_utf8_lossy(page).replacen(PICTURE, &format!("{PICTURE}{origin}"), 1).into()
     }
 
     /// Writes the files for offline use into the service worker, as JSON: tags by paths.

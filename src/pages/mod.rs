@@ -6,6 +6,7 @@
 //!           hosts.
 //! Never     reads a cookie, or a file outside the folders of the pages.
 
+mod escaped_links;
 mod files;
 mod policy;
 mod source;
@@ -23,7 +24,7 @@ use axum::http::header::{
 };
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::{Html, IntoResponse, Redirect, Response};
-use axum::routing::get;
+use axum::routing::{get, post};
 use serde::Serialize;
 
 use files::{File, Files};
@@ -56,6 +57,8 @@ pub struct Settings {
     pub files: Option<PathBuf>,
     /// Addresses of all nodes and of their files. The chat may connect to them.
     pub nodes: Option<Addresses>,
+    /// Origin at which other sites find the picture for the preview of an invitation.
+    pub origin: String,
     /// Accounts that the sign-in page offers.
     pub demo: Vec<DemoAccount>,
 }
@@ -82,7 +85,7 @@ fn warning_of(source: &Source) -> Option<String> {
 
 /// Routes of the chat (`/`, `/chat/`) and of the library (`/client/`).
 pub fn router(settings: Settings) -> Router {
-    let files = Files::new(Source::new(settings.files));
+    let files = Files::new(Source::new(settings.files), settings.origin);
     chat_router(Pages { files, nodes: settings.nodes, demo: settings.demo })
 }
 
@@ -92,7 +95,9 @@ fn chat_router(pages: Pages) -> Router {
         .route("/chat", get(to_chat))
         .route("/chat/", get(start))
         .route("/chat/demo.json", get(demo))
+        .route("/chat/share", post(share))
         .route("/chat/{*path}", get(chat))
+        .route("/%23{*link}", get(escaped_link))
         .route("/client/{*path}", get(client))
         .with_state(Arc::new(pages))
 }
@@ -101,7 +106,8 @@ fn chat_router(pages: Pages) -> Router {
 /// files in the program, if the directory has this page.
 pub fn operator_router(files: Option<PathBuf>) -> Router {
     let files = files.filter(|files| files.join("operator").is_dir());
-    let pages = Pages { files: Files::new(Source::new(files)), nodes: None, demo: Vec::new() };
+    let files = Files::new(Source::new(files), String::new());
+    let pages = Pages { files, nodes: None, demo: Vec::new() };
     Router::new()
         .route("/", get(operator_start))
         .route("/operator/{*path}", get(operator))
@@ -136,7 +142,20 @@ async fn chat(
     Path(path): Path<String>,
     headers: HeaderMap,
 ) -> Response {
-    pages.serve(&format!("chat/{path}"), &headers).await
+    match path.strip_prefix('#') {
+        Some(link) => escaped_links::redirect(link),
+        None => pages.serve(&format!("chat/{path}"), &headers).await,
+    }
+}
+
+async fn escaped_link(Path(link): Path<String>) -> Response {
+    escaped_links::redirect(&link)
+}
+
+/// Leaves unread what another app has shared. Only a browser that has lost its service worker sends
+/// it. The page installs the worker again, and asks the user to repeat the step.
+async fn share() -> Redirect {
+    Redirect::to("/chat/#share/lost")
 }
 
 /// Serves a file of the library, also to pages of other origins.

@@ -49,7 +49,8 @@ fn without_chat() -> Source {
 }
 
 fn router_of(source: Source) -> Router {
-    chat_router(Pages { files: Files::new(source), nodes: settings().nodes, demo: Vec::new() })
+    let files = Files::new(source, "https://a.example.org".to_owned());
+    chat_router(Pages { files, nodes: settings().nodes, demo: Vec::new() })
 }
 
 fn write(directory: &path::Path, path: &str, text: &str) {
@@ -74,6 +75,44 @@ async fn the_address_of_a_node_leads_to_the_chat() {
                  http://127.0.0.1:8081 ws://127.0.0.1:8081";
     assert!(policy.ends_with(nodes), "{policy}");
     assert_eq!(ask(&router, "/chat/none.js", &[]).await.status, StatusCode::NOT_FOUND);
+}
+
+#[tokio::test]
+async fn a_link_with_an_escaped_hash_sign_leads_to_the_chat_without_its_proof() {
+    let router = router_of(with_chat(None));
+    for (path, link) in [
+        ("/chat/%23invite/ann.5M3Q/pr00f", "invite/ann.5M3Q"),
+        ("/chat/%23invite%2F5M3Q%2Fpr00f?utm_source=mail", "invite/5M3Q"),
+        ("/chat/%23invite=5M3Q/pr00f", "invite=5M3Q"),
+        ("/chat/%23u%3Aann", "u:ann"),
+        ("/%23join=XEQF", "join=XEQF"),
+        ("/chat/%23join/XEQF%0D%0Aset-cookie:%20a", "join/XEQF"),
+    ] {
+        let answer = ask(&router, path, &[]).await;
+        assert_eq!(answer.status, StatusCode::SEE_OTHER, "{path}");
+        assert_eq!(answer.headers["location"], format!("/chat/#{link}"));
+    }
+}
+
+#[tokio::test]
+async fn the_picture_of_the_page_has_an_origin_but_its_tag_has_none() {
+    static PAGE: &[(&str, &[u8])] =
+        &[("chat/index.html", br#"<meta property="og:image" content="/a.png">"#)];
+    let page_at = async |origin: &str| {
+        let source = Source { embedded: PAGE, chat_missing: None, directory: None };
+        Files::new(source, origin.to_owned()).get(source::PAGE).await.unwrap()
+    };
+    let (a, b) = (page_at("https://a.example").await, page_at("https://b.example").await);
+    assert!(a.bytes.ends_with(br#"content="https://a.example/a.png">"#));
+    assert_eq!(a.tag, b.tag);
+}
+
+#[tokio::test]
+async fn shared_content_is_not_read() {
+    let endless = Body::from_stream(futures_util::stream::pending::<std::io::Result<Vec<u8>>>());
+    let request = Request::post("/chat/share").body(endless).unwrap();
+    let answer = router_of(with_chat(None)).oneshot(request).await.unwrap();
+    assert_eq!(answer.headers()["location"], "/chat/#share/lost");
 }
 
 #[tokio::test]
