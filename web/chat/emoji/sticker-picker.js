@@ -9,7 +9,7 @@ import { icon } from "../ui/icon.js";
 import { ask } from "../ui/sheet.js";
 import { reasonOf, toast, toastError } from "../ui/toast.js";
 import { buttonGrid } from "./button-grid.js";
-import { drawSticker, keepStickers, notesOf, readStickers, sendSticker, STICKERS_MAX } from "./stickers.js";
+import { keepStickers, makeSticker, notesOf, readStickers, sendSticker, STICKERS_MAX } from "./stickers.js";
 
 /** @import { Message } from "../../client/rookery.js" */
 
@@ -113,7 +113,7 @@ export class StickerPicker extends LiveElement {
 
   /** @param {File} picture */
   async #create(picture) {
-    const sticker = await drawSticker(picture).catch(() => {
+    const sticker = await makeSticker(picture).catch(() => {
       toast(t("This picture cannot be read. Choose a JPEG, PNG or WebP file."));
     });
     if (sticker) await sendSticker(notesOf(this.#box.chat), sticker, { ttl: 0 });

@@ -1,8 +1,8 @@
 // Stickers: the user's collection. It consists of the stickers in the conversation with oneself, so it is encrypted,
 // reaches the other devices and is in the backup like all messages.
 
-import { allMessages, keepFile } from "../../client/internal.js";
-import { isSticker, mediaOf } from "../messages/message-text.js";
+import { allMessages, drawPicture, keepFile, withoutMetadata } from "../../client/internal.js";
+import { formOf, isSticker, mediaOf } from "../messages/message-text.js";
 
 /** @import { Chat, FileOptions, Message, Talk } from "../../client/rookery.js" */
 
@@ -47,21 +47,36 @@ export async function keepStickers(chat, stickers) {
   }
 }
 
-/** Draws a picture with round corners into a transparent square. Place, time and camera stay behind. @param {Blob} picture */
-export async function drawSticker(picture) {
+/**
+ * Returns a picture as a sticker, without its place, time and camera. If the browser cannot draw one, the picture keeps its
+ * form. Rejects if the browser cannot read the picture, or remove its location.
+ *
+ * @param {Blob} picture
+ */
+export async function makeSticker(picture) {
   const bitmap = await createImageBitmap(picture);
+  // PNG is transparent, too.
+  const form = { w: SIDE, h: SIDE, quality: 0.85, otherwise: "image/png" };
+  try {
+    return await drawPicture(form, (context) => drawRounded(context, bitmap));
+  } catch (error) {
+    const clean = formOf(picture) === "photo" && (await withoutMetadata(picture));
+    // A sticker has no name.
+    if (clean) return new Blob([clean], { type: picture.type });
+    throw error;
+  } finally {
+    bitmap.close();
+  }
+}
+
+/** Draws a picture with round corners into the middle of the square. @param {OffscreenCanvasRenderingContext2D} context @param {ImageBitmap} bitmap */
+function drawRounded(context, bitmap) {
   const scale = SIDE / Math.max(bitmap.width, bitmap.height);
   const [width, height] = [bitmap.width * scale, bitmap.height * scale];
-  const canvas = new OffscreenCanvas(SIDE, SIDE);
-  const context = /** @type {OffscreenCanvasRenderingContext2D} */ (canvas.getContext("2d"));
-  context.imageSmoothingQuality = "high";
   const [x, y] = [(SIDE - width) / 2, (SIDE - height) / 2];
   context.roundRect(x, y, width, height, Math.min(width, height) / 8);
   context.clip();
   context.drawImage(bitmap, x, y, width, height);
-  bitmap.close();
-  // Safari writes PNG instead, which is transparent, too.
-  return canvas.convertToBlob({ type: "image/webp", quality: 0.85 });
 }
 
 /** @param {Talk} talk @param {Blob} sticker @param {FileOptions} [options] */

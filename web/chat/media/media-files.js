@@ -2,7 +2,8 @@
 
 import { el } from "../ui/element.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
-import { toastError } from "../ui/toast.js";
+import { ask } from "../ui/sheet.js";
+import { toast, toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
@@ -81,6 +82,27 @@ export async function saveFile(chat, message, options) {
   } catch (error) {
     if (!options?.signal?.aborted) toastError(error);
   }
+}
+
+/** Whether the browser can give a file to other apps. @param {MediaFile} file */
+export const canShare = (file) =>
+  !!navigator.canShare?.({ files: [new File([], fileName(file, 0), { type: file.type })] });
+
+/** Offers the file of a message to other apps. @param {Chat} chat @param {Message} message */
+export async function shareFile(chat, message) {
+  const file = mediaOf(message);
+  if (!file) return;
+  const content = await chat.openFile(message);
+  const files = [new File([content], fileName(file, message.at), { type: content.type })];
+  const share = () =>
+    navigator.share({ files }).catch((error) => {
+      // The browser also rejects when the user closes its dialog.
+      if (error.name !== "AbortError") toast(t("This file cannot be shared here. Save it instead."));
+    });
+  // A click allows the dialog only for some seconds, and a download can take longer.
+  const isLate = navigator.userActivation?.isActive === false;
+  if (!isLate || (await ask({ title: t("The file is ready"), choices: [{ value: "share", label: t("Share") }] })))
+    await share();
 }
 
 /**

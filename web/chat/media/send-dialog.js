@@ -1,7 +1,8 @@
 // Dialog before files are sent: a large preview, captions, the quality of pictures, and the removal of single files.
 
 import { visualTypeOf } from "../../client/internal.js";
-import { allowsLocation } from "./location-question.js";
+import { compressedVideo } from "./compressed-video.js";
+import { allowsSending } from "./sending-questions.js";
 import { filesOf, chooseFiles } from "./file-input.js";
 import { filePage, fileTile } from "./file-tile.js";
 import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
@@ -11,13 +12,23 @@ import { icon } from "../ui/icon.js";
 import { extensionOf, onUnplayable, sizeOf } from "./media-files.js";
 import { mentionsIn } from "../messages/mention-list.js";
 import { pdfThumbOf } from "./pdf-thumb.js";
-import { toast } from "../ui/toast.js";
+import { toast, toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../../client/rookery.js").PreparedFile} PreparedFile */
 /** @typedef {import("../messages/message-row.js").Context} Context */
-/** @typedef {{ file: File, address: string, caption: string, prepared?: Promise<void>, ready?: PreparedFile }} Item */
+/**
+ * @typedef {object} Item
+ * @property {File} source File as the user has chosen it.
+ * @property {File} file The same, or its part inside `frame`.
+ * @property {import("./crop-frame.js").Frame} [frame]
+ * @property {string} address
+ * @property {string} caption
+ * @property {AbortController} [preparing]
+ * @property {Promise<void>} [prepared]
+ * @property {PreparedFile & { isFinal?: boolean }} [ready] A video that `isFinal` needs no further compression.
+ */
 
 /** Files that can be sent at once. */
 const MOST = 30;
@@ -36,11 +47,14 @@ export function openSendFiles(from, { context, files, original = false, text = "
   let chosen;
   let best = false;
   let isSubmitted = false;
+  /** Whether a photo is being cropped. Until its new file is there, the whole photo would be sent. */
+  let isEditing = false;
   const closed = new AbortController();
 
   const title = el("h2");
   const stage = el("div", { class: "send-stage" });
   const note = el("p", { class: "send-note", role: "status" });
+  const progress = el("progress", { "aria-label": t("Preparing…") });
   const submit = el("button", { class: "send", "aria-label": t("Send") }, icon("send"));
   const strip = el("ul", { class: "send-strip", "aria-label": t("Files") });
   const caption = el("textarea", {
@@ -56,7 +70,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
     "aria-pressed": false,
     text: t("HD"),
     title: t("Best quality"),
-    "aria-label": t("Best quality"),
+    "aria-label": `${t("HD")}, ${t("Best quality")}`,
     onclick: () => {
       best = !best;
       quality.ariaPressed = String(best);
@@ -67,6 +81,17 @@ export function openSendFiles(from, { context, files, original = false, text = "
       showNote();
     },
   });
+  const crop = el(
+    "button",
+    {
+      type: "button",
+      class: "icon-button",
+      "aria-label": t("Crop and turn"),
+      title: t("Crop and turn"),
+      onclick: () => chosen && void edit(chosen).catch(toastError),
+    },
+    icon("crop"),
+  );
   const more = el(
     "button",
     {
@@ -102,6 +127,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
         icon("close"),
       ),
       title,
+      crop,
       quality,
     ),
     stage,
@@ -131,7 +157,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
   });
   dialog.addEventListener("close", () => {
     closed.abort();
-    for (const { address } of items) URL.revokeObjectURL(address);
+    items.forEach(release);
     dialog.remove();
   });
 
@@ -140,7 +166,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
     if (items.length + added.length > MOST)
       toast(t("{limit, plural, other {You can send up to # files at once.}}", { limit: MOST }));
     for (const file of added.slice(0, MOST - items.length)) {
-      const item = { file, address: URL.createObjectURL(file), caption: "" };
+      const item = { source: file, file, address: URL.createObjectURL(file), caption: "" };
       if (!items.length) item.caption = text;
       items.push(item);
       prepare(item);
@@ -155,17 +181,31 @@ export function openSendFiles(from, { context, files, original = false, text = "
     const { file } = item;
     item.ready = visualTypeOf(file) ? undefined : (item.ready ?? { file });
     if (item.ready) return;
-    const wanted = best;
-    item.prepared = import("../../client/rookery.js")
-      .then(({ prepareFile }) => prepareFile(file, { best: wanted }))
-      .catch((error) => {
-        console.warn("cannot prepare a file:", error);
-        return { file, mayHaveLocation: true };
-      })
-      .then((ready) => {
-        if (wanted === best) item.ready = ready;
-        showNote();
-      });
+    progress.removeAttribute("value");
+    item.preparing?.abort();
+    item.preparing = new AbortController();
+    const { signal } = item.preparing;
+    const onProgress = (/** @type {number} */ part) => void (progress.value = part);
+    item.prepared = prepareVisual(file, original, { best, signal, onProgress }).then((ready) => {
+      if (!signal.aborted) item.ready = ready;
+      showNote();
+    });
+  }
+
+  /** @param {Item} item */
+  async function edit(item) {
+    crop.disabled = isEditing = true;
+    showNote();
+    try {
+      const cropped = await (await import("./crop-dialog.js")).cropPhoto(item.source, item.frame);
+      if (!cropped || !dialog.open) return;
+      release(item);
+      Object.assign(item, cropped, { address: URL.createObjectURL(cropped.file) });
+      prepare(item);
+    } finally {
+      crop.disabled = isEditing = false;
+      show();
+    }
   }
 
   /** Adds the first page of a PDF file as its thumbnail. Sending does not wait for it. @param {Item} item */
@@ -177,8 +217,8 @@ export function openSendFiles(from, { context, files, original = false, text = "
   }
 
   function showNote() {
-    submit.disabled = items.some(({ ready }) => !ready);
-    if (submit.disabled) note.textContent = t("Preparing…");
+    submit.disabled = isEditing || items.some(({ ready }) => !ready);
+    if (submit.disabled) note.replaceChildren(t("Preparing…"), progress);
     else if (original && items.some(({ file }) => visualTypeOf(file)))
       note.textContent = t("Files are sent unchanged, with any location that they contain.");
     else note.textContent = "";
@@ -188,7 +228,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
   function remove(item) {
     const index = items.indexOf(item);
     items.splice(index, 1);
-    URL.revokeObjectURL(item.address);
+    release(item);
     if (!items.length) return dialog.close();
     if (chosen === item) chosen = items[Math.min(index, items.length - 1)];
     show();
@@ -205,6 +245,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
           ? t("{count, plural, =1 {Send video} other {Send # videos}}", { count })
           : t("{count, plural, =1 {Send file} other {Send # files}}", { count });
     quality.hidden = !(photos || videos) || original;
+    crop.hidden = original || !/^image\/(?!gif)/.test((chosen && visualTypeOf(chosen.source)) ?? "");
     showNote();
     stage.replaceChildren(chosen ? largePreview(chosen) : "");
     caption.value = chosen?.caption ?? "";
@@ -246,12 +287,17 @@ export function openSendFiles(from, { context, files, original = false, text = "
   }
 
   async function confirmAndSend() {
-    if (isSubmitted) return;
+    if (isSubmitted || isEditing) return;
     isSubmitted = true;
     // Enter can come early, and the user can add files meanwhile.
-    while (items.some(({ ready }) => !ready)) await Promise.all(items.map(({ prepared }) => prepared));
-    const names = items.filter(({ ready }) => !original && ready?.mayHaveLocation).map(({ file }) => file.name);
-    if (dialog.open && (!names.length || (await allowsLocation(names)))) send();
+    while (dialog.open && items.some(({ ready }) => !ready)) await Promise.all(items.map(({ prepared }) => prepared));
+    // A file of the kind *File* keeps its location, as its note says.
+    const facts = items.map(({ file, ready }) => ({
+      ...ready,
+      name: file.name,
+      ...(original && { mayHaveLocation: false }),
+    }));
+    if (dialog.open && !isEditing && (await allowsSending(facts))) send();
     isSubmitted = false;
   }
 
@@ -264,13 +310,13 @@ export function openSendFiles(from, { context, files, original = false, text = "
     for (const [index, { file, ready, caption: written }] of items.entries()) {
       const words = written.trim();
       const mentions = mentionsIn(talk, words);
-      const { file: smaller, ...about } = ready ?? /** @type {PreparedFile} */ ({ file });
+      const { file: smaller, isFinal, ...about } = ready ?? { file };
       talk
         .sendFile(original ? file : smaller, {
           ...about,
           name: original ? file.name : (about.name ?? file.name),
           ...(words && { caption: words }),
-          quality: original || !visualTypeOf(file) ? "original" : best ? "best" : "standard",
+          quality: original || isFinal || !visualTypeOf(file) ? "original" : best ? "best" : "standard",
           ...(album && { client: { album: `${album}-${Math.floor(index / ALBUM)}`, place: index } }),
           ...(index === 0 && replyTo && { replyTo }),
           ...(mentions.length && { mentions }),
@@ -289,6 +335,30 @@ export function openSendFiles(from, { context, files, original = false, text = "
   dialog.showModal();
   busyWhileOpen(dialog);
   if (matchMedia("(hover: hover)").matches) caption.focus();
+}
+
+/**
+ * Other videos are compressed during their upload. One with a cut part is converted here, where its sender can be asked.
+ *
+ * @param {File} file @param {boolean} original @param {Parameters<typeof compressedVideo>[1]} options
+ * @returns {Promise<NonNullable<Item["ready"]>>}
+ */
+async function prepareVisual(file, original, options) {
+  try {
+    const prepared = await (await import("../../client/rookery.js")).prepareFile(file, options);
+    return prepared.hasCutPart && !original
+      ? { ...(await compressedVideo(prepared, options)), isFinal: true }
+      : prepared;
+  } catch (error) {
+    console.warn("cannot prepare a file:", error);
+    return { file, mayHaveLocation: true };
+  }
+}
+
+/** @param {Item} item */
+function release({ address, preparing }) {
+  URL.revokeObjectURL(address);
+  preparing?.abort();
 }
 
 /** @param {Item} item */

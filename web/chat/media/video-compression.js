@@ -13,10 +13,14 @@ import {
   StreamTarget,
   WEBM,
 } from "mediabunny";
+import { editListsOf, hasCutPart, isCanvasTrue } from "../../client/internal.js";
+import { isFaithful, outlineOf } from "./video-outline.js";
 import { planVideo } from "./video-plan.js";
 
 /** @import { CompressVideo } from "../../client/rookery.js" */
+/** @import { InputTrack } from "mediabunny" */
 /** @typedef {Parameters<CompressVideo>[1]} Options */
+/** @typedef {ReturnType<typeof planVideo>} Plan */
 
 /** Time without progress after which a codec counts as broken, in milliseconds. */
 const STALL_MS = 60_000;
@@ -28,39 +32,64 @@ let last = Promise.resolve();
 
 /** @type {CompressVideo} */
 export const compressVideo = (file, options) => {
-  const result = last.then(async () => {
-    const input = new Input({ source: new BlobSource(file), formats: [MP4, QTFF, MATROSKA, WEBM] });
-    try {
-      return await convert(input, options);
-    } catch (error) {
+  const result = last.then(() =>
+    withInput(file, (input) => compress(file, input, options)).catch((error) => {
       if (!options.signal.aborted) console.warn("cannot compress a video:", error);
       return undefined;
-    } finally {
-      input.dispose();
-    }
-  });
+    }),
+  );
   last = result.then(() => {});
   return result;
 };
 
-/** @param {Input} input @param {Options} options */
-async function convert(input, options) {
+/** @template T @param {Blob} file @param {(input: Input) => Promise<T>} read */
+async function withInput(file, read) {
+  const input = new Input({ source: new BlobSource(file), formats: [MP4, QTFF, MATROSKA, WEBM] });
+  try {
+    return await read(input);
+  } finally {
+    input.dispose();
+  }
+}
+
+/** Returns a conversion only if it shows the same as its source. @param {Blob} file @param {Input} input @param {Options} options */
+async function compress(file, input, options) {
   const track = await input.getPrimaryVideoTrack();
-  // H.264 has no transparent parts.
-  if (!track || (await track.canBeTransparent())) return undefined;
+  const lists = await editListsOf(file);
+  // H.264 has no transparent parts. The library follows only the first part of an edit list, and ignores its end.
+  if (!track || (await track.canBeTransparent()) || lists.some(({ isPlain }) => !isPlain)) return undefined;
+  const endOf = (/** @type {InputTrack} */ { id }) => lists.find((list) => list.track === id)?.end ?? Infinity;
+  const source = await outlineOf(input, endOf);
+  if (!source) return undefined;
   const { averageBitrate: bitrate, averagePacketRate: frameRate } = await track.computePacketStats(SAMPLE);
-  const size = { width: await track.getDisplayWidth(), height: await track.getDisplayHeight() };
-  const plan = planVideo({ ...size, bitrate, frameRate, codec: await track.getCodecParameterString() }, options.best);
-  const { width, height } = plan ?? size;
+  const [codec, isCut] = [await track.getCodecParameterString(), await hasCutPart(file)];
+  const wanted = planVideo({ ...source, bitrate, frameRate, codec, isCut }, options.best);
+  // The library scales frames on a canvas. Without an encoder, a copy of the frames still ends at the cut.
+  const plans = [...(!wanted || (await isCanvasTrue()) ? [wanted] : []), ...(isCut ? [undefined] : [])];
+  const sound = await input.getPrimaryAudioTrack();
+  const end = Math.max(endOf(track), sound ? endOf(sound) : 0);
+  for (const plan of plans) {
+    const converted = await convert(input, plan, end, options);
+    const form = plan ?? source;
+    const ms = Math.round(1_000 * Math.max(source.picture.length, source.sound?.length ?? 0));
+    if (converted && isFaithful(await withInput(converted, outlineOf), source, form))
+      return { file: converted, w: form.width, h: form.height, ms };
+  }
+  return undefined;
+}
+
+/** @param {Input} input @param {Plan} plan @param {number} end In seconds. @param {Options} options */
+async function convert(input, plan, end, options) {
   const { target, written } = blobTarget();
   const conversion = await Conversion.init({
     input,
     output: new Output({ format: new Mp4OutputFormat(), target }),
     tracks: "primary",
+    trim: { end },
     video: plan && {
       codec: "avc",
-      width,
-      height,
+      width: plan.width,
+      height: plan.height,
       fit: "fill",
       frameRate: plan.frameRate,
       quality: new Quality({ bitrate: plan.bitrate }),
@@ -74,7 +103,7 @@ async function convert(input, options) {
   const needed = (await input.getPrimaryAudioTrack()) ? 2 : 1;
   if (!conversion.isValid || conversion.utilizedTracks.length < needed) return undefined;
   await execute(conversion, options);
-  return { file: written(), w: width, h: height };
+  return written();
 }
 
 /** Collects the output in a Blob, which the browser can move from its memory to the disk. */

@@ -11,16 +11,16 @@ const TOLERANCE = 1.3;
 /**
  * Returns the settings of the encoder. Undefined if the frames can stay as they are.
  *
- * @param {{ codec: string | null, width: number, height: number, bitrate: number, frameRate: number }} video
- *   `codec` is a codec string, such as `avc1.64001f`.
+ * @param {{ codec: string | null, width: number, height: number, bitrate: number, frameRate: number, isCut?: boolean }} video
+ *   `codec` is a codec string, such as `avc1.64001f`. Only new frames take the hidden part out of a video that `isCut`.
  * @param {boolean} best
  */
-export function planVideo({ codec, width, height, bitrate, frameRate }, best) {
+export function planVideo({ codec, width, height, bitrate, frameRate, isCut }, best) {
   const most = best ? BEST : STANDARD;
   const share = (width * height) / most.pixels;
   const wanted = Math.max(BITRATE_MIN, Math.round(most.bitrate * Math.min(1, share)));
   // All browsers play H.264 in the profiles Baseline, Main and High.
-  if (/^avc1\.(42|4d|64)/i.test(codec ?? "") && bitrate <= wanted * TOLERANCE) return undefined;
+  if (!isCut && /^avc1\.(42|4d|64)/i.test(codec ?? "") && bitrate <= wanted * TOLERANCE) return undefined;
   // H.264 needs even sides.
   const scaled = (/** @type {number} */ side) => 2 * Math.max(1, Math.round(side / Math.sqrt(Math.max(1, share)) / 2));
   return {

@@ -1,5 +1,6 @@
 // Button with the picture of a person or group that chooses another picture, cuts it to a square and stores it.
 
+import { canEditPictures } from "../media/canvas-notice.js";
 import { chooseFiles } from "../media/file-input.js";
 import { avatar } from "../ui/avatar.js";
 import { busyWith } from "../ui/busy-tabs.js";
@@ -43,6 +44,7 @@ export function pictureButton({ chat, save, avatar: now = "", ...about }) {
 
   /** @param {File} file */
   async function change(file) {
+    if (!(await canEditPictures())) return;
     // The error of the browser says no more than the notice.
     const picture = await createImageBitmap(file).catch(() => undefined);
     if (!picture) return toast(t("This browser cannot read this picture. Choose a JPEG or PNG file."));

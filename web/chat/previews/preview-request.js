@@ -1,6 +1,6 @@
 // Preview request: gets the preview of a link from the user's node, and shrinks its picture.
 
-import { PREVIEW_PICTURE_MAX } from "../../client/internal.js";
+import { isCanvasTrue, PREVIEW_PICTURE_MAX } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { el } from "../ui/element.js";
 import { ask } from "../ui/sheet.js";
@@ -33,8 +33,9 @@ export async function requestPreview(chat, url) {
   return { url, title, description, picture: picture && (await shrink(picture).catch(() => undefined)) };
 }
 
-/** Returns the middle of a picture as a small `data:` URL. @param {string} base64 */
+/** Returns the middle of a picture as a small `data:` URL, if the browser can write one. @param {string} base64 */
 async function shrink(base64) {
+  if (!(await isCanvasTrue())) return undefined;
   const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
   const image = await createImageBitmap(new Blob([bytes]));
   const canvas = el("canvas", { width: SIDE, height: SIDE });

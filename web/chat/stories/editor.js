@@ -2,7 +2,8 @@
 
 import { visualTypeOf } from "../../client/internal.js";
 import { chooseFiles, filesOf } from "../media/file-input.js";
-import { allowsLocation } from "../media/location-question.js";
+import { compressedVideo } from "../media/compressed-video.js";
+import { allowsSending } from "../media/sending-questions.js";
 import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -204,21 +205,16 @@ export async function openEditor(chat) {
 }
 
 /**
- * Asks about a remaining location, and compresses a video once for all readers. Undefined if the user declines.
+ * Compresses a video once for all readers, and asks about a remaining location or cut. Undefined if the user declines.
  *
  * @param {PreparedFile} prepared @param {HTMLElement} area Place of the progress. @param {AbortSignal} signal
  */
 async function finish(prepared, area, signal) {
-  if (prepared.mayHaveLocation && !(await allowsLocation([prepared.name ?? t("File")]))) return undefined;
-  if (!prepared.file.type.startsWith("video/")) return prepared;
-  const bar = area.appendChild(el("progress", { "aria-label": t("Preparing…") }));
-  const onProgress = (/** @type {number} */ part) => {
-    bar.value = part;
-  };
-  const video = await import("../media/video-compression.js").then(
-    ({ compressVideo }) => compressVideo(prepared.file, { best: false, signal, onProgress }),
-    (error) => console.warn("cannot load the video compression:", error),
-  );
-  bar.remove();
-  return video ? { ...prepared, ...video, name: undefined } : prepared;
+  let ready = prepared;
+  if (prepared.file.type.startsWith("video/")) {
+    const bar = area.appendChild(el("progress", { "aria-label": t("Preparing…") }));
+    ready = await compressedVideo(prepared, { best: false, signal, onProgress: (part) => void (bar.value = part) });
+    bar.remove();
+  }
+  return !signal.aborted && (await allowsSending([ready])) ? ready : undefined;
 }

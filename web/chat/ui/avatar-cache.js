@@ -1,5 +1,6 @@
 // Avatar cache: loads each uploaded profile picture once, and keeps a small copy on this device for the lists.
 
+import { isCanvasTrue } from "../../client/internal.js";
 import { smallAvatars, KEEP_EVERY, storeSmallAvatars } from "./avatar.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
@@ -24,7 +25,7 @@ const loading = new Map();
  */
 export async function loadAvatar(chat, avatar, large) {
   const blob = await load(chat, avatar);
-  if (large) return URL.createObjectURL(blob);
+  if (large || !(await isCanvasTrue())) return URL.createObjectURL(blob);
   const small = smallAvatars[avatar]?.small ?? (await shrink(blob));
   delete smallAvatars[avatar];
   smallAvatars[avatar] = { at: Date.now(), small };

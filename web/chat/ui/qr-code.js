@@ -29,10 +29,20 @@ export function drawCode(code) {
   context.fillStyle = "#fff";
   context.fillRect(0, 0, canvas.width, canvas.height);
   context.fillStyle = "#000";
-  code.forEach((row, y) =>
-    row.forEach((isDark, x) => {
-      if (isDark) context.fillRect((x + BORDER) * MODULE, (y + BORDER) * MODULE, MODULE, MODULE);
-    }),
-  );
-  return canvas.toDataURL();
+  const modules = code.flatMap((row, y) => row.map((isDark, x) => ({ x: x + BORDER, y: y + BORDER, isDark })));
+  const dark = modules.filter(({ isDark }) => isDark);
+  for (const { x, y } of dark) context.fillRect(x * MODULE, y * MODULE, MODULE, MODULE);
+  const { data, width } = context.getImageData(0, 0, canvas.width, canvas.height);
+  const isTrue = modules.every(({ x, y, isDark }) => data[(y * width + x) * MODULE * 4] < 128 === isDark);
+  return isTrue ? canvas.toDataURL() : vectorPicture(dark, width);
+}
+
+/** Picture for a browser that guards its canvas. Few other apps read this format. @param {{ x: number, y: number }[]} dark @param {number} width */
+function vectorPicture(dark, width) {
+  const side = width / MODULE;
+  const path = dark.map(({ x, y }) => `M${x} ${y}h1v1h-1z`).join("");
+  const size = `width="${width}" height="${width}" viewBox="0 0 ${side} ${side}"`;
+  const shapes = `<path fill="white" d="M0 0h${side}v${side}H0z"/><path d="${path}"/>`;
+  const picture = `<svg xmlns="http://www.w3.org/2000/svg" ${size} shape-rendering="crispEdges">${shapes}</svg>`;
+  return `data:image/svg+xml,${encodeURIComponent(picture)}`;
 }

@@ -1,6 +1,8 @@
 // Prepare: pictures and videos before they are sent. Needs a browser.
 
+import { drawPicture } from "./canvas.js";
 import { toBase64url } from "./file.js";
+import { hasCutPart } from "./metadata/edit-lists.js";
 import { withoutMetadata } from "./metadata/removal.js";
 import { renamed, visualTypeOf } from "./visual-type.js";
 
@@ -59,20 +61,21 @@ export async function prepareFile(file, { best } = {}) {
     file: content.type === newType ? content : new Blob([content], { type: newType }),
     ...(name && { name: found.file || newType !== type ? renamed(name, newType) : name }),
     ...(!clean && { mayHaveLocation: true }),
+    ...(type.startsWith("video/") && (await hasCutPart(content)) && { hasCutPart: true }),
   };
 }
 
-/** Returns size and thumbnail, and a new file for a still picture. @param {Blob} file @param {boolean} moves @param {boolean} [best] */
-async function preparePicture(file, moves, best) {
-  const bitmap = await createImageBitmap(file);
+/** Returns size and thumbnail, and a new file for a still picture. @param {Blob} picture @param {boolean} moves @param {boolean} [best] */
+async function preparePicture(picture, moves, best) {
+  const bitmap = await createImageBitmap(picture);
   const { width, height } = bitmap;
   /** @type {Source} */
   const source = { width, height, draw: (context, w, h) => context.drawImage(bitmap, 0, 0, w, h) };
   try {
     const thumb = await thumbOf(source);
-    if (moves) return { w: width, h: height, thumb };
     const side = longSideOf(source, best);
-    return { file: await encode(source, side, QUALITY), ...sizeWithin(source, side), thumb };
+    const file = moves ? undefined : await encode(source, side, QUALITY);
+    return file ? { file, ...sizeWithin(source, side), thumb } : { w: width, h: height, thumb };
   } finally {
     bitmap.close();
   }
@@ -91,26 +94,24 @@ function sizeWithin({ width, height }, side) {
   return { w: Math.max(1, Math.round(width * scale)), h: Math.max(1, Math.round(height * scale)) };
 }
 
-/** Returns the picture alone: without the place, the time and the camera. @param {Source} source @param {number} side @param {number} quality */
-async function encode(source, side, quality) {
+/**
+ * Returns the picture alone: without the place, the time and the camera. Undefined if the browser cannot write it.
+ *
+ * @param {Source} source @param {number} side @param {number} quality
+ */
+function encode(source, side, quality) {
   const { w, h } = sizeWithin(source, side);
-  const canvas = new OffscreenCanvas(w, h);
-  const context = /** @type {OffscreenCanvasRenderingContext2D} */ (canvas.getContext("2d"));
-  context.imageSmoothingQuality = "high";
-  source.draw(context, w, h);
-  const picture = await canvas.convertToBlob({ type: "image/webp", quality });
-  if (picture.type === "image/webp") return picture;
-  // Safari writes no WebP, and JPEG has no transparent parts.
-  context.globalCompositeOperation = "destination-over";
-  context.fillStyle = "white";
-  context.fillRect(0, 0, w, h);
-  return canvas.convertToBlob({ type: "image/jpeg", quality });
+  return drawPicture({ w, h, quality }, (context) => source.draw(context, w, h)).catch((error) => {
+    console.info("rookery: cannot encode a picture:", error);
+    return undefined;
+  });
 }
 
 /** @param {Source} source @param {number} [sideMax] */
 export async function thumbOf(source, sideMax = THUMB_SIDE) {
   for (let side = sideMax, quality = 0.6; side >= 16; side = Math.floor(side / 1.4), quality = 0.4) {
     const thumb = await encode(source, side, quality);
+    if (!thumb) return undefined;
     if (thumb.size <= THUMB_MAX) return toBase64url(new Uint8Array(await thumb.arrayBuffer()));
   }
 }

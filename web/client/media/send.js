@@ -62,7 +62,8 @@ function describe(content, { caption, type, name, voice, quality = "standard", w
 /** @param {Talk} talk @param {Blob | Message} file @param {FileOptions} [options] @returns {Promise<Message>} */
 export async function sendFile(talk, file, options = {}) {
   const { chat } = talk;
-  const { caption, type, name, voice, quality, w, h, thumb, ms, sticker, mayHaveLocation, ...draft } = options;
+  const { caption, type, name, voice, quality, w, h, thumb, ms, sticker, mayHaveLocation, hasCutPart, ...draft } =
+    options;
   await chat.ready;
   const isNew = file instanceof Blob;
   /** @type {Written | undefined} */
@@ -209,6 +210,7 @@ async function storeWritten(chat, key, written, { signal, onProgress, onChange }
         ...info,
         w: video.w,
         h: video.h,
+        ms: video.ms ?? info.ms,
         type: content.type,
         name: info.name && renamed(info.name, content.type),
       };
@@ -228,7 +230,7 @@ export const dropContent = (chat, key) => filesOf(chat).drop(key);
 async function prepare(content, { prepare: quality, ...info }) {
   const { prepareFile } = await import("./prepare.js");
   const typed = new File([content], info.name ?? "", { type: info.type });
-  const { file, mayHaveLocation, ...found } = await prepareFile(typed, { best: quality === "best" });
+  const { file, mayHaveLocation, hasCutPart, ...found } = await prepareFile(typed, { best: quality === "best" });
   return { content: file, info: { ...info, ...found, size: file.size, type: file.type || info.type } };
 }
 

@@ -2,9 +2,10 @@
 // offsets in the file stay valid.
 
 import { PARTS_MAX, bytesOf, expect } from "./edits.js";
+import { all, boxesIn, fieldsIn, one } from "./iso-boxes.js";
 
 /** @import { Edit, Range, Reader } from "./edits.js" */
-/** `body` is the offset of the content. @typedef {Range & { type: string, body: number }} Box */
+/** @import { Box } from "./iso-boxes.js" */
 
 /** Boxes that decoders need, by their parent. Each maker has its own box for the location, so all others are cleared. */
 const NEEDED = {
@@ -28,16 +29,6 @@ const EMPTY_EXIF = bytesOf("\0\0\0\0MM\0*\0\0\0\b");
 
 /** @param {Reader} reader */
 export const isoMediaEdits = (reader) => new Scan(reader).run();
-
-/** @param {Box[]} boxes @param {string[]} types */
-const all = (boxes, ...types) => boxes.filter(({ type }) => types.includes(type));
-
-/** @param {Box[]} boxes @param {string[]} types */
-function one(boxes, ...types) {
-  const found = all(boxes, ...types);
-  expect(found.length === 1);
-  return found[0];
-}
 
 class Scan {
   #reader;
@@ -64,26 +55,15 @@ class Scan {
   }
 
   /** @param {{ body: number, to: number }} parent @param {string[]} [needed] Other types are cleared. */
-  async #children({ body, to }, needed) {
-    /** @type {Box[]} */
-    const boxes = [];
-    // QuickTime can end a list with four zeros.
-    for (let from = body; from + 8 <= to;) {
-      const fields = await this.#reader.read(from, 16);
-      const [short, type] = [fields.number(4), fields.text(4)];
-      const size = short === 1 ? fields.number(8) : short || to - from;
-      const box = { type, from, body: from + (short === 1 ? 16 : 8), to: from + size };
-      expect(box.body <= box.to && box.to <= to && boxes.length < PARTS_MAX);
-      if (needed && !needed.includes(type)) this.#clear(box);
-      boxes.push(box);
-      from = box.to;
-    }
+  async #children(parent, needed) {
+    const boxes = await boxesIn(this.#reader, parent);
+    for (const box of boxes) if (needed && !needed.includes(box.type)) this.#clear(box);
     return boxes;
   }
 
   /** @param {Box} box */
-  #fields({ body, to }) {
-    return this.#reader.read(body, to - body);
+  #fields(box) {
+    return fieldsIn(this.#reader, box);
   }
 
   /** @param {Box} box */
