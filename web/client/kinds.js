@@ -3,6 +3,7 @@
 
 import { TIMER, timerIn } from "./disappearing/timer.js";
 import { Refusal } from "./http.js";
+import { fileOf } from "./media/file.js";
 
 /** @import { Conv, Draft, Events, LinkPreview, Message } from "./rookery.js" */
 /** @import { Fault } from "./http.js" */
@@ -59,6 +60,9 @@ export const UNSENT = 1e15;
 
 /** Kind of the silent message that pins or unpins another one. */
 export const PIN = ".pin";
+
+/** Kind of the silent message that brings the file for the placeholder of an import. */
+export const LATE_FILE = ".file";
 
 /** Returns the full id of a conversation. Nodes also accept the id of a group without `g:`. @param {string} id */
 export const conversationId = (id) => /** @type {Conv} */ (/^[\dA-Z]{22}$/.test(id) ? `g:${id}` : id);
@@ -138,15 +142,37 @@ export const stripped = ({ conv, mid, n, seq, era, at, from, cid, key, ttl_s }) 
   erased: true,
 });
 
-/** Whether a blocked user has written a row in a group. @param {Row} row @param {{ blocked?: readonly string[] }} context */
+/** Whether a blocked user has written a row in a group. @param {Pick<Row, "conv" | "from">} row @param {{ blocked?: readonly string[] }} context */
 export const isBlocked = ({ conv, from }, { blocked }) => conv[0] === "g" && !!blocked?.includes(from);
 
 /** Whether a message has the mark for clear text in an encrypted conversation. @param {{ client?: any }} message */
 export const isUnencrypted = ({ client }) => !!client?.unencrypted;
 
-/** Whether an edit counts: it is from the author, its message is not erased, and clear text replaces no encrypted text. @param {Row} edit @param {Row} row */
+/** Whether a silent message replaces the body of another one. @param {{ kind?: string }} note */
+export const isEdit = ({ kind }) => kind === ".edit" || kind === LATE_FILE;
+
+/**
+ * Whether an edit counts: it is from the author, its message is not erased, and clear text replaces no encrypted text.
+ * A file leaves no mark on its message, so only an imported one can get it.
+ *
+ * @param {Row} edit @param {Row} row
+ */
 export const isValidEdit = (edit, row) =>
-  edit.from === row.from && !row.erased && (!isUnencrypted(edit) || isUnencrypted(row));
+  isEdit(edit) &&
+  edit.from === row.from &&
+  !row.erased &&
+  (!isUnencrypted(edit) || isUnencrypted(row)) &&
+  (edit.kind !== LATE_FILE || !!row.client?.import);
+
+/** Returns the copy of a message in the conversation list after a valid edit. @param {Row} row @param {Row} edit @returns {Row} */
+export const withEdit = (row, { kind, body }) => ({
+  ...row,
+  body,
+  ...(kind === LATE_FILE ? { kind: "media" } : { edited: true }),
+});
+
+/** Whether the body of a reaction can be shown. An empty one takes the reaction back. @param {string} [body] */
+export const isShownReaction = (body) => !!body && body.length < 40;
 
 /**
  * Returns whether a message belongs before another one of the same conversation. Both sides see the same order.
@@ -266,16 +292,17 @@ export function project(row, notes, context) {
   const newest = (/** @type {string} */ silent) => [
     ...new Map(sorted.filter((note) => note.kind === silent).map((note) => [note.from, note])).values(),
   ];
-  const edit = sorted.findLast((note) => note.kind === ".edit" && isValidEdit(note, row));
-  const reactions = newest(".reaction").filter(
-    (note) => note.body && note.body.length < 40 && !isBlocked(note, context),
-  );
+  const edits = sorted.filter((note) => isValidEdit(note, row));
+  const hasFile = edits.some((note) => note.kind === LATE_FILE);
+  // A client that still shows the placeholder edits it as a text.
+  const edit = edits.findLast((note) => !hasFile || fileOf({ kind: "media", body: note.body ?? "" }));
+  const reactions = newest(".reaction").filter((note) => isShownReaction(note.body) && !isBlocked(note, context));
   return {
     key: keyOf(row),
     conv,
     from,
     at,
-    kind,
+    kind: hasFile ? "media" : kind,
     body: change ? "" : (edit?.body ?? body),
     state: stateOf(row, context),
     reactions: [...group(reactions.map((note) => [note.from, [note.body ?? ""]]))].map(([emoji, users]) => ({
@@ -283,7 +310,7 @@ export function project(row, notes, context) {
       users,
       ...markOf(reactions.filter((note) => note.body === emoji)),
     })),
-    edited: !!(edit || edited),
+    edited: edit?.kind === ".edit" || !!edited,
     erased,
     mentions: texts(client?.mentions),
     ...(!erased && previewIn(row)),

@@ -11,6 +11,7 @@ import {
   sharedBy,
   timeOf,
   previewIn,
+  withEdit,
 } from "../client/kinds.js";
 import { forgetContent } from "./content-copies.js";
 import { withRetry } from "./device-directory.js";
@@ -243,8 +244,8 @@ function newest(talk, row) {
   const { timer } = timerIn(row) ?? {};
   if (timer) return replaces(row.conv, timer, talk.timer) ? { ...talk, timer } : talk;
   if (isSilent(row)) {
-    const isEdit = last && row.kind === ".edit" && last.mid === row.reply_to && isValidEdit(row, last);
-    return isEdit ? { ...talk, last: { ...last, body: row.body, edited: true } } : talk;
+    const editsLast = last && last.mid === row.reply_to && isValidEdit(row, last);
+    return editsLast ? { ...talk, last: withEdit(last, row) } : talk;
   }
   if (last && last.mid !== row.mid && !isBefore(last, row)) return talk;
   return { ...talk, last: row, at: Math.max(talk.at, row.at) };

@@ -1,7 +1,7 @@
 // Clear-text marks: shown on clear text in an encrypted conversation. Nodes choose the dates, numbers and senders of such
 // messages, so only the order of their arrival at this device decides.
 
-import { isUnencrypted, sharedBy } from "../client/kinds.js";
+import { isEdit, isUnencrypted, sharedBy } from "../client/kinds.js";
 import { isSame, storedRow } from "./chat-rows.js";
 import { isEncrypted } from "./streams.js";
 
@@ -67,7 +67,7 @@ export class Marks {
       if (known && !isUnencrypted(known) && !sharedBy(known) && isSame(known, message))
         return { kind, body, client: known.client };
       // Everybody who can write in the name of a user could otherwise replace the text of an encrypted message.
-      return kind === ".edit" && target && (await this.#hasNoMark(conv, target)) ? undefined : marked;
+      return isEdit({ kind }) && target && (await this.#hasNoMark(conv, target)) ? undefined : marked;
     } catch (error) {
       console.warn("rookery: cannot compare a message with the stored ones:", error);
       return marked;

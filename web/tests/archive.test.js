@@ -62,6 +62,12 @@ browserTest("a chat from WhatsApp is imported, exported, and imported by another
   await (await downloading).saveAs(file);
   await ann.getByText("4 messages and 1 file exported.").waitFor();
 
+  // The export of the chat itself adds nothing, also not the message that was written after the import.
+  await ann.keyboard.press("Escape");
+  await importChat(ann, file, /Ann/);
+  await messages(ann).filter({ hasText: "Merry Christmas" }).waitFor();
+  assert.deepEqual(await contentOf(ann), before);
+
   // Tom has the same messages on the other side.
   const tom = await visit.join("Tom");
   await importChat(tom, file, /Tom/);
@@ -190,3 +196,80 @@ browserTest("the preview shows warnings, asks about dates, and opens a folder of
   assert.equal(await page.getByRole("link", { name: "Call this number" }).getAttribute("href"), "tel:+15550100");
   await rm(folder, { recursive: true });
 });
+
+/** Returns a second of a tone as a WAV file. */
+function tone() {
+  const header = "52494646641f000057415645666d74201000000001000100401f0000401f00000100080064617461401f0000";
+  const samples = Array.from({ length: 8_000 }, (_, index) => 128 + Math.round(Math.sin(index / 3) * index * 0.01));
+  return Buffer.concat([Buffer.from(header, "hex"), Buffer.from(samples)]);
+}
+
+browserTest(
+  "a fuller export puts its files in the place of their placeholders, also for other members",
+  async (visit) => {
+    const context = await visit.profile({ viewport: { width: 390, height: 844 } });
+    await context.addInitScript({ path: AXE });
+    const ann = await context.newPage();
+    await ann.goto(visit.url);
+    const [, bob] = await Promise.all([visit.register(ann, "Ann"), visit.join("Bob")]);
+    const file = (name, buffer) => ({ name, mimeType: "application/octet-stream", buffer });
+    const attached = [
+      file("IMG-20201224-WA0001.jpg", await readFile(PHOTO)),
+      file("PTT-20201224-WA0002.opus", tone()),
+      file("STK-20201224-WA0003.webp", await readFile(PHOTO)),
+    ];
+    const exportOf = (tom, from, to, hasFiles) => {
+      const files = attached.map(({ name }) => (hasFiles ? `${name} (file attached)` : "<Media omitted>"));
+      const texts = ["First", "Hello", ...files, "POLL:\nLake?\nOPTION: Yes (4 votes)\nOPTION: No (3 votes)", "Last"];
+      const lines = texts.map((text, minute) => `24/12/2020, 14:0${minute} - ${tom}: ${text}`).slice(from, to);
+      return [file(`WhatsApp Chat with ${tom}.txt`, Buffer.from(lines.join("\n"))), ...(hasFiles ? attached : [])];
+    };
+    const rows = (page) => messages(page).and(page.locator(":not(.change)"));
+    const formsIn = (page) =>
+      rows(page).evaluateAll((all) => all.map((row) => /sticker|with-\w+/.exec(row.className)?.[0] ?? "text"));
+    const preview = async (files) => {
+      await ann.goto(`${visit.url}/chat/`);
+      await ann.getByRole("button", { name: "New conversation" }).click();
+      await ann.getByRole("button", { name: "Import a chat" }).click();
+      await ann.getByLabel("Choose the file").setInputFiles(files);
+      await ann.getByRole("radio", { name: "None of them" }).check();
+    };
+    const finish = async () => {
+      await ann.getByRole("button", { name: "Import", exact: true }).click();
+      await ann.getByRole("button", { name: "Open the chat" }).click();
+    };
+
+    await importChat(ann, exportOf("+49 170 123", 0, 6, false), "None of them");
+    await rows(ann).getByText("7 votes").waitFor();
+    assert.equal(await rows(ann).getByText("File was not in the export").count(), 3);
+    const conv = new URL(ann.url()).hash.slice(1);
+    await ann
+      .locator("talk-list")
+      .evaluate(({ chat }, [group, user]) => chat.talk(group).add(user), [conv, visit.user("bob")]);
+    await bob.goto(`${visit.url}/chat/#${conv}`);
+    await rows(bob).getByText("7 votes").waitFor();
+
+    await preview(exportOf("Tom", 1, 7, true));
+    const target = ann.getByRole("group", { name: "Chat for the import" });
+    await target.getByRole("button", { name: "Add to “+49 170 123”", pressed: true }).waitFor();
+    assert.match(await target.innerText(), /New messages: 1\s+New files: 3[^]*can read this chat: 1\s+Bob/);
+    await checkAccessibility(ann, "preview of a repeated import");
+    await finish();
+    const expected = ["text", "text", "with-photo", "with-voice", "sticker", "text", "text"];
+    for (const page of [ann, bob]) {
+      await rows(page).getByText("Last").waitFor();
+      await page.reload();
+      await rows(page).getByRole("button", { name: "Play, 0:01" }).waitFor();
+      await rows(page).locator("media-picture.loaded").first().waitFor();
+      assert.deepEqual(await formsIn(page), expected);
+      assert.equal(await rows(page).getByText("edited").count(), 0);
+    }
+
+    await preview(exportOf("Tom", 0, 7, false));
+    await target.getByText("Nothing is new").waitFor();
+    await target.getByRole("button", { name: "Make a new chat instead" }).click();
+    await finish();
+    await rows(ann).getByText("Last").waitFor();
+    assert.notEqual(new URL(ann.url()).hash.slice(1), conv);
+  },
+);

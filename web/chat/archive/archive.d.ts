@@ -2,7 +2,7 @@
 
 /** Message of an export. */
 export interface ArchivedMessage {
-  /** Same in every export of this chat that contains the message. */
+  /** Same in every export of this chat that contains the message. For WhatsApp, only if it is written the same. */
   readonly id: string;
   /** `id` of its author in `people`. */
   readonly from: string;
@@ -15,7 +15,7 @@ export interface ArchivedMessage {
   readonly about?: {
     readonly name?: string;
     readonly type?: string;
-    readonly voice?: { ms: number; wave: string };
+    readonly voice?: { ms?: number; wave?: string };
     readonly sticker?: boolean;
   };
   /** Kind and body to send in the place of `text`. */
@@ -32,13 +32,20 @@ export interface ArchivedMessage {
     readonly question: string;
     readonly many: boolean;
     readonly options: readonly { readonly text: string; readonly people: readonly string[] }[];
+    readonly unnamed?: UnnamedVotes;
   };
+}
+
+/** Votes of people whom an export does not name: the number of these people, and of their votes for each option. */
+export interface UnnamedVotes {
+  readonly voters: number;
+  readonly counts: readonly number[];
 }
 
 /** Chat of an export. */
 export interface Archive {
   readonly source: "WhatsApp" | "Telegram" | "Rookery";
-  /** Same for every export of this chat. */
+  /** Same for exports of this chat that begin alike. */
   readonly id: string;
   /** Empty if the export has none. */
   readonly title: string;

@@ -2,7 +2,10 @@
 
 import { DAY } from "./calendars.js";
 import { dateWithTime, periodText } from "./date-formats.js";
+import { factItem } from "./fact-item.js";
 import { warningItems } from "./import-warnings.js";
+import { periodOf } from "./matching.js";
+import { targetChoice } from "./target-choice.js";
 import { avatar } from "../ui/avatar.js";
 import { bdi, el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -10,11 +13,12 @@ import { isFilled } from "../ui/sheet.js";
 import { t, tNodes } from "../i18n/translation.js";
 
 /** @import { Answers, Archive, DateQuestion } from "./archive.js" */
+/** @import { EarlierImport } from "./earlier-imports.js" */
 
 /**
  * Input of the user, which outlives a new reading of the export. An empty `me` is none of the people.
  *
- * @typedef {Answers & { me?: string, title?: string }} Choices
+ * @typedef {Answers & { me?: string, title?: string, addsToEarlier?: boolean }} Choices
  */
 
 /** Most people to choose from. */
@@ -25,10 +29,11 @@ const messagesText = (count) => t("{count, plural, one {# message} other {# mess
 
 /**
  * @param {Archive} archive
+ * @param {{ earlier?: EarlierImport, user: string }} account
  * @param {Choices} given
- * @param {{ reread: (choices: Choices) => void, start: (options: { title: string, me?: string }) => void }} actions
+ * @param {{ reread: (choices: Choices) => void, start: (options: { title: string, me?: string, talk?: EarlierImport["talk"] }) => void }} actions
  */
-export function previewOf(archive, given, { reread, start }) {
+export function previewOf(archive, { earlier, user }, given, { reread, start }) {
   const choices = { ...given };
   const { dates, chats, people } = archive;
   const isUndated = dates?.options.length === 0 && !choices.firstDay;
@@ -36,11 +41,17 @@ export function previewOf(archive, given, { reread, start }) {
   name.addEventListener("input", () => {
     choices.title = name.value;
   });
-  const button = el("button", {
-    type: "button",
-    class: "button primary wide",
-    text: t("Import"),
-    onclick: () => isFilled(name) && start({ title: name.value, me: choices.me || undefined }),
+  const addsToEarlier = () => choices.addsToEarlier ?? !!earlier?.isSameChat;
+  const onclick = () => {
+    const me = choices.me || undefined;
+    if (earlier && addsToEarlier()) start({ title: earlier.info.title, me, talk: earlier.talk });
+    else if (isFilled(name)) start({ title: name.value, me });
+  };
+  const button = el("button", { type: "button", class: "button primary wide", text: t("Import"), onclick });
+  const target = targetChoice(name, earlier, {
+    user,
+    addsToEarlier: addsToEarlier(),
+    choose: (adds) => void (choices.addsToEarlier = adds),
   });
   const chooseMe = (/** @type {string | undefined} */ me) => {
     choices.me = me;
@@ -52,13 +63,10 @@ export function previewOf(archive, given, { reread, start }) {
     chats && chatChoice(chats, choices.chat ?? 0, (chat) => reread({ chat })),
     factList(archive, isUndated),
     dates && dateChoice(dates, choices, (answers) => reread({ ...choices, ...answers })),
+    // Others may read the earlier chat, so it comes before a long list of people.
+    earlier && target,
     personChoice(people, choices.me, chooseMe),
-    el(
-      "div",
-      { class: "inset" },
-      el("label", { class: "field" }, el("span", { text: t("Chat name") }), name),
-      el("p", { class: "note", text: t("Only you see the imported chat. You can invite others to it later.") }),
-    ),
+    !earlier && target,
   ];
   return { body, button };
 }
@@ -72,16 +80,8 @@ function titleFor({ title, people }, me) {
 /** @param {Archive} archive @param {boolean} isUndated */
 function factList(archive, isUndated) {
   const { source, messages, missing, notes, warnings } = archive;
-  const first = messages.reduce((least, { at }) => Math.min(least, at), Infinity);
-  const last = messages.reduce((most, { at }) => Math.max(most, at), 0);
+  const { first, last } = periodOf(messages);
   const size = [...archive.files.values()].reduce((sum, file) => sum + file.size, 0);
-  const fact = (/** @type {string} */ image, /** @type {string} */ text, /** @type {string} */ detail = "") =>
-    el(
-      "li",
-      {},
-      icon(image),
-      el("span", { class: "item-text wrap" }, el("b", { text }), detail && el("small", { text: detail })),
-    );
   const whyMissing = {
     WhatsApp: t("WhatsApp exports them only if you choose “Attach media” or “Include media”."),
     Telegram: t("Choose the whole folder. Telegram exports only the kinds and sizes of files that you select."),
@@ -90,19 +90,23 @@ function factList(archive, isUndated) {
   return el(
     "ul",
     { class: "facts" },
-    fact("message", messagesText(messages.length), isUndated ? "" : periodText(first, last)),
+    factItem("message", messagesText(messages.length), isUndated ? "" : periodText(first, last)),
     archive.files.size
-      ? fact("copy", t("{count, plural, one {# file} other {# files}}", { count: archive.files.size }), sizeText(size))
+      ? factItem(
+          "copy",
+          t("{count, plural, one {# file} other {# files}}", { count: archive.files.size }),
+          sizeText(size),
+        )
       : "",
     missing
-      ? fact(
+      ? factItem(
           "info",
           t("{count, plural, one {# file missing} other {# files missing}}", { count: missing }),
           whyMissing[source],
         )
       : "",
     notes
-      ? fact(
+      ? factItem(
           "info",
           t("{count, plural, one {# line left out} other {# lines left out}}", { count: notes }),
           t("Deleted messages, and notes such as “Ann joined”."),

@@ -1,5 +1,6 @@
 // Sheet that brings a chat from WhatsApp, Telegram or this app: choose the file, look at what is in it, import.
 
+import { findEarlierImport } from "./earlier-imports.js";
 import { previewOf } from "./import-preview.js";
 import { openArchive } from "./reader.js";
 import { current, Import } from "./import.js";
@@ -16,7 +17,7 @@ import { t, tNodes } from "../i18n/translation.js";
 export class ImportSheet extends HTMLElement {
   /** @type {import("../../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
-  /** @type {object} */
+  /** `files`: an export that another app has shared. @type {{ files?: readonly File[] }} */
   detail = {};
   #body = el("div", { class: "sheet-body" });
   #foot = el("footer", { class: "sheet-foot" });
@@ -38,7 +39,10 @@ export class ImportSheet extends HTMLElement {
       if (!this.#running && event.dataTransfer?.files.length) void this.#read([...event.dataTransfer.files]);
     });
     const isOwn = current?.user === this.chat.me.value?.user;
-    if (isOwn && current && current.state !== "done") this.#follow(current);
+    const { files } = this.detail;
+    const isOpen = files ? current?.state === "running" : current?.state !== "done";
+    if (isOwn && current && isOpen) this.#follow(current);
+    else if (files) void this.#read(files);
     else this.#showFileChoice();
   }
 
@@ -130,8 +134,9 @@ export class ImportSheet extends HTMLElement {
     );
     try {
       const archive = await openArchive(files, { ...choices, signal });
+      const earlier = await findEarlierImport(this.chat, archive, signal);
       if (signal.aborted) return;
-      this.#showPreview(archive, files, choices);
+      this.#showPreview(archive, earlier, files, choices);
       if (focused) document.getElementById(focused)?.focus();
     } catch (error) {
       if (!signal.aborted) this.#showFileChoice(reasonOf(error));
@@ -140,14 +145,18 @@ export class ImportSheet extends HTMLElement {
     }
   }
 
-  /** @param {Archive} archive @param {readonly File[]} files @param {Choices} choices */
-  #showPreview(archive, files, choices) {
+  /**
+   * @param {Archive} archive @param {import("./earlier-imports.js").EarlierImport | undefined} earlier
+   * @param {readonly File[]} files @param {Choices} choices
+   */
+  #showPreview(archive, earlier, files, choices) {
     const { source, people } = archive;
     const me = this.chat.me.value?.user ?? "";
     const own = this.chat.person(me).value.name?.toLowerCase();
     const known = people.find(({ id, name }) => (source === "Rookery" && id === me) || name.toLowerCase() === own);
-    const given = { ...choices, me: choices.me ?? known?.id };
-    const { body, button } = previewOf(archive, given, {
+    const before = earlier?.isSameChat ? people.find(({ name }) => name === earlier.ownName) : undefined;
+    const given = { ...choices, me: choices.me ?? (before ?? known)?.id };
+    const { body, button } = previewOf(archive, { earlier, user: me }, given, {
       reread: (changed) => void this.#read(files, changed),
       start: (options) => {
         this.#follow(new Import(this.chat, archive, options));
@@ -180,7 +189,7 @@ export class ImportSheet extends HTMLElement {
 
   #showProgress() {
     const running = /** @type {Import} */ (this.#running);
-    const { state, done, total, lost, problem, title, talk } = running;
+    const { state, done, total, added, lost, problem, title, talk } = running;
     const isOver = state === "done";
     this.#bar.max = total;
     this.#bar.value = done;
@@ -205,7 +214,7 @@ export class ImportSheet extends HTMLElement {
           el("p", {
             role: "status",
             text: isOver
-              ? t("{count, plural, one {# message imported.} other {# messages imported.}}", { count: total })
+              ? t("{count, plural, one {# message imported.} other {# messages imported.}}", { count: added })
               : state === "running"
                 ? t("Importing …")
                 : t("The import has stopped."),

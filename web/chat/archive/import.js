@@ -1,20 +1,24 @@
 // Import: sends the messages of an archive into a group of their own, in their order.
 //
-// The group is the record of the progress. Each message has its id of the archive, so an import that begins again sends
-// only the missing ones.
+// The group is the record of the progress. An import that begins again compares the archive with it, and sends only what is
+// missing.
 
-import { allMessages, sendOnce } from "../../client/internal.js";
+import { LATE_FILE, sendOnce } from "../../client/internal.js";
 import { shareWithNewMembers } from "../encryption/group-history.js";
 import { busyWith } from "../ui/busy-tabs.js";
-import { importOf } from "../messages/imported-messages.js";
+import { placeholderFor } from "../messages/missing-files.js";
+import { isImported, knownIn, writableGroup } from "./earlier-imports.js";
 import { typeOf } from "./file-names.js";
+import { planImport } from "./import-plan.js";
 import { askAboutLocations, prepareImportedFile } from "../media/imported-file.js";
-import { divideLongMessages, draftFor } from "./outgoing-messages.js";
+import { voiceOf } from "../media/imported-voice.js";
+import { draftFor, mediaBody } from "./outgoing-messages.js";
 import { nameFor } from "./text-file.js";
 import { ArchiveError } from "./zip-reader.js";
 
 /** @import { Chat, GroupTalk, MediaFile, Message } from "../../client/rookery.js" */
 /** @import { Archive, ArchivedMessage } from "./archive.js" */
+/** @import { Known, Step } from "./import-plan.js" */
 
 /** Title until the group has its own. Always the same, so that a repeated request finds the group. */
 const FIRST_TITLE = "Imported chat";
@@ -44,6 +48,8 @@ export class Import extends EventTarget {
   problem;
   done = 0;
   total;
+  /** Messages and files that the chat has got. */
+  added = 0;
   /** Files that could not be imported. */
   lost = 0;
   /** @type {GroupTalk | undefined} */
@@ -52,12 +58,13 @@ export class Import extends EventTarget {
   #chat;
   #archive;
   #me;
-  #messages;
+  /** @type {Step[]} */
+  #steps = [];
   #stop = new AbortController();
   #shownAt = 0;
   /** Messages in the group, or on their way, by their ids in the archive. @type {Map<string, string | Promise<Message>>} */
   #known = new Map();
-  /** @type {Map<string, Promise<MediaFile | undefined>>} */
+  /** @type {Map<Step, Promise<MediaFile | undefined>>} */
   #uploads = new Map();
   /** Index up to which files are being uploaded. */
   #ahead = 0;
@@ -67,17 +74,18 @@ export class Import extends EventTarget {
   /**
    * @param {Chat} chat
    * @param {Archive} archive
-   * @param {{ title: string, me?: string }} options `me`: the importing user in `people` of the archive.
+   * @param {{ title: string, me?: string, talk?: GroupTalk }} options `me`: the importing user in `people` of the archive.
+   *   `talk`: the group of an earlier import, in the place of a new one.
    */
-  constructor(chat, archive, { title, me }) {
+  constructor(chat, archive, { title, me, talk }) {
     super();
     this.#chat = chat;
     this.#archive = archive;
     this.#me = me;
     this.title = title;
     this.user = chat.me.value?.user;
-    this.#messages = divideLongMessages(archive.messages);
-    this.total = this.#messages.length;
+    this.talk = talk;
+    this.total = archive.messages.length;
     current = this;
   }
 
@@ -117,33 +125,26 @@ export class Import extends EventTarget {
   }
 
   async #run() {
-    const talk = await this.#group();
+    const talk = this.talk ?? (await this.#newGroup());
     this.#change({ talk });
-    await this.#findKnown(talk);
+    this.#steps = planImport(await this.#knownIn(talk), this.#archive, this.#me).steps;
+    this.total = this.#steps.length;
+    this.#known = new Map(this.#steps.flatMap(({ message, known }) => (known?.mid ? [[message.id, known.mid]] : [])));
     const space = nameFor(talk.conv);
     const started = Date.now();
     /** @type {Promise<unknown>[]} */
     const unanswered = [];
     let count = 0;
-    for (const [index, message] of this.#messages.entries()) {
+    for (const [index, step] of this.#steps.entries()) {
       this.#stop.signal.throwIfAborted();
       this.#uploadAhead();
-      if (!this.#known.has(message.id)) {
-        const draft = draftFor(message, {
-          people: this.#archive.people,
-          me: this.#me,
-          now: Date.now(),
-          file: await this.#fileOf(message),
-          replyTo: await this.#target(message),
-        });
-        // The file of this message alone was lost.
-        if (draft.body === "")
-          draft.body = `${message.about?.name ?? message.file?.split("/").at(-1) ?? "File"} (not imported)`;
+      const draft = await this.#draftFor(step);
+      if (draft) {
         // After a restart of the page, unsent messages are sent in the order of their ids.
         const place = index.toString(36).padStart(5, "0");
-        const sending = sendOnce(talk, draft, `im-${space}-${place}-${message.id}`);
-        this.#known.set(message.id, sending);
-        const answer = sending.catch(ignoreRepeated);
+        const sending = sendOnce(talk, draft, `${step.known ? "if" : "im"}-${space}-${place}-${step.id}`);
+        if (!step.known) this.#known.set(step.message.id, sending);
+        const answer = sending.then(() => void this.added++, ignoreRepeated);
         answer.catch(() => {
           // The import learns of a failure when it waits for the answer.
         });
@@ -158,36 +159,47 @@ export class Import extends EventTarget {
     await Promise.all(unanswered);
   }
 
-  /** Returns the group of this archive. Creates it in the first import, and again after the user has left it. */
-  async #group() {
+  /** Returns nothing if the chat lacks nothing that the archive can give. @param {Step} step */
+  async #draftFor(step) {
+    const { message, id, known, action } = step;
+    if (action === "skip") return undefined;
+    const file = await this.#fileOf(step);
+    if (known) return file && { kind: LATE_FILE, body: mediaBody(file, message.text), replyTo: known.mid, ttl: 0 };
+    const isLost = message.file !== undefined && !file;
+    const text = isLost
+      ? placeholderFor({ name: nameOf(message), caption: message.text, isRefused: true })
+      : message.text;
+    const context = { people: this.#archive.people, me: this.#me, now: Date.now() };
+    return draftFor({ ...message, id, text }, { ...context, file, replyTo: await this.#target(message) });
+  }
+
+  /** Creates a group. An import that has ended before its first message has left one, which is used instead. */
+  async #newGroup() {
     const chat = this.#chat;
     for (let turn = 1; ; turn++) {
       const cid = `import-${this.#archive.id}-${turn}`;
       const { group } = await chat.ask("group.create", { title: FIRST_TITLE, members: [], cid });
       const talk = chat.talk(/** @type {`g:${string}`} */ (`g:${group.replace(/^g:/, "")}`));
-      const info = await chat.ask("group.info", { group }).catch((error) => {
-        if (error.code !== "forbidden" && error.code !== "not_found") throw error;
-      });
-      if (!info) continue;
-      if (info.title === FIRST_TITLE && info.count === 1) await shareWithNewMembers(talk.conv);
-      if (info.title === FIRST_TITLE && this.title !== FIRST_TITLE) await talk.update({ title: this.title });
+      const info = await writableGroup(chat, group);
+      if (info?.count !== 1 || (await isImported(chat, talk.conv, true))) continue;
+      if (info.title === FIRST_TITLE) await shareWithNewMembers(talk.conv);
+      if (info.title !== this.title) await talk.update({ title: this.title });
       return talk;
     }
   }
 
-  /** Finds the messages of earlier imports. @param {GroupTalk} talk */
-  async #findKnown(talk) {
-    this.#known.clear();
-    for (let isComplete = false; !isComplete;) {
-      isComplete = true;
-      for await (const message of allMessages(talk)) {
+  /** Returns the messages of earlier imports, in their order. @param {GroupTalk} talk */
+  async #knownIn(talk) {
+    for (;;) {
+      /** @type {Known[]} */
+      const known = [];
+      for await (const each of knownIn(this.#chat, talk, this.#archive)) {
         this.#stop.signal.throwIfAborted();
-        const id = importOf(message)?.id;
-        if (id && message.mid) this.#known.set(id, message.mid);
-        // Messages of a closed tab are still on their way.
-        else if (id && message.state === "waiting") isComplete = false;
+        known.push(each);
       }
-      if (!isComplete) await pause(500);
+      if (known.every(({ mid }) => mid)) return known.reverse();
+      // Messages of a closed tab are still on their way.
+      await pause(500);
     }
   }
 
@@ -199,22 +211,22 @@ export class Import extends EventTarget {
   }
 
   #uploadAhead() {
-    for (; this.#ahead < this.#messages.length && this.#uploads.size < FILES_AHEAD; this.#ahead++) {
-      const message = /** @type {ArchivedMessage} */ (this.#messages[this.#ahead]);
-      if (message.file === undefined || this.#known.has(message.id)) continue;
-      const upload = this.#upload(message);
+    for (; this.#ahead < this.#steps.length && this.#uploads.size < FILES_AHEAD; this.#ahead++) {
+      const step = this.#steps[this.#ahead];
+      if (step.message.file === undefined || step.action === "skip") continue;
+      const upload = this.#upload(step.message);
       upload.catch(() => {
         // The import learns of a failure when it is the turn of the message.
       });
-      this.#uploads.set(message.id, upload);
+      this.#uploads.set(step, upload);
     }
   }
 
-  /** @param {ArchivedMessage} message */
-  async #fileOf({ id }) {
-    const upload = this.#uploads.get(id);
+  /** @param {Step} step */
+  async #fileOf(step) {
+    const upload = this.#uploads.get(step);
     const file = await upload;
-    this.#uploads.delete(id);
+    this.#uploads.delete(step);
     if (upload && !file) this.#change({ lost: this.lost + 1 });
     return file;
   }
@@ -230,20 +242,23 @@ export class Import extends EventTarget {
   }
 
   /** Uploads the file of a message. Without a result, this file cannot be imported. @param {ArchivedMessage} message */
-  async #upload({ file = "", about = {} }) {
+  async #upload(message) {
+    const { file = "", about = {} } = message;
     const { signal } = this.#stop;
     const source = this.#archive.files.get(file);
-    const name = about.name ?? file.slice(file.lastIndexOf("/") + 1);
+    const name = nameOf(message);
     const type = about.type ?? typeOf(name);
     try {
       const { storeFile } = await import("../../client/rookery.js");
       const content = new File([/** @type {Blob} */ (await source?.open(signal))], name, { type });
-      const { file: clean, mayHaveLocation, ...preview } = await prepareImportedFile(content);
+      const prepared = await prepareImportedFile(content, signal);
+      if (!prepared) return undefined;
+      const { file: clean, mayHaveLocation, ...preview } = prepared;
       if (mayHaveLocation && !(await this.#allowsLocation(name))) return undefined;
       return await storeFile(this.#chat, clean, {
         ...preview,
         quality: "original",
-        ...voiceOf(about),
+        voice: about.voice && (await voiceOf(clean, about.voice)),
         sticker: about.sticker,
         signal,
       });
@@ -255,12 +270,8 @@ export class Import extends EventTarget {
   }
 }
 
-/** @param {NonNullable<ArchivedMessage["about"]>} about */
-function voiceOf({ voice }) {
-  if (!voice) return {};
-  const wave = atob(voice.wave.replaceAll("-", "+").replaceAll("_", "/"));
-  return { voice: { ms: voice.ms, wave: Array.from(wave, (letter) => letter.charCodeAt(0)) } };
-}
+/** Returns the name of the file of a message. @param {ArchivedMessage} message */
+const nameOf = ({ file = "", about }) => about?.name || file.slice(file.lastIndexOf("/") + 1);
 
 /** The cluster has this message already, with another description of its file. @param {{ code?: string }} error */
 function ignoreRepeated(error) {

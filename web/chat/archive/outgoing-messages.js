@@ -52,6 +52,16 @@ function partsOf({ text, file }) {
   return [...parts, rest];
 }
 
+/** Returns the stored name for each id of `people`. It is empty for the importing user. @param {Archive["people"]} people @param {string} [me] */
+export function namesIn(people, me) {
+  const nameOf = (/** @type {string} */ person) => people.find(({ id }) => id === person)?.name ?? person;
+  // A name without visible letters would be taken for the user's own.
+  return (/** @type {string} */ person) => (person === me ? "" : nameOf(person).slice(0, 100) || "?");
+}
+
+/** Returns the body of a message with a file. @param {MediaFile} file @param {string} text */
+export const mediaBody = (file, text) => JSON.stringify({ ...file, ...(text && { text }) });
+
 /**
  * Returns the message for the cluster.
  *
@@ -62,9 +72,7 @@ function partsOf({ text, file }) {
  */
 export function draftFor(message, { people, me, file, replyTo, now }) {
   const { id, from, at, text, edited, forwarded, expiresAt, reactions = [], poll } = message;
-  // A name without visible letters would be taken for the user's own.
-  const nameOf = (/** @type {string} */ person) =>
-    person === me ? "" : (people.find((each) => each.id === person)?.name ?? person).slice(0, 100) || "?";
+  const nameOf = namesIn(people, me);
   /** @type {Import} */
   const data = {
     id,
@@ -77,12 +85,13 @@ export function draftFor(message, { people, me, file, replyTo, now }) {
       ),
     }),
     ...(poll && { votes: poll.options.map((option) => option.people.map(nameOf)) }),
+    ...(poll?.unnamed && { unnamed: poll.unnamed }),
   };
-  for (const name of /** @type {const} */ (["votes", "reactions"])) {
+  for (const name of /** @type {const} */ (["votes", "reactions", "unnamed"])) {
     if (sizeOf(JSON.stringify(data)) > DATA_MAX) delete data[name];
   }
   const content = file
-    ? { kind: "media", body: JSON.stringify({ ...file, ...(text && { text }) }) }
+    ? { kind: "media", body: mediaBody(file, text) }
     : poll
       ? {
           kind: "poll",

@@ -1,6 +1,7 @@
 // Exports of this chat: reads `messages.json`. `docs/clients/export-format.md` describes the format.
 
 import { kindNamed } from "../messages/kinds/table.js";
+import { placeholderFor } from "../messages/missing-files.js";
 import { list, parse, text, texts } from "./json-values.js";
 import { Tally } from "./tally.js";
 import { nameFor } from "./text-file.js";
@@ -37,7 +38,7 @@ export function readOwnFormat(json, { files = new Map(), now = Date.now() } = {}
     if (each.file && !source) tally.missing++;
     const read = {
       ...message,
-      text: message.text || (each.file && !source ? `${text(each.file.name) || "File"} (not in the export)` : ""),
+      text: each.file && !source ? placeholderFor({ name: text(each.file.name), caption: message.text }) : message.text,
       ...(source && { file: path, about: aboutOf(each.file) }),
     };
     tally.add(read, names.get(read.from) || read.from, source);
@@ -70,7 +71,7 @@ function aboutOf({ name, type, ms, wave, sticker }) {
   return {
     ...(text(name) && { name: text(name) }),
     ...(/^[\w.+-]+\/[\w.+-]+$/.test(text(type)) && { type }),
-    ...(ms > 0 && text(wave) && { voice: { ms, wave } }),
+    ...(text(wave) && { voice: ms > 0 ? { ms, wave } : {} }),
     ...(sticker === true && { sticker }),
   };
 }

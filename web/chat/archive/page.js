@@ -1,5 +1,6 @@
 // Page of an export: a whole chat that any browser shows, without a script and without a network.
 
+import { withIsolatedNumbers } from "../messages/digit-groups.js";
 import { isFewEmoji, partsOf } from "../messages/message-text.js";
 import { STYLE } from "./page-style.js";
 import { clock, date, dateWithWeekday, month, periodText } from "./date-formats.js";
@@ -28,7 +29,8 @@ import { formatList, language, t } from "../i18n/translation.js";
  * @property {boolean} [forwarded]
  * @property {number} [expires_at]
  * @property {readonly { emoji: string, users: readonly string[] }[]} [reactions]
- * @property {{ question: string, many: boolean, options: readonly { text: string, users: readonly string[] }[] }} [poll]
+ * @property {{ question: string, many: boolean, options: readonly { text: string, users: readonly string[] }[],
+ *   unnamed?: import("./archive.js").UnnamedVotes }} [poll]
  * @property {ExportedFile} [file]
  * @property {object} [location]
  */
@@ -184,18 +186,20 @@ function quoteNode({ id, from, text, poll, file }, nameOf) {
 
 /** @param {string} text @param {readonly string[]} mentions @param {Exported["nameOf"]} nameOf */
 function textNode(text, mentions, nameOf) {
+  const isolate = (/** @type {string} */ number) => markup`<bdi dir="ltr">${number}</bdi>`;
   const parts = partsOf(text, mentions).map((part) => {
     if (part.link) return markup`<a href="${part.link}" rel="noreferrer">${part.text}</a>`;
-    return part.user ? markup`<b>@${nameOf(part.user)}</b>` : part.text;
+    return part.user ? markup`<b>@${nameOf(part.user)}</b>` : withIsolatedNumbers(part.text, isolate, text);
   });
   return markup`<p dir="auto">${parts}</p>`;
 }
 
 /** @param {NonNullable<ExportedMessage["poll"]>} poll @param {(users: readonly string[]) => string} names */
-function pollNode({ question, options }, names) {
-  const most = Math.max(1, ...options.map(({ users }) => users.length));
-  const rows = options.map(({ text, users }) => {
-    const meter = markup`<meter value="${users.length}" max="${most}"></meter>`;
+function pollNode({ question, options, unnamed }, names) {
+  const counts = options.map(({ users }, index) => users.length + (unnamed?.counts[index] ?? 0));
+  const most = Math.max(1, ...counts);
+  const rows = options.map(({ text, users }, index) => {
+    const meter = markup`<meter value="${counts[index]}" max="${most}"></meter>`;
     return markup`<li dir="auto">${text} <small>${names(users)}</small>${meter}</li>`;
   });
   return markup`<b dir="auto">${question}</b><ul>${rows}</ul>`;

@@ -5,8 +5,9 @@ import { Tally } from "./tally.js";
 import { nameFor } from "./text-file.js";
 import { t } from "../i18n/translation.js";
 import { locationText, parseCoordinates, phoneContactOf, phoneContactText } from "../messages/card-text.js";
+import { placeholderFor } from "../messages/missing-files.js";
 
-/** @import { Answers, Archive, Source } from "./archive.js" */
+/** @import { Answers, Archive, ArchivedMessage, Source } from "./archive.js" */
 /** Element of `messages`. Each field can have any form. @typedef {Record<string, any>} Entry */
 /**
  * @typedef {object} Context
@@ -16,6 +17,9 @@ import { locationText, parseCoordinates, phoneContactOf, phoneContactText } from
  * @property {Set<string>} authors
  * @property {string} title
  */
+
+/** Longest poll as JSON, in characters. An encrypted content has at most 20 KiB. */
+const POLL_MAX = 6_000;
 
 /** Content that the import cannot show. */
 const UNSUPPORTED = [
@@ -87,35 +91,28 @@ const personalTextOf = (entry) =>
 
 /** @param {Entry} entry @param {number} at @param {Context} context */
 function addMessage(entry, at, { tally, files, title, ids, authors }) {
-  const path = pathOf(entry);
-  const fileName = path.slice(path.lastIndexOf("/") + 1);
-  // Files that were chosen one by one have lost their folder.
-  const source = files.get(path) ?? files.get(fileName);
-  // A reason in brackets stands for a file that was not exported.
-  const name = text(entry.file_name) || (path.startsWith("(") ? "File" : fileName);
+  const { source, name, isMissing, standIn, ...attached } = attachmentOf(entry, files);
   const writer = text(entry.forwarded_from) || text(entry.author);
-  const lines = [textOf(entry), writer && writer !== entry.from ? `— ${writer}` : ""];
-  if (path && !source) {
-    tally.missing++;
-    lines.unshift(text(entry.sticker_emoji) || `${name} (not in the export)`);
-  }
-  const body = lines.filter(Boolean).join("\n");
+  // A sticker has no caption.
+  const isSigned = writer && writer !== entry.from && !attached.about?.sticker;
+  const body = [standIn, textOf(entry), isSigned && `— ${writer}`].filter(Boolean).join("\n");
+  if (isMissing) tally.missing++;
   const card = cardOf(entry);
+  const poll = pollOf(entry);
   const author = text(entry.from) || (entry.from === undefined && title) || t("Deleted account");
   const { reactions, isComplete } = reactionsOf(entry, authors);
   if (!isComplete || UNSUPPORTED.some((field) => field in entry))
-    tally.warn("partial", `${author}: ${card || body || name}`);
+    tally.warn("partial", `${author}: ${card || poll?.question || body || name}`);
   const replyTo = entry.reply_to_message_id && !entry.reply_to_peer_id && ids.get(entry.reply_to_message_id);
   // Telegram numbers the messages of each account, so the number alone can repeat in the export of another account.
   const id = nameFor(JSON.stringify([entry.id, at, ids.has(entry.id) && tally.messages.length]));
   ids.set(entry.id, id);
-  const type = /^[\w.+-]+\/[\w.+-]+$/.exec(text(entry.mime_type))?.[0];
-  const content = { text: body, ...(source && { file: path, about: { name, ...(type && { type }) } }) };
+  const content = { text: body, ...attached };
   const message = {
     id,
     from: personOf(entry) || author,
     at,
-    ...(card ? { text: card } : content),
+    ...(card || poll ? { text: card, ...(poll && { poll }) } : content),
     ...(replyTo && { replyTo }),
     // Older exports write 1970 for a message that was never edited.
     ...(text(entry.edited).startsWith("2") && { edited: true }),
@@ -123,9 +120,50 @@ function addMessage(entry, at, { tally, files, title, ids, authors }) {
     ...(reactions.length && { reactions }),
   };
   tally.add(message, author, source);
-  // A card is a whole message, so the name of a place or the file of a contact follows it.
-  if (card && (body || source)) tally.add({ id: `${id}-more`, from: message.from, at, ...content }, author, source);
+  // A card or a poll is a whole message, so the name of a place or the file of a contact follows it.
+  const hasMore = card ? body || source : poll && (textOf(entry) || source);
+  if (hasMore) tally.add({ id: `${id}-more`, from: message.from, at, ...content }, author, source);
 }
+
+/**
+ * Returns the file of an entry, or else the text that stands in for it.
+ *
+ * @param {Entry} entry @param {Context["files"]} files
+ * @returns {Pick<ArchivedMessage, "file" | "about"> & { source?: Source, name?: string, isMissing?: boolean, standIn?: string }}
+ */
+function attachmentOf(entry, files) {
+  const own = pathOf(entry);
+  if (!own) return {};
+  const isSticker = entry.media_type === "sticker" || /\.tgs$/.test(own);
+  // Browsers cannot show an animated sticker as a picture.
+  const isAnimated = isSticker && !/\.(webp|png|jpe?g|gif)$/i.test(own);
+  const file = isAnimated ? text(entry.thumbnail).normalize("NFC") : own;
+  const nameIn = (/** @type {string} */ path) => path.slice(path.lastIndexOf("/") + 1);
+  // Files that were chosen one by one have lost their folder.
+  const find = (/** @type {string} */ path) => files.get(path) ?? files.get(nameIn(path));
+  const source = find(file);
+  // A reason in brackets stands for a file that was not exported.
+  const name = (!isAnimated && text(entry.file_name)) || (file.startsWith("(") ? "" : nameIn(file));
+  if (!source) return { name, isMissing: !find(own), standIn: text(entry.sticker_emoji) || placeholderFor({ name }) };
+  const type = !isAnimated && /^[\w.+-]+\/[\w.+-]+$/.exec(text(entry.mime_type))?.[0];
+  const voice = entry.media_type === "voice_message" && { ms: countOf(entry.duration_seconds) * 1_000 };
+  const about = { name, ...(type && { type }), ...(voice && { voice }), ...(isSticker && { sticker: true }) };
+  return { source, name, file, about };
+}
+
+/** A poll has no voters in the export. Its counts are zeros unless the exporting user has voted. @param {Entry} entry @returns {ArchivedMessage["poll"]} */
+function pollOf({ poll }) {
+  const answers = list(poll?.answers);
+  if (!answers.length || JSON.stringify(poll).length > POLL_MAX) return undefined;
+  const counts = answers.map(({ voters }) => countOf(voters));
+  const votes = counts.reduce((sum, count) => sum + count);
+  const voters = countOf(poll.total_voters) || votes;
+  const options = answers.map((answer) => ({ text: plainText(answer.text), people: [] }));
+  return { question: plainText(poll.question), many: votes > voters, options, unnamed: { voters, counts } };
+}
+
+/** @param {unknown} value */
+const countOf = (value) => Math.max(0, Math.round(Number(scalar(value)))) || 0;
 
 /** Returns the text of the card for a place or a contact. Values that fit no card stay a plain text. @param {Entry} entry */
 function cardOf({ location_information: place, contact_information: contact }) {
@@ -142,7 +180,7 @@ function cardOf({ location_information: place, contact_information: contact }) {
 }
 
 /** @param {Entry} entry */
-const hasContent = (entry) => Boolean(pathOf(entry) || textOf(entry) || cardOf(entry));
+const hasContent = (entry) => Boolean(pathOf(entry) || textOf(entry) || cardOf(entry) || pollOf(entry));
 
 /** @param {Entry} entry */
 const pathOf = (entry) => text(entry.photo ?? entry.file ?? entry.contact_vcard).normalize("NFC");
@@ -159,9 +197,9 @@ function timeOf({ date, date_unixtime: seconds }) {
   return [Number(scalar(seconds)) * 1_000, local].find((at) => at > 1e12 && at < 1e13) ?? 0;
 }
 
-/** Text of a message, with its poll or the name of its place. A poll has no voters in the export, only counts. @param {Entry} entry */
+/** Text of a message, with the name of its place, and with a poll that fits no message. @param {Entry} entry */
 function textOf(entry) {
-  const { poll } = entry;
+  const poll = pollOf(entry) ? undefined : entry.poll;
   return [
     plainText(entry.text ?? entry.text_entities),
     plainText(poll?.question),

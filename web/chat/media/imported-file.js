@@ -1,12 +1,23 @@
-// Imported file: keeps its quality, but loses its location, because later members of the group receive it.
+// Imported file: keeps its quality, but loses its location and its cut scenes, because later members of the group receive it.
 
 import { prepareFile, visualTypeOf, withoutMetadata } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { ask } from "../ui/sheet.js";
+import { compressedVideo } from "./compressed-video.js";
+import { allowsSending } from "./sending-questions.js";
 
-/** @param {File} file @returns {Promise<import("../../client/rookery.js").PreparedFile>} */
-export async function prepareImportedFile(file) {
+/**
+ * Undefined if the user leaves out a video whose cut scenes cannot be removed.
+ *
+ * @param {File} file @param {AbortSignal} signal @returns {Promise<import("../../client/rookery.js").PreparedFile | undefined>}
+ */
+export async function prepareImportedFile(file, signal) {
   const prepared = await prepareFile(file);
+  if (prepared.hasCutPart) {
+    const video = await compressedVideo(prepared, { best: true, signal, onProgress() {} });
+    signal.throwIfAborted();
+    return (await allowsSending([{ name: file.name, hasCutPart: video.hasCutPart }])) ? video : undefined;
+  }
   const clean = visualTypeOf(file) && (await withoutMetadata(file));
   return clean ? { ...prepared, file: clean, name: file.name } : prepared;
 }

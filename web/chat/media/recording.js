@@ -13,7 +13,7 @@ const BITS_PER_SECOND = 40_000;
 /** Interval at which the loudness is measured. */
 const LEVEL_MS = 50;
 /** Parts of the waveform that is sent. */
-const PARTS = 64;
+export const WAVE_PARTS = 64;
 
 /** Returns the format that most devices play. @param {(type: string) => boolean} canRecord */
 export const recordingType = (canRecord) => TYPES.find(canRecord);
@@ -88,7 +88,7 @@ export class Recording {
     this.pause();
     if (this.#recorder.state !== "inactive") await this.#next(() => this.#recorder.stop());
     this.stop();
-    return { file: this.#blob(), ms: this.ms, wave: shorten(this.levels, PARTS) };
+    return { file: this.#blob(), ms: this.ms, wave: shorten(this.levels, WAVE_PARTS) };
   }
 
   /** Releases the microphone. */
@@ -116,10 +116,15 @@ export class Recording {
     if (this.isPaused) return;
     const samples = new Float32Array(this.#meter.fftSize);
     this.#meter.getFloatTimeDomainData(samples);
-    const power = samples.reduce((sum, sample) => sum + sample * sample, 0) / samples.length;
-    // The fourth root of the power is close to the loudness that people hear.
-    this.levels.push(Math.min(255, Math.round(power ** 0.25 * 420)));
+    this.levels.push(levelOf(samples));
   }
+}
+
+/** Returns the loudness of some samples, 0 to 255. @param {Float32Array} samples */
+export function levelOf(samples) {
+  const power = samples.reduce((sum, sample) => sum + sample * sample, 0) / samples.length;
+  // The fourth root of the power is close to the loudness that people hear.
+  return Math.min(255, Math.round(power ** 0.25 * 420));
 }
 
 /**

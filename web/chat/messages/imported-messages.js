@@ -15,6 +15,7 @@ import { authorOf } from "./message-text.js";
  * @property {true} [edited]
  * @property {[emoji: string, people: string[]][]} [reactions]
  * @property {string[][]} [votes] People who have chosen each option of a poll.
+ * @property {import("../archive/archive.js").UnnamedVotes} [unnamed]
  */
 
 /** Each message has one result, so that rows know whether it has changed. @type {WeakMap<Message, Message>} */

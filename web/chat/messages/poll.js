@@ -13,19 +13,20 @@ const FACES_MAX = 3;
 /**
  * Creates the element of a poll.
  *
- * @param {NonNullable<Message["poll"]>} poll
+ * @param {NonNullable<Message["poll"]> & { unnamed?: import("../archive/archive.js").UnnamedVotes }} poll
  * @param {import("./message-row.js").Context} context
  * @param {(options: number[]) => void} vote
  * @param {() => void} showVotes
  */
-export function pollNode({ question, options, many, unencrypted }, context, vote, showVotes) {
+export function pollNode({ question, options, many, unencrypted, unnamed }, context, vote, showVotes) {
   const { me, nameOf, avatarOf, request } = context;
   const faceOf = (/** @type {string} */ id) =>
     avatar({ title: nameOf(id), id, avatar: request ? undefined : avatarOf?.(id), size: 22 });
   const voters = new Set(options.flatMap(({ users }) => users));
+  const total = voters.size + (unnamed?.voters ?? 0);
   const mine = options.flatMap(({ users }, index) => (users.includes(me) ? [index] : []));
   const votes = t("{count, plural, =0 {No votes yet} one {# vote} other {{count, number, ::group-off} votes}}", {
-    count: voters.size,
+    count: total,
   });
   const choose = (/** @type {number} */ index) => {
     const others = many ? mine.filter((each) => each !== index) : [];
@@ -38,7 +39,8 @@ export function pollNode({ question, options, many, unencrypted }, context, vote
     el("small", { text: many ? t("Choose one or more") : t("Choose one", {}, "poll") }),
     ...options.map(({ text, users }, index) => {
       const bar = el("i");
-      bar.style.width = `${voters.size ? (users.length / voters.size) * 100 : 0}%`;
+      const count = users.length + (unnamed?.counts[index] ?? 0);
+      bar.style.width = `${total ? Math.min(1, count / total) * 100 : 0}%`;
       const chosen = mine.includes(index);
       return el(
         "button",
@@ -53,7 +55,7 @@ export function pollNode({ question, options, many, unencrypted }, context, vote
         el("span", { class: `mark${many ? " many" : ""}` }, chosen && icon("check")),
         el("span", { text, dir: "auto" }),
         el("span", { class: "voters" }, ...users.slice(-FACES_MAX).map(faceOf)),
-        el("span", { class: "count", text: users.length ? formatNumber(users.length) : "" }),
+        el("span", { class: "count", text: count ? formatNumber(count) : "" }),
         el("span", { class: "track" }, bar),
       );
     }),

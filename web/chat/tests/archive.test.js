@@ -91,7 +91,7 @@ test("damaged fields of an export are left out and counted", () => {
   const archive = readOwnFormat(JSON.stringify({ format: "rookery-chat", people: { ann: 1 }, messages }));
   assert.deepEqual(
     archive?.messages.map(({ text }) => text),
-    ["hi", "hi"],
+    ["File (not in the export)\nhi", "hi"],
   );
   assert.deepEqual([archive?.notes, archive?.warnings.unread?.count], [1, 7]);
   assert.equal(readOwnFormat("[]"), undefined);

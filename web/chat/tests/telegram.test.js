@@ -61,11 +61,11 @@ test("files, polls, places and contacts are kept", async () => {
   );
   const { messages, files, missing } = await open(chat, { files: [new File(["photo"], "a.jpg")] });
   assert.deepEqual(
-    messages.map(({ text }) => text),
+    messages.map(({ text, poll }) => poll?.question ?? text),
     [
       "Sun",
       "b.pdf (not in the export)\nSign",
-      "When?\n• Now (2)",
+      "When?",
       locationText({ lat: 1.5, lon: 0 }),
       "Pier",
       "👤 Kim (+1 555)",
@@ -153,4 +153,51 @@ test("a chat that cannot be offered gives a warning, unless it has only notes", 
     warnings.unread?.examples.map((line) => line.split(":")[0]),
     ["Old", "Tasks"],
   );
+});
+
+test("stickers, voice messages and polls arrive as such", async () => {
+  const sticker = { media_type: "sticker", sticker_emoji: "🐦", forwarded_from: "Kim" };
+  const animated = {
+    ...sticker,
+    file: "stickers/b.tgs",
+    file_name: "AnimatedSticker.tgs",
+    mime_type: "application/x-tgsticker",
+  };
+  const answers = ["yes", "no"].map((text) => ({ text, voters: 0 }));
+  const chat = chatOf(
+    { ...sticker, file: "stickers/a.webp" },
+    { ...animated, thumbnail: "stickers/b.tgs_thumb.jpg" },
+    { ...animated, forwarded_from: undefined },
+    { file: "voice_messages/c.ogg", media_type: "voice_message", duration_seconds: 7 },
+    { poll: { question: "Tea?", total_voters: 7, answers } },
+  );
+  const files = ["a.webp", "b.tgs", "b.tgs_thumb.jpg", "c.ogg"].map((name) => new File(["x"], name));
+  const { messages, missing } = await open(chat, { files });
+  assert.deepEqual(
+    messages.map(({ text, about, poll }) => text || (about ?? poll.unnamed)),
+    [
+      { name: "a.webp", sticker: true },
+      { name: "b.tgs_thumb.jpg", sticker: true },
+      "🐦",
+      { name: "c.ogg", voice: { ms: 7_000 } },
+      { voters: 7, counts: [0, 0] },
+    ],
+  );
+  assert.equal(missing, 0);
+});
+
+test("the faulty JSON of older exports is read", async () => {
+  const emoji = { type: "custom_emoji", text: "🐦", document_id: "ID" };
+  const chat = chatOf({ text: 'a\x01b \\x01 "document_id": c' }, { text: [emoji, { document_id: "ID", text: "!" }] });
+  for (const [indent, control, id] of [
+    [1, "\\x01", "(File not included. Change data exporting settings to download.)"],
+    [0, "\x01", "stickers/a (1).webp"],
+  ]) {
+    const json = JSON.stringify(chat, null, indent).replace("\\u0001", control).replaceAll('"ID"', id);
+    const { messages } = await openArchive([new File([json], "result.json")]);
+    assert.deepEqual(
+      messages.map(({ text }) => text),
+      [chat.messages[0].text, "🐦!"],
+    );
+  }
 });

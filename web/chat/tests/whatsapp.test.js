@@ -89,12 +89,19 @@ test("a chat of an iPhone is read with its people and files", () => {
     [
       "Two lines:\nthe second one\n\nand a fourth",
       "",
-      "Look <Anhang: 00000013-VIDEO-2020-12-24-14-08-00.mp4>",
-      "image omitted",
+      "VIDEO-2020-12-24-14-08-00.mp4 (not in the export)\nLook",
+      "File (not in the export)",
       "See you",
-      "POLL:\nLake?\nOPTION: Yes (\u200e2 votes)",
+      "",
     ],
   );
+  const options = [{ text: "Yes", people: [] }];
+  assert.deepEqual(archive.messages[5].poll, {
+    question: "Lake?",
+    many: false,
+    options,
+    unnamed: { counts: [2], voters: 2 },
+  });
   assert.equal(archive.messages[1]?.file, "00000012-PHOTO-2020-12-24-14-07-00.jpg");
   assert.equal(archive.messages[4]?.edited, true);
   assert.deepEqual([archive.notes, archive.missing], [3, 2]);
@@ -119,8 +126,8 @@ In the sun
     [
       "IMG-20201224-WA0001.jpg",
       "Bericht.pdf",
-      "<Media omitted>",
-      "<Media omitted>",
+      "File (not in the export)",
+      "File (not in the export)",
       "call me (after work)",
       "see a.txt (or not)",
     ],
@@ -353,14 +360,55 @@ test("a line with another form of date gives a warning, also with a wide colon o
     assert.deepEqual(warningsFor(line), {});
 });
 
-test("a note that a colon divides gives a warning", () => {
+test("a note with a colon is no message of a person", () => {
   for (const note of [
     "Ann added Work: Bob",
-    "Work: Bob left",
     "Your security code with Work: Bob changed. Tap to learn more.",
     "Ann changed the subject to Lake: Sunday",
-    "李将群组名称更改为“湖：周日”",
+    "Kim added you to a group in the community: Lake",
+    "You joined a group via invite in the community: Lake",
+    "Du wurdest zu einer Gruppe in der Community hinzugefügt: See",
+  ]) {
+    const { people, notes, warnings } = read(android("Ann: hi", note));
+    assert.deepEqual([people.length, notes, warnings], [1, 1, {}], note);
+  }
+  assert.equal(
+    read(android("Ann: hi", "Ann from the choir: hi", "Ann left: hi", "Liaison to the Community: hi")).people.length,
+    4,
+  );
+});
+
+test("voice messages, stickers and polls are known by their forms, and each missing file has one placeholder", () => {
+  const names = [
+    "PTT-20201228-WA0001.opus",
+    "00000002-AUDIO-2020-12-28.opus",
+    "STK-20201228-WA0003.webp",
+    "AUD-20201228-WA0004.mp3",
+  ];
+  const attached = read(android(...names.map((name) => `Ann: ${name} (file attached)`)), { files: files(...names) });
+  assert.deepEqual(
+    attached.messages.map(({ about }) => Object.keys(about)[1]),
+    ["voice", "voice", "sticker", undefined],
+  );
+  const texts = (text) =>
+    read(text).messages.map(({ text: body, poll }) => poll?.options.map((option) => option.text) ?? body);
+  const missing = "File (not in the export)";
+  assert.deepEqual(texts(android("Ann: null", "Ann: <Medien ausgeschlossen>\nSun")), [missing, `${missing}\nSun`]);
+  assert.deepEqual(texts(iphone("Ann: null", "Ann: Sun \u200eimage omitted")), ["null", `${missing}\nSun`]);
+  assert.deepEqual(texts(android("Ann: UMFRAGE:\nWann?\nOPTION: Mo (früh) (1 Stimme)\nOPTION: Di (0 Stimmen)")), [
+    ["Mo (früh)", "Di"],
+  ]);
+  for (const typed of [
+    "<see: example.org>",
+    "通知：\n明天开会\n地点：会议室（3楼）",
+    "LIST:\nToday\nTEA: green (2 bags)\nMILK: fresh (1 l)",
+    "\u200eWe have omitted the salt",
   ])
+    assert.deepEqual(texts(iphone(`Ann: ${typed}`)), [typed.replace("\u200e", "")]);
+});
+
+test("an unknown note that a colon divides gives a warning", () => {
+  for (const note of ["Lee added Work: Bob", "Work: Bob left", "李将群组名称更改为“湖：周日”"])
     assert.deepEqual(read(android("Ann: hi", note)).warnings.marked?.examples, [android(note)]);
   assert.deepEqual(read(android("Ann: hi", "Ann: Bob left", "Kim: I left", "Lee: just added salt")).warnings, {});
 });

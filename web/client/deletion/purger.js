@@ -2,7 +2,7 @@
 // messages, the files of removed rows, and the copies of the encryption. Also removes refused changes from the outbox.
 // Runs in the tab with the socket. A purge stays in the table `purges` until it is complete, so it survives the page.
 
-import { isBefore, isChange, isSilent, stripped, timeOf } from "../kinds.js";
+import { isBefore, isChange, isEdit, isSilent, stripped, timeOf } from "../kinds.js";
 import { fileOf } from "../media/file.js";
 import { loadFiles } from "../media/loaders.js";
 import { KEYS, indexChanges } from "../storage/kind-index.js";
@@ -106,7 +106,7 @@ export class Purger {
 
   /** Removes those silent messages whose target is erased. @param {FoundNote[]} notes */
   async #removeNotesOfErased(notes) {
-    const edits = notes.filter(({ kind, cause }) => kind === ".edit" && cause !== "erased");
+    const edits = notes.filter((note) => isEdit(note) && note.cause !== "erased");
     const edited = new Map(edits.map(({ conv, reply_to }) => [`${conv} ${reply_to}`, { conv, reply_to }]));
     const targets = [...edited.values()].map(({ conv, reply_to }) => this.#chat.talk(conv).storedRowAlone(reply_to));
     const erased = (await Promise.all(targets)).flatMap((row) => (row?.erased ? `${row.conv} ${row.mid}` : []));
@@ -224,7 +224,7 @@ export class Purger {
     if (rows.some(({ erased }) => erased)) await (await this.#files()).forgetErased(mids);
     // An edit can name another file.
     const ids = rows.flatMap(
-      ({ kind = "", body = "" }) => fileOf({ kind: kind === ".edit" ? "media" : kind, body })?.id || [],
+      ({ kind = "", body = "" }) => fileOf({ kind: isEdit({ kind }) ? "media" : kind, body })?.id || [],
     );
     if (ids.length) await (await this.#files()).forget(...ids);
     if (chat.options.seal) await (await import("../seal.js")).deliver(chat, "deleted", mids);

@@ -6,7 +6,7 @@
 // A new device cannot decrypt earlier deletions, so each one has a clear copy: its hint. A node could forge a hint. Hints
 // therefore only filter the history of the nodes, which a node can withhold anyway.
 
-import { DIGITS } from "../kinds.js";
+import { DIGITS, isEdit } from "../kinds.js";
 
 /** @import { Conv } from "../rookery.js" */
 /** @import { Change, Data } from "../data.js" */
@@ -155,6 +155,6 @@ export function purgesAfter(data, changes) {
     if (table === "messages" && row && deletions.has(row)) return purgeRow(row.conv, row.mid);
     if (table === "notes" && row && deletions.mayHave(row.reply_to, row.conv)) return purgeRow(row.conv, row.reply_to);
     if (table === "messages" && row?.erased) return purgeRow(row.conv, row.mid, "erased");
-    return table === "notes" && row?.kind === ".edit" ? purgeRow(row.conv, row.reply_to, "edited") : [];
+    return table === "notes" && row && isEdit(row) ? purgeRow(row.conv, row.reply_to, "edited") : [];
   });
 }

@@ -2,7 +2,7 @@
 
 import { readDeletion } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
-import { isSilent, previewIn } from "../../client/kinds.js";
+import { isEdit, isSilent, previewIn } from "../../client/kinds.js";
 import { fileOf } from "../../client/media/file.js";
 import { storedLength } from "../../client/media/format.js";
 import { isInternal, readEarlier } from "../earlier-messages/rules.js";
@@ -79,7 +79,7 @@ export function keyOf(line) {
 }
 
 /** Returns the file of a message. An edit can name another one. @param {{ kind?: string, body?: string }} message */
-export const attachmentOf = ({ kind = "", body = "" }) => fileOf({ kind: kind === ".edit" ? "media" : kind, body });
+export const attachmentOf = ({ kind = "", body = "" }) => fileOf({ kind: isEdit({ kind }) ? "media" : kind, body });
 
 /** @param {Line} line @param {Log} log @returns {Entry | undefined} */
 export function entryOf(line, log) {

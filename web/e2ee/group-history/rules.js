@@ -1,6 +1,6 @@
 // Rules for the history of a group: which messages an admin passes on, and which ones a new member accepts. No storage and no network.
 
-import { isMid, isSilent, isValidEdit, timeOf, timeText } from "../../client/kinds.js";
+import { LATE_FILE, isEdit, isMid, isSilent, isValidEdit, timeOf, timeText } from "../../client/kinds.js";
 import { earlierOf, rowOf } from "../chat-rows.js";
 import { readEarlier } from "../earlier-messages/rules.js";
 
@@ -19,7 +19,7 @@ export const HISTORY_MAX = 64 * PART_LENGTH;
 /** Longest message with its notes. */
 const LINE_MAX = 200_000;
 /** Kinds of the silent messages that go with their target. */
-const NOTES = [".edit", ".reaction", ".vote", ".pin"];
+const NOTES = [".edit", LATE_FILE, ".reaction", ".vote", ".pin"];
 /** Time by which the clock of an admin can be ahead, in milliseconds. */
 const AHEAD_MAX = 60_000;
 
@@ -60,9 +60,7 @@ export function lineOf(row, notes, era) {
   };
   const message = !isSilent(row) && formOf(row);
   if (!message) return "";
-  const valid = notes.filter(
-    (note) => NOTES.includes(note.kind ?? "") && (note.kind !== ".edit" || isValidEdit(note, row)),
-  );
+  const valid = notes.filter((note) => NOTES.includes(note.kind ?? "") && (!isEdit(note) || isValidEdit(note, row)));
   const newest = [...new Map(valid.map((note) => [`${note.kind} ${note.from}`, note])).values()];
   const kept = newest.flatMap((note) => formOf(note) ?? []);
   const body = kept.find(({ kind }) => kind === ".edit")?.body ?? message.body;

@@ -2,7 +2,7 @@
 
 import { DAY } from "../calendars.js";
 import { MARKS } from "./lines.js";
-import { MEMBER_VERB, NOTE_PHRASE, PERSONAL } from "./phrases.js";
+import { COMMUNITY_NOTE, MEMBER_VERB, NOTE_PHRASE, PERSONAL } from "./phrases.js";
 
 /** @import { Entry } from "./lines.js" */
 /** @typedef {{ from: string, body: string, isUncertain?: boolean, mayBeDividedNote?: boolean }} Authored */
@@ -41,9 +41,27 @@ export function withAuthors(texts, title) {
     if (name.includes("：") && byName.has(name.split("：")[0])) for (const entry of entries) entry.isUncertain = true;
     for (const { from } of written) if (from.includes(": ")) longNames.add(from);
   }
+  const sentences = new Set(
+    [...byName.keys()].filter((name) => byName.get(name)?.every(({ body }) => isStartOfNote(name, body, byName))),
+  );
   const isNote = (/** @type {Authored} */ entry) =>
-    mayBeNote(entry) && [...longNames].some((name) => isDividedAt(entry, name));
-  return longNames.size ? all.map((entry) => (entry && isNote(entry) ? undefined : entry)) : all;
+    sentences.has(entry.from) ||
+    (longNames.size > 0 && mayBeNote(entry) && [...longNames].some((name) => isDividedAt(entry, name)));
+  return all.map((entry) => (entry && isNote(entry) ? undefined : entry));
+}
+
+/**
+ * Whether the text before a colon is a sentence of WhatsApp, and no name: it is about a community, or the user or a known
+ * person does something in it.
+ *
+ * @param {string} name @param {string} body @param {ReadonlyMap<string, unknown>} authors
+ */
+function isStartOfNote(name, body, authors) {
+  if (COMMUNITY_NOTE.test(name)) return true;
+  const action = MEMBER_VERB.exec(name) ?? NOTE_PHRASE.exec(`${name}: ${body.slice(0, 200)}`);
+  if (!action || action.index >= name.length || name.split(" ").length < 3) return false;
+  const subject = name.slice(0, action.index).trim();
+  return authors.has(subject) || /^(You|Your)?$/.test(subject);
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { wordsOf } from "../time-stamp.js";
 import { MARKS } from "./lines.js";
-import { LONG_NOTE, MEMBER_VERB, NOTE_ENDING, NOTE_PHRASE, NOTE_WORDS, PERSONAL } from "./phrases.js";
+import { COMMUNITY_NOTE, LONG_NOTE, MEMBER_VERB, NOTE_ENDING, NOTE_PHRASE, NOTE_WORDS, PERSONAL } from "./phrases.js";
 
 /** @import { Authored } from "./authors.js" */
 
@@ -12,7 +12,7 @@ const LOWERCASE_WORD = /(?<![\p{L}\p{M}'’-])\p{Ll}[\p{L}\p{M}]*/gu;
 /** @param {string} text Entry without an author. */
 export function isNote(text) {
   const [line] = text.slice(0, 500).replace(MARKS, "").split("\n");
-  return NOTE_PHRASE.test(line) || MEMBER_VERB.test(line);
+  return NOTE_PHRASE.test(line) || MEMBER_VERB.test(line) || COMMUNITY_NOTE.test(line.split(":")[0].trim());
 }
 
 /** An iPhone writes a note about a member as a message of this member. @param {Authored} authored */

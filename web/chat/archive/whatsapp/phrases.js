@@ -49,6 +49,14 @@ export const NOTE_PHRASE = anyOf([
   "creó el grupo|cambió el asunto|créé le groupe|criou o grupo|creato il gruppo|создал\\S* группу|membuat grup",
 ]);
 
+/** Start of a note about a group of a community, up to the colon before the community's name. */
+export const COMMUNITY_NOTE = anyOf([
+  " group .*(in|to|from|of) (the|this|a) community$|^welcome to the community$",
+  " (added|removed|invited) (.+ )?(to|from) (the|this|a) community$",
+  " gruppe .*(der|zur) community( \\p{Ll}+)?$| grupo .*(la comunidad|[dn]?a comunidade)$| groupe .*la communauté$",
+  " gruppo .*(nella|della) community$| groep .*de community$| grup .*komunitas$| групп.* сообществ\\S*$",
+]);
+
 /** Signs that a person has written a text: no note asks, exclaims, or speaks in the first person. */
 export const PERSONAL = /[?!？！؟]$|^(I(?! messaggi)|We|Ich|Wir)\b/;
 

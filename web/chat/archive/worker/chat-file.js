@@ -1,6 +1,6 @@
 // Chat file: reads the text of an export in any known format. Needs no page, so that a worker can do it.
 
-import { parse } from "../json-values.js";
+import { parse, repaired } from "../json-values.js";
 import { losesReactions } from "../outgoing-messages.js";
 import { FORMAT, readOwnFormat } from "../own-format.js";
 import { addWarning } from "../tally.js";
@@ -36,7 +36,7 @@ export async function readChatFile(file, options) {
 
 /** @param {string} text @param {Answers & { files: Map<string, Source> }} options */
 function readJson(text, options) {
-  const json = parse(text);
+  const json = parse(text) ?? parse(repaired(text));
   if (!json && text.includes('"messages"')) {
     throw new Error(
       t("This JSON file is damaged or incomplete. Export the chat again, and wait until the export has ended."),

@@ -3,6 +3,7 @@
 
 import { t } from "../../i18n/translation.js";
 import { changeText } from "../change-text.js";
+import { isolateNumbers } from "../digit-groups.js";
 import { call } from "./call.js";
 import { location } from "./location.js";
 import { media } from "./media.js";
@@ -52,7 +53,7 @@ export function preview(message, nameOf, me) {
   if (message.change) return changeText(message.change, nameOf, me);
   if (message.erased) return t("Message deleted");
   if (message.blocked) return t("Message from a blocked person");
-  return kindOf(message).preview(message, nameOf);
+  return isolateNumbers(kindOf(message).preview(message, nameOf));
 }
 
 /** Emoji before the preview in a notification, which shows no icons. @param {Message} message */

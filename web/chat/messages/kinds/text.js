@@ -2,6 +2,7 @@
 
 import { locationOf } from "../card-text.js";
 import { withoutMarks } from "../message-text.js";
+import { missingFileOf, missingFileText } from "../missing-files.js";
 import { location } from "./location.js";
 
 /** @import { Kind } from "./table.js" */
@@ -17,6 +18,8 @@ export const text = {
   accepts: () => true,
   preview(message, nameOf) {
     if (locationOf(message)) return location.preview(message, nameOf);
+    const missing = missingFileOf(message);
+    if (missing) return (missing.caption?.replace(/\s+/g, " ") ?? missingFileText(missing)).slice(0, PREVIEW_MAX);
     let line = withoutMarks(message.body, message.mentions);
     for (const user of message.mentions) line = line.replaceAll(`@${user}`, `@${nameOf(user)}`);
     return line.replace(/\s+/g, " ").slice(0, PREVIEW_MAX);

@@ -6,9 +6,11 @@ import { icon } from "../../ui/icon.js";
 import { toastError } from "../../ui/toast.js";
 import { cardNode } from "../card-node.js";
 import { textNodes } from "../message-nodes.js";
+import { missingFileOf, missingFileText } from "../missing-files.js";
 import { pollNode } from "../poll.js";
 import { previewCard, previewOf } from "../preview-card.js";
 import { callOf } from "./call.js";
+import { unnamedVotesOf } from "./poll.js";
 import { kindOf } from "./table.js";
 import { unknown } from "./unknown.js";
 
@@ -29,14 +31,25 @@ const VIEWS = {
   text(message, { context: { nameOf, request }, meta }) {
     const card = cardNode(message, request);
     if (card) return block(card, meta);
+    const missing = missingFileOf(message);
+    const nodes = textNodes(missing ? (missing.caption ?? "") : message.body, message.mentions, nameOf, request);
+    if (missing) {
+      const line = el(
+        missing.caption ? "div" : "span",
+        { class: "missing-file" },
+        icon("file"),
+        missingFileText(missing),
+      );
+      return el("div", { class: "text", dir: missing.caption && "auto" }, line, ...nodes, meta);
+    }
     const linked = !request && previewOf(message);
-    const nodes = textNodes(message.body, message.mentions, nameOf, request);
     return el("div", { class: "text", dir: "auto" }, linked ? previewCard(linked) : null, ...nodes, meta);
   },
   poll(message, { row, context, meta }) {
     const vote = (/** @type {number[]} */ options) => void context.talk.vote(message, options).catch(toastError);
     const showVotes = () => emit(row, "open-sheet", { name: "message-info", message });
-    return block(message.poll && pollNode(message.poll, context, vote, showVotes), meta);
+    const poll = message.poll && { ...message.poll, unnamed: unnamedVotesOf(message) };
+    return block(poll && pollNode(poll, context, vote, showVotes), meta);
   },
   location: (message, { context, meta }) => block(cardNode(message, context.request), meta),
   call(message, { row, meta }) {
