@@ -2,6 +2,7 @@
 
 import { beginBusy } from "../ui/busy-tabs.js";
 import { GroupCall } from "./group-call.js";
+import { HandledCalls } from "./handled-calls.js";
 import { forget, running } from "./running-calls.js";
 import { CallSession } from "./direct-call.js";
 import { ring } from "./sounds.js";
@@ -16,23 +17,21 @@ import { fullName } from "../ui/names.js";
 /** @import { Chat, Conv } from "../../client/rookery.js" */
 /** @import { CallSignal } from "./call.js" */
 
-/** Ended calls whose late signals must not ring again. */
-const ENDED_MAX = 50;
-/** Key of their ids in the storage of the tab. A group goes on ringing after one member has declined or left. */
-const ENDED_KEY = "ended-calls";
-
 export class CallControl {
   #chat;
   /** @type {CallSession | GroupCall | undefined} */
   #call;
   /** @type {CallView | undefined} */
   #view;
-  /** @type {Set<string>} */
-  #ended = new Set(JSON.parse(sessionStorage.getItem(ENDED_KEY) ?? "[]"));
+  #handled;
 
   /** @param {Chat} chat */
   constructor(chat) {
     this.#chat = chat;
+    this.#handled = new HandledCalls(chat, () => {
+      const call = this.#call;
+      if (call?.phase === "incoming" && this.#handled.has(call.id)) call.finish("elsewhere", false);
+    });
     const leave = () => {
       if (this.#call?.phase !== "incoming") this.#call?.hangUp();
     };
@@ -80,12 +79,14 @@ export class CallControl {
     const endBusy = beginBusy();
     call.shown.subscribe(({ phase, others }) => {
       if (phase === "ended") endBusy();
-      if (phase !== "incoming") quiet();
+      if (phase !== "incoming") {
+        quiet();
+        this.#handled.add(call.id);
+      }
       // Its last participant has left.
       if (phase === "ended" && call.shown.peek().since && !others.length) forget(call.conv, call.id);
       if (phase !== "ended" || this.#call !== call) return;
       this.#call = undefined;
-      this.#forget(call.id);
       if (call.isAbandoned) this.#reportMissed(call).catch(console.warn);
     });
     return call;
@@ -101,14 +102,6 @@ export class CallControl {
     if (registration) await showInTray(registration, name, { body, tag: conv, silent: true, data: { conv } });
   }
 
-  /** @param {string} id */
-  #forget(id) {
-    this.#ended.add(id);
-    const [oldest] = this.#ended;
-    if (oldest && this.#ended.size > ENDED_MAX) this.#ended.delete(oldest);
-    sessionStorage.setItem(ENDED_KEY, JSON.stringify([...this.#ended]));
-  }
-
   /** @param {Conv} conv @param {string} from @param {CallSignal} signal */
   hear(conv, from, signal) {
     const { call: id, leg, type, video, people } = signal;
@@ -120,7 +113,7 @@ export class CallControl {
       if (isOwn || conv === current.conv || (current.isGroup && !isGroup)) current.hear(signal, from);
       return;
     }
-    if (type !== "ring" || isOwn || (!isGroup && conv.slice(2) !== from) || this.#ended.has(id)) return;
+    if (type !== "ring" || isOwn || (!isGroup && conv.slice(2) !== from) || this.#handled.has(id)) return;
     // Both call each other at the same moment: both keep the call with the smaller id.
     const isMutual = current?.phase === "calling" && current.conv === conv;
     if (isMutual && current.id < id) return;
@@ -131,7 +124,7 @@ export class CallControl {
       : new CallSession(this.#chat, conv, { video: video === true, id, leg });
     if (!current) return void this.#open(call);
     if (!isMutual) {
-      this.#forget(id);
+      this.#handled.add(id);
       return /** @type {CallSession} */ (call).refuse();
     }
     current.drop();

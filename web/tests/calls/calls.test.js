@@ -1,7 +1,7 @@
 // Browser tests of calls, with the microphone and the camera that Chromium simulates.
 
 import assert from "node:assert/strict";
-import { browserTest, isStored, makeContacts, messages, say, signIn, talkTo } from "../support/browser.js";
+import { browserTest, isStored, makeContacts, messages, ready, say, signIn, talkTo } from "../support/browser.js";
 import { eventually } from "../support/eventually.js";
 import { call, flows, open, pair, press } from "./call-pages.js";
 
@@ -136,4 +136,33 @@ browserTest("microphone, loudspeaker, camera and screen change during a call", a
   await press(ann, "Turn on camera");
   await picture(".with-picture:not(.with-screen)");
   await flows(bob);
+});
+
+browserTest("a call that one tab has declined or answered rings in no other", async (visit) => {
+  const { ann, bob } = await pair(visit);
+  const other = await bob.context().newPage();
+  await other.goto(bob.url());
+  await ready(other);
+  const ringing = (page) => page.getByText("Incoming voice call");
+  // The caller then goes on ringing, as in a group.
+  await ann.locator("talk-list").evaluate(({ chat }, user) => {
+    const body = JSON.stringify({ call: "one", leg: "a", n: 1, type: "ring" });
+    window.ringing = setInterval(() => chat.signal(`u:${user}`, body), 300);
+  }, visit.user("bob"));
+  await Promise.all([ringing(bob).waitFor(), ringing(other).waitFor()]);
+  await press(other, "Decline");
+  await ringing(bob).waitFor({ state: "hidden" });
+  await bob.reload();
+  await ready(bob);
+  await bob.locator("talk-list").evaluate(async ({ chat }) => {
+    for (let count = 0; count < 3; count++) await new Promise((resolve) => chat.on("signal", resolve));
+  });
+  assert.equal(await ringing(bob).count(), 0);
+
+  await ann.evaluate(() => clearInterval(window.ringing));
+  await ann.getByRole("button", { name: "Voice call" }).click();
+  await Promise.all([ringing(bob).waitFor(), ringing(other).waitFor()]);
+  await press(other, "Accept");
+  await ringing(bob).waitFor({ state: "hidden" });
+  await other.waitForFunction(() => window.connections.some(({ connectionState }) => connectionState === "connected"));
 });
