@@ -4,6 +4,7 @@ import { isUnencrypted } from "../../client/internal.js";
 import { t, tNodes } from "../i18n/translation.js";
 import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { withIsolatedNumbers } from "./digit-groups.js";
 import { kindOf, preview } from "./kinds/table.js";
 import { atMarks, ELEMENTS, formOf, lengthOf, mediaOf, partsOf } from "./message-text.js";
 import { paragraphsOf } from "./paragraphs.js";
@@ -41,7 +42,7 @@ function inlineNodes(body, mentions, nameOf, isInert) {
   const nodes = (/** @type {{ text: string, link?: string, user?: string }} */ { text, link, user }) => {
     if (link && !isInert)
       return el("a", { href: link, dir: "ltr", target: "_blank", rel: "noopener noreferrer", text });
-    if (!user) return text;
+    if (!user) return withIsolatedNumbers(text, (number) => el("bdi", { dir: "ltr", text: number }), body);
     const open = (/** @type {Event} */ event) =>
       emit(/** @type {Element} */ (event.currentTarget), "open-sheet", { name: "person", user });
     return el("button", { type: "button", class: "mention", onclick: open }, bdi(`@${nameOf(user)}`));
@@ -50,7 +51,7 @@ function inlineNodes(body, mentions, nameOf, isInert) {
   const plain = (from, to) =>
     placed
       .filter((part) => from < to && part.from < to && part.to > from)
-      .map((part) => nodes({ ...part, text: part.text.slice(Math.max(0, from - part.from), to - part.from) }));
+      .flatMap((part) => nodes({ ...part, text: part.text.slice(Math.max(0, from - part.from), to - part.from) }));
   return atMarks(body, parts, plain, (mark, inner) => [
     el(ELEMENTS[mark], mark === "```" ? { class: "block" } : {}, ...inner),
   ]);

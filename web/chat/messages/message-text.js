@@ -26,6 +26,8 @@ export function partsOf(body, mentions) {
   let end = 0;
   for (const match of body.matchAll(LINK_OR_MENTION)) {
     const { 0: found, index } = match;
+    // The path of an address without its scheme is longer than its match.
+    if (index < end) continue;
     const part = found.startsWith("@") ? mention(found, mentions) : linkOf(match);
     if (!part) continue;
     parts.push({ text: body.slice(end, index) }, part);

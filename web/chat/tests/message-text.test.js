@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { withIsolatedNumbers } from "../messages/digit-groups.js";
 import { changeText } from "../messages/change-text.js";
 import { preview } from "../messages/kinds/table.js";
 import { isFewEmoji, partsOf, withoutMarks } from "../messages/message-text.js";
@@ -93,6 +94,37 @@ test("www, mail addresses and international phone numbers are links", () => {
     assert.deepEqual(targets(body), [target]);
   }
   assert.deepEqual(targets("awww.so.cute www.no www... a@b 2024-01-02 +1 000 000, 1+234567890 +12345678901234567"), []);
+});
+
+test("an address without its scheme is a link, unless it reads like a file or two words", () => {
+  const targets = (/** @type {string} */ body) => partsOf(body, []).flatMap(({ link }) => link ?? []);
+  for (const address of [
+    "youtu.be/abc",
+    "example.org",
+    "t.me/a?b=1",
+    "shop.müller.de",
+    "a.example.co.uk:8443/b",
+    "docs.rs/c",
+  ])
+    for (const sentence of ["%", "See %.", "(%)", "看%，", "هنا %، شكرا"])
+      assert.deepEqual(targets(sentence.replace("%", address)), [`https://${address}`], sentence);
+  const words =
+    "main.rs README.md node.js/deno notes.txt z.de Fine.It 3.de 1.2.3 a/b.com C:\\a.com e.g. example.org.txt уbank.com";
+  assert.deepEqual(targets(words), []);
+  for (const start of ["Look.", "1.", "foo.bar/"])
+    assert.deepEqual(targets(`${start}https://a.example/b`), ["https://a.example/b"]);
+  assert.deepEqual(targets("t.me/a?b=c.org"), ["https://t.me/a?b=c.org"]);
+  assert.deepEqual(targets("ann.de@example.org"), ["mailto:ann.de@example.org"]);
+});
+
+test("the groups of a long number keep their order in a text from right to left", () => {
+  const parts = (/** @type {string} */ text) => withIsolatedNumbers(text, (number) => `[${number}]`).join("");
+  for (const number of ["050 123 4567", "050-123-4567", "(050) 123 4567", "٠٥٠ ١٢٣ ٤٥٦٧"])
+    for (const words of ["اتصل % شكرا", "מספר %."])
+      assert.equal(parts(words.replace("%", number)), words.replace("%", `[${number}]`));
+  for (const text of ["Call 050 123 4567", "من 10-20 يوم"]) assert.equal(parts(text), text);
+  const message = /** @type {any} */ ({ kind: "text", body: "رقم 050 123 4567", mentions: [] });
+  assert.equal(preview(message, String, "ann"), "رقم \u2066050 123 4567\u2069");
 });
 
 test("lines with a sign become quotes and lists, and keep their numbers", () => {
