@@ -65,6 +65,10 @@ const viewing = firstPage
 // browser-check.js shows a notice instead, if this browser or address cannot encrypt.
 await /** @type {{ browserAccepted?: Promise<unknown> }} */ (window).browserAccepted;
 
+/** Id of the content that another app has shared. A reload must not ask for it again. */
+const sharedId = /^#share\/(.+)/.exec(location.hash)?.[1];
+if (sharedId) history.replaceState(null, "", location.pathname);
+
 const login = location.hash.startsWith("#demo/") ? await demoLogin() : undefined;
 /**
  * The encryption loads after the first paint, or with the first message. If its file is missing, messages wait until the
@@ -105,25 +109,21 @@ function layout() {
   const list = Object.assign(new TalkList(), { chat });
   const place = el("main", { class: "place" });
   const line = el("div", { class: "link-place" });
-  // Most visits have a connection and an approved device, and never see these lines.
+  /** Keeps the place of a notice until its module arrives. @param {Promise<Node>} arriving */
+  const add = async (arriving) => line.appendChild(new Text()).replaceWith(await arriving);
+  /** @template {HTMLElement} T @param {new () => T} Notice */
+  const notice = (Notice) => Object.assign(new Notice(), { chat });
+  // Most visits see none of these notices. A phone shows only the first one, so the most urgent comes first.
   const lines = Promise.all([
-    firstPage
-      .then(() => import("./list/connection-line.js"))
-      .then(({ LinkLine }) => line.prepend(Object.assign(new LinkLine(), { chat }))),
-    viewing
-      .then(() => import("./encryption/device-line.js"))
-      .then(({ DeviceLine }) => line.append(Object.assign(new DeviceLine(), { chat }))),
-    viewing
-      .then(() => import("./list/storage-line.js"))
-      .then(({ StorageLine }) => line.append(Object.assign(new StorageLine(), { chat }))),
-    viewing
-      .then(() => import("./account/account-line.js"))
-      .then(({ AccountLine }) => line.append(Object.assign(new AccountLine(), { chat }))),
+    add(firstPage.then(() => import("./list/connection-line.js")).then(({ LinkLine }) => notice(LinkLine))),
+    add(viewing.then(() => import("./list/storage-line.js")).then(({ StorageLine }) => notice(StorageLine))),
+    add(viewing.then(() => import("./account/account-line.js")).then(({ AccountLine }) => notice(AccountLine))),
+    add(viewing.then(() => import("./encryption/device-line.js")).then(({ DeviceLine }) => notice(DeviceLine))),
+    add(viewing.then(() => import("./recovery/backup-line.js")).then(({ BackupLine }) => new BackupLine())),
     viewing.then(() => import("./list/moved-line.js")).then(({ showMove }) => void showMove(line)),
-    viewing.then(() => import("./recovery/backup-line.js")).then(({ BackupLine }) => line.append(new BackupLine())),
     viewing
       .then(() => import("./recovery/backup-offer.js"))
-      .then(({ BackupOffer }) => list.footer.append(Object.assign(new BackupOffer(), { chat }))),
+      .then(({ BackupOffer }) => list.offer.append(notice(BackupOffer))),
   ]).then(() => true, notLoaded);
   return { list, place, lines, app: el("div", { class: "app" }, line, list, place) };
 }
@@ -273,8 +273,9 @@ document.addEventListener("load-avatar", (event) => {
     });
 });
 document.addEventListener("open-talk", (event) => {
-  const { conv, mid, focusesInput } = /** @type {CustomEvent} */ (event).detail;
+  const { conv, mid, focusesInput, shared } = /** @type {CustomEvent} */ (event).detail;
   open(conv);
+  if (shared) viewing.then(() => view?.receive(shared)).catch(toastError);
   if (focusesInput) void focusInput();
   if (mid) setTimeout(() => void view?.reveal(mid), 0);
 });
@@ -329,6 +330,7 @@ async function loadModules() {
   receiveCalls(chat);
   followInvites(chat);
   shareChoices(chat);
+  if (sharedId) (await import("./sharing/shared-content.js")).receiveShared(chat, sharedId);
   await registerServiceWorker(chat).catch((error) => console.warn("cannot register the service worker:", error));
   await Promise.all([
     stories,

@@ -3,6 +3,7 @@
 import { ADDRESSES } from "./i18n/language.js";
 import { showPush } from "./notifications/push-notification.js";
 import { renewSubscription } from "./notifications/subscription-renewal.js";
+import { keepShared, SHARE_ADDRESS, takeShared } from "./sharing/share-target.js";
 
 /* Paths and hashes of the files. The node writes them above this script when it serves it, so each version of the page
    has a worker of its own. */
@@ -66,11 +67,13 @@ worker.addEventListener("message", (event) => {
       }),
     );
   if (data === "films") event.ports[0].postMessage(VIDEOS);
+  if (data.shared) event.ports[0].postMessage(takeShared(data.shared));
 });
 worker.addEventListener("fetch", (event) => {
   const { origin, pathname } = new URL(event.request.url);
   if (origin === location.origin && pathname.startsWith(VIDEOS))
     return event.respondWith(streamVideo(event, pathname.slice(VIDEOS.length)));
+  if (origin === location.origin && pathname === SHARE_ADDRESS) return event.respondWith(keepShared(event));
   if (event.request.method !== "GET" || origin !== location.origin || !FILES[pathname]) return;
   event.respondWith(serveFile(pathname, event.request));
 });

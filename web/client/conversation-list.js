@@ -2,6 +2,7 @@
 
 import { unreadOf } from "./inbox.js";
 import { isSilent } from "./kinds.js";
+import { shownReaction } from "./lists/reactions.js";
 import { live } from "./live.js";
 
 /** @import { Conv, Conversation } from "./rookery.js" */
@@ -27,6 +28,7 @@ export class List {
     const talk = this.#chat.talk(conv);
     const last = unsent ?? row.last;
     const { muted_until: mutedUntil = 0, pinned = false, archived = false } = talk.state;
+    const reaction = unsent ? undefined : shownReaction(row, this.#chat.data);
     const name = conv.slice(2);
     const person = people.get(conv[0] === "g" ? conv : name);
     return {
@@ -41,6 +43,7 @@ export class List {
       ...(talk.state.unread && { markedUnread: true }),
       avatar: person?.avatar ?? person?.icon,
       last: last && talk.project(last),
+      ...(reaction && { reaction }),
       ...(this.#chat.requests.has(conv) && { request: true, avatar: undefined }),
     };
   }

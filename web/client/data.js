@@ -21,6 +21,7 @@ import { WriteQueue } from "./storage/write-queue.js";
  * @property {number} at Time of the newest message. 0 for a conversation that is not in the list.
  * @property {string} [title]
  * @property {Row} [last]
+ * @property {import("./rookery.js").Conversation["reaction"]} [reaction] Newest reaction of another user to a message of this one.
  * @property {string} [deletedLast] Largest `mid` that `last` had when the user deleted it.
  * @property {number} unread Unread messages that the cluster has counted.
  * @property {number[]} recent `seq` of all other unread messages.

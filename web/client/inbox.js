@@ -14,6 +14,7 @@ import {
   stripped,
   timeOf,
   timeText,
+  withEdit,
 } from "./kinds.js";
 import { isSameState, mergedState } from "./lists/settings.js";
 
@@ -103,6 +104,7 @@ export class Inbox {
       if (ev === "erased" && isErasable(row ?? d)) this.purge(conv, mid, "erased");
       const talk = this.talk(conv);
       if (talk.last && talk.last.mid === mid) talk.last = gone(talk.last);
+      if (ev === "erased" && talk.reaction?.mid === mid) delete talk.reaction;
     } else return ev === "none";
     return true;
   }
@@ -114,7 +116,7 @@ export class Inbox {
    * @param {boolean} [isOld] Whether it comes from the history, and not from the log.
    */
   message(row, isOld) {
-    const { conv, mid = "", seq, from, at, kind, body, reply_to: target } = row;
+    const { conv, mid = "", seq, from, at, kind, reply_to: target } = row;
     const isOwn = from === this.#me;
     const isEntry = !isSilent(row);
     if (isEntry || row.change) this.put("messages", [conv, placeOf(row)], row, isOld);
@@ -140,8 +142,8 @@ export class Inbox {
         talk.recent = [...talk.recent, seq];
         this.unread.push(row);
       }
-    } else if (kind === ".edit" && talk.last && talk.last.mid === target && isValidEdit(row, talk.last)) {
-      talk.last = { ...talk.last, body, edited: true };
+    } else if (talk.last && talk.last.mid === target && isValidEdit(row, talk.last)) {
+      talk.last = withEdit(talk.last, row);
     }
     return true;
   }
@@ -234,6 +236,7 @@ export class Inbox {
     // The cluster's count can only be of messages up to the last one.
     if (cut && talk.last && isSameEra(talk.last, this.#data) && (talk.last.n ?? Infinity) <= cut.n) talk.unread = 0;
     if (talk.last && deletions.has(talk.last)) Object.assign(talk, { deletedLast: newestMid(talk), last: undefined });
+    if (talk.reaction && deletions.mayHave(talk.reaction.mid, conv)) delete talk.reaction;
     if (mayRemove && !talk.last && deletions.isRemoved(conv)) talk.at = 0;
   }
 

@@ -9,6 +9,7 @@ import { beginEra, overdueErasures, repeatedRow } from "./eras.js";
 import { mayErase, orderIn } from "./erasure.js";
 import { Refusal, offline } from "./http.js";
 import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
+import { noteReaction, reactionsToUser } from "./lists/reactions.js";
 import { completeStates } from "./message-actions.js";
 import { loadConversations } from "./sign-in.js";
 import { Turns } from "./storage/turns.js";
@@ -343,6 +344,10 @@ export class Leader {
       true,
     );
     changes.push(...(await chat.requests.findIn(received)));
+    const reactions = await reactionsToUser(
+      chat,
+      this.#isOver ? [] : batch.filter((frame, i) => frame.n && !stored[i]),
+    );
     // The next leader gets these events again.
     if (this.#isOver) return;
     const inbox = chat.inbox();
@@ -352,6 +357,7 @@ export class Leader {
       let isKnown = false;
       try {
         isKnown = (!!frame.n || overdue.includes(frame)) && inbox.add(frame, stored[i]);
+        if (reactions.has(frame)) noteReaction(inbox.talk(frame.d.conv), frame.d, this.#data);
       } catch {
         // An event that this version cannot read must not stop those after it.
       }

@@ -230,6 +230,8 @@ export interface Conversation {
   readonly title: string;
   readonly avatar?: string;
   readonly last?: Message;
+  /** Newest reaction of another user to a message `mid` of this user, until a newer message arrives. It counts as read. */
+  readonly reaction?: { readonly from: string; readonly emoji: string; readonly mid: string; readonly at: number };
   readonly unread: number;
   /** Users who are typing in this conversation now. */
   readonly typing: readonly string[];
@@ -515,13 +517,15 @@ export interface PreparedFile {
   readonly ms?: number;
   /** Set if the location could not be removed, because the format is unknown. Ask the user before you send the file. */
   readonly mayHaveLocation?: boolean;
+  /** Set for a video that was shortened without a new encoding, and still has the removed scenes. Convert it, or ask the user. */
+  readonly hasCutPart?: boolean;
 }
 
 /** Returns a video in another form, or undefined to send it as it is. `part` is 0 to 1. */
 export type CompressVideo = (
   file: Blob,
   options: { best: boolean; signal: AbortSignal; onProgress(part: number): void },
-) => Promise<{ file: Blob; w: number; h: number } | undefined>;
+) => Promise<{ file: Blob; w: number; h: number; ms?: number } | undefined>;
 
 /**
  * Prepares a picture or a video in a browser, for example for a preview: pictures are made smaller, turned upright, and

@@ -272,7 +272,9 @@ browserTest(
     await press(page, "I have none of these");
     await read(page, "You also give up your backup");
     await press(page, "Start over");
-    await press(page, "Keep them");
+    // The one notice above the list is about the earlier devices.
+    await press(page, "Settings");
+    await page.getByRole("button", { name: /^⟦?Backup/ }).click();
     await press(page, "Restore with a code");
     await page.getByLabel("since when").fill("2001-01-01T00:00");
     await enterCode();

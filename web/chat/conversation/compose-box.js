@@ -2,7 +2,7 @@
 
 import { t, tNodes } from "../i18n/translation.js";
 import { encryptionOf } from "../encryption/encryption.js";
-import { filesOf } from "../media/file-input.js";
+import { chooseFiles, filesOf } from "../media/file-input.js";
 import { tintOf } from "../ui/avatar.js";
 import { disappearing } from "../messages/disappearing.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
@@ -54,7 +54,7 @@ export class ComposeBox extends LiveElement {
         "button",
         {
           type: "button",
-          class: "icon-button",
+          class: `icon-button ${name}-button`,
           title: label,
           "aria-label": label,
           onclick: (/** @type {Event} */ event) => run(/** @type {Element} */ (event.currentTarget)),
@@ -81,6 +81,7 @@ export class ComposeBox extends LiveElement {
         { class: "input" },
         this.#input,
         tool("smile", t("Emoji"), (at) => void this.#toggleEmoji(at).catch(toastError)),
+        tool("camera", t("Take a photo"), () => chooseFiles("camera", (files) => void this.attach(files))),
       ),
       this.#send,
     );
@@ -224,6 +225,14 @@ export class ComposeBox extends LiveElement {
       replyTo: about?.message,
       done: () => this.#clear(),
     });
+  }
+
+  /** Adds the content that another app has shared. The user still sends it. @param {{ text: string, files: File[] }} shared */
+  async receive({ text, files }) {
+    if (this.#about?.edit) this.#end();
+    this.#input.value = [this.#input.value, text].filter(Boolean).join("\n");
+    if (text) this.#changed();
+    await this.attach(files);
   }
 
   /**

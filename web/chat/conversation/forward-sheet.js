@@ -1,18 +1,14 @@
 // Sheet that sends copies of messages to the chosen conversations.
 
 import { listNodes, t, tNodes } from "../i18n/translation.js";
-import { talkAvatar } from "../ui/avatar.js";
-import { isNamed, searchWords } from "../people/search-words.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { isRequest } from "../ui/names.js";
-import { knownPeople } from "../people/people-picker.js";
 import { closeSheet, moveInList, sheetBar } from "../ui/sheet.js";
 import { toast } from "../ui/toast.js";
 import { forwardMessages, isForwardable } from "./forwarded-messages.js";
+import { recipientItem, recipientsFor } from "./recipients.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
-/** @typedef {{ conv: Conv, title: string, avatar?: string }} Place */
 
 /** Maximum number of conversations that get the messages at once. */
 const CHOSEN_MAX = 10;
@@ -55,67 +51,23 @@ export class ForwardSheet extends LiveElement {
     // Groups and their members arrive later. New messages must not move the rows below a finger.
     let count = 0;
     this.watch(this.chat.conversations, () => {
-      const { length } = this.#places();
+      const { length } = recipientsFor(this.chat);
       if (length !== count) this.#show();
       count = length;
     });
   }
 
-  /** Conversations, the newest first, and then people without one. @returns {Place[]} */
-  #places() {
-    const me = /** @type {Conv} */ (`u:${this.chat.me.value?.user ?? ""}`);
-    const places = new Map(
-      this.chat.conversations.value.map(({ conv, title, avatar: image }) => [
-        conv,
-        { conv, title: conv === me ? t("Notes to yourself") : title, avatar: image },
-      ]),
-    );
-    if (!places.has(me)) places.set(me, { conv: me, title: t("Notes to yourself"), avatar: undefined });
-    for (const { user, title, avatar: image } of knownPeople(this.chat).values()) {
-      const conv = /** @type {Conv} */ (`u:${user}`);
-      if (!places.has(conv)) places.set(conv, { conv, title, avatar: image });
-    }
-    return [...places.values()].filter(({ conv }) => this.#isOffered(conv));
-  }
-
-  /** Leaves out the chats in which the user cannot write. A message would also accept a request. @param {Conv} conv */
-  #isOffered(conv) {
-    const { chat } = this;
-    if (conv[0] === "u") return !isRequest(chat, conv) && !chat.blocked.value.has(conv.slice(2));
-    const { myRole, post } = chat.talk(/** @type {`g:${string}`} */ (conv)).group.value;
-    return myRole === "admin" || (myRole === "member" && post !== "admins");
-  }
-
   #show() {
-    const words = searchWords(this.#search.value);
-    const found = this.#places().filter(({ conv, title }) => isNamed({ conv, title }, words));
     this.#list.replaceChildren(
-      ...found.map((place) => {
-        const { conv, title, avatar: image } = place;
-        const group = conv.startsWith("g:");
-        const box = el("input", { type: "checkbox", class: "pick", checked: this.#chosen.has(conv) });
-        box.addEventListener("change", () => this.#toggle(place, box));
-        return el(
-          "li",
-          {},
-          el(
-            "label",
-            { class: "item" },
-            talkAvatar(this.chat, { conv, title, avatar: image, size: 44 }),
-            el(
-              "span",
-              { class: "item-text" },
-              el("b", { text: title, dir: "auto" }),
-              el("small", {}, group ? t("Group") : bdi(`@${conv.slice(2)}`)),
-            ),
-            box,
-          ),
-        );
+      ...recipientsFor(this.chat, this.#search.value).map((recipient) => {
+        const box = el("input", { type: "checkbox", class: "pick", checked: this.#chosen.has(recipient.conv) });
+        box.addEventListener("change", () => this.#toggle(recipient, box));
+        return el("li", {}, el("label", { class: "item" }, ...recipientItem(this.chat, recipient), box));
       }),
     );
   }
 
-  /** @param {Place} place @param {HTMLInputElement} box */
+  /** @param {import("./recipients.js").Recipient} recipient @param {HTMLInputElement} box */
   #toggle({ conv, title }, box) {
     if (!box.checked) this.#chosen.delete(conv);
     else if (this.#chosen.size < CHOSEN_MAX) this.#chosen.set(conv, title);

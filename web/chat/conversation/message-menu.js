@@ -2,6 +2,7 @@
 
 import { mayPin } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
+import { canShare, saveFile, shareFile } from "../media/media-files.js";
 import { exactTime } from "../ui/dates.js";
 import { el, emit } from "../ui/element.js";
 import { openMenu } from "../ui/menu.js";
@@ -57,11 +58,13 @@ export function openMessageMenu(row, context, at) {
   openAtRow(row, at, [
     quickReactions(row, context, at),
     { label: t("Reply"), icon: "reply", run: () => emit(row, "reply-to", message) },
-    media && {
-      label: t("Save"),
-      icon: "save",
-      run: () => void import("../media/media-files.js").then(({ saveFile }) => saveFile(context.chat, message)),
-    },
+    media && { label: t("Save"), icon: "save", run: () => void saveFile(context.chat, message) },
+    media &&
+      canShare(media) && {
+        label: t("Share"),
+        icon: "export",
+        run: () => void shareFile(context.chat, message).catch(toastError),
+      },
     text !== "" && { label: media ? t("Copy caption") : t("Copy"), icon: "copy", run: () => void copy(text) },
     isShown &&
       isForwardable(message) && {

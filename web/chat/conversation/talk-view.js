@@ -214,6 +214,11 @@ export class TalkView extends LiveElement {
     this.#compose.focus();
   }
 
+  /** @param {Parameters<ComposeBox["receive"]>[0]} shared */
+  receive(shared) {
+    return this.#compose.receive(shared);
+  }
+
   /**
    * Shows a message, for example one that was found by a search.
    *

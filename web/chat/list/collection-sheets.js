@@ -1,6 +1,6 @@
 // Sheets that collect messages of all conversations: the starred ones, and the calls.
 
-import { isDeletion, recentCalls, starredMessages } from "../../client/internal.js";
+import { isDeletion, LATE_FILE, recentCalls, starredMessages } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
@@ -28,7 +28,7 @@ import { emptyState, skeleton } from "../ui/placeholders.js";
 /** Number of messages that are added at once. */
 const PAGE = 50;
 /** Kinds of the messages that can change a list. */
-const KINDS = ["call", ".state", ".edit"];
+const KINDS = ["call", ".state", ".edit", LATE_FILE];
 
 class CollectionSheet extends LiveElement {
   /** @type {Chat} */

@@ -1,6 +1,6 @@
 // Sheet that searches conversations, people and messages. Without a connection, it finds those stored on this device.
 
-import { hasAll, isDeletion, search, wordsOf } from "../../client/internal.js";
+import { hasAll, isDeletion, isEdit, search, wordsOf } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { avatar, talkAvatar } from "../ui/avatar.js";
 import { shortTime } from "../ui/dates.js";
@@ -80,7 +80,7 @@ export class SearchSheet extends LiveElement {
     const chat = /** @type {Client} */ (this.chat);
     this.watch({ subscribe: (listener) => chat.on("changed", listener) }, (/** @type {Change[]} */ changes) => {
       const isPurged = changes.some(isDeletion);
-      const mids = changes.flatMap(({ row }) => (row?.erased ? row.mid : row?.kind === ".edit" ? row.reply_to : []));
+      const mids = changes.flatMap(({ row }) => (row?.erased ? row.mid : row && isEdit(row) ? row.reply_to : []));
       if (isPurged || mids.length) this.#older = new OlderMessages(chat, this.detail.conv);
       if (isPurged || mids.some((mid) => this.#hits.has(mid))) this.#search();
     });

@@ -44,8 +44,8 @@ export class TalkList extends LiveElement {
   #more = el("div", { class: "more" });
   /** People of the directory, below an empty list. @type {HTMLElement | undefined} */
   #suggested;
-  /** Place below the conversations. */
-  footer = el("div");
+  /** Place below the conversations, and on a phone above them. */
+  offer = el("div", { class: "offer" });
   #skeleton = skeleton("items", 8);
   /** Whether the list has been up to date once. Until then, an empty one may still get chats. */
   #isLoaded = false;
@@ -64,7 +64,7 @@ export class TalkList extends LiveElement {
       "button",
       {
         type: "button",
-        class: "icon-button",
+        class: "icon-button new-talk",
         "aria-label": t("New conversation"),
         title: t("New conversation"),
         onclick: sheet("new-talk"),
@@ -84,7 +84,7 @@ export class TalkList extends LiveElement {
       header,
       el("search", {}, el("label", { class: "search-field" }, icon("search"), this.#search), this.#unread.element),
       el("nav", { "aria-label": t("Conversations") }, this.#stories, this.#list, this.#more, this.#steps),
-      this.footer,
+      this.offer,
     );
     this.#list.addEventListener("click", (event) => {
       const target = /** @type {Element} */ (event.target);

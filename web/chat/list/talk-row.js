@@ -61,7 +61,7 @@ export class TalkRow extends LiveElement {
    * @param {boolean} current
    */
   show(conversation, current) {
-    const author = conversation.conv[0] === "g" && conversation.last?.from;
+    const author = conversation.conv[0] === "g" && newestIn(conversation)?.from;
     const names = `${tagOf(this.#chat, conversation)} ${author && shortName(this.#chat, author)} ${isBlocked(this.#chat, conversation.conv)}`;
     const changed = this.conversation !== conversation || this.#current !== current || this.#names !== names;
     this.#names = names;
@@ -73,8 +73,8 @@ export class TalkRow extends LiveElement {
   }
 
   showTime() {
-    const { last } = this.conversation;
-    this.#time.textContent = last ? shortTime(last.at) : "";
+    const newest = newestIn(this.conversation);
+    this.#time.textContent = newest ? shortTime(newest.at) : "";
   }
 
   /** Shows whether the person has a story that the user has not seen. */
@@ -85,9 +85,9 @@ export class TalkRow extends LiveElement {
 
   #watchPerson() {
     if (!this.#chat) return;
-    const { conv, last } = this.conversation;
+    const { conv } = this.conversation;
     const group = conv.startsWith("g:");
-    const user = (this.#isVisible && (group ? last?.from : conv.slice(2))) || "";
+    const user = (this.#isVisible && (group ? newestIn(this.conversation)?.from : conv.slice(2))) || "";
     const person = user === this.#chat.me.value?.user ? "" : user;
     if (person === this.#person) return;
     this.#unwatch?.();
@@ -105,7 +105,18 @@ export class TalkRow extends LiveElement {
   }
 
   #render() {
-    const { conv, title, avatar: picture, last, unread, typing, draft, mutedUntil, pinned } = this.conversation;
+    const {
+      conv,
+      title,
+      avatar: picture,
+      last,
+      reaction,
+      unread,
+      typing,
+      draft,
+      mutedUntil,
+      pinned,
+    } = this.conversation;
     const me = this.#chat.me.value?.user ?? "";
     const group = conv.startsWith("g:");
     const nameOf = (/** @type {string} */ user) => (user.startsWith("~") ? user.slice(1) : shortName(this.#chat, user));
@@ -121,7 +132,13 @@ export class TalkRow extends LiveElement {
       text.append(el("span", { class: "typing" }, ...nodes));
     } else if (draft && !this.#current)
       text.append(el("span", { class: "draft" }, t("Draft:"), " "), bdi(draft.slice(0, 200)));
-    else if (last) {
+    else if (reaction) {
+      const emoji = bdi(reaction.emoji);
+      const nodes = group
+        ? tNodes("{name} reacted {emoji} to your message", { name: bdi(nameOf(reaction.from)), emoji })
+        : tNodes("Reacted {emoji} to your message", { emoji });
+      text.append(el("span", {}, ...nodes));
+    } else if (last) {
       const author = authorOf(last);
       if (author === me && last.state !== "received" && !last.erased) {
         const [name, label] = TICKS[last.state];
@@ -173,6 +190,9 @@ export class TalkRow extends LiveElement {
   }
 }
 customElements.define("talk-row", TalkRow);
+
+/** @param {Conversation} conversation */
+const newestIn = ({ reaction, last }) => reaction ?? last;
 
 /** @param {Chat} chat @param {string} conv */
 const isBlocked = (chat, conv) => conv[0] === "u" && chat.blocked.value.has(conv.slice(2));

@@ -5,11 +5,20 @@ import { el, emit, isRightToLeft } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { fileTile } from "./file-tile.js";
-import { factsOf, isUndecodable, loadAddress, onUnplayable, saveFile, thumbAddress } from "./media-files.js";
+import {
+  canShare,
+  factsOf,
+  isUndecodable,
+  loadAddress,
+  onUnplayable,
+  saveFile,
+  shareFile,
+  thumbAddress,
+} from "./media-files.js";
 import { inOrder, rowsOf } from "../messages/message-blocks.js";
 import { textNodes } from "../messages/message-nodes.js";
 import { formOf, isSticker, mediaOf } from "../messages/message-text.js";
-import { reasonOf } from "../ui/toast.js";
+import { reasonOf, toastError } from "../ui/toast.js";
 import { stage } from "./viewer-stage.js";
 import { t } from "../i18n/translation.js";
 
@@ -42,6 +51,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
     );
   const previous = tool("back", t("Previous"), () => void step(-1), "step previous");
   const next = tool("forward", t("Next"), () => void step(1), "step next");
+  const share = tool("export", t("Share"), () => void shareFile(chat, now).catch(toastError));
   const dialog = el(
     "dialog",
     { class: "viewer", "aria-label": t("Photos and videos") },
@@ -60,6 +70,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
             emit(document.body, "open-talk", { conv: talk.conv, mid: now.mid });
           }),
       tool("share", t("Forward"), () => emit(document.body, "open-sheet", { name: "forward", messages: [now] })),
+      share,
       tool("save", t("Save"), () => void saveFile(chat, now)),
     ),
     area,
@@ -101,6 +112,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
     time.textContent = exactTime(shown.at);
     caption.replaceChildren(...textNodes(file.text ?? "", shown.mentions, nameOf));
     caption.hidden = !file.text;
+    share.hidden = !canShare(file);
     next.hidden = place() >= list().length - 1;
     previous.hidden = false;
     void fill(shown, turn);

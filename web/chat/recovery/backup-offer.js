@@ -1,4 +1,4 @@
-// Backup offer: a card below the conversations. It covers nothing and takes no focus.
+// Backup offer: a card beside the conversations. It covers nothing and takes no focus.
 
 import { encryption } from "../encryption/encryption.js";
 import { isUnsaved, takesBackups, unsavedCodes } from "../encryption/recovery-state.js";

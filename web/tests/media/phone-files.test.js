@@ -93,7 +93,7 @@ async function importFiles(page) {
   await press(page, "Leave out");
   await page.getByText("1 file could not be imported").waitFor();
   await press(page, "Open the chat");
-  await messages(page).getByText("(not imported)").waitFor();
+  await messages(page).getByText("old.avi was not imported").waitFor();
   assert.equal(await page.locator("media-picture.loaded .full").evaluate((picture) => picture.naturalHeight), 2_000);
   const viewer = page.getByRole("dialog", { name: "Photos and videos" });
   for (const name of ["Open photo", "Open video"]) {

@@ -1,0 +1,146 @@
+// Browser tests of the habits of a phone: room in the list, reactions in it, and sharing with other apps.
+
+import assert from "node:assert/strict";
+import { photo } from "./support/attachments.js";
+import { AXE, checkAccessibility } from "./support/axe.js";
+import { browserTest, installed, makeContacts, messages, ready } from "./support/browser.js";
+import { filesWith } from "./support/disk-search.js";
+import { eventually } from "./support/eventually.js";
+
+const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true };
+
+const press = (scope, name) => scope.getByRole("button", { name, exact: true }).click();
+
+async function joinByPhone(visit, name, script) {
+  const context = await visit.profile(PHONE);
+  await context.addInitScript({ path: AXE });
+  if (script) await context.addInitScript(script);
+  const page = await context.newPage();
+  await page.goto(visit.url);
+  return visit.register(page, name);
+}
+
+/** Does what the browser does for another app: it posts a form to the share target of the manifest. */
+async function share(page, visit, { files = [], ...texts }) {
+  const { share_target: target } = await (await fetch(`${visit.url}/chat/manifest.webmanifest`)).json();
+  await page.goto("about:blank");
+  const fields = Object.keys(texts).map((name) => `<input name="${target.params[name]}" id="${name}">`);
+  await page.setContent(`<form action="${visit.url}${target.action}" method="${target.method}" enctype="${target.enctype}">
+    ${fields.join("")}<input type="file" multiple name="${target.params.files[0].name}"><button>Share</button></form>`);
+  for (const [name, text] of Object.entries(texts)) await page.fill(`#${name}`, text);
+  await page.locator("[type=file]").setInputFiles(files);
+  await press(page, "Share");
+  return page.getByRole("dialog").filter({ hasText: "Send to" });
+}
+
+browserTest("a new account has room for seven chats, one notice, and a button near the thumb", async (visit) => {
+  const [ann, bob] = await Promise.all([joinByPhone(visit, "Ann"), visit.join("Bob")]);
+  await ann.locator("talk-list").evaluate(async ({ chat }) => {
+    for (let number = 1; number <= 7; number++) await chat.createGroup(`Group ${number}`, []);
+  });
+  const notices = ann.locator("backup-offer > section, .link-place > .shown").filter({ visible: true });
+  const rows = ann.locator("talk-row");
+  for (const [text, answer] of [
+    ["Keep your chats", "Not now"],
+    ["This browser may delete your chats", "Got it"],
+  ]) {
+    await notices.filter({ hasText: text }).waitFor();
+    await checkAccessibility(ann, text);
+    const [notice, first, last] = await Promise.all(
+      [notices, rows.first(), rows.nth(6)].map((each) => each.boundingBox()),
+    );
+    assert.ok(notice.y < first.y && last.y + last.height <= 844, JSON.stringify([notice, last]));
+    await press(ann, answer);
+  }
+  const { x, y } = await ann.getByRole("button", { name: "New conversation" }).boundingBox();
+  assert.ok(x > 300 && y > 740);
+
+  await makeContacts(ann, bob);
+  const act = (page, other, step, emoji) =>
+    page.locator("talk-list").evaluate(
+      async ({ chat }, [user, action, body]) => {
+        const talk = chat.talk(`u:${user}`);
+        if (action === "send") return void (await talk.send(body));
+        await talk.earlier();
+        await talk[action](talk.messages.value[0], body);
+      },
+      [visit.user(other), step, emoji],
+    );
+  const row = ann.getByRole("link", { name: /^Bob/ });
+  await act(ann, "bob", "send", "Lunch?");
+  await bob.getByRole("link", { name: /Lunch/ }).waitFor();
+  await act(bob, "ann", "send", "Yes");
+  await act(bob, "ann", "react", "👍");
+  await row.getByText("Reacted 👍 to your message").waitFor();
+  await ann.reload();
+  await ready(ann);
+  await row.getByText("Reacted 👍 to your message").waitFor();
+  await bob.getByRole("link", { name: /Ann.*Yes/ }).waitFor();
+  await act(bob, "ann", "react", "");
+  await row.getByText("Yes").waitFor();
+  await act(bob, "ann", "react", "❤️");
+  await row.getByText("❤️").waitFor();
+  await act(ann, "bob", "erase");
+  await row.getByText("Yes").waitFor();
+});
+
+/** Records what the page gives to other apps. */
+function recordShares() {
+  navigator.canShare = () => true;
+  navigator.share = async ({ files: [{ name, type, size }] }) => void (window.given = { name, type, size });
+}
+
+browserTest(
+  "other apps share photos, texts and exported chats, and no node gets them unencrypted",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([joinByPhone(visit, "Ann", recordShares), visit.join("Bob")]);
+    await makeContacts(ann, bob);
+    await bob.locator("talk-list").evaluate(({ chat }, user) => chat.talk(`u:${user}`).send("Hi"), visit.user("ann"));
+    await installed(ann);
+    const answers = [];
+    ann.on(
+      "response",
+      (response) => response.url().endsWith("/chat/share") && answers.push(response.fromServiceWorker()),
+    );
+
+    const files = [await photo(bob, "green")];
+    let sheet = await share(ann, visit, { title: "green.jpg", text: "A wolpertinger", files });
+    await sheet.getByRole("button", { name: /^Bob/ }).waitFor();
+    await checkAccessibility(ann, "share sheet");
+    await sheet.getByRole("button", { name: /^Bob/ }).click();
+    await press(ann.getByRole("dialog", { name: "Send files" }), "Send");
+    await bob.getByRole("link", { name: /A wolpertinger/ }).waitFor();
+
+    await messages(ann)
+      .getByRole("button", { name: /^Open photo/ })
+      .click();
+    await press(ann.getByRole("dialog", { name: "Photos and videos" }), "Share");
+    await eventually(() => ann.evaluate(() => window.given?.size > 0));
+    assert.equal(await ann.evaluate(() => `${window.given.name} ${window.given.type}`), "green.webp image/webp");
+
+    sheet = await share(ann, visit, {
+      title: "Rooks",
+      text: "See https://birds.example/",
+      url: "https://birds.example/",
+    });
+    await sheet.getByRole("button", { name: /^Bob/ }).click();
+    const input = ann.getByRole("textbox", { name: "Message" });
+    await eventually(async () => (await input.inputValue()) === "Rooks\nSee https://birds.example/");
+
+    const buffer = Buffer.from("24/12/2020, 14:05 - Ann: An old wolpertinger\n24/12/2020, 14:06 - Tom: Yes");
+    sheet = await share(ann, visit, {
+      files: [{ name: "WhatsApp Chat with Tom.txt", mimeType: "text/plain", buffer }],
+    });
+    await sheet.getByRole("button", { name: "Import a chat" }).click();
+    await press(ann, "Import");
+    await press(ann, "Open the chat");
+    await messages(ann).getByText("An old wolpertinger").waitFor();
+
+    assert.deepEqual(answers, [true, true, true]);
+    assert.equal(await filesWith(visit.cluster.data, "wolpertinger"), 0);
+    await ann.goto("about:blank");
+    await ann.goto(`${visit.url}/chat/#share/lost`);
+    await ann.getByRole("dialog", { name: "Nothing has arrived" }).waitFor();
+  },
+  { hasServiceWorker: true },
+);
