@@ -80,7 +80,7 @@ export class Client {
       );
     }
     if (options.signedOut) this.signedOut();
-    else this.#lifecycle.start(options.login).catch((error) => this.signedOut(false, error));
+    else void this.#lifecycle.begin();
   }
 
   get tables() {
@@ -224,6 +224,7 @@ export class Client {
   }
 
   reconnect() {
+    this.#lifecycle.retry();
     this.leader?.reconnect();
   }
 

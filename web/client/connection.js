@@ -17,6 +17,11 @@ import { openSocket } from "./dial/socket-attempt.js";
 const CLOSING = 2;
 /** Age from which a token of the cluster is renewed, in seconds. The user can then stay away for nearly its whole life. */
 const RENEW_AFTER = 86_400;
+const NO_WEBSOCKET = {
+  code: "bad_request",
+  retry: false,
+  message: "there is no WebSocket class: install the package `ws`, and pass it as the option `WebSocket`",
+};
 
 /** Access token of this device. */
 export class Session {
@@ -108,7 +113,7 @@ export class Session {
         reasonCode: "session_ended",
         message: "the session has ended; sign in again",
       });
-    return this.#issued(await signIn(this.nodes, { user, password, ...this.device }, register));
+    return this.#issued(await signIn(this.nodes, { user, password, ...this.device }, register, this.isTyped));
   }
 
   async #renew() {
@@ -302,6 +307,7 @@ export class Wire {
     try {
       const token = await this.#session.get(renew && this.#isTried ? "refused" : "start");
       if (this.#socket !== attempt) return;
+      if (!this.#options.WebSocket && !globalThis.WebSocket) return fail(NO_WEBSOCKET);
       attempt.repeat = () => {
         attempt.close();
         attempt.close = this.#race(this.#session.nodes.urls, (winner) => {

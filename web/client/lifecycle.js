@@ -18,6 +18,9 @@ import { Tabs } from "./tabs.js";
 const STORE_WAIT = 5_000;
 /** Time for which a logout waits until its token is deleted from a full store. */
 const LOGOUT_WAIT = 1_000;
+/** First and longest pause after a start that has failed. */
+const RETRY_FIRST = 1_000;
+const RETRY_MAX = 30_000;
 /** Reason for a logout that keeps the data. */
 const REVOKED = {
   code: "unauthenticated",
@@ -36,6 +39,9 @@ async function loadOwn(data) {
 export class Lifecycle {
   #chat;
   #closing = new AbortController();
+  /** Next attempt of a first start that has failed. @type {{ timer: ReturnType<typeof setTimeout>, run(): void } | undefined} */
+  #retry;
+  #starts = 0;
 
   /** @param {Client} chat */
   constructor(chat) {
@@ -47,9 +53,30 @@ export class Lifecycle {
     return this.#closing.signal;
   }
 
+  /** Starts with the options of the chat. Repeats this while the cluster or the function for tokens fails. */
+  async begin(pause = RETRY_FIRST) {
+    const { login } = this.#chat.options;
+    const starting = this.start(login);
+    const attempt = this.#starts;
+    await starting.catch((error) => {
+      if (this.signal.aborted || attempt !== this.#starts) return;
+      const mayPass = error instanceof Refusal ? error.retry : typeof Object(login).token === "function";
+      const run = () => void this.begin(Math.min(2 * pause, RETRY_MAX));
+      if (mayPass) this.#retry = { timer: setTimeout(run, pause), run };
+      return this.end(false, error);
+    });
+  }
+
+  /** Makes the next attempt of a failed start now. */
+  retry() {
+    this.#retry?.run();
+  }
+
   /** Starts a session. @param {Login} [login] Default: the stored one. @param {boolean} [isNew] Whether to check the password. */
   async start(login, isNew) {
     const chat = this.#chat;
+    this.#starts++;
+    this.#cancelRetry();
     const session = new Session(chat.nodes, login);
     session.isTyped = !!isNew && !!login && "password" in login;
     let user = chat.remembered();
@@ -109,8 +136,14 @@ export class Lifecycle {
   /** Closes the chat for good. The session stays stored. */
   close() {
     this.#closing.abort();
+    this.#cancelRetry();
     this.#chat.stop();
     this.#chat.link.set({ state: "closed" });
+  }
+
+  #cancelRetry() {
+    clearTimeout(this.#retry?.timer);
+    this.#retry = undefined;
   }
 
   /** @param {string | undefined} user @param {Session} session @param {boolean} [isNew] */

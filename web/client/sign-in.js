@@ -1,6 +1,7 @@
 // Sign-in: token of a password, user of a token, and conversation list of a device that has none.
 
 import { Deletions, HINTS, readDeletion } from "./deletion/rules.js";
+import { Refusal } from "./http.js";
 import { isSilent } from "./kinds.js";
 
 /** @import { Calls, Conv } from "./rookery.js" */
@@ -30,15 +31,21 @@ export const withLabel = (given) => ({ ...given, label: given.label ?? deviceLab
  * @param {Nodes} nodes
  * @param {Calls["POST /v1/login"]["given"]} given
  * @param {boolean} [register] Whether to create the account if there is none.
+ * @param {boolean} [isTyped] Whether a person has asked for that.
  */
-export async function signIn(nodes, given, register) {
+export async function signIn(nodes, given, register, isTyped) {
   const enter = (/** @type {"POST /v1/register" | "POST /v1/login"} */ call) => nodes.call(call, withLabel(given));
-  const answer =
-    register &&
-    (await enter("POST /v1/register").catch((error) => {
-      if (error.code !== "conflict") throw error;
-    }));
-  return (answer || (await enter("POST /v1/login"))).token;
+  if (!register) return (await enter("POST /v1/login")).token;
+  const { token } = await enter("POST /v1/register").catch((refusal) => {
+    if (refusal.code !== "conflict" && refusal.code !== "forbidden") throw refusal;
+    // A closed server refuses the registration also for an account that it has.
+    return enter("POST /v1/login").catch((error) => {
+      if (refusal.code === "conflict" || error.code !== "unauthenticated") throw error;
+      // A program must not repeat a wrong password.
+      throw isTyped ? refusal : new Refusal({ ...error.fault, message: `${error.message}; ${refusal.message}` });
+    });
+  });
+  return token;
 }
 
 /** Returns the user of a token. @param {Client} chat @param {Session} session */
