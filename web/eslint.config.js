@@ -86,7 +86,7 @@ const errors = {
 };
 
 export default [
-  { ignores: ["dist/"] },
+  { ignores: ["dist/", "npm/parts/seal.js"] },
   js.configs.recommended,
   {
     languageOptions: { globals: { ...globals.browser, ...globals.node } },

@@ -208,15 +208,23 @@ const addServiceWorker = (bundle) =>
     define: { "import.meta.url": "location.href", "globalThis.document": "undefined" },
   });
 
-/** Adds the encryption at its documented address, as one file with the licences of its libraries. @param {Bundle} bundle */
-async function addSeal(bundle) {
+/** Replaces the modules that ts-mls loads only for other ciphersuites. The bundlers of applications would look for them. @type {Plugin} */
+const UNUSED_CIPHERS = {
+  name: "unused",
+  setup({ onLoad, onResolve }) {
+    onResolve({ filter: /^@(noble|hpke)\// }, ({ kind }) =>
+      kind === "dynamic-import" ? { path: "cipher", namespace: "unused" } : undefined,
+    );
+    onLoad({ filter: /^/, namespace: "unused" }, () => ({ contents: 'throw new Error("unsupported ciphersuite");' }));
+  },
+};
+
+/** Returns the encryption as one module without imports, with the licences of its libraries. */
+export async function buildSeal() {
   const alone = new Bundle();
-  const [path = ""] = await alone.add(SEAL, { sourcemap: false });
+  const [path = ""] = await alone.add(SEAL, { sourcemap: false, plugins: [UNUSED_CIPHERS] });
   const code = Buffer.from(alone.files.get(path) ?? "").toString();
-  bundle.files.set(
-    "chat/parts/seal.js",
-    `${code}/*!\n${(await licencesOf(WEB, alone.inputs)).replaceAll("*/", "* /")}*/\n`,
-  );
+  return `${code}/*!\n${(await licencesOf(WEB, alone.inputs)).replaceAll("*/", "* /")}*/\n`;
 }
 
 /** Adds files of a folder without a change. @param {Bundle} bundle @param {string} folder @param {RegExp} wanted */
@@ -243,7 +251,7 @@ export async function buildPages(further) {
   await Promise.all([
     addPage(bundle),
     addServiceWorker(bundle),
-    addSeal(bundle),
+    buildSeal().then((text) => bundle.files.set("chat/parts/seal.js", text)),
     addCopies(bundle, "chat", PICTURES),
     addCopies(bundle, "client", served),
     addCopies(bundle, "operator", served),

@@ -69,7 +69,7 @@ export class Data {
    * - `drafts`: unsent text of each conversation.
    * - `replies`: `mid` of the message that the draft of a conversation answers.
    * - `floors`: number `n` for each conversation. All of its messages from there on are stored on this device.
-   * - `self`: `session`, `position`, `log`, `expiring`, `settings`, `blocked`, `clockAhead`, `deletionHints` and `editsChecked`.
+   * - `self`: `session`, `position`, `log`, `expiring`, `settings`, `blocked`, `clockAhead`, `streamAfter`, `deletionHints` and `editsChecked`.
    * - `deleted`, `cuts`, `purges`: messages that the user has deleted, by `mid` and by conversation. See `deletion/rules.js`.
    *
    * @type {{ talks: Map<string, TalkRow>, outbox: Map<string, OutboxRow>, people: Map<string, Profile & { at: number, icon?: string }>,

@@ -41,6 +41,8 @@ export class Inbox {
   #me;
   /** @type {Row[]} New messages of other users, for notifications. */
   unread = [];
+  /** @type {Row[]} The same, also those that the user has read on any device. */
+  #arrived = [];
 
   /** @param {Data} data @param {string} me */
   constructor(data, me) {
@@ -136,6 +138,7 @@ export class Inbox {
     if (new Deletions(this.#data).has(row)) return true;
     if (isEntry) {
       if (!isOwn) this.#compareWithTimer(talk, row);
+      if (!isOwn && !isRepeated) this.#arrived.push(row);
       talk.at = Math.max(talk.at, at);
       if (!talk.last || !isBefore(row, talk.last)) talk.last = row;
       if (isNew && seq > talk.readUpTo && !isBlocked(row, this.#data)) {
@@ -213,6 +216,17 @@ export class Inbox {
     if (!next) return;
     this.put("cuts", conv, next);
     this.purge(conv);
+  }
+
+  /** Adds the new messages to the table `stream`, in the order of their arrival. @param {number} [head] Newest event that is older than this device. */
+  listArrived(head) {
+    if (head) this.put("self", "streamAfter", head);
+    const after = head ?? this.#data.tables.self.get("streamAfter") ?? 0;
+    for (const { conv, mid, at, era = 0, n = 0 } of this.#arrived) {
+      if (!era && n <= after) continue;
+      const key = [era, n].map((number) => `${number}`.padStart(16, "0")).join(" ");
+      this.put("stream", key, { key, conv, mid, at });
+    }
   }
 
   /** Asks for a removal from the storage. @param {Parameters<typeof purgeRow>} given */

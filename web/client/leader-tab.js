@@ -366,6 +366,8 @@ export class Leader {
     for (const { cid, conv, read } of this.#data.tables.outbox.values()) {
       if (read !== undefined && this.#wire?.rules.isReported(conv, read)) inbox.put("outbox", cid);
     }
+    // A new device without the conversation list gets the whole log.
+    if (chat.options.stream) inbox.listArrived(this.#isListed || this.#data.position ? undefined : this.#welcome.head);
     if (n && !this.#isLost) inbox.put("self", "position", { n, epoch: this.#welcome.epoch });
     await (this.#storing = this.#data.commit([...inbox.changes, ...changes], this.#end.signal));
     this.#storing = undefined;

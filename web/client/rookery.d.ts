@@ -66,6 +66,8 @@ export interface ChatOptions {
    * read receipts and no typing events. Default: false.
    */
   requests?: boolean;
+  /** For `openEncryptedChat`: lists each received message in the store, until its `messages` have delivered it. */
+  stream?: boolean;
   /** WebSocket class for Node.js 20, which has none of its own: `import WebSocket from "ws"`. */
   WebSocket?: new (url: string, protocols?: string | string[]) => WebSocket;
   /** Receives every frame, for a log. Tokens are left out. */

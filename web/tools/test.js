@@ -14,7 +14,7 @@ import { meterProcessorTime } from "./processor-time.js";
 const web = fileURLToPath(new URL("../", import.meta.url));
 
 /** Folders with tests, also in their subfolders. Those with a browser come first, because they take longest. */
-const FOLDERS = ["tests", "e2ee/tests", "client/tests", "chat/tests", "operator/tests", "tools/tests"];
+const FOLDERS = ["tests", "e2ee/tests", "client/tests", "chat/tests", "npm/tests", "operator/tests", "tools/tests"];
 /** Files that take longest, in this order. They start first, so that all processes end at about the same time. */
 const LONGEST = [
   "servers/three-machines",

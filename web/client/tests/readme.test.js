@@ -40,7 +40,7 @@ async function load(heading, prefix = "") {
 }
 
 test("the bot answers", { skip }, async () => {
-  await load("A bot");
+  await load("The protocol alone");
   const run = Date.now().toString(36);
   const login = { user: `echo-${run}`, password: "correct horse", register: true };
   const file = join(folder, "run.mjs");
@@ -48,7 +48,7 @@ test("the bot answers", { skip }, async () => {
   const options = JSON.stringify({ url, device: "bot-1", login });
   await writeFile(
     file,
-    `import { echo } from "./Abot.mjs"; import WebSocket from ${ws}; echo({ ...${options}, WebSocket });`,
+    `import { echo } from "./Theprotocolalone.mjs"; import WebSocket from ${ws}; echo({ ...${options}, WebSocket });`,
   );
   const bot = spawn(process.execPath, [file], { stdio: "inherit" });
   const ann = open(url, `ann-${run}`);
