@@ -5,7 +5,7 @@ import globals from "globals";
 
 /** Folders of `chat/`, from top to bottom. A module imports only those of its own folder and of lower rows. */
 const ROWS = [
-  ["sharing"],
+  ["shares"],
   ["conversation"],
   ["list", "requests"],
   ["emoji", "cards"],

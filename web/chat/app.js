@@ -330,7 +330,7 @@ async function loadModules() {
   receiveCalls(chat);
   followInvites(chat);
   shareChoices(chat);
-  if (sharedId) (await import("./sharing/shared-content.js")).receiveShared(chat, sharedId);
+  if (sharedId) (await import("./shares/shared-content.js")).receiveShared(chat, sharedId);
   await registerServiceWorker(chat).catch((error) => console.warn("cannot register the service worker:", error));
   await Promise.all([
     stories,

@@ -3,7 +3,7 @@
 import { ADDRESSES } from "./i18n/language.js";
 import { showPush } from "./notifications/push-notification.js";
 import { renewSubscription } from "./notifications/subscription-renewal.js";
-import { keepShared, SHARE_ADDRESS, takeShared } from "./sharing/share-target.js";
+import { keepShared, SHARE_ADDRESS, takeShared } from "./shares/share-target.js";
 
 /* Paths and hashes of the files. The node writes them above this script when it serves it, so each version of the page
    has a worker of its own. */

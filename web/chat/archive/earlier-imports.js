@@ -5,7 +5,7 @@ import { importOf } from "../messages/imported-messages.js";
 import { DAY } from "./calendars.js";
 import { gistOfImported } from "./gist.js";
 import { outgoingOf, planImport } from "./import-plan.js";
-import { periodOf, signOf } from "./matching.js";
+import { periodOf, signOf } from "./message-match.js";
 
 /** @import { Chat, GroupTalk, Ops } from "../../client/rookery.js" */
 /** @import { Client, Row } from "../../client/internal.js" */

@@ -1,7 +1,7 @@
 // Import plan: the messages that an export adds to a chat, and the placeholders that get their files. Pure rules.
 
 import { gistOfArchived } from "./gist.js";
-import { Matching, periodOf } from "./matching.js";
+import { MessageMatch, periodOf } from "./message-match.js";
 import { divideLongMessages, namesIn } from "./outgoing-messages.js";
 
 /** @import { Archive, ArchivedMessage } from "./archive.js" */
@@ -17,8 +17,8 @@ export function outgoingOf(archive, me) {
 /** @param {readonly Known[]} known In their order. @param {Archive} archive @param {string} [me] `id` of the user in `people`. */
 export function planImport(known, archive, me) {
   const { messages, gists } = outgoingOf(archive, me);
-  const matching = new Matching(known, gists, archive.source !== "WhatsApp");
-  const { partners, overlaps, isSameChat, names } = matching;
+  const match = new MessageMatch(known, gists, archive.source !== "WhatsApp");
+  const { partners, overlaps, isSameChat, names } = match;
   const used = new Set(known.map(({ id }) => id));
   /** @type {Step[]} */
   const steps = messages.map((message, index) => {
@@ -28,7 +28,7 @@ export function planImport(known, archive, me) {
     // Equal messages of one minute have the same ids in each export, in whichever order they have come.
     let { id } = message;
     for (let count = 2; used.has(id); count++) id = `${message.id}_${count}`;
-    return { message: { ...message, at: matching.timeOf(index) }, id, action: "add" };
+    return { message: { ...message, at: match.timeOf(index) }, id, action: "add" };
   });
   const added = steps.filter(({ action }) => action === "add");
   const { last } = periodOf(known);

@@ -4,7 +4,7 @@ import { DAY } from "./calendars.js";
 import { dateWithTime, periodText } from "./date-formats.js";
 import { factItem } from "./fact-item.js";
 import { warningItems } from "./import-warnings.js";
-import { periodOf } from "./matching.js";
+import { periodOf } from "./message-match.js";
 import { targetChoice } from "./target-choice.js";
 import { avatar } from "../ui/avatar.js";
 import { bdi, el } from "../ui/element.js";

@@ -1,4 +1,4 @@
-// Matching: finds the messages of an export among those of earlier imports. Pure rules.
+// Message match: finds the messages of an export among those of earlier imports. Pure rules.
 //
 // An export has each minute whole, except its first and its last one. So two messages of one minute and one author are the same
 // if neither has a better partner. Each step pairs such messages, in their order and from the surest sign to the weakest.
@@ -27,7 +27,7 @@ export const periodOf = (all) => ({
 });
 
 /** @template {Gist} Known */
-export class Matching {
+export class MessageMatch {
   /** Known message for each one of the export. @type {(Known | undefined)[]} */
   partners;
   /** Whether both sides have messages in common, and few others in that time. @type {boolean} */
