@@ -22,7 +22,7 @@ export function targetChoice(name, earlier, { user, addsToEarlier, choose }) {
     el("p", { class: "note", text: t("Only you see the imported chat. You can invite others to it later.") }),
   );
   if (!earlier) return ofNew;
-  const ofEarlier = el("ul", { class: "facts" }, ...newsItems(earlier.news), readersItem(earlier.info, user));
+  const ofEarlier = el("ul", { class: "import-news" }, ...newsItems(earlier.news), readersItem(earlier.info, user));
   const show = (/** @type {boolean} */ adds) => {
     [add.ariaPressed, create.ariaPressed] = [`${adds}`, `${!adds}`];
     [ofEarlier.hidden, ofNew.hidden] = [!adds, adds];
