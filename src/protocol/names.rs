@@ -5,10 +5,12 @@
 //! Never     accepts a user name without the prefix `u:` as a conversation.
 //! Fails by  describing a valid name.
 
+use std::ops::RangeInclusive;
+
 use actors::ids::{BadName, Conversation, GroupId};
 
-/// Length of the group ids that the cluster makes.
-const GROUP_ID_CHARACTERS: usize = 22;
+/// Lengths of the group ids that the cluster makes for operators and for users.
+const GROUP_ID_CHARACTERS: RangeInclusive<usize> = 21..=22;
 
 /// Parses the id of a group: `abc` or `g:abc`.
 pub(crate) fn group(text: &str) -> Result<GroupId, BadName> {
@@ -19,7 +21,7 @@ pub(crate) fn group(text: &str) -> Result<GroupId, BadName> {
 ///
 /// Other texts without a prefix are refused, because most of them are user names without `u:`.
 pub(crate) fn conversation(text: &str) -> Result<Conversation, BadName> {
-    let is_group_id = text.len() == GROUP_ID_CHARACTERS
+    let is_group_id = GROUP_ID_CHARACTERS.contains(&text.len())
         && text.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase());
     if is_group_id { GroupId::parse(text).map(Conversation::Group) } else { text.parse() }
 }
@@ -38,8 +40,10 @@ mod tests {
             assert_eq!(conversation(&text), Ok(Conversation::Group(made.clone())));
         }
         assert_eq!(group("club").unwrap().as_str(), "club");
+        let of_operators = "XEQFQBPNY8S2KN2NMB33Y";
+        assert_eq!(conversation(of_operators), group(of_operators).map(Conversation::Group));
         assert_eq!(conversation("u:bob").unwrap().to_string(), "u:bob");
-        for wrong in ["bob", "u:", "g:", "g:g:abc", "x:bob", "XEQFQBPNY8S2KN2NMB33Y"] {
+        for wrong in ["bob", "u:", "g:", "g:g:abc", "x:bob", "XEQFQBPNY8S2KN2NMB33"] {
             assert!(conversation(wrong).is_err(), "{wrong}");
         }
         for wrong in ["", "g:", "u:bob", "g:g:abc"] {

@@ -39,7 +39,7 @@ pub(crate) struct Group(String);
 #[derive(ToSchema)]
 #[schema(
     as = ConversationId,
-    pattern = "^(u:[a-z0-9._-]{1,64}|g:[A-Za-z0-9._-]{1,64}|[0-9A-Z]{22})$",
+    pattern = "^(u:[a-z0-9._-]{1,64}|g:[A-Za-z0-9._-]{1,64}|[0-9A-Z]{21,22})$",
 )]
 pub(crate) struct Conv(String);
 

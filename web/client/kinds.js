@@ -65,7 +65,7 @@ export const PIN = ".pin";
 export const LATE_FILE = ".file";
 
 /** Returns the full id of a conversation. Nodes also accept the id of a group without `g:`. @param {string} id */
-export const conversationId = (id) => /** @type {Conv} */ (/^[\dA-Z]{22}$/.test(id) ? `g:${id}` : id);
+export const conversationId = (id) => /** @type {Conv} */ (/^[\dA-Z]{21,22}$/.test(id) ? `g:${id}` : id);
 
 /** Returns the key of a message, which stays the same from the first moment on. @param {Row} row */
 export const keyOf = (row) => row.key ?? row.cid ?? row.mid ?? "";

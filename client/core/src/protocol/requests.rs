@@ -29,9 +29,9 @@ pub struct Letter {
 /// Returns the full id of a conversation. The id of a group may lack the prefix `g:`.
 #[must_use]
 pub fn conversation_id(name: &str) -> String {
-    /// Length of the ids that the cluster gives to groups.
-    const GROUP_ID_CHARACTERS: usize = 22;
-    let is_group = name.len() == GROUP_ID_CHARACTERS
+    /// Lengths of the ids that the cluster gives to the groups of operators and of users.
+    const GROUP_ID_CHARACTERS: [usize; 2] = [21, 22];
+    let is_group = GROUP_ID_CHARACTERS.contains(&name.len())
         && name.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase());
     if is_group { format!("g:{name}") } else { name.to_owned() }
 }
