@@ -12,10 +12,10 @@ export { isEdit, isSilent, isUnencrypted, LATE_FILE, newCid, PREVIEW_PICTURE_MAX
 export { mayPin } from "./lists/pins.js";
 export { recentCalls, recipientsOf, starredMessages } from "./lists/queries.js";
 export { live } from "./live.js";
-export { drawPicture, isCanvasTrue } from "./media/canvas.js";
+export { AREA_MAX, drawPicture, isCanvasTrue, SIDE_MAX } from "./media/canvas.js";
 export { fileOf } from "./media/file.js";
 export { loadFiles, loadSend } from "./media/loaders.js";
-export { editListsOf, hasCutPart } from "./media/metadata/edit-lists.js";
+export { editListsOf, hasCutPart, hidesPart } from "./media/metadata/edit-lists.js";
 export { withoutMetadata } from "./media/metadata/removal.js";
 export { prepareFile, thumbOf } from "./media/prepare.js";
 export { keepFile } from "./media/send.js";

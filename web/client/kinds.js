@@ -151,6 +151,9 @@ export const isUnencrypted = ({ client }) => !!client?.unencrypted;
 /** Whether a silent message replaces the body of another one. @param {{ kind?: string }} note */
 export const isEdit = ({ kind }) => kind === ".edit" || kind === LATE_FILE;
 
+/** Returns the file of a message. An edit can name another one. @param {{ kind?: string, body?: string }} message */
+export const attachmentOf = ({ kind = "", body = "" }) => fileOf({ kind: isEdit({ kind }) ? "media" : kind, body });
+
 /**
  * Whether an edit counts: it is from the author, its message is not erased, and clear text replaces no encrypted text.
  * A file leaves no mark on its message, so only an imported one can get it.

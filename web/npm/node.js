@@ -56,14 +56,10 @@ class FileStore {
 
   /** @type {Store["write"]} */
   async write(rows) {
-    const texts = rows.map(({ table, key, row }) =>
-      JSON.stringify(row === undefined ? [table, key] : [table, key, row]),
-    );
+    const changes = rows.map(({ table, key, row }) => encoded(row === undefined ? [table, key] : [table, key, row]));
     await this.#inTurn(async () => {
-      await this.#append(Buffer.from(`[${texts.join(",")}]\n`));
-      await this.#apply(
-        rows.map(({ table, key, row }, index) => ({ table, key, text: row === undefined ? undefined : texts[index] })),
-      );
+      await this.#append(Buffer.from(`[${changes.map(({ json }) => json).join(",")}]\n`));
+      await this.#apply(changes);
       if (this.#size > 2 * this.#rewrittenSize + SLACK) await this.#tidy();
       else this.#timer ??= setTimeout(() => this.#inTurn(() => this.#tidy()), REMOVED_WITHIN).unref();
     });
@@ -103,26 +99,20 @@ class FileStore {
       if (!changes && to < bytes.length)
         throw new Error(`${this.#path} is damaged at byte ${from}: restore it from a backup`);
       if (!changes) break;
-      await this.#apply(
-        changes.map((change) => ({
-          table: change[0],
-          key: change[1],
-          text: change.length > 2 ? JSON.stringify(change) : undefined,
-        })),
-      );
+      await this.#apply(changes.map(encoded));
     }
     this.#size = from;
     await this.#tidy();
   }
 
-  /** @param {{ table: string, key: Key, text?: string }[]} changes */
+  /** @param {ReturnType<typeof encoded>[]} changes */
   #apply(changes) {
-    for (const { table, key, text } of changes) {
+    for (const { table, key, row } of changes) {
       const id = [table, key].flat().join("\0");
-      if (text) this.#rows.set(id, text);
+      if (row) this.#rows.set(id, row);
       else this.#rows.delete(id);
     }
-    return this.#ordered.write(changes.map(({ table, key, text }) => ({ table, key, row: text })));
+    return this.#ordered.write(changes);
   }
 
   /** @param {Buffer} line */
@@ -170,6 +160,12 @@ class FileStore {
     // Windows cannot open a folder.
     if (process.platform !== "win32") await withFile(dirname(this.#path), "r", (folder) => folder.sync());
   }
+}
+
+/** Returns a change with its JSON. That text is also its `row` in memory, unless it is a removal. @param {Change} change */
+function encoded(change) {
+  const json = JSON.stringify(change);
+  return { table: change[0], key: change[1], json, row: change.length > 2 ? json : undefined };
 }
 
 /** Undefined for a damaged line. @param {string} line @returns {Change[] | undefined} */

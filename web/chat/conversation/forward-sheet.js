@@ -6,7 +6,7 @@ import { icon } from "../ui/icon.js";
 import { closeSheet, moveInList, sheetBar } from "../ui/sheet.js";
 import { toast } from "../ui/toast.js";
 import { forwardMessages, isForwardable } from "./forwarded-messages.js";
-import { recipientItem, recipientsFor } from "./recipients.js";
+import { onNewRecipients, recipientItem, recipientsFor } from "./recipients.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 
@@ -48,13 +48,10 @@ export class ForwardSheet extends LiveElement {
       el("div", { class: "sheet-body" }, this.#list),
       el("div", { class: "sheet-foot" }, this.#names, this.#button),
     );
-    // Groups and their members arrive later. New messages must not move the rows below a finger.
-    let count = 0;
-    this.watch(this.chat.conversations, () => {
-      const { length } = recipientsFor(this.chat);
-      if (length !== count) this.#show();
-      count = length;
-    });
+    this.watch(
+      this.chat.conversations,
+      onNewRecipients(this.chat, () => this.#show()),
+    );
   }
 
   #show() {

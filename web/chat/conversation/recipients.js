@@ -28,6 +28,21 @@ export function recipientsFor(chat, search = "") {
   return [...all.values()].filter((recipient) => isOffered(chat, recipient.conv) && isNamed(recipient, words));
 }
 
+/**
+ * Returns a listener for the conversations that calls `show` when the number of recipients has changed. Groups and their
+ * members arrive later, but new messages must not move the rows below a finger.
+ *
+ * @param {Chat} chat @param {() => void} show
+ */
+export function onNewRecipients(chat, show) {
+  let count = 0;
+  return () => {
+    const { length } = recipientsFor(chat);
+    if (length !== count) show();
+    count = length;
+  };
+}
+
 /** Leaves out the chats in which the user cannot write. A message would also accept a request. @param {Chat} chat @param {Conv} conv */
 function isOffered(chat, conv) {
   if (conv[0] === "u") return !isRequest(chat, conv) && !chat.blocked.value.has(conv.slice(2));

@@ -1,6 +1,6 @@
 // Crop dialog: cuts and turns a photo before it is sent.
 
-import { drawPicture, renamed } from "../../client/internal.js";
+import { AREA_MAX, drawPicture, renamed, SIDE_MAX } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -10,11 +10,8 @@ import { moved, sizeIn, turned, WHOLE_PHOTO } from "./crop-frame.js";
 
 /** @import { Frame, Handle } from "./crop-frame.js" */
 
-/** Most pixels of the result, the limit of a canvas on an iPhone, and of the picture in the dialog. */
-const AREA_MAX = 16_000_000;
+/** Most pixels of the picture in the dialog. */
 const SHOWN_AREA_MAX = 2_000_000;
-/** Longest side that WebP allows. */
-const SIDE_MAX = 16_383;
 /** The result is encoded again when it is sent. */
 const QUALITY = 0.95;
 /** Movement by an arrow key, as a part of the photo. */

@@ -13,7 +13,7 @@ import {
   StreamTarget,
   WEBM,
 } from "mediabunny";
-import { editListsOf, hasCutPart, isCanvasTrue } from "../../client/internal.js";
+import { editListsOf, hidesPart, isCanvasTrue } from "../../client/internal.js";
 import { isFaithful, outlineOf } from "./video-outline.js";
 import { planVideo } from "./video-plan.js";
 
@@ -62,16 +62,16 @@ async function compress(file, input, options) {
   const source = await outlineOf(input, endOf);
   if (!source) return undefined;
   const { averageBitrate: bitrate, averagePacketRate: frameRate } = await track.computePacketStats(SAMPLE);
-  const [codec, isCut] = [await track.getCodecParameterString(), await hasCutPart(file)];
+  const [codec, isCut] = [await track.getCodecParameterString(), lists.some(hidesPart)];
   const wanted = planVideo({ ...source, bitrate, frameRate, codec, isCut }, options.best);
   // The library scales frames on a canvas. Without an encoder, a copy of the frames still ends at the cut.
   const plans = [...(!wanted || (await isCanvasTrue()) ? [wanted] : []), ...(isCut ? [undefined] : [])];
   const sound = await input.getPrimaryAudioTrack();
   const end = Math.max(endOf(track), sound ? endOf(sound) : 0);
+  const ms = Math.round(1_000 * Math.max(source.picture.length, source.sound?.length ?? 0));
   for (const plan of plans) {
     const converted = await convert(input, plan, end, options);
     const form = plan ?? source;
-    const ms = Math.round(1_000 * Math.max(source.picture.length, source.sound?.length ?? 0));
     if (converted && isFaithful(await withInput(converted, outlineOf), source, form))
       return { file: converted, w: form.width, h: form.height, ms };
   }

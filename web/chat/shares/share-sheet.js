@@ -1,6 +1,6 @@
 // Sheet that chooses the conversation for the content of another app, or imports it as a chat.
 
-import { recipientItem, recipientsFor } from "../conversation/recipients.js";
+import { onNewRecipients, recipientItem, recipientsFor } from "../conversation/recipients.js";
 import { t } from "../i18n/translation.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -29,13 +29,10 @@ export class ShareSheet extends LiveElement {
       el("label", { class: "search-field search-top" }, icon("search"), this.#search),
       el("div", { class: "sheet-body" }, mayBeExport && this.#importButton(), this.#list),
     );
-    // Groups and their members arrive later. New messages must not move the rows below a finger.
-    let count = 0;
-    this.watch(this.chat.conversations, () => {
-      const { length } = recipientsFor(this.chat);
-      if (length !== count) this.#show();
-      count = length;
-    });
+    this.watch(
+      this.chat.conversations,
+      onNewRecipients(this.chat, () => this.#show()),
+    );
   }
 
   #importButton() {

@@ -2,8 +2,7 @@
 // messages, the files of removed rows, and the copies of the encryption. Also removes refused changes from the outbox.
 // Runs in the tab with the socket. A purge stays in the table `purges` until it is complete, so it survives the page.
 
-import { isBefore, isChange, isEdit, isSilent, stripped, timeOf } from "../kinds.js";
-import { fileOf } from "../media/file.js";
+import { attachmentOf, isBefore, isChange, isEdit, isSilent, stripped, timeOf } from "../kinds.js";
 import { loadFiles } from "../media/loaders.js";
 import { KEYS, indexChanges } from "../storage/kind-index.js";
 import { Deletions, purgeRow } from "./rules.js";
@@ -222,10 +221,7 @@ export class Purger {
     if (!rows.length) return;
     const mids = rows.map(({ mid }) => mid);
     if (rows.some(({ erased }) => erased)) await (await this.#files()).forgetErased(mids);
-    // An edit can name another file.
-    const ids = rows.flatMap(
-      ({ kind = "", body = "" }) => fileOf({ kind: isEdit({ kind }) ? "media" : kind, body })?.id || [],
-    );
+    const ids = rows.flatMap((row) => attachmentOf(row)?.id || []);
     if (ids.length) await (await this.#files()).forget(...ids);
     if (chat.options.seal) await (await import("../seal.js")).deliver(chat, "deleted", mids);
   }

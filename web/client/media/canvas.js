@@ -2,6 +2,9 @@
 
 /** @typedef {(context: OffscreenCanvasRenderingContext2D) => void} Draw */
 
+/** Longest side that WebP allows, and the most pixels of a canvas on an iPhone. */
+export const SIDE_MAX = 16_383;
+export const AREA_MAX = 16_000_000;
 /** Colours of the test pattern, one for each stripe. */
 const STRIPES = [
   [230, 20, 20],

@@ -1,6 +1,6 @@
 // Prepare: pictures and videos before they are sent. Needs a browser.
 
-import { drawPicture } from "./canvas.js";
+import { AREA_MAX, drawPicture, SIDE_MAX } from "./canvas.js";
 import { toBase64url } from "./file.js";
 import { hasCutPart } from "./metadata/edit-lists.js";
 import { withoutMetadata } from "./metadata/removal.js";
@@ -14,9 +14,6 @@ const BEST_SIDE = 2_560;
 /** Short side of a long picture, such as a screenshot or a panorama. */
 const SHORT_SIDE = 1_080;
 const BEST_SHORT_SIDE = 1_600;
-/** Longest side that WebP allows, and the most pixels of a canvas on an iPhone. */
-const SIDE_MAX = 16_383;
-const AREA_MAX = 16_000_000;
 const QUALITY = 0.82;
 /** Longest side of a thumbnail. */
 const THUMB_SIDE = 256;

@@ -3,7 +3,7 @@
 import { storedRow } from "../chat-rows.js";
 import { withRetry } from "../device-directory.js";
 import { Inventory } from "./inventory.js";
-import { attachmentOf } from "./lines.js";
+import { attachmentOf } from "../../client/kinds.js";
 import { RemoteFiles } from "./remote-files.js";
 
 /** @import { History } from "../../client/history.js" */

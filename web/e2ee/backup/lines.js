@@ -2,8 +2,7 @@
 
 import { readDeletion } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
-import { isEdit, isSilent, previewIn } from "../../client/kinds.js";
-import { fileOf } from "../../client/media/file.js";
+import { attachmentOf, isSilent, previewIn } from "../../client/kinds.js";
 import { storedLength } from "../../client/media/format.js";
 import { isInternal, readEarlier } from "../earlier-messages/rules.js";
 
@@ -77,9 +76,6 @@ export function keyOf(line) {
   const kind = RECORD_KINDS.find((name) => typeof line[name] === "string");
   return kind && `${kind} ${line[kind]}`;
 }
-
-/** Returns the file of a message. An edit can name another one. @param {{ kind?: string, body?: string }} message */
-export const attachmentOf = ({ kind = "", body = "" }) => fileOf({ kind: isEdit({ kind }) ? "media" : kind, body });
 
 /** @param {Line} line @param {Log} log @returns {Entry | undefined} */
 export function entryOf(line, log) {

@@ -22,8 +22,11 @@ import { all, boxesIn, fieldsIn, one } from "./iso-boxes.js";
 /** Longest hidden part that is no cut, in seconds. Encoders of sound add silence at both ends. */
 const PADDING = 0.2;
 
+/** @param {EditList} list */
+export const hidesPart = ({ hidden }) => hidden > PADDING;
+
 /** Whether a video has a part that players do not show. @param {Blob} file */
-export const hasCutPart = async (file) => (await editListsOf(file)).some(({ hidden }) => hidden > PADDING);
+export const hasCutPart = async (file) => (await editListsOf(file)).some(hidesPart);
 
 /** Returns the lists of the tracks with pictures or sound. Empty for other formats and damaged files. @param {Blob} file */
 export async function editListsOf(file) {
