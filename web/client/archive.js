@@ -1,7 +1,7 @@
 // Archive: everything in a conversation, and messages that are never sent twice. For exports and imports.
 
 import { Deletions } from "./deletion/rules.js";
-import { isBefore, isSilent, letterOf, placeOf } from "./kinds.js";
+import { isBefore, isSilent, placeOf } from "./kinds.js";
 
 /** @import * as rookery from "./rookery.js" */
 /** @import { Row } from "./kinds.js" */
@@ -40,7 +40,7 @@ export async function sendOnce(talk, draft, cid) {
   const { chat, conv } = history;
   await chat.ready;
   const start = Date.now();
-  const message = await chat.send(letterOf(conv, draft, cid));
+  const message = await history.post(draft, { cid });
   // No further event tells of a message that the cluster had before.
   const isDeleted = new Deletions(chat.data, { withHints: true }).has(message);
   if (message.at < start && message.mid && (isDeleted || (await history.storedRow(message.mid)))) {

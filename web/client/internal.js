@@ -5,10 +5,11 @@
 export { allMessages, sendOnce } from "./archive.js";
 export { openChat } from "./chat.js";
 export { openConnection } from "./connection.js";
+export { PREVIEW_PICTURE_MAX } from "./content-fields.js";
 export { Deletions, isDeletion } from "./deletion/rules.js";
 export { race } from "./dial/race.js";
 export { Nodes, Refusal } from "./http.js";
-export { isEdit, isSilent, isUnencrypted, LATE_FILE, newCid, PREVIEW_PICTURE_MAX, project } from "./kinds.js";
+export { isEdit, isSilent, isUnencrypted, LATE_FILE, newCid, project } from "./kinds.js";
 export { mayPin } from "./lists/pins.js";
 export { recentCalls, recipientsOf, starredMessages } from "./lists/queries.js";
 export { live } from "./live.js";

@@ -1,11 +1,12 @@
 // Kinds: the message that the user sees, computed from its stored row and the silent messages about it. And the message
 // that a node gets, computed from a draft.
 
+import { contentFieldsIn, editedFields, withoutContentFields } from "./content-fields.js";
 import { TIMER, timerIn } from "./disappearing/timer.js";
 import { Refusal } from "./http.js";
 import { fileOf } from "./media/file.js";
 
-/** @import { Conv, Draft, Events, LinkPreview, Message } from "./rookery.js" */
+/** @import { ContentFields, Conv, Draft, Events, Message } from "./rookery.js" */
 /** @import { Fault } from "./http.js" */
 /** @import { Letter } from "./rules/effects.js" */
 
@@ -13,7 +14,10 @@ import { fileOf } from "./media/file.js";
  * Stored message, with the field names of the protocol: a received or sent message, a change of a group, or an unsent
  * message of the outbox.
  *
- * @typedef {object} Row
+ * @typedef {RowBase & ContentFields} Row
+ */
+/**
+ * @typedef {object} RowBase
  * @property {Conv} conv
  * @property {string} [mid] Missing while no node has the message.
  * @property {number} [n]
@@ -25,7 +29,6 @@ import { fileOf } from "./media/file.js";
  * @property {string} [key] First `cid` of a message that was sent again with another one.
  * @property {string} [kind]
  * @property {string} [body]
- * @property {LinkPreview} [preview] Part of the encrypted content. Nodes never get this field.
  * @property {string} [reply_to]
  * @property {{ kind: string, body: string }} [sealed] Encrypted content of an unsent message.
  * @property {number} [progress] Uploaded part of a file, 0 to 1. The message is sent after the upload.
@@ -168,11 +171,15 @@ export const isValidEdit = (edit, row) =>
   (edit.kind !== LATE_FILE || !!row.client?.import);
 
 /** Returns the copy of a message in the conversation list after a valid edit. @param {Row} row @param {Row} edit @returns {Row} */
-export const withEdit = (row, { kind, body }) => ({
-  ...row,
-  body,
-  ...(kind === LATE_FILE ? { kind: "media" } : { edited: true }),
+export const withEdit = (row, edit) => ({
+  ...withoutContentFields(row),
+  ...editedFields(row, edit),
+  body: edit.body,
+  ...(edit.kind === LATE_FILE ? { kind: "media" } : changesText(edit, row) && { edited: true }),
 });
+
+/** Whether an edit marks its message. A shared message has the newest text already. @param {Row} edit @param {Row} row */
+export const changesText = (edit, row) => edit.kind === ".edit" && (edit.body !== row.body || !!sharedBy(row));
 
 /** Whether the body of a reaction can be shown. An empty one takes the reaction back. @param {string} [body] */
 export const isShownReaction = (body) => !!body && body.length < 40;
@@ -189,32 +196,13 @@ export function isBefore(a, b) {
 }
 
 /** Content that other programs wrote can have any form. @param {string} [text] */
-function parse(text) {
+export function parse(text) {
   try {
     return JSON.parse(text ?? "");
   } catch {
     // The callers treat a damaged body like a missing one.
     return undefined;
   }
-}
-
-/** Maximum size of the picture of a link preview, in bytes. */
-export const PREVIEW_PICTURE_MAX = 8_192;
-
-/**
- * Returns the field `preview` of a content, without invalid parts. Empty if the content has none.
- *
- * @param {{ preview?: unknown }} content @returns {{ preview?: LinkPreview }}
- */
-export function previewIn({ preview }) {
-  if (!preview) return {};
-  const { url, title, description, picture } = Object(preview);
-  const fits = (/** @type {unknown} */ text, /** @type {number} */ max) =>
-    typeof text === "string" && text.length <= max;
-  if (!fits(url, 2_048) || !fits(title, 300)) return {};
-  const hasPicture =
-    fits(picture, PREVIEW_PICTURE_MAX * 1.4) && /^data:image\/(jpeg|webp);base64,[\w+/=]+$/.test(picture);
-  return { preview: { url, title, ...(fits(description, 600) && { description }), ...(hasPicture && { picture }) } };
 }
 
 /** @param {unknown} value @returns {string[]} */
@@ -313,10 +301,11 @@ export function project(row, notes, context) {
       users,
       ...markOf(reactions.filter((note) => note.body === emoji)),
     })),
-    edited: edit?.kind === ".edit" || !!edited,
+    edited: (edit?.kind === ".edit" && edits.some((note) => changesText(note, row))) || !!edited,
     erased,
     mentions: texts(client?.mentions),
-    ...(!erased && previewIn(row)),
+    ...(!erased && (edit ? editedFields(row, edit) : contentFieldsIn(row))),
+    ...(!erased && isUnreadable(row) && { unreadable: true }),
     starred: isStarred(row, context),
     blocked: !change && isBlocked(row, context),
     gapAfter: false,

@@ -2,6 +2,7 @@
 
 import { CatchUp, SHORT_BACKLOG } from "./catch-up.js";
 import { Wire } from "./connection.js";
+import { withoutContentFields } from "./content-fields.js";
 import { repeatDeletions } from "./deletion/actions.js";
 import { Purger } from "./deletion/purger.js";
 import { TimerKeeper } from "./disappearing/timer-keeper.js";
@@ -155,7 +156,7 @@ export class Leader {
   }
 
   /** Sends a row of the outbox. @param {OutboxRow} row */
-  submit({ conv, cid, read, seq, refusal, at, from, key, mid, sealed, progress, preview, ...letter }) {
+  submit({ conv, cid, read, seq, refusal, at, from, key, mid, sealed, progress, ...letter }) {
     const wire = this.#wire;
     if (!wire || refusal || seq < UNSENT) return;
     if (read !== undefined) {
@@ -183,7 +184,7 @@ export class Leader {
     if (this.#chat.link.value.state !== "live" && !this.catchUp?.released.has(cid)) return this.#hold(conv, cid);
     if (this.#chat.options.seal && !sealed)
       return import("./seal.js").then((part) => part.close(this.#chat, cid, this));
-    wire.send(/** @type {Letter} */ ({ to: conv, cid, ...letter, ...sealed })).then(
+    wire.send(/** @type {Letter} */ ({ to: conv, cid, ...withoutContentFields(letter), ...sealed })).then(
       (ok) => change({ mid: ok.mid, seq: ok.seq, at: ok.at, era: this.#data.era }),
       ({ fault }) => change({ refusal: fault }),
     );

@@ -1,10 +1,11 @@
 // Message actions: jumps to a message, reactions, edits, polls, stars, and second attempts after a refusal.
 
+import { withoutContentFields } from "./content-fields.js";
 import { Deletions } from "./deletion/rules.js";
 import { newCid } from "./kinds.js";
 import { changedStars } from "./lists/settings.js";
 
-/** @import { Conversation, Message } from "./rookery.js" */
+/** @import { ContentFields, Conversation, Message } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { Timer } from "./disappearing/timer.js" */
 /** @import { History } from "./history.js" */
@@ -90,16 +91,21 @@ export function sendPoll(talk, question, options, many = false) {
   return talk.post({ kind: "poll", body: JSON.stringify({ question, options, many }) });
 }
 
-/** Sends a silent message about another one. @param {Talk} talk @param {Message} message @param {string} kind @param {string} body */
-async function annotate(talk, { mid }, kind, body) {
-  if (mid) await talk.post({ kind, body, replyTo: mid });
+/**
+ * Sends a silent message about another one.
+ *
+ * @param {Talk} talk @param {Message} message @param {string} kind @param {string} body @param {ContentFields} [fields]
+ */
+async function annotate(talk, { mid }, kind, body, fields) {
+  if (mid) await talk.post({ ...fields, kind, body, replyTo: mid });
 }
 
 /** @param {Talk} talk @param {Message} message @param {string} emoji */
 export const react = (talk, message, emoji) => annotate(talk, message, ".reaction", emoji);
 
-/** @param {Talk} talk @param {Message} message @param {string} text */
-export const edit = (talk, message, text) => annotate(talk, message, ".edit", text);
+/** @param {Talk} talk @param {Message} message @param {string} text @param {ContentFields} [fields] */
+export const edit = (talk, message, text, { spans, buttons } = {}) =>
+  annotate(talk, message, ".edit", text, { spans, buttons });
 
 /** @param {Talk} talk @param {Message} message @param {readonly number[]} options */
 export const vote = (talk, message, options) => annotate(talk, message, ".vote", JSON.stringify(options));
@@ -163,10 +169,10 @@ export async function sendAgain(talk, message, { unencrypted } = {}) {
   const old = unsent(talk, message);
   if (!old?.refusal) return;
   // The message is encrypted again, for the devices of today.
-  const { refusal, cid, sealed, ...row } = old;
+  const isClear = unencrypted && old.refusal.isDowngrade;
+  const { refusal, cid, sealed, ...row } = isClear ? withoutContentFields(old) : old;
   const { kind = "", body = "", client } = old;
-  if (unencrypted && refusal.isDowngrade)
-    Object.assign(row, { sealed: { kind, body }, preview: undefined, client: { ...client, unencrypted } });
+  if (isClear) Object.assign(row, { sealed: { kind, body }, client: { ...client, unencrypted } });
   else if (client?.unencrypted) row.client = { ...client, unencrypted: undefined };
   // The cluster may remember that it has refused the old `cid`.
   await chat.enqueue({ ...row, key: message.key, cid: newCid(), at: Date.now() }, [{ table: "outbox", key: cid }]);

@@ -64,8 +64,8 @@ export class People {
       // The user name stands in for the profile, until `watchAll` repeats the request.
     });
     if (!loaded) return;
-    const { name, about, avatar } = loaded;
-    await chat.data.commit([{ table: "people", key: user, row: { name, about, avatar, at: Date.now() } }]);
+    const { name, about, avatar, bot } = /** @type {typeof loaded & Pick<Person, "bot">} */ (loaded);
+    await chat.data.commit([{ table: "people", key: user, row: { name, about, avatar, bot, at: Date.now() } }]);
     this.#requested.delete(user);
   }
 

@@ -298,8 +298,13 @@ export interface Talk {
 
   /** Sets the user's reaction to a message; an empty text takes it back. */
   react(message: Message, emoji: string): Promise<void>;
-  /** Replaces the text of an own message. */
-  edit(message: Message, text: string): Promise<void>;
+  /** Replaces the text of an own message, with its spans and buttons. Missing ones are removed. */
+  edit(message: Message, text: string, fields?: Pick<ContentFields, "spans" | "buttons">): Promise<void>;
+  /**
+   * Sends the `data` of a button to the author of its message. Needs a connection and the encryption. Resolves with the answer,
+   * or with undefined after a minute.
+   */
+  press(message: Message, data: string): Promise<PressAnswer | undefined>;
   /** Erases a message for everyone: an own message within 48 hours, in a group also any message by an admin. */
   erase(message: Message): Promise<void>;
   /**
@@ -358,7 +363,7 @@ export interface GroupTalk extends Talk {
   leave(): Promise<void>;
 }
 
-export interface Message {
+export interface Message extends Readonly<ContentFields> {
   /** Key for the row of this message. Stays the same from the first moment on. */
   readonly key: string;
   readonly conv: Conv;
@@ -400,8 +405,8 @@ export interface Message {
   readonly expiresAt?: number;
   /** Mentioned users. */
   readonly mentions: readonly string[];
-  /** Preview of a link. The sender can invent it: show its real host, and only if `body` has the link. */
-  readonly preview?: LinkPreview;
+  /** Set if this device cannot decrypt the message yet. Show a placeholder, not `body`. The message changes when its content arrives. */
+  readonly unreadable?: boolean;
   /** Question, and the options with the users who chose them. Set if `kind` is `poll`. */
   readonly poll?: {
     readonly question: string;
@@ -432,7 +437,33 @@ export interface HistoryChange extends Pick<Events["group"], "conv" | "seq" | "a
   readonly on: boolean;
 }
 
-export interface Draft {
+/** Optional parts of a content. Only encrypted messages carry them. Invalid parts are left out. */
+export interface ContentFields {
+  /** Preview of a link in `body`. The sender can invent it: show its real host, and only if `body` has the link. */
+  preview?: LinkPreview;
+  /** Up to 100 styles of the text or caption. They can overlap. With this field, also an empty one, marks such as `*` are plain text. */
+  spans?: readonly Span[];
+  /** Rows of buttons: up to 100 buttons, and 8 in a row. Show them only below the message of a bot, and not in a message request. */
+  buttons?: readonly (readonly Button[])[];
+}
+
+/** Styled part of a text, in UTF-16 units. It can reach beyond the text. */
+export type Span = readonly [
+  start: number,
+  length: number,
+  style: "bold" | "italic" | "underline" | "strike" | "code" | "pre" | "quote",
+];
+
+/** `text` has 1 to 256 bytes. `data` has 1 to 64 bytes, for `Talk.press`. `url` begins with `http://` or `https://`. */
+export type Button = { readonly text: string; readonly data: string } | { readonly text: string; readonly url: string };
+
+/** Answer of a bot to a pressed button. Show a text briefly, or with `alert` in a dialog. It can be empty. */
+export interface PressAnswer {
+  readonly text: string;
+  readonly alert: boolean;
+}
+
+export interface Draft extends ContentFields {
   /** Default: `text`. */
   kind?: string;
   body: string;
@@ -443,8 +474,6 @@ export interface Draft {
   ttl?: number;
   /** Mentioned users. They are notified although they have muted the conversation. */
   mentions?: readonly string[];
-  /** Preview of a link in `body`. Only encrypted messages carry it. */
-  preview?: LinkPreview;
   /** Wakes sleeping devices at once. At most 10 messages a minute to one user. */
   urgent?: boolean;
 }
@@ -553,6 +582,15 @@ export interface Person extends Profile {
   readonly online: boolean;
   /** Undefined if the user hides it from you. */
   readonly lastSeen?: number;
+  /** Set for a bot. */
+  readonly bot?: BotProfile;
+}
+export interface BotProfile {
+  readonly owner: string;
+  /** Access in groups, as the nodes report it. `contact` of the encryption has the signed one. */
+  readonly access: "write" | "read";
+  /** Commands without their `/`. */
+  readonly commands: readonly { readonly command: string; readonly description: string }[];
 }
 export interface Profile {
   readonly name?: string;
@@ -661,7 +699,7 @@ export interface Seal {
    */
   close(
     conv: Conv,
-    content: { kind: string; body: string; preview?: LinkPreview },
+    content: { kind: string; body: string } & ContentFields,
     cid?: string,
   ): Promise<{ kind: string; body: string }>;
   /**
@@ -671,7 +709,7 @@ export interface Seal {
    */
   open(
     message: Events["message"],
-  ): Promise<{ kind: string; body: string; preview?: LinkPreview; client?: Record<string, unknown> } | undefined>;
+  ): Promise<({ kind: string; body: string; client?: Record<string, unknown> } & ContentFields) | undefined>;
   /** For an encryption that is loaded later: resolves when it has started. Events of the log that concern it wait for this. */
   readonly ready?: Promise<unknown>;
 }

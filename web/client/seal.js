@@ -1,7 +1,7 @@
 // Seal: the places where the application's encryption gets the content of messages, and gives it back.
 
+import { CONTENT_FIELDS, contentFieldsIn, withoutContentFields } from "./content-fields.js";
 import { DELETE } from "./deletion/rules.js";
-import { previewIn } from "./kinds.js";
 
 /** @import { Events } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -70,11 +70,12 @@ async function encrypt(chat, cid) {
   if (!seal || !wanted || wanted.sealed) return wanted;
   /** @type {Partial<OutboxRow>} */
   let result;
+  let isClear = false;
   try {
     const { conv, kind = "", body = "" } = wanted;
-    const { preview, ...sealed } = Object(await seal.close(conv, { kind, body, ...previewIn(wanted) }, cid));
-    // A message that stays clear text goes without its preview.
-    result = { sealed, ...(preview && { preview: undefined }) };
+    const closed = await seal.close(conv, { kind, body, ...contentFieldsIn(wanted) }, cid);
+    isClear = CONTENT_FIELDS.some((name) => name in closed);
+    result = { sealed: withoutContentFields(closed) };
   } catch (error) {
     // The end of the chat has interrupted the encryption. The next start repeats it.
     if (!chat.leader || chat.data !== data) return;
@@ -84,7 +85,8 @@ async function encrypt(chat, cid) {
   }
   const row = outbox.get(cid);
   if (!row) return;
-  const next = { ...row, ...result };
+  // A message that stays clear text goes without its content fields.
+  const next = { ...(isClear ? withoutContentFields(row) : row), ...result };
   // Also an unchanged content: the retries of this connection must repeat it.
   await data.commit([{ table: "outbox", key: cid, row: next }]);
   return next;
@@ -149,8 +151,8 @@ async function openMessages(chat, batch) {
       await notify(chat, "confirmed", { ...row, ...written.sealed, from: user });
       continue;
     }
-    // Only the encryption can give a message a preview, not a node.
-    delete row.preview;
+    // Only the encryption can give a message these fields, not a node.
+    for (const name of CONTENT_FIELDS) delete row[name];
     if (row.erased) erased.push(item);
     else if (row.kind || row.body) sealed.set(row, { ...row, from: ev === "sent" ? user : (row.from ?? user) });
   }

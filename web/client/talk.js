@@ -2,16 +2,18 @@
 //
 // The view is the result of its reads, followed by all changes since their start. Both reach it through `insert`.
 
+import { contentFieldsIn } from "./content-fields.js";
 import { clear, deleteMessage } from "./deletion/actions.js";
 import { Deletions, isDeletion } from "./deletion/rules.js";
 import { TIMER, isTtl, replaces, timerIn } from "./disappearing/timer.js";
 import { History } from "./history.js";
 import { Refusal } from "./http.js";
 import { unreadOf } from "./inbox.js";
-import { UNSENT, isBefore, isSameEra, isSilent, isStarred, letterOf, sharedBy, stateOf, previewIn } from "./kinds.js";
+import { UNSENT, isBefore, isSameEra, isSilent, isStarred, letterOf, sharedBy, stateOf } from "./kinds.js";
 import { Pins } from "./lists/pins.js";
 import { live } from "./live.js";
 import * as actions from "./message-actions.js";
+import { press } from "./presses.js";
 
 /** @import * as rookery from "./rookery.js" */
 /** @import { Draft, FileOptions, Message } from "./rookery.js" */
@@ -345,12 +347,13 @@ export class Talk extends History {
   /** @param {string | Draft} text */
   send(text) {
     this.write("");
-    return this.post(text, this.chat.options.seal && previewIn(Object(text)));
+    return this.post(text);
   }
 
   /** @param {string | Draft} draft @param {object} [more] Further fields of the stored row. */
   post(draft, more) {
-    return this.chat.send({ ...letterOf(this.conv, draft), ...more });
+    const fields = this.chat.options.seal && contentFieldsIn(Object(draft));
+    return this.chat.send({ ...letterOf(this.conv, draft), ...fields, ...more });
   }
 
   /** @param {Blob | Message} file @param {FileOptions} [options] @returns {Promise<Message>} */
@@ -373,9 +376,14 @@ export class Talk extends History {
     return actions.react(this, message, emoji);
   }
 
-  /** @param {Message} message @param {string} text */
-  edit(message, text) {
-    return actions.edit(this, message, text);
+  /** @param {Message} message @param {string} text @param {rookery.ContentFields} [fields] */
+  edit(message, text, fields) {
+    return actions.edit(this, message, text, fields);
+  }
+
+  /** @param {Message} message @param {string} data */
+  press(message, data) {
+    return press(this.chat, message, data);
   }
 
   /** @param {Message} message */

@@ -1,5 +1,6 @@
 // Chat rows: readable messages in the local data of the chat, for other devices of the user and from them.
 
+import { contentFieldsIn } from "../client/content-fields.js";
 import { Deletions } from "../client/deletion/rules.js";
 import { replaces, timerIn } from "../client/disappearing/timer.js";
 import {
@@ -10,7 +11,6 @@ import {
   placeOf,
   sharedBy,
   timeOf,
-  previewIn,
   withEdit,
 } from "../client/kinds.js";
 import { forgetContent } from "./content-copies.js";
@@ -38,10 +38,10 @@ const REQUEST_PAGE = 200;
  *
  * @param {Row} row @param {Content} content @returns {Row | undefined}
  */
-export function opened(row, { kind, body, preview }) {
+export function opened(row, { kind, body, ...others }) {
   const isSilent = kind[0] === ".";
   return !row.erased && row.kind === (isSilent ? ".mls" : "mls")
-    ? { ...row, kind, body, ...previewIn({ preview }) }
+    ? { ...row, kind, body, ...contentFieldsIn(others) }
     : undefined;
 }
 
@@ -66,11 +66,8 @@ export const unmarked = (row, own) =>
  *
  * @param {Row} row @param {number} now @param {number} [present] Era of the present log.
  */
-export function earlierOf(
-  { mid, kind, body, preview, conv, from, at, seq, n, era = 0, reply_to, client, ttl_s, erased, change, refusal },
-  now,
-  present = 0,
-) {
+export function earlierOf(row, now, present = 0) {
+  const { mid, kind, body, conv, from, at, seq, n, era = 0, reply_to, client, ttl_s, erased, change, refusal } = row;
   const isOver = at + (ttl_s ?? Infinity) * 1_000 <= now;
   // Settings of conversations are not encrypted, so each device has them.
   if (
@@ -90,7 +87,7 @@ export function earlierOf(
     mid,
     kind,
     body,
-    ...previewIn({ preview }),
+    ...contentFieldsIn(row),
     conv,
     from,
     at,
@@ -186,7 +183,7 @@ export async function readableContent(chat, place) {
   const { kind = "", body = "" } = row ?? {};
   // A shared row, or one without encryption, could be a forged one.
   return row && !row.erased && !row.change && !isUnencrypted(row) && !sharedBy(row) && kind && !isInternal(kind)
-    ? { kind, body, ...previewIn(row) }
+    ? { kind, body, ...contentFieldsIn(row) }
     : undefined;
 }
 

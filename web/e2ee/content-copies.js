@@ -1,15 +1,15 @@
 // Content copies: readable copies of encrypted messages. Each message can be decrypted once, but arrive several times.
 
-import { previewIn } from "../client/kinds.js";
+import { contentFieldsIn } from "../client/content-fields.js";
 import { hashOf } from "./encoding.js";
 import { KEEP_FOR } from "./streams.js";
 
-/** @import { Key, LinkPreview } from "../client/rookery.js" */
+/** @import { ContentFields, Key } from "../client/rookery.js" */
 /** @import { Change, Vault } from "./vault.js" */
-/** @typedef {{ kind: string, body: string, preview?: LinkPreview }} Content */
+/** @typedef {{ kind: string, body: string } & ContentFields} Content */
 /**
  * Stored content. An own message has no `mid` until it arrives from a node. `until`: time at which the message disappears.
- * Own messages to a group have its members at that time, as `users`, and `awaitsPlace` until their event `sent`.
+ * `stream` is never that of a writer, but the common one of its group. Own messages to a group have its members at that time, as `users`, and `awaitsPlace` until their event `sent`.
  *
  * @typedef {Content & { stream: string, mid?: string, until?: number, users?: string[], awaitsPlace?: boolean }} ContentRow
  */
@@ -117,7 +117,7 @@ export async function storedContent(vault, stream, body, mid, expires = Infinity
       ...(until ? [endRow(key, until)] : []),
     ]);
   }
-  return { kind: row.kind, body: row.body, ...previewIn(row) };
+  return { kind: row.kind, body: row.body, ...contentFieldsIn(row) };
 }
 
 /** Returns the id of the newest message with a stored content. Ids begin with their time. @param {Vault} vault */

@@ -1,5 +1,6 @@
 // Device directory: the device chains of all users, as the nodes serve them and as this device trusts them.
 
+import { hasBeenWriter } from "./bot-chains.js";
 import { ClusterClock } from "./cluster-clock.js";
 import { continues, devicesOf, readEntry } from "./device-chain.js";
 import { hashOf, random, toHex } from "./encoding.js";
@@ -25,6 +26,7 @@ import { askInBatches } from "./user-batches.js";
  * @property {string[]} [expected] With `isNew`: the last own chain that this device has followed.
  * @property {string[]} [begun] First entries of the earlier chains that this device has begun.
  * @property {boolean} [isHeld] Whether nothing is sent before the user has agreed with the new keys.
+ * @property {boolean} [followsWriter] Whether an earlier chain of this user was that of a bot that only writes.
  * @property {string} [withheldUpTo] Id of the newest message that the user of this device does not send again for these keys.
  */
 /**
@@ -396,7 +398,8 @@ export function accept(known, user, chain, at) {
   if (continues(chain, known.chain)) return { ...known, chain, at, served: undefined };
   // An older state, for example after the loss of a node's disk. Removed devices stay removed.
   if (continues(known.chain, chain)) return { ...known, at, served: chain.length };
-  return { user, chain, at, isNew: true, isHeld: known.compared || known.isHeld };
+  const isHeld = known.compared || known.isHeld;
+  return { user, chain, at, isNew: true, isHeld, ...(hasBeenWriter(known) && { followsWriter: true }) };
 }
 
 /**

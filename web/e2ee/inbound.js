@@ -4,13 +4,25 @@
 // that follow, so a key is never used up without its content. A message that needs an answer of the nodes ends its batch:
 // no request runs under the lock.
 
+import { isWriter } from "./bot-chains.js";
 import { SHARED, contentRows, storedContent } from "./content-copies.js";
 import { isSpare } from "./device-chain.js";
 import { taskRows } from "./earlier-messages/exchange.js";
 import { isInternal } from "./earlier-messages/rules.js";
 import { hashOf } from "./encoding.js";
 import { decrypt, hasKey, joinGroup, readBody, readSenderData, refsOf } from "./mls.js";
-import { groupRows, memberRows, partsOf, senderKey, senderRows, streamOf, unpack, withGroup } from "./streams.js";
+import {
+  commonStreamOf,
+  groupRows,
+  memberRows,
+  partsOf,
+  senderKey,
+  senderRows,
+  streamOf,
+  streamsFor,
+  unpack,
+  withGroup,
+} from "./streams.js";
 import { VaultBatch } from "./vault-batch.js";
 
 /** @import { Conv, Events } from "../client/rookery.js" */
@@ -30,7 +42,7 @@ import { VaultBatch } from "./vault-batch.js";
  *
  * @typedef {object} Entry
  * @property {Message} message
- * @property {string} stream
+ * @property {string} stream Stream of its MLS group.
  * @property {Body} [parts] Missing if the body is damaged.
  * @property {unknown} [error] Reason why the message cannot be decrypted.
  * @property {SenderData} [senderData] Sender and number of the message, if its group is stored.
@@ -159,7 +171,7 @@ export class Inbound {
   async #decrypt(batch, entry, chain) {
     const { message, stream, parts, error, met } = entry;
     // The list of conversations and the log can bring a message at the same time.
-    const stored = !(await isUnopened(batch, entry)) && (await contentOf(batch, stream, message));
+    const stored = !(await isUnopened(batch, entry)) && (await contentOf(batch, commonStreamOf(stream), message));
     if (stored) return { content: stored };
     if (!parts || error) return { error };
     const held = await groupOf(batch, entry);
@@ -177,6 +189,9 @@ export class Inbound {
       if (!met.includes("chain")) return "chain";
       throw entry.chainError ?? new Error(`a device that ${message.from} has not approved sent this message`);
     }
+    // In the common stream, members would reuse a group whose keys the writer has.
+    if (message.conv[0] === "g" && isWriter(chain) === (stream === message.conv))
+      throw new Error(`${message.from} must not write in the stream ${stream}`);
     const content = unpack(plain);
     if (senders) changes.push(...(await this.#rowsOfGroup(batch, entry, group, senders)));
     const isOwn = message.from === this.#device.user && message.conv[0] === "g";
@@ -232,7 +247,7 @@ export class Inbound {
     const users = members && [...new Set(members.map(({ id }) => id.split("/")[0]))];
     const rows = await contentRows(
       body,
-      { ...content, stream, mid, users },
+      { ...content, stream: commonStreamOf(stream), mid, users },
       this.#directory.clock.now(),
       endOf(message),
     );
@@ -264,7 +279,8 @@ function entryOf(message, me) {
   const entry = { message, stream: streamIn(message, me), met: [] };
   try {
     const parts = readBody(message.body ?? "");
-    if (partsOf(parts.groupId).stream === entry.stream) return { ...entry, parts };
+    const { stream } = partsOf(parts.groupId);
+    if (streamsFor(entry.stream, message.from).includes(stream)) return { ...entry, stream, parts };
     throw new Error("an encrypted message belongs to another conversation");
   } catch (error) {
     return { ...entry, error };

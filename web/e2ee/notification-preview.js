@@ -7,7 +7,7 @@ import { hashOf } from "./encoding.js";
 import { Inbound } from "./inbound.js";
 import { Invitations } from "./invitation-files.js";
 import { readBody } from "./mls.js";
-import { isEncrypted, streamOf } from "./streams.js";
+import { isEncrypted, streamOf, streamsFor } from "./streams.js";
 import { Vault } from "./vault.js";
 
 /** @import { Conv, Events, Store } from "../client/rookery.js" */
@@ -61,10 +61,11 @@ export class Preview {
   async #prefixesOf(row) {
     const { conv, from, body = "" } = row;
     const group = groupOf(row) ?? "";
+    const streams = streamsFor(streamOf(this.#session.user, conv, from), from);
     return [
       ["contents", await hashOf(body)],
       ["chains", from],
-      ["groups", streamOf(this.#session.user, conv, from)],
+      ...streams.map((stream) => /** @type {Prefix} */ (["groups", stream])),
       ["members", group],
       ["senders", group],
       ["invitations", group],

@@ -1,5 +1,7 @@
 // Outbound messages: encrypts them. The new state of the keys is stored before the message leaves.
 
+import { ENCRYPTED_ONLY } from "../client/presses.js";
+import { accessOf, isWriter } from "./bot-chains.js";
 import { queue } from "./concurrency-limit.js";
 import { INVITATION, contentRows, outboxRow } from "./content-copies.js";
 import { withRetry } from "./device-directory.js";
@@ -10,6 +12,7 @@ import { create, encrypt } from "./mls.js";
 import { namesOf } from "./readers.js";
 import {
   canWait,
+  commonStreamOf,
   groupRows,
   lackingIn,
   memberRows,
@@ -20,6 +23,7 @@ import {
   senderRows,
   streamOf,
   withGroup,
+  writerStreamOf,
 } from "./streams.js";
 
 /** @import { Fault } from "../client/http.js" */
@@ -103,7 +107,7 @@ export class Outbound {
     try {
       const { users, isEncrypted } = await this.#readers.groupOf(conv);
       // An invitation encrypts a group for good, so the first one waits for a message.
-      if (users.length > 1) await this.#generation(conv, conv, { isFinal: !!isEncrypted });
+      if (users.length > 1) await this.#generation(conv, { isFinal: !!isEncrypted });
     } finally {
       this.#preparing.delete(conv);
     }
@@ -118,19 +122,27 @@ export class Outbound {
   choose(conv, check) {
     return this.#alone(`choice ${conv}`, async () => {
       await check();
-      const { row } = await this.#generation(conv, conv, { isFinal: false, isChoice: true });
+      const { row } = await this.#generation(conv, { isFinal: false, isChoice: true });
       if (row?.welcome) await this.#shorten(row, row.welcome);
       await this.#conversations.begin(conv);
     });
   }
 
+  /** Returns the stream of this user's messages. @param {Conv} conv */
+  async #ownStream(conv) {
+    const { user, keys } = this.#device;
+    const onlyWrites = conv[0] === "g" && keys && isWriter(await this.#directory.known(user));
+    return onlyWrites ? writerStreamOf(conv, user) : streamOf(user, conv, user);
+  }
+
   /**
    * Returns the readers and the group for the next message. Both are missing if the message is sent as it is.
    *
-   * @param {Conv} conv @param {string} stream @param {Purpose} purpose
+   * @param {Conv} conv @param {Purpose} purpose
    */
-  async #generation(conv, stream, purpose) {
+  async #generation(conv, purpose) {
     const start = Date.now();
+    const stream = await this.#ownStream(conv);
     /** @param {number} [maxAge] */
     const look = async (maxAge) => {
       const audience = await this.#check(conv, purpose, maxAge);
@@ -164,8 +176,13 @@ export class Outbound {
   async #close(conv, content, cid) {
     const stream = streamOf(this.#device.user, conv, this.#device.user);
     if (conv[0] === "g") await this.#alone(`choice ${conv}`, async () => {});
-    const { audience, row } = await this.#generation(conv, stream, { isFinal: true });
+    const { audience, row } = await this.#generation(conv, { isFinal: true });
+    if (!row && ENCRYPTED_ONLY.includes(content.kind))
+      throw new SealError("seal_users_without_keys", "a participant cannot receive encrypted messages yet");
     if (!row) return content;
+    // A new device can lack the profile that tells a bot from a person.
+    if (content.kind === ".story" && accessOf(await this.#directory.known(conv.slice(2))))
+      throw new SealError(undefined, "bots get no stories");
     const { group } = row;
     const users = conv[0] === "g" ? audience?.users : undefined;
     const packed = pack(content);
@@ -235,7 +252,8 @@ export class Outbound {
     const { users, devices, reason, isForSome } = audience;
     if (conv[0] !== "g" || (reason && !isForSome)) return [];
     const absent = new Set((await this.#vault.all("absent")).map(({ id }) => id));
-    if (absent.size) for (const { id } of (await this.#newest(conv, audience)).members) absent.delete(id);
+    if (absent.size)
+      for (const { id } of (await this.#newest(await this.#ownStream(conv), audience)).members) absent.delete(id);
     const readers = new Set([...devices.keys()].filter((id) => !absent.has(id)).map((id) => id.split("/")[0]));
     return users.filter((user) => !readers.has(user)).sort();
   }
@@ -302,9 +320,10 @@ export class Outbound {
   #storeInvitation({ stream, group: { id } }, welcome) {
     return this.#vault.locked(async () => {
       const { welcome: _, ...row } = await this.#vault.get("groups", [stream, id]);
+      const copy = { ...INVITATION, stream: commonStreamOf(stream) };
       await this.#vault.write([
         ...groupRows([welcome ? { ...row, welcome } : row]),
-        ...(welcome ? await contentRows(welcome.body, { ...INVITATION, stream }, this.#directory.clock.now()) : []),
+        ...(welcome ? await contentRows(welcome.body, copy, this.#directory.clock.now()) : []),
       ]);
     });
   }

@@ -21,6 +21,8 @@ const PACKAGES = 8;
 const PACKAGES_MIN = 4;
 /** Age at which the last-resort package and the long-lived one are replaced, in milliseconds. */
 const RENEW_AFTER = 7 * 24 * HOUR;
+/** Format of an upload by a device that leaves out bots that only write. The nodes warn groups of devices with an earlier one. */
+const FORMAT = 2;
 
 export class Supply {
   #device;
@@ -46,7 +48,8 @@ export class Supply {
 
   /** Uploads key packages if the cluster has few, or if the last one is old. */
   async refill() {
-    const { single, last, long } = await withRetry(() => this.read());
+    /** @type {Awaited<ReturnType<Supply["read"]>> & { format?: number | null }} */
+    const { single, last, long, format } = await withRetry(() => this.read());
     const now = this.#directory.clock.now();
     const reusable = /** @type {PackageRow[]} */ (await this.#vault.all("packages")).filter(({ isLast }) => isLast);
     const present = reusable.filter((row) => isFresh(row, now)).sort((a, b) => b.since - a.since);
@@ -54,7 +57,7 @@ export class Supply {
     // Without the field `long`, the cluster cannot store such a package yet.
     const takesLong = long !== undefined;
     const isKept = last && !!nextLast && (!takesLong || (long && !!nextLong));
-    if (isKept && single >= PACKAGES_MIN) return;
+    if (isKept && single >= PACKAGES_MIN && (format ?? FORMAT) >= FORMAT) return;
     const added = await Promise.all(Array.from({ length: PACKAGES }, () => this.#create(now, { isLast: false })));
     const rows = [...added];
     if (!isKept || !nextLast) {
@@ -72,6 +75,8 @@ export class Supply {
       single: added.map(({ value }) => value),
       last: nextLast.value,
       long: takesLong ? nextLong?.value : undefined,
+      // Without the field in its answer, the cluster cannot store a format yet.
+      ...(format && { format: FORMAT }),
     });
   }
 

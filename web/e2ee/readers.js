@@ -1,5 +1,6 @@
 // Readers of a conversation: the devices for which messages are encrypted.
 
+import { isWriter } from "./bot-chains.js";
 import { isSpare } from "./device-chain.js";
 import { withRetry } from "./device-directory.js";
 import { SealError } from "./error.js";
@@ -15,7 +16,7 @@ import { DEVICES_MAX, isShared } from "./public-account.js";
  * Readers of a conversation.
  *
  * @typedef {object} Audience
- * @property {string[]} users
+ * @property {string[]} users Members, without other users who only write in a group.
  * @property {Map<string, string>} devices Active devices of the users: `USER/DEVICE` and their signature keys.
  * @property {string[]} newKeys Users whose keys have changed unexpectedly.
  * @property {string[]} held Those of them whose earlier keys were compared. Nothing is sent to them.
@@ -90,6 +91,8 @@ export class Readers {
   #members = new Map();
   /** Users whose chains were refused at the last look. @type {Map<string, { error: unknown, at: number }>} */
   #refused = new Map();
+  /** Whether the profiles of users without keys name bots that only write. @type {Map<string, boolean>} */
+  #announced = new Map();
 
   /** @param {OwnDevice} device @param {Directory} directory @param {Groups} groups @param {SizeLimits} [limits] */
   constructor(device, directory, groups, limits = SIZE_LIMITS) {
@@ -166,7 +169,7 @@ export class Readers {
     const { users, isEncrypted, isChosen } = await this.groupOf(conv, isChoice);
     // A lock that only this device has shown must not end the messages of older clients.
     const mayBeLarge = async () => isChosen || this.#groups.hasInvitation(conv);
-    return this.#ofGroup({ users, isEncrypted }, mayBeLarge, maxAge, isNew);
+    return this.#ofGroup({ users, isEncrypted, isDirect: conv[0] !== "g" }, mayBeLarge, maxAge, isNew);
   }
 
   /** Returns the users without whom a new group could be encrypted, because they have no keys. @param {string[]} users @param {number} maxAge */
@@ -185,14 +188,45 @@ export class Readers {
   async sizeOf(users, maxAge) {
     if (users.length * DEVICES_MAX <= this.#limits.usual) return "usual";
     const { chains } = await this.#chainsOf(users, maxAge, true);
+    for (const user of await this.#writersIn(chains)) chains.delete(user);
     return sizeOf(users.length, readingDevices(chains).size, this.#limits);
   }
 
   /**
-   * @param {Group} group @param {() => Promise<boolean>} mayBeLarge Whether the group is encrypted also if it is large.
+   * Returns the other members who only write. A bot is a member before it has a chain, and must not cause clear text meanwhile.
+   * Its profile decides until then, which gives nobody a key.
+   *
+   * @param {Map<string, Devices | undefined>} chains
+   */
+  async #writersIn(chains) {
+    const others = [...chains.keys()].filter((user) => user !== this.#device.user);
+    const writers = new Set(others.filter((user) => isWriter(chains.get(user))));
+    for (const user of others.filter((each) => !chains.get(each))) {
+      // One person without keys decides about clear text, so further requests would change nothing.
+      if (!(await this.#isAnnouncedWriter(user))) break;
+      writers.add(user);
+    }
+    return writers;
+  }
+
+  /** @param {string} user */
+  async #isAnnouncedWriter(user) {
+    if (!this.#announced.has(user)) {
+      const profile = await withRetry(() => this.#directory.call("GET /v1/users/{user}/profile", { user })).catch(
+        // The nodes show no profile of a deleted account.
+        (error) => (error.retry ? Promise.reject(error) : {}),
+      );
+      this.#announced.set(user, Object(profile).bot?.access === "write");
+    }
+    return this.#announced.get(user);
+  }
+
+  /**
+   * @param {Group & { isDirect?: boolean }} group
+   * @param {() => Promise<boolean>} mayBeLarge Whether the group is encrypted also if it is large.
    * @param {number} [maxAge] @param {boolean} [isNew] @returns {Promise<Audience>}
    */
-  async #ofGroup(group, mayBeLarge, maxAge, isNew) {
+  async #ofGroup({ isDirect, ...group }, mayBeLarge, maxAge, isNew) {
     const { user: me, keys, state } = this.#device;
     const { users } = group;
     const { reason, reasonCode } = state.peek();
@@ -205,12 +239,15 @@ export class Readers {
     if (users.length > this.#limits.usual && !(await mayBeLarge())) return open(NOT_CHOSEN);
     const { chains, errors } = await this.#chainsOf(users, maxAge, isNew);
     if (errors.has(me)) throw errors.get(me);
+    audience.newKeys = [...chains.keys()].filter((user) => user !== me && chains.get(user)?.isNew);
+    const writers = isDirect ? new Set() : await this.#writersIn(chains);
+    for (const user of writers) chains.delete(user);
     const contacts = [...chains.keys()].filter((user) => user !== me);
+    audience.users = users.filter((user) => !writers.has(user));
     audience.devices = readingDevices(chains);
-    audience.newKeys = contacts.filter((user) => chains.get(user)?.isNew);
     audience.held = contacts.filter((user) => chains.get(user)?.isHeld);
     const keyless = contacts.filter((user) => !chains.get(user)?.active.size);
-    const hasOthers = keyless.length + errors.size < users.length - 1;
+    const hasOthers = keyless.length + errors.size < audience.users.length - 1;
     if (errors.size && !hasOthers) throw [...errors.values()][0];
     const size = sizeOf(users.length, audience.devices.size, this.#limits);
     if (size === "too-large") return open(TOO_MANY);

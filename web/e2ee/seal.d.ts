@@ -261,4 +261,6 @@ export interface Contact {
   /** Whether the user has compared the number. */
   readonly verified: boolean;
   readonly devices: readonly string[];
+  /** Access of a bot, by its signed device chain. With `write`, it gets no keys of groups. Every other member reads everything. */
+  readonly bot?: "write" | "read";
 }

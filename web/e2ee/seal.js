@@ -9,15 +9,17 @@
 // `inbound.js` joins such a group with `own-key-packages.js`, decrypts, and checks the sender. A key works once, so
 // `content-copies.js` keeps the result until `expiry.js` deletes it. `earlier-messages/` gets unreadable messages again.
 // `backup/` keeps all messages on the nodes, encrypted for the spare keys.
-// `group-history/` gives new members of a group its earlier messages.
+// `group-history/` gives new members of a group its earlier messages. `bot-chains.js` tells which members only write.
 //
 // `encrypted-conversations.js` forbids a return to clear text, and `clear-text-marks.js` marks clear text that arrives anyway.
 
 import { DELETE } from "../client/deletion/rules.js";
 import { conversationId } from "../client/kinds.js";
 import { live } from "../client/live.js";
+import { ENCRYPTED_ONLY } from "../client/presses.js";
 import { Backup } from "./backup/backup.js";
 import { BACKUP } from "./backup/keys.js";
+import { accessOf } from "./bot-chains.js";
 import { Marks } from "./clear-text-marks.js";
 import { INVITATION, forgetContent, forgetUnconfirmed, forgetUnsent, newestMid } from "./content-copies.js";
 import { isSpare, safetyNumber } from "./device-chain.js";
@@ -352,7 +354,7 @@ class Encryption {
       return;
     }
     // A node, or somebody with the password, can write clear text in the name of the user.
-    if (kind === SETTING || (kind === DELETE && device.keys)) return;
+    if (kind === SETTING || ENCRYPTED_ONLY.includes(kind) || (kind === DELETE && device.keys)) return;
     if (!isEncrypted(message)) return marks.open(message);
     // An unreadable message counts, too: a new device or member must not answer it with clear text.
     await conversations.add(message.conv);
@@ -560,7 +562,8 @@ class Encryption {
     if (!own || !other) return;
     const number = await safetyNumber([own, other].map(({ user: name, chain }) => ({ user: name, first: chain[0] })));
     const devices = [...other.active.keys()].filter((name) => !isSpare(name));
-    return { number, verified: !!other.compared, devices };
+    const bot = accessOf(other);
+    return { number, verified: !!other.compared, devices, ...(bot && { bot }) };
   }
 
   /** @param {string} user @param {boolean} [on] @param {{ resend?: boolean }} [options] */

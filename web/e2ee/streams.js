@@ -1,6 +1,6 @@
 // Streams: one direction of a conversation, with the MLS groups for its messages. Pure rules: no storage and no network.
 
-import { previewIn } from "../client/kinds.js";
+import { contentFieldsIn } from "../client/content-fields.js";
 import { random, textOf, toHex, utf8 } from "./encoding.js";
 import { SealError } from "./error.js";
 
@@ -41,6 +41,16 @@ export const isEncrypted = ({ kind }) => kind === "mls" || kind === ".mls";
 
 /** Returns the stream of a message. @param {string} me @param {Conv} conv @param {string} from */
 export const streamOf = (me, conv, from) => (conv[0] === "g" ? conv : `${from}>${from === me ? conv.slice(2) : me}`);
+
+/** Returns the stream in which a bot that only writes sends to a group. @param {string} conv @param {string} bot */
+export const writerStreamOf = (conv, bot) => `${conv}>${bot}`;
+
+/** Reverses `writerStreamOf`. Returns other streams as they are. @param {string} stream */
+export const commonStreamOf = (stream) => stream.replace(/^(g:[^>]+)>.*/, "$1");
+
+/** Returns the streams whose MLS groups can carry a sender's messages. @param {string} stream From `streamOf`. @param {string} from */
+export const streamsFor = (stream, from) =>
+  stream.startsWith("g:") ? [stream, writerStreamOf(stream, from)] : [stream];
 
 /** Returns the stream and the generation in the id of an MLS group. @param {string} id */
 export function partsOf(id) {
@@ -98,10 +108,11 @@ export const canWait = ({ since, at }, now) =>
   Math.abs(now - at) < Math.min(RETRY_MAX, Math.max(RETRY_MIN, at - since));
 
 /** A long text goes without its link preview. @param {import("./content-copies.js").Content} content @returns {Uint8Array} */
-export function pack({ kind, body, preview }) {
-  const content = WRAPPED.includes(kind) ? { kind: WRAPPER, body: `${kind} ${body}` } : { kind, body, preview };
+export function pack({ kind, body, ...others }) {
+  const fields = contentFieldsIn(others);
+  const content = WRAPPED.includes(kind) ? { kind: WRAPPER, body: `${kind} ${body}` } : { kind, body, ...fields };
   const plain = utf8(JSON.stringify(content));
-  if (plain.length > CONTENT_MAX && preview) return pack({ kind, body });
+  if (plain.length > CONTENT_MAX && fields.preview) return pack({ kind, body, ...fields, preview: undefined });
   if (plain.length > CONTENT_MAX) throw new SealError("seal_text_too_long", "the text is too long. Send it as a file");
   const padded = new Uint8Array(Math.ceil(plain.length / BLOCK) * BLOCK).fill(0x20);
   padded.set(plain);
@@ -110,11 +121,11 @@ export function pack({ kind, body, preview }) {
 
 /** @param {Uint8Array} bytes */
 export function unpack(bytes) {
-  const { kind, body, preview } = Object(JSON.parse(textOf(bytes)));
+  const { kind, body, ...others } = Object(JSON.parse(textOf(bytes)));
   if (typeof kind !== "string" || typeof body !== "string")
     throw new Error("an encrypted message has an unknown content");
   const inner = kind === WRAPPER && WRAPPED.find((each) => body.startsWith(`${each} `));
-  return inner ? { kind: inner, body: body.slice(inner.length + 1) } : { kind, body, ...previewIn({ preview }) };
+  return inner ? { kind: inner, body: body.slice(inner.length + 1) } : { kind, body, ...contentFieldsIn(others) };
 }
 
 /** @param {readonly GroupRow[]} rows @returns {Change[]} */

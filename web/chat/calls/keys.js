@@ -87,7 +87,10 @@ export class CallKeys {
         const isRight = message.kind === ".mls" && message.conv === this.#conv && message.from === from;
         const { kind, body = "" } = (isRight && (await encryption.value?.open(message))) || {};
         const content = JSON.parse(kind === KIND ? body : "{}");
-        if (content.call === this.#call && content.leg === leg) return await importKey(toBytes(content.key));
+        // The description of a bot that only writes would be enough to get sound and picture of this device.
+        const isWriter = this.#conv[0] === "g" && (await encryption.value?.contact(from))?.bot === "write";
+        if (!isWriter && content.call === this.#call && content.leg === leg)
+          return await importKey(toBytes(content.key));
         throw new Error("the message has no key of this device");
       } catch (error) {
         if (Date.now() < end) continue;

@@ -38,7 +38,7 @@ export function people(chat) {
 export const mute = (chat, user, on) => changeSettings(chat, `u:${user}`, { stories_muted: on });
 
 /**
- * Users to whom the user has written. Somebody who only writes to the user gets no stories.
+ * Users to whom the user has written. Somebody who only writes to the user gets no stories, and neither does a bot.
  *
  * @param {Chat} chat
  */
@@ -47,7 +47,8 @@ export async function contacts(chat) {
   const others = chat.conversations.value.filter(({ conv }) => conv.startsWith("u:") && conv !== `u:${me}`);
   const written = await Promise.all(
     others.map(async ({ conv, last, request }) => {
-      if (request || chat.blocked.value.has(conv.slice(2))) return false;
+      const user = conv.slice(2);
+      if (request || chat.blocked.value.has(user) || chat.person(user).value.bot) return false;
       if (last?.from === me) return true;
       const rows = await inner(chat).talk(conv).storedBefore(undefined, RECENT);
       // A device that has just signed in has only the list.

@@ -1,8 +1,9 @@
 // Lines of a backup: their form for the stored rows of a chat, and the reverse. Pure rules: no storage and no network.
 
+import { contentFieldsIn } from "../../client/content-fields.js";
 import { readDeletion } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
-import { attachmentOf, isSilent, previewIn } from "../../client/kinds.js";
+import { attachmentOf, isSilent } from "../../client/kinds.js";
 import { storedLength } from "../../client/media/format.js";
 import { isInternal, readEarlier } from "../earlier-messages/rules.js";
 
@@ -42,7 +43,7 @@ export function lineOf(row, log) {
   if (row.erased) return isSilent(row) ? undefined : { erased: mid, ...place };
   if (change) return { change, id: mid, ...place };
   if (kind && body !== undefined && !isInternal(kind))
-    return { mid, kind, body, ...previewIn(row), ...place, reply_to, client };
+    return { mid, kind, body, ...contentFieldsIn(row), ...place, reply_to, client };
 }
 
 /** Returns the row for a line. Undefined for other and damaged lines. @param {Line} line @param {Log} log @returns {Row | undefined} */

@@ -19,13 +19,14 @@ import { keyOf } from "./lines.js";
 const TABLE = "backup-bases";
 
 /** @param {ChainRow} row */
-const contactLine = ({ user, chain, compared, isNew, isHeld, withheldUpTo }) => ({
+const contactLine = ({ user, chain, compared, isNew, isHeld, withheldUpTo, followsWriter }) => ({
   contact: user,
   chain,
   compared: !!compared,
   isNew: isNew || undefined,
   isHeld: isHeld || undefined,
   withheldUpTo,
+  followsWriter,
 });
 
 /**
@@ -33,8 +34,17 @@ const contactLine = ({ user, chain, compared, isNew, isHeld, withheldUpTo }) => 
  *
  * @param {ChainRow | undefined} known @param {Line} line @param {Base} [base] @returns {ChainRow}
  */
-function mergeContact(known, { contact: user, chain, compared, isNew, isHeld, withheldUpTo }, base) {
-  const saved = { user, chain, at: 0, compared: !!compared, isNew: !!isNew, isHeld: !!isHeld, withheldUpTo };
+function mergeContact(known, { contact: user, chain, compared, isNew, isHeld, withheldUpTo, followsWriter }, base) {
+  const saved = {
+    user,
+    chain,
+    at: 0,
+    compared: !!compared,
+    isNew: !!isNew,
+    isHeld: !!isHeld,
+    withheldUpTo,
+    ...(followsWriter && { followsWriter: true }),
+  };
   if (!known) return saved;
   // This device has taken the chain from the nodes on first use. The backup knows better whether the keys are new.
   if (!base && known.compared === undefined && !known.isNew) return accept(saved, user, known.chain, known.at) ?? known;

@@ -1,8 +1,9 @@
 // Answer reader: stores messages that other devices have sent again, and shows them.
 
+import { contentFieldsIn } from "../../client/content-fields.js";
 import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
-import { isSilent, isUnreadable, previewIn } from "../../client/kinds.js";
+import { isSilent, isUnreadable } from "../../client/kinds.js";
 import { erase, loadAll, opened, rowOf, show, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
 import { endRow, forgetContent } from "../content-copies.js";
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
@@ -102,7 +103,7 @@ export class AnswerReader {
           // The chat asks for the content when it loads the message.
           const until = this.#clock.now() + (isOwn ? EARLIER_FOR : KEEP_FOR);
           changes.push(
-            { table: "contents", key: [mid, from], row: { by: from, kind, body, ...previewIn(message) } },
+            { table: "contents", key: [mid, from], row: { by: from, kind, body, ...contentFieldsIn(message) } },
             endRow([mid, from], until),
           );
           // An erasure may have ended the question meanwhile. Only `showLate` could then delete this copy.
@@ -137,7 +138,7 @@ export class AnswerReader {
     const answer = answers.find(({ by }) => isAccepted(by, this.#me, from));
     // Only the message itself tells when it disappears.
     if (answer && ttl) await this.#vault.write([endRow([mid, answer.by], at + ttl * 1_000)]);
-    return answer && { kind: answer.kind, body: answer.body, ...previewIn(answer) };
+    return answer && { kind: answer.kind, body: answer.body, ...contentFieldsIn(answer) };
   }
 
   /**

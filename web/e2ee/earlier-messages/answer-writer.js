@@ -1,10 +1,11 @@
 // Answer writer: sends messages to devices that cannot read them.
 
-import { previewIn } from "../../client/kinds.js";
+import { contentFieldsIn } from "../../client/content-fields.js";
 import { DELETE, Deletions } from "../../client/deletion/rules.js";
+import { hasBeenWriter } from "../bot-chains.js";
 import { readable } from "../chat-rows.js";
 import { isSpare } from "../device-chain.js";
-import { CONTENT_MAX, expiredGroupRows, streamOf } from "../streams.js";
+import { CONTENT_MAX, expiredGroupRows, streamOf, streamsFor } from "../streams.js";
 import { storeText } from "./answer-files.js";
 import { readableWithExtras } from "./extras.js";
 import { AGAIN, EARLIER, isFor, isShort, readQuestion, shortAnswers, turnOf } from "./rules.js";
@@ -65,7 +66,8 @@ export class AnswerWriter {
     if (due > Date.now()) return due;
     if (question.all) return from === me ? this.#answerAll(device, at) : undefined;
     // Somebody else may have begun anew in the name of this user. The user of this device decides first.
-    const { isNew, withheldUpTo = "" } = (from === me ? undefined : await this.#directory.devices(from)) ?? {};
+    const chain = from === me ? undefined : await this.#directory.devices(from);
+    const { isNew, withheldUpTo = "" } = chain ?? {};
     if (isNew) return Infinity;
     const now = Date.now();
     const recent = new Set(
@@ -75,7 +77,8 @@ export class AnswerWriter {
       (mid) => mid > withheldUpTo && !recent.has(mid) && !(from === me && this.#isSent(mid, at)),
     );
     const streams = new Set([streamOf(me, `u:${from}`, me)]);
-    const messages = (await Promise.all(mids.map((mid) => this.#find({ from, conv }, mid, streams)))).flatMap(
+    const asker = { from, conv, isWriter: hasBeenWriter(chain) };
+    const messages = (await Promise.all(mids.map((mid) => this.#find(asker, mid, streams)))).flatMap(
       (found) => found ?? [],
     );
     if (from === me) await this.#addStored(messages, mids);
@@ -102,7 +105,7 @@ export class AnswerWriter {
   /**
    * Returns a message that the user may have, and adds its stream.
    *
-   * @param {{ from: string, conv: Conv }} question @param {string} mid @param {Set<string>} streams
+   * @param {Parameters<typeof isFor>[0]} question @param {string} mid @param {Set<string>} streams
    * @returns {Promise<Earlier | undefined>}
    */
   async #find(question, mid, streams) {
@@ -110,8 +113,8 @@ export class AnswerWriter {
     /** @type {ContentRow | undefined} */
     const row = key && (await this.#vault.get("contents", key));
     if (!row || !isFor(question, this.#device.user, row, this.#directory.clock.now())) return;
-    streams.add(row.stream);
-    return { mid, kind: row.kind, body: row.body, ...previewIn(row) };
+    for (const stream of streamsFor(row.stream, this.#device.user)) streams.add(stream);
+    return { mid, kind: row.kind, body: row.body, ...contentFieldsIn(row) };
   }
 
   /** Adds messages that only the chat has stored. @param {Earlier[]} messages @param {readonly string[]} mids */

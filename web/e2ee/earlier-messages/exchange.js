@@ -5,6 +5,7 @@
 
 import { DELETE } from "../../client/deletion/rules.js";
 import { live } from "../../client/live.js";
+import { isWriter } from "../bot-chains.js";
 import { readableContent } from "../chat-rows.js";
 import { isSpare, readEntry } from "../device-chain.js";
 import { withRetry } from "../device-directory.js";
@@ -255,8 +256,14 @@ export class EarlierMessages {
     return Infinity;
   }
 
-  /** Returns a test whether a question in a group would miss a user, because that user or this one has left. @param {Conv[]} convs */
-  async #separation(convs) {
+  /**
+   * Returns a test whether a question in a group would miss a user: that user only writes, or one of both has left.
+   *
+   * @param {Conv[]} convs @param {string[]} senders
+   */
+  async #separation(convs, senders) {
+    const writers = new Set();
+    for (const user of new Set(senders)) if (isWriter(await this.#directory.known(user))) writers.add(user);
     /** @type {Map<Conv, string[]>} */
     const groups = new Map();
     for (const conv of new Set(convs.filter((each) => each[0] === "g"))) {
@@ -269,7 +276,8 @@ export class EarlierMessages {
         members.map(({ user }) => user),
       );
     }
-    return (/** @type {Conv} */ conv, /** @type {string} */ user) => groups.get(conv)?.includes(user) === false;
+    return (/** @type {Conv} */ conv, /** @type {string} */ user) =>
+      writers.has(user) || groups.get(conv)?.includes(user) === false;
   }
 
   /** Asks for messages that are missing. Returns the time of the next question. */
@@ -297,7 +305,10 @@ export class EarlierMessages {
     const due = questionsOf(rows, user, given);
     const next = Math.min(due.next, nextLook);
     if (!due.questions.length) return next;
-    const isApart = await this.#separation(due.questions.map(({ conv }) => conv));
+    const isApart = await this.#separation(
+      due.questions.map(({ conv }) => conv),
+      rows.map(({ from }) => from),
+    );
     const { questions } = questionsOf(rows, user, { ...given, isApart });
     const asked = new Set();
     for (const { conv, mids } of questions) {

@@ -3,7 +3,7 @@
 // A message is encrypted for the members that its sender knows. The nodes deliver it to the members at the time of its
 // arrival, which can be days later. A user who has joined in between cannot decrypt it, but has a right to its content.
 
-import { expiredGroupRows } from "../streams.js";
+import { expiredGroupRows, streamsFor } from "../streams.js";
 import { VaultBatch } from "../vault-batch.js";
 
 /** @import { Events } from "../../client/rookery.js" */
@@ -36,7 +36,8 @@ export class Memberships {
         ...users.map((user) => ({ table: "memberships", key: [conv, user], row: { conv, user, isMember, at } })),
       );
       // A returning user can be in the present MLS group, and have missed its invitation.
-      if (isMember) changes.push(...expiredGroupRows(await this.#vault.all("groups", conv)));
+      for (const stream of isMember ? streamsFor(conv, this.#me) : [])
+        changes.push(...expiredGroupRows(await this.#vault.all("groups", stream)));
       await this.#vault.write(changes);
     });
   }

@@ -1,12 +1,12 @@
 // Rules for earlier messages: for which ones a device asks, which ones another device hands out, and how both write about them. Pure
 // rules: no storage and no network.
 
-import { previewIn } from "../../client/kinds.js";
+import { contentFieldsIn } from "../../client/content-fields.js";
 import { EARLIER, INVITATION, SHARED } from "../content-copies.js";
 import { utf8 } from "../encoding.js";
 import { CONTENT_MAX } from "../streams.js";
 
-/** @import { Conv } from "../../client/rookery.js" */
+/** @import { ContentFields, Conv } from "../../client/rookery.js" */
 /** @import { ContentRow } from "../content-copies.js" */
 /**
  * Message that this device cannot read. `target` is the message that it is about. `at`: time of the last question.
@@ -18,8 +18,8 @@ import { CONTENT_MAX } from "../streams.js";
  * messages. `restores`: number of restores of the cluster since the message got `seq` and `n`.
  *
  * @typedef {{ mid: string, kind: string, body: string, conv?: Conv, from?: string, at?: number, seq?: number, n?: number,
- *   reply_to?: string, client?: Record<string, any>, ttl_s?: number, restores?: number,
- *   preview?: import("../../client/rookery.js").LinkPreview, extra?: Record<string, any> }} Earlier
+ *   reply_to?: string, client?: Record<string, any>, ttl_s?: number, restores?: number, extra?: Record<string, any> }
+ *   & ContentFields} Earlier
  */
 
 /** Kind of a question for messages. */
@@ -111,7 +111,7 @@ export function readEarlier(value) {
   if (![mid, kind, body].every((text) => typeof text === "string") || !mid || isInternal(kind)) return;
   if (kind === EXTRA) return { mid, kind, body, extra: Object(Object(value).extra) };
   const isPlaced = /^[ug]:[\w.-]+$/.test(conv) && typeof from === "string" && [at, seq, n].every(Number.isSafeInteger);
-  const content = { mid, kind, body, ...previewIn(Object(value)) };
+  const content = { mid, kind, body, ...contentFieldsIn(Object(value)) };
   if (!isPlaced) return content;
   return {
     ...content,
@@ -170,17 +170,17 @@ export const turnOf = (devices, own, asking) =>
 
 /**
  * Whether a device hands out a message. Another user gets only the messages that the user of this device has sent to
- * that user, or to a group in the time of that user's membership.
+ * that user, or to a group in the time of that user's membership. A bot that only writes gets no message of a group.
  *
- * @param {{ from: string, conv: Conv }} question @param {string} me
+ * @param {{ from: string, conv: Conv, isWriter?: boolean }} question @param {string} me
  * @param {Pick<ContentRow, "kind" | "stream" | "users" | "until">} message @param {number} now
  */
-export function isFor({ from, conv }, me, { kind, stream, users, until = Infinity }, now) {
+export function isFor({ from, conv, isWriter }, me, { kind, stream, users, until = Infinity }, now) {
   if (isInternal(kind) || until <= now) return false;
   if (from === me) return true;
   const isDirect = conv === `u:${from}`;
   // After one of both has left the group, the question comes directly.
-  if (stream.startsWith("g:")) return (isDirect || stream === conv) && !!users?.includes(from);
+  if (stream.startsWith("g:")) return !isWriter && (isDirect || stream === conv) && !!users?.includes(from);
   return isDirect && stream === `${me}>${from}`;
 }
 

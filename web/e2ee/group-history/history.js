@@ -5,6 +5,7 @@
 // the setting. `sender.js` and `receiver.js` transfer the messages that `rules.js` allows, through `channel.js`.
 
 import { Refusal } from "../../client/http.js";
+import { hasBeenWriter } from "../bot-chains.js";
 import { storedRow } from "../chat-rows.js";
 import { SealError } from "../error.js";
 import { KEEP_FOR } from "../streams.js";
@@ -63,7 +64,9 @@ export class GroupHistory {
   /** @param {Conv} conv @returns {Promise<HistoryState>} */
   async state(conv) {
     const { on = false, by } = (await this.#settings.get(conv)) ?? {};
-    const rows = on ? await this.#newcomers.all(conv) : [];
+    const all = on ? await this.#newcomers.all(conv) : [];
+    const chains = await Promise.all(all.map(({ user }) => this.#directory.known(user)));
+    const rows = all.filter((_, i) => !hasBeenWriter(chains[i]));
     const usersIn = (/** @type {Newcomer["state"]} */ wanted) =>
       rows.filter(({ state }) => state === wanted).map(({ user }) => user);
     return { on, by, offers: usersIn("offered"), pending: usersIn("agreed") };
@@ -193,9 +196,10 @@ export class GroupHistory {
     else if (state !== "agreed" || !setting) return Infinity;
     else {
       const keys = await this.#directory.devices(user, 0);
-      if (!keys?.active.size) return this.#retryAt(since);
+      if (hasBeenWriter(keys)) await this.#newcomers.finish(conv, user);
+      else if (!keys?.active.size) return this.#retryAt(since);
       // The user has agreed for other keys.
-      if (keys.isNew) await this.#askAgain(conv, user);
+      else if (keys.isNew) await this.#askAgain(conv, user);
       else await this.#sender.sendPart(newcomer, setting);
     }
     return 0;

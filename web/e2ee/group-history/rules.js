@@ -1,6 +1,7 @@
 // Rules for the history of a group: which messages an admin passes on, and which ones a new member accepts. No storage and no network.
 
-import { LATE_FILE, isEdit, isMid, isSilent, isValidEdit, timeOf, timeText } from "../../client/kinds.js";
+import { editedFields, withoutContentFields } from "../../client/content-fields.js";
+import { LATE_FILE, changesText, isEdit, isMid, isSilent, isValidEdit, timeOf, timeText } from "../../client/kinds.js";
 import { earlierOf, rowOf } from "../chat-rows.js";
 import { readEarlier } from "../earlier-messages/rules.js";
 
@@ -62,12 +63,15 @@ export function lineOf(row, notes, era) {
   if (!message) return "";
   const valid = notes.filter((note) => NOTES.includes(note.kind ?? "") && (!isEdit(note) || isValidEdit(note, row)));
   const newest = [...new Map(valid.map((note) => [`${note.kind} ${note.from}`, note])).values()];
-  const kept = newest.flatMap((note) => formOf(note) ?? []);
-  const body = kept.find(({ kind }) => kind === ".edit")?.body ?? message.body;
+  const all = newest.flatMap((note) => formOf(note) ?? []);
+  const edit = all.find(({ kind }) => kind === ".edit");
+  const shown = edit ? { ...withoutContentFields(message), ...editedFields(message, edit), body: edit.body } : message;
   // The edit may have removed the link.
-  if (body !== message.body) delete message.preview;
-  const line = JSON.stringify({ ...message, body, ...(kept.length && { notes: kept }) });
-  return `${line.length > LINE_MAX ? JSON.stringify({ ...message, body }) : line}\n`;
+  if (shown.body !== message.body) delete shown.preview;
+  // The receiver marks each message that has an edit.
+  const kept = valid.some((note) => changesText(note, row)) ? all : all.filter((note) => note !== edit);
+  const line = JSON.stringify({ ...shown, ...(kept.length && { notes: kept }) });
+  return `${line.length > LINE_MAX ? JSON.stringify(shown) : line}\n`;
 }
 
 /**

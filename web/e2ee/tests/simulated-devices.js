@@ -199,6 +199,7 @@ export class Device {
   link = live(/** @type {any} */ ({ state: "live" }));
   /** Number of messages that this device has handled. */
   #received = 0;
+  #isStopped = false;
   /** Messages that the chat has stored. */
   data = new Data(memoryStore());
   /** Encrypted bodies that this device has sent. */
@@ -219,7 +220,11 @@ export class Device {
     const nodes = new Nodes(node.url);
     const main = { read: async () => (this.me.peek() ? [1] : []) };
     /** @type {any} */
-    this.call = (/** @type {any} */ call, /** @type {any} */ given) => nodes.call(call, given, `${user}/${device}`);
+    this.call = (/** @type {any} */ call, /** @type {any} */ given) =>
+      nodes.call(call, given, `${user}/${device}`).catch((error) => {
+        // As with a closed chat, the encryption must not repeat the call.
+        throw this.#isStopped ? new Error("the device has stopped") : error;
+      });
     /** @type {any} */
     const chat = {
       me: this.me,
@@ -283,6 +288,7 @@ export class Device {
   }
 
   stop() {
+    this.#isStopped = true;
     this.seal.stop();
   }
 }
