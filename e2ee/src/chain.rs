@@ -16,6 +16,8 @@ const ENTRIES_MAX: usize = 256;
 const NOTHING_BEFORE: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 /// Beginning of the name of a spare key. It approves devices, and neither reads nor sends messages.
 pub(crate) const SPARE_PREFIX: &str = ".spare-";
+/// Beginning of the name of a writer's first device, and the number of hexadecimal digits after it.
+const WRITER: (&str, usize) = ("writer-", 24);
 
 /// Error in a device chain.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -144,6 +146,15 @@ impl<'a> Signed<'a> {
 
 pub(crate) fn is_spare(name: &str) -> bool {
     name.starts_with(SPARE_PREFIX)
+}
+
+/// Returns whether verified entries are those of a bot that only writes in groups.
+pub(crate) fn is_writer(entries: &[String]) -> bool {
+    let first = entries.first().and_then(|entry| Entry::parse(entry));
+    let Some(Entry { change: Change::Add(device, _), .. }) = first else { return false };
+    device.strip_prefix(WRITER.0).is_some_and(|digits| {
+        digits.len() == WRITER.1 && digits.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'))
+    })
 }
 
 fn signature(line: &str) -> Option<(String, Vec<u8>)> {

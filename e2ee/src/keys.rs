@@ -98,6 +98,11 @@ pub(crate) fn sha512(bytes: &[u8]) -> Vec<u8> {
     hash(HashType::Sha2_512, bytes)
 }
 
+pub(crate) fn hmac_sha256(key: &[u8], text: &[u8]) -> Vec<u8> {
+    let code = RustCrypto::default().hmac(HashType::Sha2_256, key, text);
+    code.expect("HMAC takes keys of any length").as_slice().to_vec()
+}
+
 fn hash(kind: HashType, bytes: &[u8]) -> Vec<u8> {
     RustCrypto::default().hash(kind, bytes).expect("SHA-2 is supported")
 }

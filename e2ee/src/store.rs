@@ -112,6 +112,15 @@ impl Store {
         self.rules.never_clear_text = true;
     }
 
+    /// Adapts the rules to a program without a person. This setting is not stored.
+    ///
+    /// The rules refuse clear text, keep only the newest 500 messages, and collect none for a backup.
+    /// The keys of a contact count as new until [`Rules::accept_keys`], also if the former ones return.
+    pub const fn run_unattended(&mut self) {
+        self.forbid_clear_text();
+        self.rules.is_unattended = true;
+    }
+
     /// Changes the rules. Returns the result after the change is on disk.
     ///
     /// The file can still contain keys and texts that the change has deleted. [`Store::erase`] removes
@@ -138,6 +147,9 @@ impl Store {
     ) -> Result<T, StoreError> {
         let mut rules = self.rules.clone();
         let result = change(&mut rules);
+        if rules.is_unattended {
+            rules.trim();
+        }
         let written = self.try_write(&rules, erases);
         written.map_err(|why| StoreError::File { path: self.path.clone(), why })?;
         self.rules = rules;

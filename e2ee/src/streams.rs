@@ -1,7 +1,7 @@
 //! Streams: directions of conversations, and the names of their MLS groups.
 //!
 //! Each direction of a one-to-one conversation is a stream of its own, such as `ann>bob`. A group
-//! conversation is one stream.
+//! conversation is one stream, and each writer in it has another one, such as `g:ID>bot`.
 
 /// Last key generation. Any member can jump to it, so the numbers then begin again.
 pub(crate) const GENERATION_MAX: u64 = 999_999_999;
@@ -13,6 +13,11 @@ pub(crate) fn stream(conv: &str, from: &str, me: &str) -> String {
         Some(_) => format!("{from}>{me}"),
         None => conv.to_owned(),
     }
+}
+
+/// Returns the stream in which a writer sends to a group.
+pub(crate) fn writer_stream(conv: &str, writer: &str) -> String {
+    format!("{conv}>{writer}")
 }
 
 /// Name of an MLS group: `STREAM/GENERATION/RANDOM`, such as `ann>bob/3/9c0f2a41d07be655`.

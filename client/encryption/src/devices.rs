@@ -122,10 +122,10 @@ impl EncryptionState {
     /// Uploads key packages if few are left.
     pub(super) async fn upload(&self, device: &str) -> Result<(), Fault> {
         let _turn = self.uploads.lock().await;
-        let supply = self.directory.supply(device).await?;
-        let upload = self.change(|rules| rules.refill(supply, self.now()))?;
+        let stock = self.directory.stock(device).await?;
+        let upload = self.change(|rules| rules.refill(stock.supply(), self.now()))?;
         if let Some(upload) = upload.map_err(|error| refused(&error))? {
-            self.directory.upload(device, &upload).await?;
+            self.directory.upload(device, &upload, &stock).await?;
             self.change(|rules| rules.uploaded())?;
         }
         Ok(())

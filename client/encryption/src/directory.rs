@@ -17,6 +17,9 @@ use super::cluster_clock::ClusterClock;
 /// First and longest pause before a call is repeated.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(15));
 
+/// Revision of the encryption format that this client implements. Revision 2 knows writers.
+const FORMAT: u32 = 2;
+
 /// Devices of a user with their key packages in Base64. A long-lived package follows the other one.
 pub(super) type Packages = Vec<(String, String)>;
 
@@ -26,6 +29,24 @@ pub(super) struct Key {
     device: String,
     package: String,
     long: Option<String>,
+}
+
+/// Key packages that the cluster has of this device.
+#[derive(Deserialize)]
+pub(super) struct Stock {
+    #[serde(flatten)]
+    supply: Supply,
+    /// Revision of the format at their upload. `None` while the cluster cannot store it.
+    format: Option<u32>,
+    server_time_ms: Option<u64>,
+}
+
+impl Stock {
+    /// Returns the supply. Packages of an older revision count as used, so that an upload follows.
+    pub(super) fn supply(&self) -> Supply {
+        let is_outdated = self.format.is_some_and(|format| format < FORMAT);
+        Supply { single: if is_outdated { 0 } else { self.supply.single }, ..self.supply }
+    }
 }
 
 /// Group as the nodes describe it.
@@ -119,22 +140,25 @@ impl Directory {
     }
 
     /// Returns the number of this device's key packages that were not given out.
-    pub(super) async fn supply(&self, device: &str) -> Result<Supply, Fault> {
-        #[derive(Deserialize)]
-        struct Answer {
-            #[serde(flatten)]
-            supply: Supply,
-            server_time_ms: Option<u64>,
-        }
+    pub(super) async fn stock(&self, device: &str) -> Result<Stock, Fault> {
         let path = format!("/v1/devices/{device}/keys?time=true");
-        let answer: Answer = self.call(Method::GET, &path, None).await?;
-        self.clock.set(answer.server_time_ms);
-        Ok(answer.supply)
+        let stock: Stock = self.call(Method::GET, &path, None).await?;
+        self.clock.set(stock.server_time_ms);
+        Ok(stock)
     }
 
-    pub(super) async fn upload(&self, device: &str, upload: &Upload) -> Result<(), Fault> {
-        let path = format!("/v1/devices/{device}/keys");
-        self.call(Method::PUT, &path, Some(&json!(upload))).await
+    /// Replaces the key packages in `stock`.
+    pub(super) async fn upload(
+        &self,
+        device: &str,
+        upload: &Upload,
+        stock: &Stock,
+    ) -> Result<(), Fault> {
+        let mut body = json!(upload);
+        if stock.format.is_some() {
+            body["format"] = FORMAT.into();
+        }
+        self.call(Method::PUT, &format!("/v1/devices/{device}/keys"), Some(&body)).await
     }
 
     /// Returns the names of the user's devices that are logged in.

@@ -29,6 +29,7 @@ pub(super) async fn keep(shared: Weak<EncryptionState>, mut registered: watch::R
         return;
     }
     while let Some(strong) = shared.upgrade() {
+        let running = strong.tasks.clone().read_owned().await;
         let next = match strong.change(|rules| rules.next_task(strong.now())) {
             Ok(Some(Task::Load { mid, file })) => {
                 strong.load_answer(&mid, &file).await;
@@ -36,7 +37,8 @@ pub(super) async fn keep(shared: Weak<EncryptionState>, mut registered: watch::R
             }
             Ok(Some(task)) => {
                 // A conversation that has to wait delays no other one.
-                tokio::spawn(tokio::time::timeout(SEND_TIMEOUT, send(strong, task)));
+                let sent = tokio::time::timeout(SEND_TIMEOUT, send(strong, task));
+                tokio::spawn(async move { drop((sent.await, running)) });
                 continue;
             }
             Ok(None) => strong.lock().rules().next_task_at(),
@@ -48,7 +50,7 @@ pub(super) async fn keep(shared: Weak<EncryptionState>, mut registered: watch::R
         strong.tell_readable();
         let pause = next.map_or(PAUSE_MAX, |next| next.saturating_sub(strong.now()));
         let work = strong.work.clone();
-        drop(strong);
+        drop((strong, running));
         let _ = tokio::time::timeout(pause.min(PAUSE_MAX), work.notified()).await;
     }
 }

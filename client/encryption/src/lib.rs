@@ -15,6 +15,7 @@
 //! | `outbound`, `inbound` | encryption and decryption of messages |
 //! | `large_groups` | size of a group, and the choice to encrypt it |
 //! | `earlier_messages` | requests for unreadable messages, and the answers |
+//! | `bots` | calls for programs that run without a person |
 //! | `backup` | recovery codes, and the backup on the nodes |
 //! | `key_supply` | loads keys that the rules need |
 //! | `directory`, `batches` | HTTP calls |
@@ -22,6 +23,7 @@
 
 mod backup;
 mod batches;
+mod bots;
 mod clock;
 mod cluster_clock;
 mod devices;
@@ -42,7 +44,7 @@ use std::time::Duration;
 use rookery_client_core::protocol::conversation_id;
 use rookery_client_core::{Client, Fault};
 use rookery_e2ee::{Readers, Rules, Store};
-use tokio::sync::{Notify, mpsc, watch};
+use tokio::sync::{Notify, RwLock, mpsc, watch};
 
 pub use backup::{BackupStatus, log_in_by_code};
 pub use rookery_e2ee::{Approval, Contact, GroupSize, Readable, StoreError};
@@ -155,6 +157,8 @@ struct EncryptionState {
     connected: Arc<Notify>,
     /// Tells the task in `earlier` to look for work.
     work: Arc<Notify>,
+    /// Held for reading by each running task in `earlier_messages`.
+    tasks: Arc<RwLock<()>>,
     /// Whether the first attempt to register this device is over. Before, the state of its keys is
     /// unknown.
     registered: watch::Sender<bool>,
@@ -187,6 +191,7 @@ impl Encryption {
             notices,
             connected: Arc::default(),
             work: Arc::default(),
+            tasks: Arc::default(),
             registered: watch::Sender::new(false),
         });
         *client.gate() = Some(Gate::new(Arc::downgrade(&shared)));
@@ -253,7 +258,7 @@ impl EncryptionState {
     /// refusal.
     async fn read_clock(&self) -> bool {
         let device = self.lock().rules().device().to_owned();
-        if let Err(fault) = self.directory.supply(&device).await {
+        if let Err(fault) = self.directory.stock(&device).await {
             tracing::debug!(%fault, "time of the cluster not read: the last reading stays");
             return false;
         }

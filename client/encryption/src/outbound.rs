@@ -4,9 +4,11 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use rookery_client_core::SendTicket;
 use rookery_client_core::media::MediaError;
 use rookery_client_core::protocol::{Accepted, Fault, Letter, Resume, conversation_id};
 use rookery_e2ee::{Outgoing, Refusal, Rules, SavedMessage, Sealed};
+use serde_json::{Map, Value};
 
 use super::{Encryption, EncryptionState, refused};
 use crate::clock;
@@ -61,20 +63,32 @@ impl EncryptionState {
         self.send_in(self.turns.next(&conversation_id(&letter.to)), letter).await
     }
 
-    /// Encrypts and sends a message in its turn. All messages with content pass here.
-    pub(super) async fn send_in(&self, mut turn: Turn, letter: Letter) -> Result<Accepted, Fault> {
+    pub(super) async fn send_in(&self, turn: Turn, letter: Letter) -> Result<Accepted, Fault> {
+        self.answer_to(self.submit(turn, letter, &Map::new()).await?).await
+    }
+
+    /// Encrypts a message in its turn, and passes it to the client. All messages with content pass here.
+    pub(super) async fn submit(
+        &self,
+        mut turn: Turn,
+        letter: Letter,
+        fields: &Map<String, Value>,
+    ) -> Result<SendTicket, Fault> {
         let letter = Letter { to: conversation_id(&letter.to), ..letter };
-        let cid = letter.cid.clone();
         turn.begin().await;
-        let ticket = self.client.send_past_gate(self.sealed(letter).await?);
-        drop(turn);
+        Ok(self.client.send_past_gate(self.sealed(letter, fields).await?))
+    }
+
+    /// Waits until the cluster has stored or refused a submitted message.
+    pub(super) async fn answer_to(&self, ticket: SendTicket) -> Result<Accepted, Fault> {
+        let cid = ticket.cid().to_owned();
         let accepted = ticket.await?;
         self.change(|rules| rules.accepted(&cid, &accepted.mid))?;
         Ok(accepted)
     }
 
     /// Encrypts a message, if possible.
-    async fn sealed(&self, letter: Letter) -> Result<Letter, Fault> {
+    async fn sealed(&self, letter: Letter, fields: &Map<String, Value>) -> Result<Letter, Fault> {
         self.wait_until_registered().await;
         let members = self.members_of(&letter.to).await?;
         self.follow_epoch().await?;
@@ -90,7 +104,7 @@ impl EncryptionState {
             };
             let sealed = self.change(|rules| {
                 rules.retire_groups(clock::since_epoch());
-                let sealed = rules.seal(&outgoing, self.now());
+                let sealed = rules.seal_with(&outgoing, fields, self.now());
                 if matches!(sealed, Ok(Sealed::Encrypted { .. } | Sealed::Unencrypted(_))) {
                     rules.keep_outgoing(&letter.cid, content_of(letter.clone()), self.now());
                 }

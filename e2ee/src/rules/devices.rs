@@ -103,7 +103,9 @@ impl Rules {
             if keys == Keys::Expected || !trust.verified {
                 trust.entries = chain.as_ref().map_or(Vec::new(), |chain| chain.entries().to_vec());
             }
-            trust.new_keys = keys == Keys::New || (trust.new_keys && !trust.verified);
+            // A program must not act on a message that other keys have sent in between.
+            let stays = !trust.verified || self.is_unattended;
+            trust.new_keys = keys == Keys::New || (trust.new_keys && stays);
         } else if keys == Keys::Expected && chain.is_ok() {
             let trust = Trust { entries: entries.to_vec(), verified: false, new_keys: false };
             self.trust.insert(user.to_owned(), trust);

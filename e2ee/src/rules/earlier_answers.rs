@@ -78,7 +78,7 @@ impl Rules {
         devices.sort();
         let turn = devices.iter().take_while(|name| **name != self.device).count();
         let wait = TURN * u32::try_from(turn).unwrap_or(u32::MAX);
-        let is_late = now.saturating_sub(incoming.at) > LATE;
+        let is_late = now.saturating_sub(incoming.at) > LATE && self.has_other_devices();
         let request = Request {
             conv: incoming.conv.to_owned(),
             user: incoming.from.to_owned(),
@@ -160,7 +160,8 @@ impl Rules {
         let is_handed = |kept: &&Arc<Kept>| {
             kept.mid.as_ref().is_some_and(|mid| messages.iter().any(|one| one.mid == *mid))
         };
-        let streams = self.messages.values().filter(is_handed).map(|kept| kept.stream.clone());
+        let handed = self.messages.values().filter(is_handed);
+        let streams = handed.map(|kept| self.own_stream(&kept.stream));
         let answers = stream(&format!("u:{user}"), &self.user, &self.user);
         let streams: BTreeSet<String> = streams.chain([answers]).collect();
         for group in self.groups.values_mut().filter(|group| streams.contains(&group.stream)) {
@@ -220,6 +221,8 @@ impl Rules {
         // Only the user's own messages to a group have a list of members.
         let members = kept.members.as_ref().and_then(|key| self.members.get(key));
         (is_direct || kept.stream == request.conv)
+            // A member can have become a writer after the message, with its first chain.
+            && !self.is_writer(&request.user)
             && members.is_some_and(|all| all.contains(&request.user))
     }
 }

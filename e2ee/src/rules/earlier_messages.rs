@@ -431,11 +431,11 @@ impl Rules {
     /// Returns the conversation in which this device asks for a message.
     fn asked_in(&self, missing: &MissingMessage) -> String {
         let MissingMessage { conv, from, .. } = missing;
-        let is_direct = *from == self.user || self.is_apart(conv, from);
+        let is_direct = *from == self.user || self.is_apart(conv, from) || self.is_writer(from);
         if is_direct { format!("u:{from}") } else { conv.clone() }
     }
 
-    fn has_other_devices(&self) -> bool {
+    pub(super) fn has_other_devices(&self) -> bool {
         self.active_devices(&self.user).iter().any(|device| *device != self.device)
     }
 }

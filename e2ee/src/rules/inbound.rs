@@ -99,7 +99,7 @@ impl Rules {
         if self.chain(incoming.from).is_none() {
             return Opened::Needs(vec![Need::Chain(incoming.from.to_owned())]);
         }
-        if let Some(file) = self.missing_file(&body, &stream) {
+        if let Some(file) = self.missing_file(&body, incoming) {
             match self.welcomes.get(&file) {
                 None => return Opened::Needs(vec![Need::Welcome(file)]),
                 Some(Some(welcome)) if !body.add_welcome(welcome) => {
@@ -122,11 +122,12 @@ impl Rules {
     }
 
     /// Returns the file with the Welcome of an invitation to an unknown group of this stream.
-    fn missing_file(&self, body: &Body, stream: &str) -> Option<String> {
+    fn missing_file(&self, body: &Body, incoming: &Incoming<'_>) -> Option<String> {
         let file = body.file()?;
         let group = body.group()?;
         let is_new = !self.groups.contains_key(&group);
-        (is_new && GroupName::parse(&group)?.stream == stream).then(|| file.to_owned())
+        (is_new && self.can_be_in(incoming, GroupName::parse(&group)?.stream))
+            .then(|| file.to_owned())
     }
 
     /// Takes the content of a file with a Welcome, or `None` if it cannot be loaded. Then call
@@ -143,12 +144,12 @@ impl Rules {
         joined: JoinedGroup,
         now: Duration,
     ) -> Result<(), Opened> {
-        let stream = stream(incoming.conv, incoming.from, &self.user);
-        let name = GroupName::parse(&joined.id).filter(|name| name.stream == stream);
-        let Some(GroupName { generation, .. }) = name else {
+        let name = GroupName::parse(&joined.id).filter(|it| self.can_be_in(incoming, it.stream));
+        let Some(GroupName { stream, generation }) = name else {
             return Err(Opened::Unreadable(Unreadable::WrongSender));
         };
-        self.check_sender(incoming, &joined.inviter)?;
+        self.check_sender(incoming, stream, &joined.inviter)?;
+        let stream = stream.to_owned();
         let JoinedGroup { id, secrets, members, .. } = joined;
         let group = Group {
             stream,
@@ -190,13 +191,14 @@ impl Rules {
         now: Duration,
     ) -> Opened {
         let id = body.group().unwrap_or_default();
-        let Some(group) = self.groups.get(&id).filter(|group| group.stream == stream) else {
+        let group = self.groups.get(&id).filter(|group| self.can_be_in(incoming, &group.stream));
+        let Some(group) = group else {
             return Opened::Unreadable(Unreadable::NoKey);
         };
         let Ok(decrypted) = mls::decrypt(&id, &group.secrets, body) else {
             return Opened::Unreadable(Unreadable::NoKey);
         };
-        if let Err(answer) = self.check_sender(incoming, &decrypted.sender) {
+        if let Err(answer) = self.check_sender(incoming, &group.stream, &decrypted.sender) {
             return answer;
         }
         let members = group.members.clone();
@@ -239,10 +241,11 @@ impl Rules {
         Opened::Content { kind, body, device }
     }
 
-    /// Checks that a member of a group is a device of the message's sender.
+    /// Checks that a member of a group is a device of the message's sender, and uses its stream.
     fn check_sender(
         &self,
         incoming: &Incoming<'_>,
+        stream: &str,
         (name, key): &(String, PublicKey),
     ) -> Result<(), Opened> {
         let device = device_of(name);
@@ -253,7 +256,8 @@ impl Rules {
         let chain = loaded.and_then(|loaded| loaded.chain.as_ref().ok());
         // A node can invent a chain of this user with a device of its own, but not with this one.
         let is_own_chain = incoming.from != self.user || self.approval() == Approval::Active;
-        if is_own_chain && chain.is_some_and(|chain| chain.had(device, key)) {
+        let is_its_stream = stream == self.stream_of(incoming.conv, incoming.from);
+        if is_own_chain && is_its_stream && chain.is_some_and(|chain| chain.had(device, key)) {
             return Ok(());
         }
         // The sender may have added the device after the chain was loaded.

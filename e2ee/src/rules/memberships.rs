@@ -25,7 +25,8 @@ impl Rules {
     pub fn joined(&mut self, conv: &str, users: &[String], now: Duration) {
         self.change_memberships(conv, users, &Membership { is_member: true, at: now });
         // A returning user can be in the present MLS group, and have missed its invitation.
-        for group in self.groups.values_mut().filter(|group| group.stream == conv) {
+        let stream = self.own_stream(conv);
+        for group in self.groups.values_mut().filter(|group| group.stream == stream) {
             group.made_at = Duration::ZERO;
         }
     }

@@ -18,12 +18,15 @@ mod group_size;
 mod groups;
 mod inbound;
 mod key_packages;
+mod link_proofs;
 mod memberships;
 mod outbound;
 mod own_chain;
 mod readers;
 mod state_diff;
+mod unattended;
 mod unknown_fields;
+mod writers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -122,6 +125,9 @@ pub struct Rules {
     /// Whether the application forbids clear text in all conversations.
     #[serde(skip)]
     pub(crate) never_clear_text: bool,
+    /// Whether a program uses this device without a person.
+    #[serde(skip)]
+    pub(crate) is_unattended: bool,
     /// Limits for the devices of a group. Tests lower them.
     #[serde(skip)]
     pub(crate) size_limits: SizeLimits,
@@ -188,6 +194,7 @@ struct PackageKeys {
 /// Message with its content.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Kept {
+    /// Stream of the conversation, also for the message of a writer.
     stream: String,
     /// Id from the cluster. Missing until this device's own message comes back.
     mid: Option<String>,
@@ -239,6 +246,7 @@ impl Rules {
             fetched: BTreeMap::new(),
             welcomes: BTreeMap::new(),
             never_clear_text: false,
+            is_unattended: false,
             size_limits: SizeLimits::DEFAULT,
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
-use serde_json::json;
+use serde_json::{Map, Value, json};
 
 use super::backup::BACKUP;
 use super::earlier_messages::is_about_keys;
@@ -13,7 +13,6 @@ use super::{Group, KEPT, Kept, Need, Readers, Rules, Unencrypted, UnknownFields,
 use crate::chain::ChainError;
 use crate::keys::sha256;
 use crate::mls::{self, Members, MlsError, Secrets};
-use crate::streams::stream;
 
 /// Maximum size of the content of a message, in bytes.
 const CONTENT_MAX: usize = 20 * 1_024;
@@ -118,6 +117,19 @@ impl Rules {
     /// # Errors
     /// The message must not be sent. The text is for the user.
     pub fn seal(&mut self, outgoing: &Outgoing<'_>, now: Duration) -> Result<Sealed, Refusal> {
+        self.seal_with(outgoing, &Map::new(), now)
+    }
+
+    /// Like [`Rules::seal`], with further fields of the content, such as `buttons`.
+    ///
+    /// # Errors
+    /// The message must not be sent. The text is for the user.
+    pub fn seal_with(
+        &mut self,
+        outgoing: &Outgoing<'_>,
+        fields: &Map<String, Value>,
+        now: Duration,
+    ) -> Result<Sealed, Refusal> {
         let kind = if outgoing.kind.starts_with('.') { ".mls" } else { "mls" };
         let sent = self.messages.values().filter_map(|kept| kept.sent.as_ref());
         if let Some((_, body)) = sent.into_iter().find(|(cid, _)| cid == outgoing.cid) {
@@ -132,8 +144,9 @@ impl Rules {
             Readers::Unencrypted(reason) => return Ok(Sealed::Unencrypted(reason)),
             Readers::Needs(needs) => return Ok(Sealed::Needs(needs)),
         };
-        let content = padded(outgoing.kind, outgoing.body)?;
-        let stream = stream(outgoing.conv, &self.user, &self.user);
+        let unknown = UnknownFields::of(fields.clone());
+        let content = padded_with(outgoing.kind, outgoing.body, &unknown)?;
+        let stream = self.own_stream(outgoing.conv);
         let (id, group) = match self.invited_group(&stream, &devices, now)? {
             Ok(ready) => ready,
             Err(step) => return Ok(step),
@@ -144,13 +157,13 @@ impl Rules {
         // This device cannot decrypt its own message.
         let members = self.keep_members(outgoing.conv, outgoing.members);
         let kept = Kept {
-            stream,
+            stream: crate::streams::stream(outgoing.conv, &self.user, &self.user),
             mid: None,
             sent: Some((outgoing.cid.to_owned(), body.clone())),
             device: self.device.clone(),
             kind: outgoing.kind.to_owned(),
             body: outgoing.body.to_owned(),
-            unknown: UnknownFields::default(),
+            unknown,
             edits: None,
             awaits_place: members.is_some(),
             members,
@@ -179,7 +192,7 @@ impl Rules {
             Readers::Unencrypted(_) => return Ok(None),
             Readers::Needs(needs) => return Ok(Some(Sealed::Needs(needs))),
         };
-        let step = self.invited_group(&stream(conv, &self.user, &self.user), &devices, now)?.err();
+        let step = self.invited_group(&self.own_stream(conv), &devices, now)?.err();
         Ok(step.filter(|step| matches!(step, Sealed::Needs(_)) || self.was_encrypted(conv)))
     }
 
@@ -257,14 +270,15 @@ impl Rules {
         kept.mid = Some(mid.to_owned());
     }
 
-    /// Stores the members of a group at the time of a message. Returns the key of the list.
+    /// Stores the members of a group that may read a message. Returns the key of the list.
     pub(super) fn keep_members(&mut self, conv: &str, members: &[String]) -> Option<String> {
         if !conv.starts_with("g:") {
             return None;
         }
+        let members = self.without_writers(members);
         let mut key = digest(&members.join(" "));
         key.truncate(MEMBERS_KEY);
-        self.members.entry(key.clone()).or_insert_with(|| members.to_vec());
+        self.members.entry(key.clone()).or_insert(members);
         Some(key)
     }
 }
@@ -276,12 +290,17 @@ pub(super) fn digest(body: &str) -> String {
 
 /// Returns the content to encrypt: a JSON object, followed by spaces.
 pub(super) fn padded(kind: &str, body: &str) -> Result<Vec<u8>, Refusal> {
+    padded_with(kind, body, &UnknownFields::default())
+}
+
+fn padded_with(kind: &str, body: &str, fields: &UnknownFields) -> Result<Vec<u8>, Refusal> {
     // Older clients print unknown kinds as text.
-    let content = if kind == BACKUP {
+    let mut content = if kind == BACKUP {
         json!({"kind": INVITATION.0, "body": format!("{kind} {body}")})
     } else {
         json!({"kind": kind, "body": body})
     };
+    fields.add_to(&mut content);
     let mut content = content.to_string().into_bytes();
     if content.len() > CONTENT_MAX {
         return Err(Refusal::TooLong);

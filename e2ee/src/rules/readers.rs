@@ -60,13 +60,16 @@ impl Rules {
         if !needs.is_empty() {
             return Ok(Readers::Needs(needs));
         }
+        let all = users.len();
+        let users = if conv.starts_with("g:") { self.without_writers(&users) } else { users };
+        let has_writer = users.len() < all;
         let (devices, without) = self.devices(&users)?;
-        let has_others = devices.keys().any(|name| user_of(name) != self.user);
+        let has_others = has_writer || devices.keys().any(|name| user_of(name) != self.user);
         self.refuse_invalid_chains(&users, has_others)?;
         let was_encrypted = self.was_encrypted(conv);
         // A new member without keys must not end the encryption of a group for the others.
         let is_for_some = conv.starts_with("g:")
-            && (was_encrypted || self.never_clear_text)
+            && (was_encrypted || self.never_clear_text || has_writer)
             && !without.contains(&self.user)
             && has_others;
         let size_max = if was_encrypted { GroupSize::Large } else { GroupSize::Usual };
@@ -116,7 +119,7 @@ impl Rules {
 
     /// Returns the users without a device that can read new messages of a group.
     fn left_out(&self, conv: &str, mut users: Vec<String>, devices: &Members) -> Vec<String> {
-        let group = self.newest_group(conv).map(|(_, group)| group);
+        let group = self.newest_group(&self.own_stream(conv)).map(|(_, group)| group);
         let can_read = |name: &&String| {
             group
                 .is_none_or(|it| it.members.contains_key(*name) || !it.left_out.contains_key(*name))

@@ -83,7 +83,7 @@ impl Rules {
         let Self {
             user, device, key, trust, groups, packages, upload, messages, members, memberships, earlier,
             backup, own, requests, encrypted, epoch, chains: _, fetched: _, welcomes: _,
-            never_clear_text: _, size_limits: _,
+            never_clear_text: _, is_unattended: _, size_limits: _,
         } = self;
         let mut changes = Changes::default();
         changes.field(&["user"], &old.user, user)?;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::Rules;
 
@@ -31,15 +31,19 @@ pub(super) struct UnknownFields(BTreeMap<String, Value>);
 
 impl<'de> Deserialize<'de> for UnknownFields {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let mut fields = BTreeMap::<String, Value>::deserialize(from)?;
-        fields.retain(|name, value| {
-            !RESERVED.contains(&name.as_str()) && depth_of(value) <= DEPTH_MAX
-        });
-        Ok(Self(fields))
+        Map::deserialize(from).map(Self::of)
     }
 }
 
 impl UnknownFields {
+    /// Takes the fields that a content can have.
+    pub(super) fn of(mut fields: Map<String, Value>) -> Self {
+        fields.retain(|name, value| {
+            !RESERVED.contains(&name.as_str()) && depth_of(value) <= DEPTH_MAX
+        });
+        Self(fields.into_iter().collect())
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

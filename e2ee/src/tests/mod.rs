@@ -3,6 +3,7 @@
 mod attacks;
 mod backup;
 mod bad_members;
+mod bots;
 mod chains;
 mod crashes;
 mod earlier_messages;
