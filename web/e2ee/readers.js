@@ -1,6 +1,6 @@
 // Readers of a conversation: the devices for which messages are encrypted.
 
-import { isWriter } from "./bot-chains.js";
+import { accessOf, isWriter } from "./bot-chains.js";
 import { isSpare } from "./device-chain.js";
 import { withRetry } from "./device-directory.js";
 import { SealError } from "./error.js";
@@ -26,6 +26,7 @@ import { DEVICES_MAX, isShared } from "./public-account.js";
  * @property {boolean} [isForSome] Whether some members of a group have no keys. If the group was encrypted before, messages
  *   are encrypted for the others.
  * @property {boolean} [isEncrypted] Whether a group is encrypted, even if this device has seen no encrypted message in it.
+ * @property {Record<string, "write" | "read">} [bots] Access of the other members who are bots.
  * @property {string[]} [keyless] Members without keys.
  * @property {boolean} [needsChoice] Whether a large group stays clear text until an admin encrypts it.
  */
@@ -49,6 +50,8 @@ import { DEVICES_MAX, isShared } from "./public-account.js";
 const LAZY_FROM = 32;
 /** Time after which a refused chain is loaded again, in milliseconds. */
 const REFUSED_AGAIN = 10_000;
+/** Members without a chain whose profiles are read. A large group can have hundreds of them. */
+const PROFILES_MAX = 16;
 /** Users that a reason names. */
 const NAMES = 3;
 
@@ -175,8 +178,13 @@ export class Readers {
   /** Returns the users without whom a new group could be encrypted, because they have no keys. @param {string[]} users @param {number} maxAge */
   async keylessAmong(users, maxAge) {
     try {
-      const { isForSome, keyless = [] } = await this.#ofGroup({ users, isEncrypted: true }, async () => false, maxAge);
-      return isForSome ? keyless : [];
+      const {
+        isForSome,
+        keyless = [],
+        bots = {},
+      } = await this.#ofGroup({ users, isEncrypted: true }, async () => false, maxAge);
+      // A group with a writer is encrypted in any case.
+      return isForSome && !Object.values(bots).includes("write") ? keyless : [];
     } catch (error) {
       // Such a group refuses its messages.
       if (isAboutChain(error)) return [];
@@ -200,13 +208,10 @@ export class Readers {
    */
   async #writersIn(chains) {
     const others = [...chains.keys()].filter((user) => user !== this.#device.user);
-    const writers = new Set(others.filter((user) => isWriter(chains.get(user))));
-    for (const user of others.filter((each) => !chains.get(each))) {
-      // One person without keys decides about clear text, so further requests would change nothing.
-      if (!(await this.#isAnnouncedWriter(user))) break;
-      writers.add(user);
-    }
-    return writers;
+    const keyless = others.filter((user) => !chains.get(user)).slice(0, PROFILES_MAX);
+    const areAnnounced = await Promise.all(keyless.map((user) => this.#isAnnouncedWriter(user)));
+    const announced = keyless.filter((_, i) => areAnnounced[i]);
+    return new Set([...others.filter((user) => isWriter(chains.get(user))), ...announced]);
   }
 
   /** @param {string} user */
@@ -241,6 +246,10 @@ export class Readers {
     if (errors.has(me)) throw errors.get(me);
     audience.newKeys = [...chains.keys()].filter((user) => user !== me && chains.get(user)?.isNew);
     const writers = isDirect ? new Set() : await this.#writersIn(chains);
+    for (const [user, chain] of chains) {
+      const access = writers.has(user) ? "write" : accessOf(chain);
+      if (access && user !== me) audience.bots = { ...audience.bots, [user]: access };
+    }
     for (const user of writers) chains.delete(user);
     const contacts = [...chains.keys()].filter((user) => user !== me);
     audience.users = users.filter((user) => !writers.has(user));
@@ -252,6 +261,8 @@ export class Readers {
     const size = sizeOf(users.length, audience.devices.size, this.#limits);
     if (size === "too-large") return open(TOO_MANY);
     if (size === "large" && !(await mayBeLarge())) return open(NOT_CHOSEN);
+    // Clear text would break the promise that a writer reads nothing.
+    if (writers.size || (!isDirect && isWriter(chains.get(me)))) audience.isEncrypted = true;
     const isActive = chains.has(me) && this.#device.isIn(chains.get(me));
     if (keyless.length)
       return { ...open(withoutKeys(keyless)), isForSome: isActive && (hasOthers || audience.isEncrypted), keyless };

@@ -243,6 +243,8 @@ export interface ConversationState {
    * show only after this device has sent a message.
    */
   readonly leftOut: readonly string[];
+  /** Access of the participants who are bots, by their user names. In a group, only those with `write` get no keys. */
+  readonly bots?: Readonly<Record<string, "write" | "read">>;
 }
 
 export interface HistoryState {

@@ -489,13 +489,13 @@ class Encryption {
       // Messages cannot be sent, for example because a chain is forged.
       .catch(({ message, reasonCode }) => ({ reason: message, reasonCode, isOpen: true, newKeys: [], leftOut: [] }));
     if (device.isOver) return;
-    const { reason, reasonCode, isOpen, isEncrypted, needsChoice, newKeys, leftOut } = found;
+    const { reason, reasonCode, isOpen, isEncrypted, needsChoice, newKeys, leftOut, bots } = found;
     const isClear = await outbound.allowsClearText(conv, found);
     /** @type {seal.ConversationState} */
     const shown = isClear
       ? { state: "open", reason, reasonCode, newKeys, leftOut: [] }
       : { state: "encrypted", ...(leftOut.length ? withoutKeys(leftOut) : { reason, reasonCode }), newKeys, leftOut };
-    const next = needsChoice ? { ...shown, needsChoice } : shown;
+    const next = { ...shown, ...(needsChoice && { needsChoice }), ...(bots && { bots }) };
     // A user who has seen the lock relies on it. A browser without keys cannot tell whether the contacts have some.
     if ((!isOpen || isEncrypted) && !(await conversations.has(conv)) && device.keys) await marks.begin(conv);
     const state = this.#states.get(conv);

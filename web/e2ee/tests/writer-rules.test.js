@@ -46,7 +46,9 @@ test("a writer causes no clear text and no notice, also before it has a chain", 
   await ann.receive();
   assert.equal((await ann.seal.contact("bot")).bot, "write");
   assert.equal((await ann.send("g:G", "late")).kind, "mls");
-  assert.deepEqual(await bot.receive(), ["?", "?"]);
+  node.groups.set("g:H", ["ann", "keyless", "bot"]);
+  assert.equal((await ann.send("g:H", "for those with keys")).kind, "mls");
+  assert.deepEqual(await bot.receive(), ["?", "?", "?"]);
   await assert.rejects(ann.seal.close("u:bot", { kind: ".story", body: "At the lake" }), /no stories/);
 });
 
