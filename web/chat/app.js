@@ -27,6 +27,7 @@ const FORM_FIRST_MS = 1_000;
  * @type {Record<string, () => Promise<unknown>>}
  */
 const SHEETS = {
+  bots: () => import("./people/bots-sheet.js"),
   calls: () => import("./list/collection-sheets.js"),
   export: () => import("./archive/export-sheet.js"),
   contact: () => import("./cards/contact-sheet.js"),
@@ -232,7 +233,20 @@ function show() {
 window.addEventListener("hashchange", () => {
   document.querySelectorAll("dialog").forEach((dialog) => dialog.close());
   show();
+  takeBotLink();
 });
+takeBotLink();
+
+/** Explains the link of a bot, and removes its secret from the address. */
+function takeBotLink() {
+  if (!location.hash.startsWith("#bot/")) return;
+  const address = location.href;
+  history.replaceState(null, "", location.pathname);
+  firstPage
+    .then(() => import("./people/bot-link.js"))
+    .then(({ explainBotLink }) => explainBotLink(address))
+    .catch(toastError);
+}
 
 /** @param {Conv} conv */
 function open(conv) {

@@ -72,7 +72,8 @@ export class Data {
    * - `self`: `session`, `position`, `log`, `expiring`, `settings`, `blocked`, `clockAhead`, `streamAfter`, `deletionHints` and `editsChecked`.
    * - `deleted`, `cuts`, `purges`: messages that the user has deleted, by `mid` and by conversation. See `deletion/rules.js`.
    *
-   * @type {{ talks: Map<string, TalkRow>, outbox: Map<string, OutboxRow>, people: Map<string, Profile & { at: number, icon?: string }>,
+   * @type {{ talks: Map<string, TalkRow>, outbox: Map<string, OutboxRow>,
+   *   people: Map<string, Profile & { at: number, icon?: string, bot?: import("./rookery.js").BotProfile }>,
    *   drafts: Map<string, string>, floors: Map<string, number>, requests: Map<Conv, true>, self: Map<string, any>,
    *   deleted: Map<string, Conv>, cuts: Map<string, Cut[]>, purges: Map<string, Purge>, replies: Map<string, string> }}
    */

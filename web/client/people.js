@@ -18,7 +18,7 @@ export class People {
   #people = new Map();
   /** Users whose profiles were requested without an answer so far. `watchAll` allows another attempt. @type {Set<string>} */
   #requested = new Set();
-  /** Calls of `#load` that wait for a login, by their arguments. @type {Set<string>} */
+  /** Calls of `load` that wait for a login, by their arguments. @type {Set<string>} */
   #deferred = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
@@ -34,7 +34,7 @@ export class People {
     if (!person) {
       person = live(/** @type {Person} */ ({ user, online: false }), (isWatched) => {
         if (isWatched) this.#watch(user);
-        this.#load(user, isWatched ? PROFILE_FOR : Infinity);
+        this.load(user, isWatched ? PROFILE_FOR : Infinity);
       });
       this.#people.set(user, person);
       this.show(user);
@@ -49,7 +49,7 @@ export class People {
   }
 
   /** Loads a profile that is missing, or older than `maxAge`. @param {string} user @param {number} maxAge */
-  async #load(user, maxAge) {
+  async load(user, maxAge) {
     const chat = this.#chat;
     // A view reads a person often. Before a login, only one of these calls has to wait.
     const key = `${maxAge} ${user}`;
@@ -75,7 +75,7 @@ export class People {
     this.#timer = setTimeout(() => this.watchAll(), WATCH_EVERY);
     for (const [user, person] of this.#people) {
       if (person.isWatched) this.#watch(user);
-      if (this.#requested.delete(user)) this.#load(user, PROFILE_FOR);
+      if (this.#requested.delete(user)) this.load(user, PROFILE_FOR);
     }
   }
 

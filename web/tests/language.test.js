@@ -69,6 +69,12 @@ async function visitSettings(ann) {
     await see(ann, title);
     await click(ann, "Back");
   }
+  await click(ann, /^⟦?Bots/);
+  await click(ann, "Add a bot");
+  await see(ann, "Add a bot");
+  await click(ann, "Back");
+  await click(ann, "Close");
+  await ann.locator("bots-sheet").waitFor({ state: "detached" });
   await ann.evaluate(() => void Object.defineProperty(Notification, "permission", { value: "granted" }));
   await click(ann, /^⟦?Notifications/);
   await click(ann, "Send a test notification");

@@ -7,7 +7,7 @@ import { language, t } from "../i18n/translation.js";
 import { soundIsOn } from "../notifications/notifications.js";
 import { avatar } from "../ui/avatar.js";
 import { shortTime } from "../ui/dates.js";
-import { bdi, el, LiveElement } from "../ui/element.js";
+import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { sheetBar } from "../ui/sheet.js";
 import { refill, showPage } from "../ui/sheet-page.js";
@@ -80,6 +80,7 @@ export class SettingsSheet extends LiveElement {
         pageRow("device", t("Devices"), "", () => openDevicesPage(this)),
         !isPublicAccount(user) && pageRow("archive", t("Backup"), backupAge(), () => this.#openBackupPage()),
         pageRow("key", t("Account"), "", () => openAccountPage(this)),
+        pageRow("bot", t("Bots"), "", () => emit(this, "open-sheet", { name: "bots" })),
         pageRow("globe", t("Language"), languageName(language), () => openLanguagePage(this)),
       ),
       el("section", { class: "card" }, el("h3", { text: t("Appearance") }), this.#appearance()),

@@ -8,12 +8,14 @@ import { disappearing } from "../messages/disappearing.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
-import { MentionList, mentionsIn } from "../messages/mention-list.js";
+import { CompletionList } from "../messages/completion-list.js";
+import { mentionSource, mentionsIn } from "../messages/mention-list.js";
 import { previewNodes } from "../messages/message-nodes.js";
 import { duration } from "../messages/duration.js";
 import { bodyWith, mediaOf, writtenText } from "../messages/message-text.js";
 import { PreviewBar } from "../previews/preview-bar.js";
 import { toastError } from "../ui/toast.js";
+import { CommandSource } from "./bot-commands.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -39,8 +41,8 @@ export class ComposeBox extends LiveElement {
   #typed = false;
   /** Text that was in the input before a correction began. */
   #before = "";
-  /** @type {MentionList | undefined} */
-  #mentions;
+  /** @type {CompletionList | undefined} */
+  #completions;
   /** @type {import("../media/voice-recorder.js").VoiceRecorder | undefined} */
   #recorder;
   #form = el("form");
@@ -61,8 +63,9 @@ export class ComposeBox extends LiveElement {
         },
         icon(name),
       );
-    this.#mentions =
-      group && new MentionList(this.#input, () => group.value.members.filter(({ user }) => user !== this.context.me));
+    const commands = new CommandSource(this, talk.conv, () => this.#completions?.update());
+    const members = mentionSource(() => group?.value.members.filter(({ user }) => user !== this.context.me) ?? []);
+    this.#completions = new CompletionList(this.#input, [commands, members]);
     const form = this.#form;
     form.addEventListener("submit", (event) => {
       event.preventDefault();
@@ -99,10 +102,11 @@ export class ComposeBox extends LiveElement {
     this.#input.addEventListener("input", () => this.#changed());
     this.#input.addEventListener("keydown", (event) => this.#key(event));
     const closed = el("p", { class: "closed", hidden: true });
-    this.replaceChildren(...[this.#mentions?.element, this.#banner, form, closed].filter((node) => node !== undefined));
+    this.replaceChildren(this.#completions.element, this.#banner, form, closed);
     form.before(this.#previews.element);
-    this.watch(encryptionOf(talk.conv), ({ state }) => {
+    this.watch(encryptionOf(talk.conv), ({ state, bots }) => {
       this.#previews.isEncrypted = state === "encrypted";
+      commands.follow(bots);
       this.#resize();
     });
 
@@ -121,7 +125,7 @@ export class ComposeBox extends LiveElement {
               : "",
         );
         // The members can arrive after the user has begun a name.
-        this.#mentions?.update();
+        this.#completions?.update();
       });
     } else {
       const user = talk.conv.slice(2);
@@ -420,14 +424,14 @@ export class ComposeBox extends LiveElement {
 
   #changed() {
     this.#typed = true;
-    this.#mentions?.update();
+    this.#completions?.update();
     if (!this.#about?.edit) this.context.talk.write(this.#input.value);
     this.#resize();
   }
 
   /** @param {KeyboardEvent} event */
   #key(event) {
-    if (this.#mentions?.key(event)) {
+    if (this.#completions?.key(event)) {
       event.preventDefault();
       event.stopPropagation();
       return;

@@ -27,9 +27,9 @@ export function forwardMessages(given, messages, convs) {
       isQueued ||= !!fileOf(message);
       const body = kindOf(message).forward(message);
       const client = { forwarded: true, ...(album && { album, place }) };
-      const preview = previewOf(message);
-      const more = { ...(preview && { preview }), ...(isQueued && { progress: 0 }) };
-      for (const conv of convs) void chat.talk(conv).post({ kind: message.kind, body, client }, more);
+      // Buttons belong to the bot that has sent them.
+      const draft = { kind: message.kind, body, client, preview: previewOf(message), spans: message.spans };
+      for (const conv of convs) void chat.talk(conv).post(draft, isQueued ? { progress: 0 } : {});
     }
   }
 }

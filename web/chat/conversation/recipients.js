@@ -4,6 +4,7 @@ import { t } from "../i18n/translation.js";
 import { knownPeople } from "../people/people-picker.js";
 import { isNamed, searchWords } from "../people/search-words.js";
 import { talkAvatar } from "../ui/avatar.js";
+import { botMarkOf } from "../ui/bot-mark.js";
 import { bdi, el } from "../ui/element.js";
 import { isRequest } from "../ui/names.js";
 
@@ -59,4 +60,5 @@ export const recipientItem = (chat, { conv, title, avatar }) => [
     el("b", { text: title, dir: "auto" }),
     el("small", {}, conv[0] === "g" ? t("Group") : bdi(`@${conv.slice(2)}`)),
   ),
+  botMarkOf(chat, conv),
 ];

@@ -3,6 +3,7 @@
 import { listNodes, t, tNodes } from "../i18n/translation.js";
 import { onDrop } from "../media/file-input.js";
 import { talkAvatar } from "../ui/avatar.js";
+import { botMarkOf } from "../ui/bot-mark.js";
 import { CallButtons } from "../calls/buttons.js";
 import { ComposeBox } from "./compose-box.js";
 import { showDelays } from "./delay-notice.js";
@@ -95,12 +96,20 @@ export class TalkView extends LiveElement {
       avatars.set(each, picture);
       return picture;
     };
+    /** Authors who are shown as bots, or as people. @type {Map<string, boolean>} */
+    const bots = new Map();
+    const isBot = (/** @type {string} */ each) => {
+      bots.set(each, !each.startsWith("~") && !!chat.person(each).value.bot);
+      return !!bots.get(each);
+    };
     const update = () => {
       const request = isRequest(chat, conv);
       const isRenamed = [...names].some(([each, shown]) => nameOf(each) !== shown);
-      const isNew = [...avatars].some(([each, shown]) => avatarOf(each) !== shown);
+      const isNew =
+        [...avatars].some(([each, shown]) => avatarOf(each) !== shown) ||
+        [...bots].some(([each, shown]) => isBot(each) !== shown);
       if (isRenamed || isNew || this.#compose.context?.request !== request) {
-        const context = { chat, talk, me, group: group !== undefined, request, nameOf, avatarOf };
+        const context = { chat, talk, me, group: group !== undefined, request, nameOf, avatarOf, isBot };
         this.#list.context = context;
         this.#compose.context = context;
       }
@@ -173,7 +182,8 @@ export class TalkView extends LiveElement {
     const { chat, conv } = this;
     let shown = "";
     const show = () => {
-      const { name, avatar: own } = chat.person(user).value;
+      const { name, avatar: own, bot } = chat.person(user).value;
+      if (bot) this.querySelector("call-buttons")?.remove();
       const title = user === chat.me.value?.user ? t("Notes to yourself") : cleanName(name || user);
       const picture = isRequest(chat, conv) ? undefined : own;
       if (shown !== `${title} ${picture}`) this.#identity(title, picture);
@@ -271,6 +281,8 @@ export class TalkView extends LiveElement {
       : [typing.length ? t("typing") : conv === `u:${me}` ? "" : presence(chat.person(conv.slice(2)).value)];
     if (needsUserName(chat, { conv, title: this.#title.textContent ?? "" }))
       nodes.unshift(bdi(`@${conv.slice(2)}`), nodes[0] ? " · " : "");
+    const mark = botMarkOf(chat, conv);
+    if (mark) nodes.unshift(mark, " ");
     this.#status.classList.toggle("typing", typing.length > 0);
     const next = el("small", {}, ...nodes.filter(Boolean));
     if (this.#status.textContent !== next.textContent) this.#status.replaceChildren(...next.childNodes);

@@ -4,6 +4,7 @@ import { hasAll, isDeletion, isEdit, search, wordsOf } from "../../client/intern
 import { t } from "../i18n/translation.js";
 import { avatar, talkAvatar } from "../ui/avatar.js";
 import { shortTime } from "../ui/dates.js";
+import { botMarkOf } from "../ui/bot-mark.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
@@ -170,6 +171,7 @@ export class SearchSheet extends LiveElement {
       { type: "button", class: "item", onclick: () => this.#open({ conv }) },
       talkAvatar(this.chat, { conv, title, avatar: image, size: 44 }),
       el("span", { class: "item-text" }, el("b", { text: title, dir: "auto" }), el("small", {}, bdi(text))),
+      botMarkOf(this.chat, conv),
     );
   }
 

@@ -3,6 +3,7 @@
 import { formatNumber, t, tNodes } from "../i18n/translation.js";
 import { unseen } from "../stories/inbox.js";
 import { talkAvatar } from "../ui/avatar.js";
+import { botMarkOf } from "../ui/bot-mark.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { shortTime } from "../ui/dates.js";
 import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
@@ -178,6 +179,7 @@ export class TalkRow extends LiveElement {
             "span",
             { class: "top" },
             el("b", { text: conv === `u:${me}` ? t("Notes to yourself") : cleanName(title), dir: "auto" }),
+            botMarkOf(this.#chat, conv),
             tag && el("bdi", { class: "tag", text: tag }),
             this.#time,
           ),

@@ -16,7 +16,7 @@ import {
   thumbAddress,
 } from "./media-files.js";
 import { inOrder, rowsOf } from "../messages/message-blocks.js";
-import { textNodes } from "../messages/message-nodes.js";
+import { writtenNodes } from "../messages/message-nodes.js";
 import { formOf, isSticker, mediaOf } from "../messages/message-text.js";
 import { reasonOf, toastError } from "../ui/toast.js";
 import { stage } from "./viewer-stage.js";
@@ -110,7 +110,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
     reset();
     title.textContent = shown.from === me ? t("You") : nameOf(shown.from);
     time.textContent = exactTime(shown.at);
-    caption.replaceChildren(...textNodes(file.text ?? "", shown.mentions, nameOf));
+    caption.replaceChildren(...writtenNodes(shown, file.text ?? "", nameOf));
     caption.hidden = !file.text;
     share.hidden = !canShare(file);
     next.hidden = place() >= list().length - 1;

@@ -8,12 +8,37 @@ import { withIsolatedNumbers } from "./digit-groups.js";
 import { kindOf, preview } from "./kinds/table.js";
 import { atMarks, ELEMENTS, formOf, lengthOf, mediaOf, partsOf } from "./message-text.js";
 import { paragraphsOf } from "./paragraphs.js";
+import { atSpans } from "./spans.js";
 
 /** @import { Message } from "../../client/rookery.js" */
 /** @import { NameOf } from "./message-text.js" */
 
+/** Elements for the styles of spans. A block of code scrolls sideways, so the keyboard must reach it. */
+const STYLES = /** @type {const} */ ({
+  bold: ["strong"],
+  italic: ["em"],
+  underline: ["u"],
+  strike: ["s"],
+  code: ["code"],
+  pre: ["pre", { dir: "ltr", tabIndex: 0 }],
+  quote: ["blockquote", { class: "paragraph", dir: "auto" }],
+});
+
 /**
- * Creates the nodes of a text.
+ * Creates the nodes for the text or the caption of a message. With spans, it has no marks.
+ *
+ * @param {Message} message @param {string} body @param {NameOf} nameOf @param {boolean} [isInert] As for `textNodes`.
+ */
+export function writtenNodes({ mentions, spans }, body, nameOf, isInert) {
+  if (!spans) return textNodes(body, mentions, nameOf, isInert);
+  return atSpans(body, spans, rangeConverter(body, partsOf(body, mentions), nameOf, isInert), (style, inner) => {
+    const [tag, properties] = STYLES[style];
+    return el(tag, properties, ...inner);
+  });
+}
+
+/**
+ * Creates the nodes of a text with marks.
  *
  * @param {string} body
  * @param {readonly string[]} mentions
@@ -37,6 +62,18 @@ export function textNodes(body, mentions, nameOf, isInert) {
 /** Creates the links, mentions and marks of one paragraph. @type {typeof textNodes} */
 function inlineNodes(body, mentions, nameOf, isInert) {
   const parts = partsOf(body, mentions);
+  return atMarks(body, parts, rangeConverter(body, parts, nameOf, isInert), (mark, inner) => [
+    el(ELEMENTS[mark], mark === "```" ? { class: "block" } : {}, ...inner),
+  ]);
+}
+
+/**
+ * Returns a function that creates the links, mentions and plain parts in a range of a text.
+ *
+ * @param {string} body @param {ReturnType<typeof partsOf>} parts @param {NameOf} nameOf @param {boolean} [isInert]
+ * @returns {(from: number, to: number) => (Node | string)[]}
+ */
+function rangeConverter(body, parts, nameOf, isInert) {
   let end = 0;
   const placed = parts.map((part) => ({ ...part, from: end, to: (end += part.text.length) }));
   const nodes = (/** @type {{ text: string, link?: string, user?: string }} */ { text, link, user }) => {
@@ -47,14 +84,10 @@ function inlineNodes(body, mentions, nameOf, isInert) {
       emit(/** @type {Element} */ (event.currentTarget), "open-sheet", { name: "person", user });
     return el("button", { type: "button", class: "mention", onclick: open }, bdi(`@${nameOf(user)}`));
   };
-  /** @type {(from: number, to: number) => (Node | string)[]} */
-  const plain = (from, to) =>
+  return (from, to) =>
     placed
       .filter((part) => from < to && part.from < to && part.to > from)
       .flatMap((part) => nodes({ ...part, text: part.text.slice(Math.max(0, from - part.from), to - part.from) }));
-  return atMarks(body, parts, plain, (mark, inner) => [
-    el(ELEMENTS[mark], mark === "```" ? { class: "block" } : {}, ...inner),
-  ]);
 }
 
 /**

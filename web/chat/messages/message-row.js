@@ -3,11 +3,13 @@
 import { isUnencrypted } from "../../client/internal.js";
 import { formatList, formatNumber, t, tNodes } from "../i18n/translation.js";
 import { avatar, tintOf } from "../ui/avatar.js";
+import { botMark } from "../ui/bot-mark.js";
 import { clockTime, dayName, exactTime } from "../ui/dates.js";
 import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { buttonsNode } from "./bot-buttons.js";
 import { changeNodes } from "./change-text.js";
-import { authorPrefix, previewNodes, textNodes } from "./message-nodes.js";
+import { authorPrefix, previewNodes, writtenNodes } from "./message-nodes.js";
 import { authorOf, formOf, isFewEmoji, isSticker, isUnreadable, mediaOf } from "./message-text.js";
 import { kindOf, preview } from "./kinds/table.js";
 import { viewOf } from "./kinds/views.js";
@@ -22,7 +24,8 @@ import { reasonOf, toastError } from "../ui/toast.js";
  * links stay text and no file is loaded.
  *
  * @typedef {{ chat: import("../../client/rookery.js").Chat, talk: Talk, me: string, group: boolean, request?: boolean,
- *   nameOf: (user: string) => string, avatarOf?: (user: string) => string | undefined }} Context
+ *   nameOf: (user: string) => string, avatarOf?: (user: string) => string | undefined,
+ *   isBot?: (user: string) => boolean }} Context
  */
 
 /**
@@ -124,6 +127,7 @@ export class MessageRow extends HTMLElement {
       message.kind === "text" &&
       !message.erased &&
       !message.replyTo &&
+      !message.buttons &&
       !message.sharedBy &&
       !isForwarded(message) &&
       isFewEmoji(message.body);
@@ -189,6 +193,7 @@ export class MessageRow extends HTMLElement {
           },
           bdi(name),
           !isUser && labelled("archive", t("imported")),
+          context.isBot?.(message.from) && botMark(),
         ),
       );
     } else bubble.append(el("span", { class: "unseen" }, ...authorPrefix(name)));
@@ -198,6 +203,8 @@ export class MessageRow extends HTMLElement {
     }
     if (message.replyTo && !message.erased) bubble.append(this.#quote(message.replyTo, quoted, context));
     bubble.append(media ? this.#file(all, context, timed) : this.#content(message, context, timed));
+    const buttons = buttonsNode(message, context);
+    if (buttons) bubble.append(buttons);
     const line = el("div", { class: "line" });
     if (context.group && !own) {
       const author = { title: name, id: message.from, size: 32, avatar: context.avatarOf?.(message.from) };
@@ -242,7 +249,7 @@ export class MessageRow extends HTMLElement {
     const described = album.find((message) => mediaOf(message)?.text);
     const text = described && mediaOf(described)?.text;
     const meta = metaNode(slowest, timed || !text, album.some(isUnencrypted));
-    const words = text && el("span", {}, ...textNodes(text, described.mentions, context.nameOf));
+    const words = text && el("span", {}, ...writtenNodes(described, text, context.nameOf));
     return el(
       "div",
       { class: "text" },

@@ -19,6 +19,9 @@ import { refill, showPage } from "../ui/sheet-page.js";
 import { t } from "../i18n/translation.js";
 import { fullName } from "../ui/names.js";
 import { toastGroupError } from "./blocks.js";
+import { ACCESS, loadOutdated, outdatedWarning } from "./bot-access.js";
+import { botMark } from "../ui/bot-mark.js";
+import { encryptionOf } from "../encryption/encryption.js";
 
 /** @typedef {import("../../client/rookery.js").Group} Group */
 /** @typedef {Group["members"][number]} Member */
@@ -36,6 +39,11 @@ export class GroupSheet extends LiveElement {
   #invite;
   /** Whether all members are shown. */
   #all = false;
+  /** Access of the bots, by their device chains. Undefined until these are checked. @type {Map<string, "write" | "read"> | undefined} */
+  #bots;
+  /** Members whose clients encrypt for a bot that only writes. @type {string[]} */
+  #outdated = [];
+  #canAddBots = false;
   #gallery = new GalleryCard();
   #encryption = new EncryptionCard();
   #history = new HistoryCard();
@@ -57,6 +65,24 @@ export class GroupSheet extends LiveElement {
     storedInvite(this.chat, this.detail.conv).then((secret) => {
       this.#invite = secret;
       show();
+    });
+    this.#watchBots();
+  }
+
+  #watchBots() {
+    const { chat, detail } = this;
+    void signInOptions().then(({ bots = false }) => {
+      this.#canAddBots = bots;
+      this.#show();
+    });
+    this.watch(encryptionOf(detail.conv), async ({ state, bots = {} }) => {
+      if (state === "checking") return;
+      this.#bots = new Map(Object.entries(bots));
+      this.#show();
+      const hasWriter = Object.values(bots).includes("write");
+      // Without a connection, the last warning stays.
+      this.#outdated = hasWriter ? await loadOutdated(chat, detail.conv).catch(() => this.#outdated) : [];
+      this.#show();
     });
   }
 
@@ -179,12 +205,14 @@ export class GroupSheet extends LiveElement {
    */
   #membersCard({ members }, admin) {
     const me = this.chat.me.value?.user;
-    const rank = (/** @type {Member} */ { user, role }) => (user === me ? 0 : role === "admin" ? 1 : 2);
+    const rank = (/** @type {Member} */ { user, role }) =>
+      user === me ? 0 : role === "admin" ? 1 : this.#bots?.has(user) ? 2 : 3;
     const sorted = [...members].sort((a, b) => rank(a) - rank(b) || (a.name || a.user).localeCompare(b.name || b.user));
     return el(
       "section",
       { class: "card" },
       el("h4", { text: t("{count, plural, one {{count} member} other {{count} members}}", { count: members.length }) }),
+      this.#outdated.length > 0 && outdatedWarning(this.#outdated, (user) => fullName(this.chat, user)),
       el(
         "ul",
         { class: "list" },
@@ -199,9 +227,13 @@ export class GroupSheet extends LiveElement {
               el("span", { class: "item-text" }, el("b", { text: t("Add people") })),
             ),
           ),
+        admin && this.#canAddBots && el("li", {}, this.#addBotButton()),
         ...sorted.slice(0, this.#all ? Infinity : MEMBERS).map((member) => {
           const title = member.name || member.user;
-          const { avatar: picture } = this.chat.person(member.user).value;
+          const { avatar: picture, bot } = this.chat.person(member.user).value;
+          const isBot = !!bot || !!this.#bots?.has(member.user);
+          // Nodes can invent a profile. Without the chain of a writer, a member gets all keys.
+          const access = isBot && this.#bots && ACCESS[this.#bots.get(member.user) ?? "read"][0];
           return el(
             "li",
             {},
@@ -220,7 +252,9 @@ export class GroupSheet extends LiveElement {
                 { class: "item-text" },
                 el("b", {}, member.user === me ? t("You") : bdi(title)),
                 el("small", {}, bdi(`@${member.user}`)),
+                access && el("small", { text: access }),
               ),
+              isBot && botMark(),
               member.role === "admin" && el("span", { class: "role", text: t("Admin") }),
             ),
           );
@@ -249,6 +283,16 @@ export class GroupSheet extends LiveElement {
             ),
           ),
       ),
+    );
+  }
+
+  #addBotButton() {
+    const open = () => emit(this, "open-sheet", { name: "bots", conv: this.detail.conv });
+    return el(
+      "button",
+      { type: "button", class: "item", "data-for": "add a bot", onclick: open },
+      el("span", { class: "round-icon" }, icon("bot")),
+      el("span", { class: "item-text" }, el("b", { text: t("Add a bot") })),
     );
   }
 

@@ -10,6 +10,7 @@ import { qrPicture } from "../ui/qr-code.js";
 import { ask, sheetBar } from "../ui/sheet.js";
 import { refill, showPage } from "../ui/sheet-page.js";
 import { reasonOf, toastError } from "../ui/toast.js";
+import { chosenGroups, groupChoices } from "./group-choices.js";
 import { linkButtons, shareOwnLink, storedInvitations, storeInvitations } from "./invite-links.js";
 
 /** @import { Calls, Chat } from "../../client/rookery.js" */
@@ -17,10 +18,6 @@ import { linkButtons, shareOwnLink, storedInvitations, storeInvitations } from "
 
 const USES = [1, 5, 30, 100];
 const DAYS = [1, 7, 30];
-/** Groups in one invitation: the limit of the cluster. */
-const GROUPS_MAX = 8;
-/** Newest groups that the form offers. Each costs a request. The sheet of any other group leads here, too. */
-const GROUPS_OFFERED = 20;
 
 export class InvitationsSheet extends LiveElement {
   /** @type {Chat} */
@@ -74,7 +71,7 @@ export class InvitationsSheet extends LiveElement {
           t("{count, plural, one {# day} other {# days}}", { count }),
         ),
       ),
-      this.#groupChoices(),
+      groupChoices(this, this.detail.conv),
       el("p", { class: "note", text: t("Only the admins of a group can invite people into it.") }),
       error,
       button,
@@ -92,37 +89,10 @@ export class InvitationsSheet extends LiveElement {
     return form;
   }
 
-  /** Offers the groups of which the user is an admin. */
-  #groupChoices() {
-    const choices = el("fieldset", {}, el("legend", { text: t("Groups to join") }));
-    const groups = this.chat.conversations.value
-      .filter(({ conv }) => conv.startsWith("g:"))
-      .filter(({ conv }, index) => index < GROUPS_OFFERED || conv === this.detail.conv);
-    for (const { conv, title } of groups) {
-      const value = conv.slice(2);
-      const box = el("input", {
-        type: "checkbox",
-        class: "pick",
-        name: "group",
-        value,
-        checked: conv === this.detail.conv,
-      });
-      const row = el("label", { class: "item" }, box, el("span", { class: "item-text" }, el("b", {}, bdi(title))));
-      choices.append(row);
-      this.watch(this.chat.talk(`g:${value}`).group, ({ myRole }) => {
-        row.hidden = box.disabled = myRole !== "admin";
-      });
-    }
-    return choices;
-  }
-
   /** @param {FormData} fields */
   async #create(fields) {
-    const groups = fields.getAll("group").map(String);
-    if (groups.length > GROUPS_MAX)
-      throw new Error(t("{count, plural, other {Choose at most # groups.}}", { count: GROUPS_MAX }));
     const invitation = await this.chat.call("POST /v1/invitations", {
-      groups,
+      groups: chosenGroups(fields),
       uses: Number(fields.get("uses")),
       days: Number(fields.get("days")),
       note: String(fields.get("note")).trim() || undefined,

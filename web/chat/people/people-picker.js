@@ -1,6 +1,7 @@
 // List of people to choose from: known people, the server's directory, and everyone else by their exact user name.
 
 import { avatar } from "../ui/avatar.js";
+import { botMarkOf } from "../ui/bot-mark.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { moveInList } from "../ui/sheet.js";
@@ -168,7 +169,7 @@ export class PeoplePicker extends LiveElement {
 
   /** @param {Known} person */
   #row(person) {
-    const content = personNodes(person);
+    const content = [...personNodes(person), botMarkOf(this.chat, `u:${person.user}`)];
     if (!this.many) {
       return el("button", { type: "button", class: "item", onclick: () => this.#choose(person) }, ...content);
     }

@@ -12,6 +12,7 @@ import { closeSheet, sheetBar } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
 import { formatList, t, tNodes } from "../i18n/translation.js";
 import { fullName, isRequest, shortName } from "../ui/names.js";
+import { personNodes } from "./people-picker.js";
 import { changeBlocking } from "./blocks.js";
 
 /** @typedef {`g:${string}`} GroupConv */
@@ -80,6 +81,7 @@ export class PersonSheet extends LiveElement {
         {
           title,
           id: user,
+          isBot: !!person.bot,
           avatar: request ? undefined : person.avatar,
           lines: [`@${user}`, me ? t("This is you") : presence(person)],
         },
@@ -90,6 +92,7 @@ export class PersonSheet extends LiveElement {
           emit(document.body, "open-sheet", { name: "search", conv: `u:${user}` });
         }),
       ),
+      person.bot && this.#ownerCard(person.bot.owner),
       person.about
         ? el("section", { class: "card" }, el("h4", { text: t("About") }), el("p", { text: person.about, dir: "auto" }))
         : null,
@@ -158,6 +161,25 @@ export class PersonSheet extends LiveElement {
             ),
             reportButton(this, `u:${user}`),
           ),
+    );
+  }
+
+  /** @param {string} user */
+  #ownerCard(user) {
+    const { name, avatar: picture } = this.chat.person(user).value;
+    const open = () => {
+      closeSheet(this);
+      emit(document.body, "open-sheet", { name: "person", user });
+    };
+    return el(
+      "section",
+      { class: "card" },
+      el("h4", { text: t("Owner") }),
+      el(
+        "button",
+        { type: "button", class: "item", "data-for": "owner", onclick: open },
+        ...personNodes({ user, title: name || user, avatar: picture }),
+      ),
     );
   }
 

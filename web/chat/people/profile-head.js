@@ -1,6 +1,7 @@
 // Top of the sheets about a person or a group: picture, name, and the main actions as large buttons.
 
 import { avatar } from "../ui/avatar.js";
+import { botMark } from "../ui/bot-mark.js";
 import { bdi, el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { changeMuting, isMuted } from "../messages/talk-menu.js";
@@ -10,16 +11,17 @@ import { t } from "../i18n/translation.js";
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 
 /**
- * @param {{ title: string, id: string, avatar?: string, group?: boolean, lines: readonly string[], picture?: Element }} about
+ * @param {{ title: string, id: string, avatar?: string, group?: boolean, lines: readonly string[], picture?: Element, isBot?: boolean }} about
  *   `picture` is shown instead of the avatar.
  * @param {(Node | false | undefined)[]} actions
  */
-export function profileHead({ title, id, avatar: image, group, lines, picture }, ...actions) {
+export function profileHead({ title, id, avatar: image, group, lines, picture, isBot }, ...actions) {
   return el(
     "div",
     { class: "profile-head" },
     picture ?? avatar({ title, id, avatar: image, size: 112, group }),
     el("h3", {}, bdi(title)),
+    isBot && botMark(),
     ...lines.filter(Boolean).map((text) => el("p", { text, dir: "auto" })),
     actions.length ? el("div", { class: "profile-actions" }, ...actions) : null,
   );

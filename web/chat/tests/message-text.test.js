@@ -7,6 +7,7 @@ import { changeText } from "../messages/change-text.js";
 import { preview } from "../messages/kinds/table.js";
 import { isFewEmoji, partsOf, withoutMarks } from "../messages/message-text.js";
 import { paragraphsOf } from "../messages/paragraphs.js";
+import { atSpans } from "../messages/spans.js";
 
 /** @param {string} body @param {string[]} mentions */
 const special = (body, ...mentions) =>
@@ -188,4 +189,19 @@ test("a message for other devices shows nothing of its encrypted body", () => {
   const message = /** @type {any} */ ({ kind: "mls", body: "AAEC", mentions: [] });
   assert.equal(preview(message, String, "ann"), "Not readable on this device");
   assert.equal(preview({ ...message, erased: true }, String, "ann"), "Message deleted");
+});
+
+test("spans nest whatever their order, stay inside the text, and switch its marks off", () => {
+  const shown = (body, ...spans) =>
+    atSpans(
+      body,
+      spans,
+      (from, to) => [body.slice(from, to)],
+      (style, inner) => `${style}(${inner.join("")})`,
+    ).join("");
+  assert.equal(shown("abcdef", [2, 3, "italic"], [0, 3, "bold"]), "bold(abitalic(c))italic(de)f");
+  assert.equal(shown("abcd", [1, 1, "code"], [2, 99, "code"], [9, 1, "bold"]), "acode(bcd)");
+  assert.equal(shown("a  b\nc", [0, 6, "bold"], [0, 4, "pre"]), "pre(bold(a  b))bold(c)");
+  const message = { kind: "text", body: "rm *a* _b_", mentions: [] };
+  assert.equal(preview({ ...message, spans: [] }, String, "ann"), message.body);
 });

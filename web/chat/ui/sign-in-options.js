@@ -11,6 +11,7 @@ import { reachServer } from "./server.js";
  * @property {{ domain: string } | null} [passkeys]
  * @property {boolean} [recover] Whether users can sign in with a recovery code.
  * @property {"operators" | "users"} invite
+ * @property {boolean} [bots] Whether users can add bots.
  * @property {boolean} [directory] Whether people can be found by a part of their name.
  * @property {boolean} [previews] Whether the node fetches link previews.
  * @property {{ label: string, [setting: string]: unknown } | null} [sso] Identity provider.

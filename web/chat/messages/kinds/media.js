@@ -20,8 +20,8 @@ export const media = {
     const name = form === "file" || form === "audio" ? file.name : undefined;
     const label =
       form === "voice" && file.ms ? t("Voice message, {length}", { length: lengthOf(file.ms) }) : FORMS[form][2]();
-    const text = file.text === undefined ? undefined : withoutMarks(file.text, message.mentions).replace(/\s+/g, " ");
-    return (text ?? name ?? label).slice(0, PREVIEW_MAX);
+    const text = file.text === undefined || message.spans ? file.text : withoutMarks(file.text, message.mentions);
+    return (text?.replace(/\s+/g, " ") ?? name ?? label).slice(0, PREVIEW_MAX);
   },
   sign(message) {
     const [icon, emoji] = FORMS[formOf(fileIn(message))];

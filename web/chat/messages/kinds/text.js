@@ -17,10 +17,10 @@ export const exportedText = (fields) => (typeof fields.text === "string" ? field
 export const text = {
   accepts: () => true,
   preview(message, nameOf) {
-    if (locationOf(message)) return location.preview(message, nameOf);
+    if (!message.spans && locationOf(message)) return location.preview(message, nameOf);
     const missing = missingFileOf(message);
     if (missing) return (missing.caption?.replace(/\s+/g, " ") ?? missingFileText(missing)).slice(0, PREVIEW_MAX);
-    let line = withoutMarks(message.body, message.mentions);
+    let line = message.spans ? message.body : withoutMarks(message.body, message.mentions);
     for (const user of message.mentions) line = line.replaceAll(`@${user}`, `@${nameOf(user)}`);
     return line.replace(/\s+/g, " ").slice(0, PREVIEW_MAX);
   },

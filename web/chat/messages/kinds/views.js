@@ -5,7 +5,7 @@ import { el, emit } from "../../ui/element.js";
 import { icon } from "../../ui/icon.js";
 import { toastError } from "../../ui/toast.js";
 import { cardNode } from "../card-node.js";
-import { textNodes } from "../message-nodes.js";
+import { writtenNodes } from "../message-nodes.js";
 import { missingFileOf, missingFileText } from "../missing-files.js";
 import { pollNode } from "../poll.js";
 import { previewCard, previewOf } from "../preview-card.js";
@@ -29,10 +29,10 @@ const block = (...nodes) => el("div", { class: "text" }, ...nodes);
  */
 const VIEWS = {
   text(message, { context: { nameOf, request }, meta }) {
-    const card = cardNode(message, request);
+    const card = !message.spans && cardNode(message, request);
     if (card) return block(card, meta);
     const missing = missingFileOf(message);
-    const nodes = textNodes(missing ? (missing.caption ?? "") : message.body, message.mentions, nameOf, request);
+    const nodes = writtenNodes(message, missing ? (missing.caption ?? "") : message.body, nameOf, request);
     if (missing) {
       const line = el(
         missing.caption ? "div" : "span",

@@ -1,0 +1,53 @@
+// Buttons below the message of a bot, and its answer to a press.
+
+import { tNodes } from "../i18n/translation.js";
+import { bdi, el } from "../ui/element.js";
+import { toast, toastError } from "../ui/toast.js";
+
+/** @import { Button, Message } from "../../client/rookery.js" */
+/** @import { Context } from "./message-row.js" */
+
+/** Longest time for which a pressed button waits for its answer, and ignores further presses. In milliseconds. */
+const BUSY_MS = 3_000;
+
+/** Returns the buttons that a message may show. @param {Message} message @param {Context} context */
+export function buttonsNode(message, context) {
+  if (!message.buttons || context.request || !context.isBot?.(message.from)) return undefined;
+  const nodeOf = (/** @type {Button} */ button, /** @type {string} */ place) =>
+    "url" in button ? linkNode(button) : pressNode(button, place, message, context);
+  const rows = message.buttons.map((row, y) => el("div", {}, ...row.map((button, x) => nodeOf(button, `${y} ${x}`))));
+  return el("div", { class: "bot-buttons" }, ...rows);
+}
+
+/** The text can hide any address, so the link shows its host. @param {{ text: string, url: string }} button */
+function linkNode({ text, url }) {
+  if (!URL.canParse(url)) return undefined;
+  return el(
+    "a",
+    { href: url, title: url, target: "_blank", rel: "noopener noreferrer" },
+    bdi(text),
+    el("small", { dir: "ltr", "aria-hidden": true, text: new URL(url).host }),
+  );
+}
+
+/** @param {{ text: string, data: string }} button @param {string} place @param {Message} message @param {Context} context */
+function pressNode({ text, data }, place, message, context) {
+  const button = el("button", { type: "button", "data-for": `button ${place}` }, bdi(text));
+  button.addEventListener("click", async () => {
+    if (button.ariaBusy) return;
+    button.ariaBusy = "true";
+    const pause = new Promise((resolve) => setTimeout(resolve, BUSY_MS));
+    await Promise.race([press(message, data, context).catch(toastError), pause]);
+    button.ariaBusy = null;
+  });
+  return button;
+}
+
+/** An answer has the name of its bot, so that it cannot pass for a notice of the chat. @param {Message} message @param {string} data @param {Context} context */
+async function press(message, data, { talk, nameOf }) {
+  const { text, alert } = (await talk.press(message, data)) ?? {};
+  if (!text) return;
+  const name = bdi(nameOf(message.from));
+  if (alert) await (await import("../ui/sheet.js")).tell([name], text);
+  else toast(tNodes("{name}: {text}", { name, text: bdi(text) }));
+}

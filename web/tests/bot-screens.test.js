@@ -1,0 +1,147 @@
+// Tests of the screens for bots. A client of the library plays the bot.
+
+import assert from "node:assert/strict";
+import { until } from "../client/tests/cluster.js";
+import { AXE, checkAccessibility } from "./support/axe.js";
+import { browserTest, messages, say } from "./support/browser.js";
+import { enter, joinAsBot } from "./support/encrypted-clients.js";
+import { eventually } from "./support/eventually.js";
+
+const PHONE = { width: 390, height: 800 };
+const TABLE =
+  "Filesystem      Size  Used Avail Use% Mounted on\n/dev/nvme0n1p2  468G  445G   23G  96% /var/lib/*rookery*";
+const ALERT = {
+  body: `Disk *full*\n${TABLE}`,
+  spans: [
+    [0, 4, "bold"],
+    [12, TABLE.length, "pre"],
+  ],
+  buttons: [
+    [
+      { text: "Silence", data: "mute" },
+      { text: "Clean up", data: "clean" },
+    ],
+    [{ text: "Graph", url: "https://graphs.example/db1" }],
+  ],
+};
+
+const button = (page, name) => page.getByRole("button", { name, exact: typeof name === "string" });
+
+/** Lets a client upload its key packages as an older release does. */
+function withoutFormat(chat) {
+  const call = chat.call.bind(chat);
+  chat.call = (name, { format, ...given }) => call(name, given);
+}
+
+/** Lets a bot answer each press with its data. Returns the presses. */
+function answerPresses({ chat }) {
+  const presses = [];
+  chat.on("other", ({ ev, d }) => {
+    if (ev !== "message" || d.kind !== ".press") return;
+    const press = JSON.parse(d.body);
+    presses.push(press);
+    const answer = { press: d.mid, text: `Done: ${press.data}`, alert: press.data === "clean" };
+    void chat.talk(d.conv).send({ kind: ".answer", body: JSON.stringify(answer) });
+  });
+  return presses;
+}
+
+async function addBot(ann, user) {
+  await ann.locator("talk-view .identity").click();
+  await button(ann, "Add a bot").click();
+  await ann.getByLabel("User name").fill(user);
+  await ann.getByLabel("Display name (optional)").fill("Alerts");
+  assert.ok(await ann.getByRole("radio", { name: /^Only writes/ }).isChecked());
+  await checkAccessibility(ann, "form");
+  await button(ann, "Create bot").click();
+  const command = await ann.locator("bots-sheet output").textContent();
+  assert.match(command, /^rookery-bot join 'http\S+#bot\/[\w.-]+\/write\/[\w-]{43}'$/);
+  await checkAccessibility(ann, "command");
+  await button(ann, "Back").click();
+  await button(ann, /Alerts.*Not started yet/).waitFor();
+  return command.split("'")[1];
+}
+
+browserTest("an admin adds a bot, reads its alert, presses its buttons, and deletes it", async (visit) => {
+  const context = await visit.profile({ viewport: PHONE });
+  await context.addInitScript({ path: AXE });
+  const ann = await context.newPage();
+  await ann.goto(visit.url);
+  const [bob] = await Promise.all([
+    enter(visit.url, visit.user("bob"), { prepare: withoutFormat }),
+    visit.register(ann, "Ann"),
+  ]);
+  visit.clients.push(bob.chat);
+  const createGroup = async ({ chat }, user) => (location.hash = (await chat.createGroup("Family", [user])).conv);
+  const conv = await ann.locator("talk-list").evaluate(createGroup, bob.user);
+  const link = await addBot(ann, visit.user("alerts"));
+
+  // A browser does not use the link up.
+  await ann.goto(link);
+  await ann.getByRole("dialog", { name: "This link is for a bot" }).getByText(link).waitFor();
+  await checkAccessibility(ann, "link");
+  assert.doesNotMatch(ann.url(), /#bot/);
+  await button(ann, "OK").click();
+  const bot = await joinAsBot(visit.url, link);
+  visit.clients.push(bot.chat);
+  await bot.chat.call("PUT /v1/bot/commands", { commands: [{ command: "status", description: "Shows the disks" }] });
+  const presses = answerPresses(bot);
+
+  const alert = await bot.chat.talk(conv).send(ALERT);
+  await bob.chat.talk(conv).send({ body: "I am no bot", buttons: [[{ text: "Forged", data: "x" }]] });
+  await ann.getByRole("link", { name: /Family/ }).click();
+  const row = messages(ann).filter({ hasText: "Disk *full*" });
+  await row.locator(".sender .bot-mark").waitFor();
+  assert.equal(await row.locator("pre").innerText(), TABLE);
+  assert.ok(await row.locator(".bubble").evaluate((bubble) => bubble.getBoundingClientRect().right <= innerWidth));
+  assert.equal(
+    await row.getByRole("link", { name: "Graph", exact: true }).getAttribute("href"),
+    ALERT.buttons[1][0].url,
+  );
+  await messages(ann).getByText("I am no bot").waitFor();
+  assert.equal(await button(ann, "Forged").count(), 0);
+  await checkAccessibility(ann, "message");
+
+  await button(ann, "Silence").click();
+  await ann.locator(".toast").getByText("Done: mute").waitFor();
+  assert.deepEqual(presses, [{ conv, mid: alert.mid, data: "mute" }]);
+  await button(ann, "Clean up").click();
+  await ann.getByRole("dialog", { name: "Alerts" }).getByText("Done: clean").waitFor();
+  await button(ann, "OK").click();
+  await bot.chat.talk(conv).edit(alert, ALERT.body, { spans: ALERT.spans });
+  await button(ann, "Silence").waitFor({ state: "detached" });
+  assert.doesNotMatch(await row.textContent(), /edited/);
+
+  await ann.locator("talk-view .identity").click();
+  await button(ann, /Alerts.*Only writes.*Bot/).scrollIntoViewIfNeeded();
+  await ann.locator(".outdated").getByText(bob.user).waitFor();
+  await checkAccessibility(ann, "members");
+  await ann.keyboard.press("Escape");
+
+  await ann.getByRole("textbox", { name: "Message" }).fill("/st");
+  const option = ann.getByRole("listbox", { name: "Commands" }).getByRole("option", { name: /^\/status/ });
+  await option.waitFor();
+  await checkAccessibility(ann, "commands");
+  await option.click();
+  await ann.locator("talk-view .identity .bot-mark").waitFor();
+  assert.equal(await ann.getByRole("textbox", { name: "Message" }).inputValue(), "/status ");
+  assert.equal(await ann.locator("call-buttons").count(), 0);
+  await say(ann, "/status");
+  await until(bot.chat.talk(`u:${visit.user("ann")}`).messages, (all) => all.at(-1)?.body === "/status");
+  await ann.locator("talk-view .identity").click();
+  await ann.locator("person-sheet [data-for=owner]").getByText("Ann", { exact: true }).waitFor();
+  await ann.keyboard.press("Escape");
+
+  await button(ann, "Back to the list").click();
+  await ann.locator("talk-row .bot-mark").waitFor();
+  await ann.evaluate(() => document.dispatchEvent(new CustomEvent("open-sheet", { detail: { name: "settings" } })));
+  await button(ann, /^Bots/).click();
+  await button(ann, /Alerts.*Only writes/).click();
+  await button(ann, "New link").click();
+  assert.ok(!(await ann.locator("bots-sheet output").textContent()).includes(link));
+  await button(ann, "Back").click();
+  await button(ann, /Alerts.*Only writes/).click();
+  await button(ann, "Delete").click();
+  await button(ann.getByRole("dialog", { name: /Delete the bot/ }), "Delete").click();
+  await eventually(async () => (await button(ann, "Add a bot").count()) && !(await ann.getByText("Your bots").count()));
+});
