@@ -37,7 +37,7 @@ export async function signOut(chat, { evenUnsent } = {}) {
 
 /** @param {Client} chat @param {{ keepData?: boolean }} [options] */
 export async function logoutEverywhere(chat, { keepData } = {}) {
-  await chat.ready;
+  await chat.signedIn;
   const { data } = chat;
   await chat.call("POST /v1/logout", { everywhere: true });
   await (keepData ? chat.revoked() : chat.signedOut(true, undefined, data));

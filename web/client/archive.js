@@ -13,7 +13,7 @@ const PAGE = 200;
 /** @type {typeof rookery.allMessages} */
 export async function* allMessages(talk) {
   const history = /** @type {Talk} */ (talk);
-  await history.chat.ready;
+  await history.chat.signedIn;
   /** @type {Row | undefined} */
   let oldest;
   const seen = new Set();
@@ -38,7 +38,7 @@ export async function* allMessages(talk) {
 export async function sendOnce(talk, draft, cid) {
   const history = /** @type {Talk} */ (talk);
   const { chat, conv } = history;
-  await chat.ready;
+  await chat.signedIn;
   const start = Date.now();
   const message = await history.post(draft, { cid });
   // No further event tells of a message that the cluster had before.

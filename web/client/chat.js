@@ -9,7 +9,7 @@ import { Nodes, Refusal, offline } from "./http.js";
 import { Inbox } from "./inbox.js";
 import { UNSENT, isSilent } from "./kinds.js";
 import { Leader } from "./leader-tab.js";
-import { Lifecycle } from "./lifecycle.js";
+import { Lifecycle, endOf } from "./lifecycle.js";
 import { live, register } from "./live.js";
 import { People } from "./people.js";
 import { Privacy } from "./privacy.js";
@@ -61,6 +61,8 @@ export class Client {
   /** @type {Set<[event: string, listener: (...given: any[]) => void]>} */
   #listeners = new Set();
   #lifecycle = new Lifecycle(this);
+  /** Rejects each running call and request. @type {Set<(cause: unknown) => void>} */
+  #running = new Set();
 
   /** @param {ChatOptions} options */
   constructor(options) {
@@ -79,6 +81,12 @@ export class Client {
         { signal: this.#lifecycle.signal },
       );
     }
+    this.link.subscribe(({ state }) => {
+      const { failure } = this;
+      if (failure) this.talks.rejectSends(failure);
+      // A call that ends the session, such as a logout, still gets its answer.
+      if (state === "closed") for (const reject of this.#running) reject(failure);
+    });
     if (options.signedOut) this.signedOut();
     else void this.#lifecycle.begin();
   }
@@ -98,6 +106,30 @@ export class Client {
     return (async () => {
       for await (const me of this.me) if (me) return;
     })();
+  }
+
+  /** Reason why no wait for a node can succeed. Without the option `login`, a person can sign in, so actions wait for that. */
+  get failure() {
+    const link = this.link.peek();
+    const isFinal = link.state === "closed" || (this.options.login && !(link.state === "elsewhere" && this.tabs));
+    return isFinal ? endOf(link) : undefined;
+  }
+
+  /** Like `ready`, but rejects after a failed login and after `close`. For the actions of an application. */
+  get signedIn() {
+    return (async () => {
+      for await (const { state } of this.link) {
+        // With too many devices, the user must be able to remove one.
+        if (this.me.value && state !== "closed") return;
+        if (this.failure) throw this.failure;
+      }
+    })();
+  }
+
+  /** Returns the result of a task, or rejects at `close`. @template T @param {() => Promise<T>} task @returns {Promise<T>} */
+  async #untilClosed(task) {
+    if (this.#lifecycle.signal.aborted) throw this.failure;
+    return new Promise((resolve, reject) => void task().then(resolve, reject).finally(register(this.#running, reject)));
   }
 
   /** Returns a value that survives the page: first of this tab, then of this browser. Default: the user. */
@@ -251,8 +283,8 @@ export class Client {
 
   /** @template {keyof Calls} C @param {C} call @param {Calls[C]["given"]} given @returns {Promise<Calls[C]["ok"]>} */
   async call(call, given) {
-    await this.ready;
-    return /** @type {Session} */ (this.session).call(call, given);
+    await this.signedIn;
+    return this.#untilClosed(() => /** @type {Session} */ (this.session).call(call, given));
   }
 
   /** @template {keyof Ops} Op @param {Op} op @param {Ops[Op]["d"]} d */
@@ -273,7 +305,8 @@ export class Client {
     const end = Date.now() + CONNECTION_WAIT;
     // Each failed attempt to connect changes the state, too.
     for await (const { state } of this.link) {
-      if (state === "live") return this.requestFromLeader([op, d, isRepeatable]);
+      if (state === "live") return this.#untilClosed(() => this.requestFromLeader([op, d, isRepeatable]));
+      if (this.failure) throw this.failure;
       if (["signed-out", "elsewhere", "closed"].includes(state) || Date.now() > end) break;
     }
     throw offline();
@@ -311,8 +344,10 @@ export class Client {
       return this.enqueue({ ...row, ...(ttl && { ttl_s: ttl }), from: this.user });
     };
     // With a signed-in user, the message is visible when this function returns.
-    if (this.me.value) enqueue();
-    else this.ready.then(enqueue);
+    const { failure } = this;
+    if (failure) this.talks.rejectSends(failure);
+    else if (this.me.value) enqueue();
+    else this.signedIn.then(enqueue, (cause) => this.talks.rejectSends(cause));
     return sent;
   }
 

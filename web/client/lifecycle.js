@@ -2,7 +2,7 @@
 
 import { Session } from "./connection.js";
 import { Data, indexedDbStore } from "./data.js";
-import { Refusal } from "./http.js";
+import { Refusal, offline } from "./http.js";
 import { newCid } from "./kinds.js";
 import { REASON, memoryStore } from "./memory-store.js";
 import { userOf } from "./sign-in.js";
@@ -10,7 +10,7 @@ import { EMPTY_INDEX } from "./storage/kind-index.js";
 import { SideStore } from "./storage/side-store.js";
 import { Tabs } from "./tabs.js";
 
-/** @import { Login } from "./rookery.js" */
+/** @import { Link, Login } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { SessionRow } from "./data.js" */
 
@@ -28,6 +28,16 @@ const REVOKED = {
   message: "this device was logged out; sign in again",
 };
 
+/** Returns the reason for which a chat does not connect without help. @param {Link} link */
+export function endOf({ state, refusal }) {
+  if (refusal && !refusal.retry) return refusal;
+  if (state === "signed-out" && !refusal)
+    return new Refusal({ code: "unauthenticated", message: "no user is signed in" });
+  if (state === "elsewhere") return new Refusal({ code: "conflict", message: "another program uses this device" });
+  if (state === "closed")
+    return new Refusal({ code: "unavailable", reasonCode: "closed", message: "the chat is closed" });
+}
+
 /** Reads the store of an application. Going on without it would make this a new device, with new keys. @param {Data} data */
 async function loadOwn(data) {
   await data.load().catch((error) => {
@@ -41,7 +51,10 @@ export class Lifecycle {
   #closing = new AbortController();
   /** Next attempt of a first start that has failed. @type {{ timer: ReturnType<typeof setTimeout>, run(): void } | undefined} */
   #retry;
-  #starts = 0;
+  /** Session of the newest start. @type {Session | undefined} */
+  #attempt;
+  /** Stored data that is shown without a token, and the unsent messages that it had then. @type {{ data: Data, unsent: Set<string> } | undefined} */
+  #offline;
 
   /** @param {Client} chat */
   constructor(chat) {
@@ -57,14 +70,57 @@ export class Lifecycle {
   async begin(pause = RETRY_FIRST) {
     const { login } = this.#chat.options;
     const starting = this.start(login);
-    const attempt = this.#starts;
-    await starting.catch((error) => {
-      if (this.signal.aborted || attempt !== this.#starts) return;
-      const mayPass = error instanceof Refusal ? error.retry : typeof Object(login).token === "function";
+    const attempt = this.#attempt;
+    const isCurrent = () => !this.signal.aborted && attempt === this.#attempt;
+    await starting.catch(async (error) => {
+      const hasFunction = typeof Object(login).token === "function";
+      const mayPass = error instanceof Refusal ? error.retry : hasFunction;
+      if (mayPass && hasFunction && !attempt?.token) await this.#openOffline(isCurrent);
+      if (!isCurrent()) return;
       const run = () => void this.begin(Math.min(2 * pause, RETRY_MAX));
       if (mayPass) this.#retry = { timer: setTimeout(run, pause), run };
-      return this.end(false, error);
+      if (!mayPass || !this.#offline) return this.end(false, error);
+      const refusal = new Refusal({ code: "unavailable", message: `${error?.message ?? error}`, retry: true });
+      this.#chat.link.set({ state: "connecting", retryAt: Date.now() + pause, refusal });
     });
+  }
+
+  /**
+   * Shows the stored data of the previous user. The next token can be that of another user, so this session never gets one.
+   *
+   * @param {() => boolean} isCurrent Whether no later start has begun.
+   */
+  async #openOffline(isCurrent) {
+    const chat = this.#chat;
+    const user = chat.remembered();
+    if (chat.session || !isCurrent() || !(user || chat.options.store)) return;
+    const session = new Session(chat.nodes, { token: () => Promise.reject(offline()) });
+    // The next start reports a store that cannot be read.
+    const { data } = await this.#loadData(`${chat.name} ${user}`, chat.options.login).catch(() => ({
+      data: undefined,
+    }));
+    // A logout has hidden the data until the next login.
+    if (!data?.session?.token || !isCurrent()) return;
+    this.#offline = { data, unsent: new Set(data.tables.outbox.keys()) };
+    this.#show(data, session, data.session);
+  }
+
+  /** @param {Data} data @param {Session} session @param {SessionRow} row */
+  #show(data, session, { user, device }) {
+    const chat = this.#chat;
+    chat.data = data;
+    chat.session = session;
+    chat.remember(user);
+    chat.privacyState.show();
+    chat.me.set({ user, device });
+    chat.list.refresh();
+    chat.link.set({ state: "connecting" });
+  }
+
+  /** Gives the messages that were written without a token to the tab with the socket. @param {Set<string>} older */
+  #shareOfflineMessages(older) {
+    const rows = [...this.#chat.tables.outbox.values()].filter(({ cid }) => !older.has(cid));
+    if (rows.length) this.#chat.post({ changes: rows.map((row) => ({ table: "outbox", key: row.cid, row })) });
   }
 
   /** Makes the next attempt of a failed start now. */
@@ -75,9 +131,8 @@ export class Lifecycle {
   /** Starts a session. @param {Login} [login] Default: the stored one. @param {boolean} [isNew] Whether to check the password. */
   async start(login, isNew) {
     const chat = this.#chat;
-    this.#starts++;
     this.#cancelRetry();
-    const session = new Session(chat.nodes, login);
+    const session = (this.#attempt = new Session(chat.nodes, login));
     session.isTyped = !!isNew && !!login && "password" in login;
     let user = chat.remembered();
     if (login && "user" in login) user = login.user;
@@ -150,7 +205,10 @@ export class Lifecycle {
   async #open(user, session, isNew) {
     const chat = this.#chat;
     const name = `${chat.name} ${user}`;
-    const { data, refusal } = await this.#loadData(name, session);
+    const shown = this.#offline;
+    // The store must have the messages that were written without a token.
+    if (shown) await shown.data.idle;
+    const { data, refusal } = await this.#loadData(name, session.login);
     if (this.signal.aborted) return;
     // The application can have one store for all users.
     const old = user && data.session?.user !== user ? undefined : data.session;
@@ -185,13 +243,7 @@ export class Lifecycle {
       urls: chat.nodes.urls,
       clockAhead: session.clockAhead,
     };
-    chat.data = data;
-    chat.session = session;
-    chat.remember(row.user);
-    chat.privacyState.show();
-    chat.me.set({ user: row.user, device });
-    chat.list.refresh();
-    chat.link.set({ state: "connecting" });
+    this.#show(data, session, row);
     const index = data.tables.self.size || data.tables.talks.size ? [] : EMPTY_INDEX;
     if (isNew || !old) await data.commit([{ table: "self", key: "session", row }, ...index]);
     // The chat may have ended while the store was full.
@@ -201,16 +253,17 @@ export class Lifecycle {
     if (chat.options.store || refusal) return void chat.lead(true);
     chat.tabs = new Tabs(chat, name);
     chat.post({ isNew: true });
+    if (shown) this.#shareOfflineMessages(shown.unsent);
   }
 
   /**
    * Reads the stored data. If the browser fails to, returns empty data in memory, with the reason.
    *
    * @param {string} name Name of the database.
-   * @param {Session} session
+   * @param {Login} [login] For another start, if the store is only slow.
    * @returns {Promise<{ data: Data, refusal?: Refusal }>}
    */
-  async #loadData(name, session) {
+  async #loadData(name, login) {
     const chat = this.#chat;
     const { store } = chat.options;
     if (store) return { data: await loadOwn(new Data(store, chat)) };
@@ -232,7 +285,7 @@ export class Lifecycle {
       loading.then(
         () => {
           // The store was only slow.
-          if (!chat.session) this.start(session.login);
+          if (!chat.session) this.start(login).catch((error) => console.warn("rookery: cannot start:", error));
         },
         () => {
           // The returned refusal reports this failure.
@@ -257,6 +310,7 @@ export class Lifecycle {
   #clear() {
     const chat = this.#chat;
     chat.stop();
+    this.#offline = undefined;
     if (!chat.session) return;
     chat.session = undefined;
     chat.data = new Data();

@@ -89,19 +89,27 @@ export function live(value, onUse = () => {}) {
 
 /** Answers that arrive later, by a key. */
 export class Answers {
-  /** @type {Map<unknown, (answer: { ok?: any, err?: Fault }) => void>} */
+  /** @type {Map<unknown, { resolve(value: any): void, reject(error: Error): void }>} */
   #pending = new Map();
 
   /** Returns a promise of the answer. @param {unknown} key @returns {Promise<any>} */
   wait(key) {
     return new Promise((resolve, reject) => {
-      this.#pending.set(key, ({ ok, err }) => (err ? reject(new Refusal(err)) : resolve(ok)));
+      this.#pending.set(key, { resolve, reject });
     });
   }
 
   /** Handles an answer. Only the first one counts. Returns whether a caller has waited. @param {unknown} key @param {{ ok?: any, err?: Fault }} answer */
   settle(key, answer) {
-    this.#pending.get(key)?.(answer);
+    const caller = this.#pending.get(key);
+    if (answer.err) caller?.reject(new Refusal(answer.err));
+    else caller?.resolve(answer.ok);
     return this.#pending.delete(key);
+  }
+
+  /** Ends all waits. @param {Error} cause */
+  rejectAll(cause) {
+    for (const { reject } of this.#pending.values()) reject(cause);
+    this.#pending.clear();
   }
 }

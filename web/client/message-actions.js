@@ -38,7 +38,7 @@ async function rowOf(talk, mid) {
 
 /** @param {Talk} talk @param {string} mid */
 export async function findMessage(talk, mid) {
-  await talk.chat.ready;
+  await talk.chat.signedIn;
   const row = talk.known.get(mid)?.row ?? (await rowOf(talk, mid));
   return row && talk.project(row);
 }
@@ -135,7 +135,7 @@ export async function changeSettings(talk, { mutedUntil, markedUnread, ...state 
 
 /** Changes some settings on all devices of the user. @param {Talk} talk @param {Record<string, unknown>} changes */
 export async function setState(talk, changes) {
-  await talk.chat.ready;
+  await talk.chat.signedIn;
   const names = Object.keys(changes).flatMap((name) => (name === "starred" ? changedStars(talk.state, changes) : name));
   await sendState(talk, { ...talk.state, ...changes }, names);
 }

@@ -29,7 +29,7 @@ export type Login =
   /**
    * A token of your own issuer, or a function that gets one. The function is called at the start, a little before a
    * token expires, and after a token was refused. Its errors are shown as `link.value.refusal`, and it is called again
-   * later.
+   * later. Meanwhile, the stored chat of the previous user can be read, and new messages wait.
    */
   | { token: string | ((why: "start" | "ends" | "refused") => string | Promise<string>) }
   /**
@@ -46,7 +46,10 @@ export type Login =
 export interface ChatOptions {
   /** Address of one or more nodes: `https://chat.example.org`. The client learns the other addresses from a node. */
   url: string | readonly string[];
-  /** Default: the previous user of this browser. Without one, `link.value.state` is `"signed-out"`. */
+  /**
+   * Default: the previous user of this browser. Without one, `link.value.state` is `"signed-out"`, and actions wait for `signIn`.
+   * With this option, they reject with the cause when the login fails or the session ends.
+   */
   login?: Login;
   /** Whether to wait for `signIn`, instead of opening the stored session. The stored data stays. */
   signedOut?: boolean;
@@ -221,7 +224,7 @@ export interface Chat {
   reconnect(): void;
   /** Takes the connection over from another tab or browser. Only needed when `link` says `"elsewhere"`. */
   takeOver(): void;
-  /** Closes this object. Other tabs continue, and unsent messages stay stored. */
+  /** Closes this object. Pending and later actions reject with `closed`. Other tabs continue, and unsent messages stay stored. */
   close(): Promise<void>;
 }
 
@@ -279,7 +282,8 @@ export interface Talk {
    * Sends a message now, or when there is a connection. The message appears in `messages` at once and is stored on this
    * device before it is sent. Sending is repeated until a node answers, and the message arrives once. The promise
    * resolves at the check mark, and rejects when the message was refused for good. The message's `state` shows both
-   * results as well. A caller that ignores the promise gets no unhandled rejection.
+   * results as well. A caller that ignores the promise gets no unhandled rejection. The promise also rejects after `close` or a
+   * failed login. A message that is stored by then is sent at the next start.
    */
   send(text: string | Draft): Promise<Message>;
   /**
@@ -670,6 +674,7 @@ export class Refusal extends Error {
 export type ReasonCode =
   | "offline"
   | "unreachable" // a call has reached no node
+  | "closed" // by `Chat.close`
   | "session_ended"
   | "logged_out" // the token was revoked
   | "no_storage"

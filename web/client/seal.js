@@ -167,7 +167,8 @@ async function openMessages(chat, batch) {
     try {
       Object.assign(row, (await options.seal.open(message)) ?? HIDDEN);
     } catch (error) {
-      console.warn("rookery: cannot decrypt a message:", error);
+      // A closed chat stores nothing, and gets the message again at its next start.
+      if (chat.link.value.state !== "closed") console.warn("rookery: cannot decrypt a message:", error);
       // Only a deletion that the encryption has accepted counts.
       if (row.kind === DELETE) Object.assign(row, HIDDEN);
     }

@@ -57,7 +57,7 @@ export function hasAll(text, words) {
  * @param {Client} chat @param {string} text @param {Conv} [within] @param {typeof searchedText} [textOf] For an application's own kinds.
  */
 export async function* search(chat, text, within, textOf = searchedText) {
-  await chat.ready;
+  await chat.signedIn;
   const words = wordsOf(text);
   const convs = words.length ? (within ? [within] : [...chat.tables.talks.keys()]) : [];
   const finds = convs.map((conv) => searchOne(chat.talk(conv), (message) => hasAll(textOf(message), words)));

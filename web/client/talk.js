@@ -442,8 +442,8 @@ export class Talk extends History {
     try {
       await this.chat.send(letter);
     } catch (error) {
-      // The user sees no row from which to send it again.
-      await this.chat.data.commit([{ table: "outbox", key: letter.cid, conv: this.conv }]);
+      // The user sees no row from which to send it again. After the end of the chat, the next start sends it.
+      if (!this.chat.failure) await this.chat.data.commit([{ table: "outbox", key: letter.cid, conv: this.conv }]);
       throw error;
     }
   }

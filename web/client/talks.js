@@ -40,6 +40,11 @@ export class Talks {
     return this.#sends.wait(cid);
   }
 
+  /** Ends these waits. The messages stay in the outbox. @param {Error} cause */
+  rejectSends(cause) {
+    this.#sends.rejectAll(cause);
+  }
+
   /** Shows changed rows. @param {Change[]} changes */
   show(changes) {
     const { list, people } = this.#chat;

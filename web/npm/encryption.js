@@ -1,8 +1,9 @@
 // Encrypted chat: joins a chat and its encryption. `encryption.d.ts` describes the interface.
 
 import { Refusal } from "../client/http.js";
+import { endOf } from "../client/lifecycle.js";
 import { openChat } from "../client/rookery.js";
-import { endOf, messagesOf } from "./message-stream.js";
+import { messagesOf } from "./message-stream.js";
 import { openSeal } from "./parts/seal.js";
 
 export * from "./parts/seal.js";

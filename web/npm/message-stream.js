@@ -1,25 +1,16 @@
 // Message stream: delivers the messages that the table `stream` lists. The chat adds each one in the transaction that stores it.
 
 import { Deletions } from "../client/deletion/rules.js";
-import { Refusal } from "../client/http.js";
+import { endOf } from "../client/lifecycle.js";
 
 /** @import { Client } from "../client/chat.js" */
-/** @import { Chat, Conv, Link, Message } from "../client/rookery.js" */
+/** @import { Chat, Conv, Message } from "../client/rookery.js" */
 /** @typedef {{ key: string, conv: Conv, mid: string, at: number }} Entry */
 
 /** Number of entries that are read at once. */
 const PAGE = 64;
 /** Time for which an unreadable message can still get its content, in milliseconds. */
 const READABLE_WITHIN = 30 * 86_400_000;
-
-/** Returns the reason for which a chat does not connect without help. @param {Link} link */
-export function endOf({ state, refusal }) {
-  if (refusal && !refusal.retry) return refusal;
-  if (state === "signed-out" && !refusal)
-    return new Refusal({ code: "unauthenticated", message: "no user is signed in" });
-  if (state === "elsewhere") return new Refusal({ code: "conflict", message: "another program uses this device" });
-  if (state === "closed") return new Refusal({ code: "unavailable", message: "the chat is closed" });
-}
 
 /** @param {Chat} chat @returns {AsyncIterable<Message>} */
 export function messagesOf(chat) {

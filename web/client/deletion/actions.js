@@ -19,7 +19,7 @@ export async function deleteMessage(talk, { mid, conv, change }) {
   if (conv !== talk.conv) throw new Refusal({ code: "bad_request", message: `the message belongs to ${conv}` });
   // Each device has its own id for the change of a group.
   if (change) throw new Refusal({ code: "bad_request", message: "a line about a change is no message: use `clear`" });
-  await talk.chat.ready;
+  await talk.chat.signedIn;
   const { starred = [] } = talk.state;
   if (starred.includes(mid)) changeState(talk, { starred: starred.filter((other) => other !== mid) });
   await publish(talk.chat, { conv, mid });
@@ -28,7 +28,7 @@ export async function deleteMessage(talk, { mid, conv, change }) {
 /** Deletes all messages that this device has received. @param {Talk} talk @param {boolean} remove Whether the conversation leaves the list. */
 export async function clear(talk, remove) {
   const { chat, conv } = talk;
-  await chat.ready;
+  await chat.signedIn;
   const { data } = chat;
   // A new device shows its list shortly before it has a position.
   for await (const { state } of chat.link) {

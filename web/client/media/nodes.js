@@ -98,7 +98,7 @@ const known = new WeakMap();
  * @returns {Promise<T>}
  */
 export async function atNode(chat, act, { signal, isEndless } = {}) {
-  await chat.ready;
+  await chat.signedIn;
   const nodes = known.get(chat) ?? { turn: 0, services: new Map() };
   known.set(chat, nodes);
   let left = isEndless ? Infinity : chat.nodes.urls.length + 1;

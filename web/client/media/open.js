@@ -57,7 +57,7 @@ const messageOf = (file) => ("body" in file ? file : undefined);
  */
 async function contentHere(chat, file) {
   const { id } = infoOf(file);
-  await chat.ready;
+  await chat.signedIn;
   if (id) return filesOf(chat).opened(id, messageOf(file));
   const written = "body" in file && (await filesOf(chat).written(file.key));
   if (!written)

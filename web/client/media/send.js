@@ -64,7 +64,7 @@ export async function sendFile(talk, file, options = {}) {
   const { chat } = talk;
   const { caption, type, name, voice, quality, w, h, thumb, ms, sticker, mayHaveLocation, hasCutPart, ...draft } =
     options;
-  await chat.ready;
+  await chat.signedIn;
   const isNew = file instanceof Blob;
   /** @type {Written | undefined} */
   const info = isNew ? describe(file, options) : fileOf(file);
@@ -85,7 +85,7 @@ export async function sendFile(talk, file, options = {}) {
  */
 export async function sendToAll(given, file, { kind, ttl, client, ...options }, cids) {
   const chat = /** @type {Client} */ (given);
-  await chat.ready;
+  await chat.signedIn;
   const body = JSON.stringify(describe(file, options));
   const key = newCid();
   filesOf(chat).put(key, file);
@@ -307,7 +307,7 @@ async function seal(chat, content, info, { signal, onProgress = () => {} }) {
  */
 export async function storeFile(chat, file, options = {}) {
   const client = /** @type {Client} */ (chat);
-  await client.ready;
+  await client.signedIn;
   const written = describe(file, options);
   const { content, info } = written.prepare ? await prepare(file, written) : { content: file, info: written };
   return JSON.parse(JSON.stringify(await store(client, content, info, options)));
