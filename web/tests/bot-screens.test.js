@@ -130,6 +130,10 @@ browserTest("an admin adds a bot, reads its alert, presses its buttons, and dele
   await until(bot.chat.talk(`u:${visit.user("ann")}`).messages, (all) => all.at(-1)?.body === "/status");
   await ann.locator("talk-view .identity").click();
   await ann.locator("person-sheet [data-for=owner]").getByText("Ann", { exact: true }).waitFor();
+  // The proof in the link has compared the keys.
+  await button(ann, /^Encryption/).click();
+  await ann.locator("person-sheet [data-for=verified]:checked").waitFor();
+  await button(ann.locator("person-sheet"), "Back").click();
   await ann.keyboard.press("Escape");
 
   await button(ann, "Back to the list").click();

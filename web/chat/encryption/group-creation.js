@@ -43,7 +43,7 @@ function askAbout(keyless) {
   return ask({
     title: t("Encrypt this group?"),
     text: t(
-      "Not ready for encryption: {names}. If you encrypt, they can read along only after they open the app, and bots cannot. This cannot be undone. Without encryption, the server can read all messages.",
+      "Not ready for encryption: {names}. If you encrypt, they can read along only after they open the app, and programs without keys cannot. This cannot be undone. Without encryption, the server can read all messages.",
       { names: formatList(named) },
     ),
     choices: [

@@ -17,7 +17,7 @@ export const askAboutLargeGroup = (isNew) =>
   ask({
     title: t("Encrypt this group?"),
     text: t(
-      "This group has more than 500 devices. If you encrypt it, members with an older app can write only after an update, and bots cannot read along. This cannot be undone. Without encryption, the server can read all messages.",
+      "This group has more than 500 devices. If you encrypt it, members with an older app can write only after an update, and programs without keys cannot read along. This cannot be undone. Without encryption, the server can read all messages.",
     ),
     choices: [
       ...(isNew ? [{ value: "clear", label: t("Do not encrypt") }] : []),
