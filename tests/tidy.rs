@@ -160,6 +160,27 @@ const E2EE: &[(&str, &[&str])] = &[
     ("keys", &[]),
 ];
 
+/// Modules of the bot, from top to bottom, and the modules that each may import beside the shared ones.
+const BOT: &[(&str, &[&str])] = &[
+    ("fuzzing", &["hook", "markup", "telegram"]),
+    ("cli", &["control", "exchange", "listener", "session", "trust"]),
+    ("listener", &["exchange", "hook", "telegram"]),
+    ("hook", &["exchange"]),
+    ("telegram", &["exchange", "markup"]),
+    ("control", &["trust"]),
+    ("trust", &["inbound"]),
+    ("session", &["inbound", "outbound"]),
+    ("inbound", &[]),
+    ("outbound", &[]),
+    ("exchange", &[]),
+    ("markup", &[]),
+];
+
+/// Modules that every module of the bot may import. Each may import only the later ones.
+const BOT_SHARED: &[&str] = &[
+    "bot", "spool", "store", "account", "chat_id", "link", "buttons", "text", "refusal", "system",
+];
+
 /// Words that `rules.rs` files must not use: random numbers, clocks, waiting, logging, and
 /// collections whose order differs between runs.
 const IMPURE: &[&str] = &[
@@ -251,8 +272,18 @@ fn files_with(extensions: &[&str], folder: &str) -> Vec<(String, String)> {
 }
 
 fn sources() -> Vec<(String, String)> {
-    let folders =
-        ["src", "actors", "client", "e2ee", "examples", "fuzz", "tests", "benches", "web/crate"];
+    let folders = [
+        "src",
+        "actors",
+        "bot",
+        "client",
+        "e2ee",
+        "examples",
+        "fuzz",
+        "tests",
+        "benches",
+        "web/crate",
+    ];
     let sources: Vec<_> = folders.into_iter().flat_map(files).collect();
     assert!(sources.len() > 200, "only {} source files found", sources.len());
     sources
@@ -445,9 +476,10 @@ fn upward(table: &[(&str, &[&str])]) -> Vec<String> {
 
 #[test]
 fn modules_import_no_module_above_them() {
-    let mut complaints = [upward(ACTORS), upward(SERVER), upward(E2EE)].concat();
+    let mut complaints = [upward(ACTORS), upward(SERVER), upward(E2EE), upward(BOT)].concat();
     complaints.extend(violations(ACTORS, SHARED, "actors/src"));
     complaints.extend(violations(E2EE, &[], "e2ee/src"));
+    complaints.extend(violations(BOT, BOT_SHARED, "bot/src"));
     complaints.extend(violations(SERVER, &[], "src"));
     check(complaints, "move the shared part to a lower module, or pass it in through a trait");
 }

@@ -1,0 +1,308 @@
+//! Bot: the state that all tasks share, and the entry of the queue.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use rookery_client::Client;
+use rookery_client_encryption::Encryption;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::sync::watch;
+
+use crate::account::Account;
+use crate::refusal::Refusal;
+use crate::spool::{Spool, SpoolFile};
+use crate::store::chats::Chat;
+use crate::store::records::{Action, Content, Record, State};
+use crate::store::{Store, Stored, Tables};
+use crate::system;
+
+/// Maximum size of text, styles and buttons as JSON, in bytes. Encryption takes 20 KiB, with a file.
+const CONTENT_MAX: usize = 19_000;
+/// Maximum size of a key against repetitions, in bytes.
+const KEY_MAX: usize = 256;
+/// Time for which a caller over HTTP waits for a refusal of the cluster. Libraries give up after 5 s.
+pub(crate) const HTTP_PATIENCE: Duration = Duration::from_secs(2);
+
+pub(crate) struct Bot {
+    pub(crate) account: Account,
+    pub(crate) store: Store,
+    pub(crate) spool: Spool,
+    /// Path of the file with the keys.
+    pub(crate) keys: PathBuf,
+    pub(crate) status: watch::Sender<Status>,
+    /// Changes after each change of the records.
+    pub(crate) changes: watch::Sender<()>,
+    /// Ids of the records for which a caller waits, once for each caller.
+    awaited: Mutex<Vec<u64>>,
+    /// Reasons why the queues of conversations stand still.
+    obstacles: Mutex<BTreeMap<String, String>>,
+}
+
+/// State of the connection to the cluster.
+#[derive(Clone)]
+pub(crate) enum Status {
+    /// The text has the last problem.
+    Offline(String),
+    /// The nodes refuse the account, for example because it is locked.
+    Refused(String),
+    /// The bot has read all events that waited.
+    Online(Session),
+}
+
+#[derive(Clone)]
+pub(crate) struct Session {
+    pub(crate) client: Client,
+    pub(crate) encryption: Encryption,
+    pub(crate) token: Arc<str>,
+}
+
+/// Request for the queue.
+pub(crate) struct Order {
+    pub(crate) conv: String,
+    pub(crate) action: Action,
+    /// Content of each message. A long text has several.
+    pub(crate) parts: Vec<Content>,
+    /// File that a part names.
+    pub(crate) file: Option<SpoolFile>,
+    pub(crate) key: Option<String>,
+}
+
+/// State of an accepted request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Delivery {
+    /// The cluster has the message.
+    Sent,
+    /// The message is in the queue. The text has the reason.
+    Queued(String),
+}
+
+/// Mark of the records for which a caller waits.
+struct Awaited<'a>(&'a Bot, &'a [u64]);
+
+impl Bot {
+    pub(crate) fn new(folder: &Path, store: Store, account: Account) -> Result<Arc<Self>, Refusal> {
+        Ok(Arc::new(Self {
+            spool: Spool::open(folder.join("spool"), || store.with(spooled_files))?,
+            keys: keys_in(folder, &account),
+            account,
+            store,
+            status: watch::Sender::new(Status::Offline("no connection yet".to_owned())),
+            changes: watch::Sender::new(()),
+            awaited: Mutex::default(),
+            obstacles: Mutex::default(),
+        }))
+    }
+
+    /// Runs a transaction, and wakes the tasks that wait for records.
+    pub(crate) fn change<T>(&self, work: impl FnOnce(&Tables) -> Stored<T>) -> Stored<T> {
+        self.store.with(work).inspect(|_| self.changes.send_replace(()))
+    }
+
+    /// Returns a queued record of the bot. The store gives it an id.
+    pub(crate) fn draft(&self, conv: &str, action: Action, content: Content) -> Record {
+        Record {
+            id: 0,
+            conv: conv.to_owned(),
+            from: self.account.user.clone(),
+            at: system::now_ms(),
+            mid: None,
+            nonce: system::random(),
+            key: None,
+            state: State::Queued,
+            action,
+            content,
+        }
+    }
+
+    /// Writes an order to the queue, and returns the ids of its records. After an order with the same
+    /// key, returns the last id of that one.
+    pub(crate) fn accept(&self, order: Order) -> Result<Vec<u64>, Refusal> {
+        let Order { conv, action, parts, file, key } = order;
+        if key.as_ref().is_some_and(|key| !(1..=KEY_MAX).contains(&key.len())) {
+            return Err(Refusal::invalid(format!("the id of a request has 1 to {KEY_MAX} bytes")));
+        }
+        parts.iter().try_for_each(check_size)?;
+        let key = key.map(|key| format!("{conv} {key}"));
+        let known =
+            self.store.with(|it| key.as_ref().map_or(Ok(None), |key| it.record_of_key(key)))?;
+        if let Some(record) = known {
+            return Ok(vec![record.id]);
+        }
+        file.as_ref().map(SpoolFile::sync).transpose()?;
+        let ids = self.change(|tables| {
+            if conv.starts_with("u:") {
+                tables.change_chat(&conv, |_| ())?;
+            }
+            let last = parts.len();
+            let add = |(number, content): (usize, Content)| {
+                apply_to_target(tables, &action, &content)?;
+                let key = key.clone().filter(|_| number == last);
+                Ok(tables.add(Record { key, ..self.draft(&conv, action.clone(), content) })?.id)
+            };
+            (1..).zip(parts).map(add).collect()
+        })?;
+        file.into_iter().for_each(SpoolFile::keep);
+        Ok(ids)
+    }
+
+    /// Accepts an order of a caller over HTTP. Waits briefly for a refusal, if there is a connection.
+    pub(crate) async fn accept_and_wait(&self, order: Order) -> Result<u64, Refusal> {
+        let ids = self.accept(order)?;
+        if self.session().is_some() {
+            self.delivery(&ids, HTTP_PATIENCE).await?;
+        }
+        Ok(ids.last().copied().unwrap_or_default())
+    }
+
+    /// Waits until the cluster has these records. Meanwhile, a record that cannot be encrypted is
+    /// refused, and does not stay in the queue.
+    pub(crate) async fn delivery(&self, ids: &[u64], patience: Duration) -> Stored<Delivery> {
+        let _awaited = Awaited::mark(self, ids);
+        let (mut changes, mut status) = (self.changes.subscribe(), self.status.subscribe());
+        let deadline = tokio::time::Instant::now() + patience;
+        let mut is_late = false;
+        while let Some(conv) = self.store.with(|tables| first_queued(tables, ids))? {
+            let obstacle = self.obstacles().get(&conv).cloned();
+            let why = match (&*status.borrow_and_update(), obstacle) {
+                (Status::Refused(why), _) => Some(why.clone()),
+                (Status::Offline(why), _) => is_late.then(|| why.clone()),
+                (Status::Online(_), None) => is_late.then(|| "no answer of the server".to_owned()),
+                (Status::Online(_), obstacle) => obstacle,
+            };
+            if let Some(why) = why {
+                return Ok(Delivery::Queued(why));
+            }
+            tokio::select! {
+                _ = changes.changed() => {}
+                _ = status.changed() => {}
+                () = tokio::time::sleep_until(deadline) => is_late = true,
+            }
+        }
+        Ok(Delivery::Sent)
+    }
+
+    pub(crate) fn is_awaited(&self, id: u64) -> bool {
+        locked(&self.awaited).contains(&id)
+    }
+
+    pub(crate) fn obstacles(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
+        locked(&self.obstacles)
+    }
+
+    pub(crate) fn session(&self) -> Option<Session> {
+        match &*self.status.borrow() {
+            Status::Online(session) => Some(session.clone()),
+            Status::Offline(_) | Status::Refused(_) => None,
+        }
+    }
+
+    /// Waits for a connection.
+    pub(crate) async fn online(&self, patience: Duration) -> Result<Session, Refusal> {
+        let mut status = self.status.subscribe();
+        let decided = status.wait_for(|status| !matches!(status, Status::Offline(_)));
+        // The status tells the result.
+        let _ = tokio::time::timeout(patience, decided).await;
+        match &*self.status.borrow() {
+            Status::Online(session) => Ok(session.clone()),
+            Status::Offline(why) | Status::Refused(why) => Err(Refusal::Unavailable(why.clone())),
+        }
+    }
+
+    /// Finds a chat. A group can be new, so an unknown name waits for a connection.
+    pub(crate) async fn find_chat(&self, name: &str, patience: Duration) -> Result<Chat, Refusal> {
+        let find = || self.store.with(|tables| tables.find_chat(name));
+        if find().is_err() {
+            // Without a connection, the stored chats decide.
+            let _ = self.online(patience).await;
+        }
+        find()
+    }
+}
+
+impl Order {
+    pub(crate) fn new(conv: &str, action: Action, content: Content) -> Self {
+        Self { conv: conv.to_owned(), action, parts: vec![content], file: None, key: None }
+    }
+
+    /// Returns the order for a text of any length.
+    pub(crate) fn alert(conv: &str, text: crate::text::Text) -> Result<Self, Refusal> {
+        let parts: Vec<Content> = text.into_parts().into_iter().map(Content::from).collect();
+        if parts.is_empty() {
+            return Err(Refusal::invalid("the text is empty"));
+        }
+        Ok(Self { parts, ..Self::new(conv, Action::Alert, Content::default()) })
+    }
+}
+
+impl<'a> Awaited<'a> {
+    fn mark(bot: &'a Bot, ids: &'a [u64]) -> Self {
+        locked(&bot.awaited).extend(ids);
+        Self(bot, ids)
+    }
+}
+
+impl Drop for Awaited<'_> {
+    fn drop(&mut self) {
+        let mut awaited = locked(&self.0.awaited);
+        for id in self.1 {
+            if let Some(place) = awaited.iter().position(|other| other == id) {
+                awaited.swap_remove(place);
+            }
+        }
+    }
+}
+
+/// Returns the path of the file with the keys of an account's device.
+pub(crate) fn keys_in(folder: &Path, account: &Account) -> PathBuf {
+    folder.join(format!("{}.keys", account.device))
+}
+
+fn check_size(Content { text, buttons, file }: &Content) -> Result<(), Refusal> {
+    // A caption is JSON within JSON.
+    let body = if file.is_some() { json!(text.body).to_string() } else { text.body.clone() };
+    if json!([body, text.spans, buttons]).to_string().len() > CONTENT_MAX {
+        let why = format!("message is too long: text and buttons can have {CONTENT_MAX} bytes");
+        return Err(Refusal::Invalid(why));
+    }
+    Ok(())
+}
+
+/// Changes the record that an edit names, so that later presses and edits see the new content.
+fn apply_to_target(tables: &Tables, action: &Action, content: &Content) -> Stored<()> {
+    let Action::Edit { target } = action else { return Ok(()) };
+    let Some(mut record) = tables.record(*target)? else { return Ok(()) };
+    record.content = Content { file: record.content.file, ..content.clone() };
+    tables.save(&record)
+}
+
+/// Returns the conversation of the first of these records that still waits, or the first failure.
+fn first_queued(tables: &Tables, ids: &[u64]) -> Stored<Option<String>> {
+    let mut failure = None;
+    for id in ids {
+        match tables.record(*id)? {
+            Some(Record { state: State::Queued, conv, .. }) => return Ok(Some(conv)),
+            Some(Record { state: State::Failed(refusal), .. }) => {
+                failure = failure.or(Some(refusal))
+            }
+            _ => {}
+        }
+    }
+    failure.map_or(Ok(None), Err)
+}
+
+fn spooled_files(tables: &Tables) -> Stored<BTreeSet<String>> {
+    let mut names = BTreeSet::new();
+    for conv in tables.waiting_chats()? {
+        for id in tables.queued(&conv, usize::MAX)? {
+            names.extend(tables.record(id)?.and_then(|it| it.spooled().map(str::to_owned)));
+        }
+    }
+    Ok(names)
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,202 @@
+//! Payload: reads the body of a hook as text. No character of it becomes a style.
+
+use serde_json::Value;
+
+use crate::exchange::is_type;
+use crate::refusal::Refusal;
+use crate::text::{Builder, Style, Text, clean, decode};
+
+/// Reads plain text, a form, or JSON with `text`, with `title` and `message`, or in Slack's form.
+pub(crate) fn parse(content_type: &str, body: &[u8]) -> Result<Text, Refusal> {
+    let source = decode(body);
+    if is_type(content_type, "application/json") {
+        let json = serde_json::from_str(&source);
+        let text =
+            in_json(&json.map_err(|error| Refusal::invalid(format!("invalid JSON: {error}")))?);
+        return text.ok_or_else(|| {
+            Refusal::invalid(
+                "the JSON has no text: send `text`, `title` with `message`, or Slack's `attachments`. \
+                 Choose Slack as the receiver of your tool",
+            )
+        });
+    }
+    // `curl -d` calls any body a form.
+    let json = match content_type {
+        _ if is_type(content_type, "text/plain") => None,
+        _ if source.trim_start().starts_with('{') => serde_json::from_str(&source).ok(),
+        _ if is_type(content_type, "application/x-www-form-urlencoded") => form_as_json(&source),
+        _ => None,
+    };
+    Ok(json.as_ref().and_then(in_json).unwrap_or_else(|| Text::from_output(&source)))
+}
+
+fn form_as_json(source: &str) -> Option<Value> {
+    let first = source.split_once('=')?.0;
+    let mut fields = form_urlencoded::parse(source.as_bytes());
+    match first {
+        "payload" => serde_json::from_str(&fields.next()?.1).ok(),
+        "text" | "title" | "message" => {
+            Some(fields.map(|(name, value)| (name, Value::from(value))).collect())
+        }
+        _ => None,
+    }
+}
+
+fn in_json(json: &Value) -> Option<Text> {
+    let mut text = Builder::default();
+    if let Some(string) = json.as_str() {
+        text.push_line(&Text::from_output(string));
+    }
+    heading(&mut text, field(json, "title"), "");
+    text.push_line(&Text::from_output(field(json, "message")));
+    // Beside blocks, `text` is only a summary for notifications.
+    if !blocks(&mut text, json) {
+        slack_line(&mut text, field(json, "text"));
+    }
+    list(json, "attachments").iter().for_each(|it| attachment(&mut text, it));
+    Some(text.finish()).filter(|text| !text.is_blank())
+}
+
+fn attachment(text: &mut Builder, json: &Value) {
+    let title = field(json, "title");
+    let mut has_content = slack_line(text, field(json, "pretext")) | !title.trim().is_empty();
+    heading(text, &unescaped(title), field(json, "title_link"));
+    has_content |= slack_line(text, field(json, "text")) | blocks(text, json);
+    for pair in list(json, "fields") {
+        let parts = [field(pair, "title"), field(pair, "value")].into_iter();
+        has_content |=
+            slack_line(text, &parts.filter(|it| !it.is_empty()).collect::<Vec<_>>().join(": "));
+    }
+    if !has_content {
+        slack_line(text, field(json, "fallback"));
+    }
+}
+
+/// Adds the texts of Slack's blocks. Returns whether there were any.
+fn blocks(text: &mut Builder, json: &Value) -> bool {
+    let mut has_text = false;
+    for block in list(json, "blocks") {
+        let parts = [&block["text"]]
+            .into_iter()
+            .chain(list(block, "fields"))
+            .chain(list(block, "elements"));
+        parts.for_each(|part| has_text |= slack_line(text, field(part, "text")));
+    }
+    has_text
+}
+
+fn heading(text: &mut Builder, title: &str, url: &str) {
+    if !title.trim().is_empty() {
+        let start = text.push_line(&Text::plain(&clean(title)));
+        text.style(start, Style::Bold);
+        text.link(start, &clean(url));
+    }
+}
+
+/// Adds a text in Slack's encoding. Returns whether it has any content.
+fn slack_line(text: &mut Builder, source: &str) -> bool {
+    let line = Text::from_output(&unescaped(source));
+    text.push_line(&line);
+    !line.is_blank()
+}
+
+/// Replaces Slack's `<address|label>` and its three escapes.
+fn unescaped(source: &str) -> String {
+    let mut parts = source.split('<');
+    let mut text = Builder::default();
+    text.push_str(parts.next().unwrap_or_default());
+    for part in parts {
+        let is_link = part.starts_with("http://") || part.starts_with("https://");
+        let Some((link, after)) = part.split_once('>').filter(|_| is_link) else {
+            text.push('<');
+            text.push_str(part);
+            continue;
+        };
+        let ((url, label), start) = (link.split_once('|').unwrap_or((link, "")), text.end());
+        text.push_str(label);
+        text.link(start, url);
+        text.push_str(after);
+    }
+    text.finish().body.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&")
+}
+
+fn field<'a>(json: &'a Value, name: &str) -> &'a str {
+    json[name].as_str().unwrap_or_default()
+}
+
+fn list<'a>(json: &'a Value, name: &str) -> &'a [Value] {
+    json[name].as_array().map_or(&[], Vec::as_slice)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use serde_json::json;
+
+    use super::*;
+    use crate::text::Span;
+
+    const JSON: &str = "application/json; charset=utf-8";
+    const FORM: &str = "application/x-www-form-urlencoded";
+
+    #[test]
+    fn the_forms_of_common_tools_become_text() {
+        let alertmanager = json!({"attachments": [
+            {"title": "[FIRING:1] Disk", "title_link": "http://am/#a", "text": "", "fallback": "[FIRING:1] Disk | http://am/#a"},
+        ]});
+        let grafana = json!({"attachments": [
+            {"title": "CPU", "text": "**Firing**\nA=1", "fields": [{"title": "host", "value": "a"}]},
+            {"fallback": "only this"},
+        ]});
+        let gitea = json!({"text": "[<http://g/r|ann/r>] 1 commit by a &lt;b&gt; <http://g>", "attachments": null});
+        let apprise =
+            json!({"title": "Backup", "message": "a &amp; b", "attachments": [], "type": "info"});
+        let blocks =
+            json!({"text": "summary", "blocks": [{"type": "section", "text": {"text": "whole"}}]});
+        for (json, body) in [
+            (&alertmanager, "[FIRING:1] Disk (http://am/#a)"),
+            (&grafana, "CPU\n**Firing**\nA=1\nhost: a\nonly this"),
+            (&gitea, "[ann/r (http://g/r)] 1 commit by a <b> http://g"),
+            (&apprise, "Backup\na &amp; b"),
+            (&blocks, "whole"),
+        ] {
+            let form = form_urlencoded::Serializer::new(String::new())
+                .append_pair("payload", &json.to_string())
+                .finish();
+            for (kind, source) in [(JSON, json.to_string()), (FORM, json.to_string()), (FORM, form)]
+            {
+                assert_eq!(parse(kind, source.as_bytes()).unwrap().body, body);
+            }
+        }
+        assert_eq!(
+            parse(JSON, apprise.to_string().as_bytes()).unwrap().spans,
+            [Span(0, 6, Style::Bold)]
+        );
+    }
+
+    #[test]
+    fn only_declared_json_must_be_json() {
+        for body in ["a=1&b=100%", "{broken", r#"{"status":"firing"}"#] {
+            assert_eq!(parse(FORM, body.as_bytes()), Ok(Text::plain(body)));
+            assert!(matches!(parse(JSON, body.as_bytes()), Err(Refusal::Invalid(_))), "{body}");
+        }
+        assert_eq!(parse(FORM, b"title=a&message=b+c").unwrap().body, "a\nb c");
+    }
+
+    proptest! {
+        #[test]
+        fn text_stays_text(text in "[!-~]([ -~ä😀]{0,40}[!-~])?") {
+            prop_assert_eq!(parse("text/plain", text.as_bytes()), Ok(Text::plain(&text)));
+            prop_assert_eq!(parse(JSON, json!({"message": text}).to_string().as_bytes()), Ok(Text::plain(&text)));
+            let escaped = text.replace('&', "&amp;").replace('<', "&lt;");
+            prop_assert_eq!(parse(JSON, json!({"text": escaped}).to_string().as_bytes()), Ok(Text::plain(&text)));
+        }
+
+        #[test]
+        fn any_body_gives_valid_text_or_a_refusal(title in any::<String>(), text in "(<http://|[|>&\r\u{1b}\\[ 😀]){0,12}") {
+            let json = json!({"title": title, "attachments": [{"title": text, "title_link": title, "text": text}]});
+            crate::fuzzing::hook(json.to_string().as_bytes());
+            crate::fuzzing::hook(text.as_bytes());
+        }
+    }
+}

@@ -1,0 +1,307 @@
+//! Inbound: turns the events of the cluster into updates, and keeps the list of chats current.
+//!
+//! Promises  that an update was encrypted by the known keys of a person who may command the bot.
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use rookery_client::media::{self, Attachment};
+use rookery_client::protocol::Message;
+use rookery_client::{Event, GroupRefused};
+use rookery_client_encryption::{Contact, Notice, Protection};
+use serde::Deserialize;
+
+use crate::account::is_bot_device;
+use crate::bot::{Bot, Session};
+use crate::chat_id::direct;
+use crate::refusal::Refusal;
+use crate::store::chats::Chat;
+use crate::store::held::{Arrival, Held, Reason};
+use crate::store::records::{Action, Content, File, Place, Record, State};
+use crate::store::settings::Stage;
+use crate::store::{Stored, Tables};
+use crate::text::Text;
+
+/// Number of groups that are loaded at the same time.
+const AT_ONCE: usize = 16;
+/// Kinds of content that become updates.
+const KINDS: [&str; 4] = ["text", media::KIND, ".edit", ".press"];
+
+pub(crate) struct Inbound<'a> {
+    bot: &'a Bot,
+    session: &'a Session,
+    /// Results of events since the last commit.
+    steps: Vec<Step>,
+}
+
+enum Step {
+    Pass(Arrival),
+    Hold(Held),
+    /// A held message has no result.
+    Release(String),
+    Sent {
+        cid: String,
+        mid: String,
+    },
+    Erased(String),
+    Timer(Box<Event>),
+}
+
+/// Body of a `.press`.
+#[derive(Deserialize)]
+struct Press {
+    mid: String,
+    data: String,
+}
+
+impl<'a> Inbound<'a> {
+    pub(crate) const fn new(bot: &'a Bot, session: &'a Session) -> Self {
+        Self { bot, session, steps: Vec::new() }
+    }
+
+    /// Takes an event. Its result is stored by the next [`Inbound::commit`].
+    pub(crate) async fn take(&mut self, event: Event) -> Stored<()> {
+        if let Event::Message { message, .. } = event {
+            return self.take_message(message).await;
+        }
+        match self.session.encryption.open(event).await {
+            Some((Event::Sent { sent, .. }, _)) => {
+                self.steps.push(Step::Sent { cid: sent.cid, mid: sent.mid });
+            }
+            Some((Event::Erased { erased, .. }, _)) => self.steps.push(Step::Erased(erased.mid)),
+            Some((Event::Group { change, .. }, _)) => self.load_group(&change.conv).await?,
+            Some((Event::Delayed { conv, fault, .. }, _)) => {
+                tracing::warn!(conv, %fault, "messages delayed");
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn take_notice(&mut self, notice: Notice) -> Stored<()> {
+        match notice {
+            Notice::Readable(_) => self.open_held().await?,
+            Notice::NewKeys(user) => tracing::warn!(user, "new keys: see `rookery-bot chats`"),
+            Notice::Failed(why) => tracing::warn!(why, "encryption failed"),
+            Notice::Device(_) | Notice::Request(_) => {}
+        }
+        Ok(())
+    }
+
+    /// Loads all groups after the events that waited, because the oldest of these can be deleted.
+    pub(crate) async fn catch_up(&mut self) -> Stored<()> {
+        self.commit()?;
+        let client = &self.session.client;
+        let listed = client.groups().await.map_err(|refused| unavailable(&refused))?;
+        let loads =
+            stream::iter(listed).map(|it| async move { member_of(client.group(&it.group).await) });
+        let groups: Vec<_> = loads.buffer_unordered(AT_ONCE).try_collect().await?;
+        self.bot.store.with(|tables| {
+            let is_left =
+                |known: &Chat| !groups.iter().flatten().any(|it| it.group == known.conv[2..]);
+            tables
+                .groups()?
+                .into_iter()
+                .filter(is_left)
+                .try_for_each(|it| tables.remove_group(&it.conv))?;
+            groups.iter().flatten().try_for_each(|group| tables.keep_group(group))?;
+            tables.change_progress(|it| it.stage = it.stage.max(Stage::Keys))
+        })?;
+        self.open_held().await?;
+        self.commit()
+    }
+
+    /// Stores the results of the events so far, in one transaction.
+    pub(crate) fn commit(&mut self) -> Stored<()> {
+        if self.steps.is_empty() {
+            return Ok(());
+        }
+        let steps = std::mem::take(&mut self.steps);
+        self.bot.change(|tables| steps.into_iter().try_for_each(|step| self.apply(tables, step)))
+    }
+
+    async fn take_message(&mut self, message: Message) -> Stored<()> {
+        let is_old = self.bot.store.with(|tables| {
+            if tables.progress()?.stage == Stage::Backlog {
+                tables.change_progress(|it| it.ignored_until = it.ignored_until.max(message.at))?;
+            }
+            let is_known = tables.record_of_mid(&message.mid)?.is_some();
+            Ok(is_known || message.at <= tables.progress()?.ignored_until)
+        })?;
+        if is_old { Ok(()) } else { self.open(message).await }
+    }
+
+    async fn open(&mut self, message: Message) -> Stored<()> {
+        let (encryption, sealed) = (&self.session.encryption, Arrival::from(message.clone()));
+        let (event, protection) = match encryption.open(Event::Message { n: 0, message }).await {
+            Some((event, protection @ (Protection::Encrypted | Protection::Unreadable(_)))) => {
+                (event, protection)
+            }
+            Some(_) => {
+                tracing::debug!(user = sealed.from, "message ignored: it is not encrypted");
+                return Ok(());
+            }
+            None => {
+                self.steps.push(Step::Release(sealed.mid));
+                return Ok(());
+            }
+        };
+        let step = match event {
+            _ if protection != Protection::Encrypted => {
+                Step::Hold(Held { message: sealed, reason: Reason::Unreadable })
+            }
+            Event::Message { message, .. } if KINDS.contains(&message.kind.as_str()) => {
+                let contact = encryption.contact(&message.from).await;
+                judge(message.into(), contact.map_err(|fault| unavailable(&fault))?)
+            }
+            event => Step::Timer(Box::new(event)),
+        };
+        self.steps.push(step);
+        Ok(())
+    }
+
+    /// Opens the unreadable messages again. Their senders may have handed out the texts.
+    async fn open_held(&mut self) -> Stored<()> {
+        self.commit()?;
+        for Held { message, reason } in self.bot.store.with(Tables::held)? {
+            if reason == Reason::Unreadable {
+                self.open(message.into()).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn load_group(&mut self, conv: &str) -> Stored<()> {
+        // Earlier messages count with the earlier members.
+        self.commit()?;
+        let group = member_of(self.session.client.group(conv.trim_start_matches("g:")).await)?;
+        self.bot.store.with(|tables| match group {
+            Some(group) => tables.keep_group(&group),
+            None => tables.remove_group(conv),
+        })
+    }
+
+    fn apply(&self, tables: &Tables, step: Step) -> Stored<()> {
+        match step {
+            Step::Pass(message) => pass(tables, message),
+            Step::Hold(held) if tables.may_command(&held.message.conv, &held.message.from)? => {
+                self.tell_owner(tables, &held)?;
+                tables.hold(&held)
+            }
+            Step::Hold(Held { message: Arrival { mid, .. }, .. }) | Step::Release(mid) => {
+                tables.release(&mid)
+            }
+            Step::Sent { cid, mid } => match tables.record_of_cid(&cid)? {
+                Some(record) if record.mid.is_none() => tables.finish(record.id, Ok(Some(mid))),
+                _ => Ok(()),
+            },
+            Step::Erased(mid) => tables.erase(&mid),
+            Step::Timer(event) => {
+                tables.change_progress(|it| drop(it.timers.apply(&event, &self.bot.account.user)))
+            }
+        }
+    }
+
+    /// Tells the owner of the first message that a member's new keys have sent.
+    fn tell_owner(&self, tables: &Tables, Held { message, reason }: &Held) -> Stored<()> {
+        let (user, owner) = (&message.from, &self.bot.account.owner);
+        let is_same = |other: &Held| other.reason == *reason && other.message.from == *user;
+        if *reason == Reason::Unreadable || user == owner || tables.held()?.iter().any(is_same) {
+            return Ok(());
+        }
+        let text = Text::plain(&format!(
+            "@{user} has new keys, so I hold their messages. Ask them if that is right, and then run \
+             this on my machine: rookery-bot trust @{user}"
+        ));
+        match tables.add(self.bot.draft(&direct(owner), Action::Alert, text.into())) {
+            Ok(_) | Err(Refusal::QueueFull(_)) => Ok(()),
+            Err(refusal) => Err(refusal),
+        }
+    }
+}
+
+/// Decides about a decrypted message by the keys of its sender.
+fn judge(message: Arrival, sender: Option<Contact>) -> Step {
+    match sender {
+        // Two bots could answer each other without end.
+        Some(sender) if sender.devices.iter().any(|it| is_bot_device(it)) => {
+            Step::Release(message.mid)
+        }
+        Some(Contact { new_keys: false, .. }) => Step::Pass(message),
+        Some(Contact { number, .. }) => {
+            Step::Hold(Held { message, reason: Reason::NewKeys(number) })
+        }
+        None => Step::Hold(Held { message, reason: Reason::NewKeys(String::new()) }),
+    }
+}
+
+/// Makes a decrypted message an update, if its sender may command the bot.
+pub(crate) fn pass(tables: &Tables, message: Arrival) -> Stored<()> {
+    tables.release(&message.mid)?;
+    if !tables.may_command(&message.conv, &message.from)? {
+        tracing::info!(
+            user = message.from,
+            conv = message.conv,
+            "message ignored: the sender may not command the bot"
+        );
+        return Ok(());
+    }
+    let is_known = tables.record_of_mid(&message.mid)?.is_some();
+    let Some((action, content)) = meaning(tables, &message)?.filter(|_| !is_known) else {
+        return Ok(());
+    };
+    let Arrival { mid, conv, from, at, .. } = message;
+    let (mid, nonce, state) = (Some(mid), String::new(), State::Received);
+    tables
+        .add(Record { id: 0, conv, from, at, mid, nonce, key: None, state, action, content })
+        .map(drop)
+}
+
+fn meaning(tables: &Tables, message: &Arrival) -> Stored<Option<(Action, Content)>> {
+    let Arrival { conv, from, kind, body, reply_to, .. } = message;
+    let post = |mid: &str| -> Stored<Option<Record>> {
+        let record = tables.record_of_mid(mid)?;
+        Ok(record.filter(|it| matches!(it.action, Action::Post { .. } | Action::Alert)))
+    };
+    if kind == ".press" {
+        let Ok(Press { mid, data }) = serde_json::from_str(body) else { return Ok(None) };
+        let Some(target) = post(&mid)? else { return Ok(None) };
+        let is_valid =
+            target.content.buttons.offer(&data) && tables.may_command(&target.conv, from)?;
+        return Ok(
+            is_valid.then(|| (Action::Press { target: target.id, data }, Content::default()))
+        );
+    }
+    // A node can change `reply_to`, so it counts only within the conversation.
+    let target = reply_to.as_deref().map(post).transpose()?.flatten().filter(|it| it.conv == *conv);
+    let (action, has_file) = match (kind.as_str(), target) {
+        (".edit", Some(it)) if it.from == *from => {
+            (Action::Edit { target: it.id }, it.content.file.is_some())
+        }
+        (".edit", _) => return Ok(None),
+        (_, target) => (Action::Post { reply_to: target.map(|it| it.id) }, kind == media::KIND),
+    };
+    let content = if has_file { file_in(body) } else { Some(Text::plain(body).into()) };
+    Ok(content.map(|content| (action, content)))
+}
+
+fn file_in(body: &str) -> Option<Content> {
+    let mut attachment = Attachment::parse(body).ok()?;
+    let text = Text::plain(&attachment.text.take().unwrap_or_default());
+    let is_photo =
+        ["image/jpeg", "image/png", "image/webp", "image/gif"].contains(&&*attachment.media_type);
+    let (name, photo) = (attachment.file_name(), is_photo.then(|| attachment.media_type.clone()));
+    let place = Place::Cluster(Box::new(Attachment { thumb: None, ..attachment }));
+    Some(Content { file: Some(File { name, photo, place }), ..text.into() })
+}
+
+/// Returns the answer about a group. `None` if the bot is no member.
+fn member_of<T>(answer: Result<T, GroupRefused>) -> Stored<Option<T>> {
+    match answer {
+        Ok(group) => Ok(Some(group)),
+        Err(GroupRefused::NotAllowed(_) | GroupRefused::NotFound(_)) => Ok(None),
+        Err(refused) => Err(unavailable(&refused)),
+    }
+}
+
+fn unavailable(error: &dyn std::error::Error) -> Refusal {
+    Refusal::Unavailable(error.to_string())
+}

@@ -1,0 +1,287 @@
+//! Outbound: delivers the queue.
+//!
+//! Promises  that no message overtakes an earlier one of its chat, and that a chat which has to wait
+//!           delays no other one. Each attempt has the same `cid`, so the cluster stores one copy.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::future::LocalBoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use hyper::Method;
+use rookery_client::http::{self, Failed};
+use rookery_client::media::{self, Attachment, MediaError};
+use rookery_client::{Fault, Letter};
+use serde_json::{Map, Value, json};
+
+use crate::bot::{Bot, Session};
+use crate::refusal::Refusal;
+use crate::store::records::{Action, Content, Place, Record, State};
+use crate::store::{Stored, Tables};
+
+/// Maximum number of unanswered messages in a chat.
+const WINDOW: usize = 32;
+/// Pause of a chat with an obstacle.
+const PAUSE: Duration = Duration::from_secs(5);
+/// Codes by which a node refuses a message for good.
+const FINAL: [&str; 6] = ["bad_request", "blocked", "forbidden", "gone", "not_found", "too_large"];
+
+/// Answer of the cluster to a record, with the `mid` of a message.
+type Answer<'a> = LocalBoxFuture<'a, Result<Option<String>, Fault>>;
+
+/// Reason why a record was not passed to the cluster.
+enum Stop {
+    /// The record names a message that has no `mid` yet.
+    Early,
+    Fault(Fault),
+    Store(Refusal),
+}
+
+/// Delivers queued records as long as the store works.
+pub(crate) async fn keep(bot: &Bot) -> Refusal {
+    let (mut changes, mut status) = (bot.changes.subscribe(), bot.status.subscribe());
+    let (mut running, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
+    loop {
+        if let Some(session) = bot.session() {
+            let waiting = match bot.store.with(Tables::waiting_chats) {
+                Ok(waiting) => waiting,
+                Err(failure) => return failure,
+            };
+            for conv in waiting.into_iter().filter(|conv| busy.insert(conv.clone())) {
+                running.push(deliver(bot, session.clone(), conv));
+            }
+        }
+        tokio::select! {
+            _ = changes.changed() => {}
+            _ = status.changed() => {}
+            Some(delivered) = running.next() => match delivered {
+                Ok(conv) => drop(busy.remove(&conv)),
+                Err(failure) => return failure,
+            },
+        }
+    }
+}
+
+/// Waits until the queue has only chats with an obstacle.
+pub(crate) async fn finish(bot: &Bot) {
+    let mut changes = bot.changes.subscribe();
+    let can_move = |chats: Vec<String>| chats.iter().any(|it| !bot.obstacles().contains_key(it));
+    while bot.store.with(Tables::waiting_chats).is_ok_and(can_move) {
+        // The sender lives as long as the bot.
+        let _ = changes.changed().await;
+    }
+}
+
+/// Delivers the oldest records of a conversation, and returns its id.
+async fn deliver(bot: &Bot, session: Session, conv: String) -> Stored<String> {
+    let (mut answers, mut stopped) = (Vec::new(), None);
+    for id in bot.store.with(|tables| tables.queued(&conv, WINDOW))? {
+        let record = bot.store.with(|tables| tables.record(id))?;
+        let Some(record) = record.filter(|it| it.state == State::Queued) else { continue };
+        match submit(bot, &session, record).await {
+            Ok(answer) => answers.push((id, answer)),
+            Err(Stop::Early) => break,
+            Err(Stop::Store(failure)) => return Err(failure),
+            Err(Stop::Fault(fault)) => {
+                stopped = Some((id, Err(fault)));
+                break;
+            }
+        }
+    }
+    let mut results = Vec::new();
+    for (id, answer) in answers {
+        results.push((id, answer.await));
+    }
+    results.extend(stopped);
+    if let Some(why) = conclude(bot, &session, &conv, results).await? {
+        if bot.obstacles().insert(conv.clone(), why.clone()).as_ref() != Some(&why) {
+            tracing::warn!(conv, why, "messages wait");
+        }
+        bot.changes.send_replace(());
+        tokio::time::sleep(PAUSE).await;
+    } else {
+        bot.obstacles().remove(&conv);
+    }
+    Ok(conv)
+}
+
+/// Takes finished records from the queue. Returns the reason if one must be tried again.
+async fn conclude(
+    bot: &Bot,
+    session: &Session,
+    conv: &str,
+    results: Vec<(u64, Result<Option<String>, Fault>)>,
+) -> Stored<Option<String>> {
+    let has_fault = results.iter().any(|(_, result)| result.is_err());
+    // A stopped client reports `gone` for everything.
+    let is_stopped = has_fault && session.client.nodes().await.is_empty();
+    let remedy = if has_fault { remedy(bot, session).await } else { String::new() };
+    let (mut obstacle, mut files) = (None, Vec::new());
+    bot.change(|tables| {
+        for (id, result) in results {
+            let outcome = match result {
+                Ok(mid) => Ok(mid),
+                // The cluster has an earlier encryption of this record. Its event `sent` has the `mid`.
+                Err(fault) if fault.code == "conflict" => Ok(None),
+                Err(fault) if FINAL.contains(&fault.code.as_str()) && !is_stopped => {
+                    tracing::warn!(conv, %fault, "message refused");
+                    Err(Refusal::Forbidden(fault.message))
+                }
+                Err(fault) if fault.code == "encryption" && bot.is_awaited(id) => {
+                    Err(Refusal::Unavailable(fault.message + &remedy))
+                }
+                Err(fault) => {
+                    obstacle.get_or_insert(fault.message + &remedy);
+                    continue;
+                }
+            };
+            files.extend(tables.record(id)?.and_then(|it| it.spooled().map(str::to_owned)));
+            tables.finish(id, outcome)?;
+        }
+        Ok(())
+    })?;
+    files.iter().for_each(|name| bot.spool.remove(name));
+    Ok(obstacle)
+}
+
+/// Returns the way to accept new keys of the owner, which stop the messages of all its chats.
+async fn remedy(bot: &Bot, session: &Session) -> String {
+    let owner = &bot.account.owner;
+    match session.encryption.contact(owner).await {
+        Ok(Some(keys)) if keys.new_keys => {
+            format!(
+                ". `rookery-bot chats` shows the number, and `rookery-bot trust @{owner}` accepts it"
+            )
+        }
+        _ => String::new(),
+    }
+}
+
+/// Passes a record to the client.
+async fn submit<'a>(
+    bot: &Bot,
+    session: &'a Session,
+    mut record: Record,
+) -> Result<Answer<'a>, Stop> {
+    upload(bot, session, &mut record).await?;
+    let (conv, content) = (&record.conv, &record.content);
+    let (kind, body, reply_to) = match &record.action {
+        Action::Erase { target } => {
+            let mid = stored(bot, *target)?.and_then(|it| it.mid).ok_or_else(no_target)?;
+            session.client.erase(conv, &mid).await?;
+            return Ok(done());
+        }
+        Action::Commands(commands) => return publish(session, commands).await.map(|()| done()),
+        Action::Answer { press, is_alert } => {
+            let body = json!({"press": press, "text": content.text.body, "alert": is_alert});
+            (".answer", body.to_string(), None)
+        }
+        Action::Edit { target } => {
+            let target =
+                stored(bot, *target)?.filter(|it| it.mid.is_some()).ok_or_else(no_target)?;
+            (
+                ".edit",
+                body_of(&Content { file: target.content.file, ..content.clone() }),
+                target.mid,
+            )
+        }
+        action => {
+            let answered = match action {
+                Action::Post { reply_to: Some(id) } => stored(bot, *id)?.and_then(|it| it.mid),
+                _ => None,
+            };
+            (if content.file.is_some() { media::KIND } else { "text" }, body_of(content), answered)
+        }
+    };
+    let timers = bot.store.with(Tables::progress)?.timers;
+    let ttl_s = timers.ttl_s(conv).filter(|_| !kind.starts_with('.'));
+    let letter = Letter {
+        kind: kind.to_owned(),
+        reply_to,
+        ttl_s,
+        ..Letter::text(conv, record.cid(), &body)
+    };
+    // The field `spans` tells clients that no character is a mark.
+    let mut fields = Map::from_iter([("spans".to_owned(), json!(content.text.spans))]);
+    if !content.buttons.rows().is_empty() {
+        fields.insert("buttons".to_owned(), json!(content.buttons));
+    }
+    let answer = session.encryption.submit(letter, &fields).await?;
+    Ok(answer.map(|accepted| accepted.map(|it| Some(it.mid))).boxed_local())
+}
+
+/// Moves the file of a record from the spool to the cluster.
+async fn upload(bot: &Bot, session: &Session, record: &mut Record) -> Result<(), Stop> {
+    let Some(name) = record.spooled().map(str::to_owned) else { return Ok(()) };
+    let uploaded = session.client.media().upload(bot.spool.path(&name)).finish().await;
+    let attachment = uploaded.map_err(|error| match error {
+        MediaError::Refused(fault) => fault,
+        MediaError::Unreachable(_) | MediaError::Cancelled => {
+            Fault::here("unavailable", &error.to_string(), true)
+        }
+        _ => Fault::here("bad_request", &error.to_string(), false),
+    })?;
+    bot.store.with(|tables| {
+        // An edit may have changed the record meanwhile.
+        if let Some(newest) = tables.record(record.id)? {
+            *record = newest;
+        }
+        if let Some(file) = &mut record.content.file {
+            let media_type = file.photo.clone().unwrap_or_else(|| attachment.media_type.clone());
+            let name = Some(file.name.clone());
+            file.place = Place::Cluster(Box::new(Attachment { name, media_type, ..attachment }));
+        }
+        tables.save(record)
+    })?;
+    bot.spool.remove(&name);
+    Ok(())
+}
+
+/// Returns the record that another one names, after its delivery.
+fn stored(bot: &Bot, id: u64) -> Result<Option<Record>, Stop> {
+    match bot.store.with(|tables| tables.record(id))? {
+        Some(Record { state: State::Queued, .. }) => Err(Stop::Early),
+        record => Ok(record),
+    }
+}
+
+fn body_of(Content { text, file, .. }: &Content) -> String {
+    let Some(Place::Cluster(attachment)) = file.as_ref().map(|file| &file.place) else {
+        return text.body.clone();
+    };
+    let caption = Some(text.body.clone()).filter(|body| !body.is_empty());
+    Attachment { text: caption, ..Attachment::clone(attachment) }.body()
+}
+
+async fn publish(Session { client, token, .. }: &Session, commands: &Value) -> Result<(), Stop> {
+    let (url, body) = (
+        client.nodes().await.into_iter().next().unwrap_or_default(),
+        json!({"commands": commands}),
+    );
+    match http::call(&url, Method::PUT, "/v1/bot/commands", Some(token), Some(&body)).await {
+        Ok(()) => Ok(()),
+        Err(Failed::Refused(fault)) => Err(fault.into()),
+        Err(failed) => Err(Fault::here("unavailable", &failed.to_string(), true).into()),
+    }
+}
+
+fn done<'a>() -> Answer<'a> {
+    std::future::ready(Ok(None)).boxed_local()
+}
+
+fn no_target() -> Fault {
+    Fault::here("not_found", "the named message was not delivered", false)
+}
+
+impl From<Fault> for Stop {
+    fn from(fault: Fault) -> Self {
+        Self::Fault(fault)
+    }
+}
+
+impl From<Refusal> for Stop {
+    fn from(failure: Refusal) -> Self {
+        Self::Store(failure)
+    }
+}

@@ -1,0 +1,131 @@
+//! Chats: the groups of the bot, the people that it knows, and their right to command it.
+
+use rookery_client::protocol::{Group, conversation_id};
+use serde::{Deserialize, Serialize};
+
+use super::{Stored, Table, Tables};
+use crate::chat_id::{ChatId, direct};
+use crate::refusal::{Refusal, quoted};
+
+const GROUPS: Table<Chat> = Table::named("groups");
+const PEOPLE: Table<Chat> = Table::named("people");
+/// Maximum length of a user's name.
+const USER_MAX: usize = 64;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Chat {
+    /// `g:<group>` or `u:<user>`.
+    pub(crate) conv: String,
+    /// Title of the group, or display name of the person.
+    pub(crate) title: String,
+    pub(crate) members: Vec<String>,
+    /// Whether the owner has chosen this chat: by `trust`, or by adding the bot to the group.
+    pub(crate) is_trusted: bool,
+}
+
+impl Chat {
+    pub(crate) fn id(&self) -> ChatId {
+        ChatId::of(&self.conv)
+    }
+
+    /// Returns the other user of a direct chat.
+    pub(crate) fn user(&self) -> Option<&str> {
+        self.conv.strip_prefix("u:")
+    }
+
+    /// Returns the name for commands: the title of a group, or `@user`.
+    pub(crate) fn name(&self) -> String {
+        self.user().map_or_else(|| self.title.clone(), |user| format!("@{user}"))
+    }
+}
+
+impl Tables {
+    pub(crate) fn chat(&self, id: ChatId) -> Stored<Option<Chat>> {
+        self.get(table_of(id), &id.to_string())
+    }
+
+    /// Returns a stored chat, or else one with its id as the title.
+    pub(crate) fn chat_or_new(&self, conv: &str) -> Stored<Chat> {
+        let title = conv.get(2..).unwrap_or_default().to_owned();
+        let new = || Chat { conv: conv.to_owned(), title, ..Chat::default() };
+        Ok(self.chat(ChatId::of(conv))?.unwrap_or_else(new))
+    }
+
+    pub(crate) fn change_chat(&self, conv: &str, change: impl FnOnce(&mut Chat)) -> Stored<()> {
+        let mut chat = self.chat_or_new(conv)?;
+        change(&mut chat);
+        self.put(table_of(chat.id()), &chat.id().to_string(), &chat)
+    }
+
+    pub(crate) fn groups(&self) -> Stored<Vec<Chat>> {
+        self.list(&GROUPS, "", usize::MAX)
+    }
+
+    pub(crate) fn people(&self) -> Stored<Vec<Chat>> {
+        self.list(&PEOPLE, "", usize::MAX)
+    }
+
+    /// Stores a group as a node describes it, and the names of its members.
+    pub(crate) fn keep_group(&self, group: &Group) -> Stored<()> {
+        for member in &group.members {
+            let name = member.name.iter();
+            self.change_chat(&direct(&member.user), |it| {
+                name.for_each(|name| it.title.clone_from(name))
+            })?;
+        }
+        self.change_chat(&format!("g:{}", group.group), |chat| {
+            chat.title.clone_from(&group.title);
+            // Nodes let only the owner add a bot.
+            chat.is_trusted = true;
+            chat.members = group.members.iter().map(|member| member.user.clone()).collect();
+        })
+    }
+
+    pub(crate) fn remove_group(&self, conv: &str) -> Stored<()> {
+        self.remove(&GROUPS, &ChatId::of(conv).to_string())
+    }
+
+    /// Returns whether a user's messages in a conversation reach the program behind the bot.
+    pub(crate) fn may_command(&self, conv: &str, user: &str) -> Stored<bool> {
+        let admits = |group: &Chat| group.members.iter().any(|it| it == user);
+        let chat = self.chat_or_new(conv)?;
+        Ok(match chat.user() {
+            Some(other) => other == user && (chat.is_trusted || self.groups()?.iter().any(admits)),
+            None => admits(&chat),
+        })
+    }
+
+    /// Finds a chat by its number, its id, `@user`, the title of a group, or a known user.
+    pub(crate) fn find_chat(&self, typed: &str) -> Stored<Chat> {
+        let name = conversation_id(typed.trim());
+        if let Some(user) =
+            name.strip_prefix('@').or(name.strip_prefix("u:")).filter(|it| is_user(it))
+        {
+            return self.chat_or_new(&direct(&user.to_lowercase()));
+        }
+        if let Some(chat) = self.chat(name.parse().map_or_else(|_| ChatId::of(&name), ChatId))? {
+            return Ok(chat);
+        }
+        let name = typed.trim().to_lowercase();
+        let mut named = self.groups()?.into_iter().filter(|it| it.title.to_lowercase() == name);
+        let why = match (named.next().or(self.chat(ChatId::of_user(&name))?), named.next()) {
+            (Some(chat), None) => return Ok(chat),
+            (Some(_), Some(_)) => "several groups have this title, so use the chat id",
+            (None, _) => "use the title of one of the bot's groups, or @NAME for a person",
+        };
+        Err(Refusal::invalid(format!(
+            "chat not found: {}: {why}. `rookery-bot chats` lists all",
+            quoted(typed)
+        )))
+    }
+}
+
+const fn table_of(id: ChatId) -> &'static Table<Chat> {
+    if id.0 < 0 { &GROUPS } else { &PEOPLE }
+}
+
+/// Returns whether a text has the form of a user's name.
+pub(crate) fn is_user(name: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    (1..=USER_MAX).contains(&name.len()) && name.bytes().all(is_allowed)
+}

@@ -1,0 +1,72 @@
+//! Held messages: those that wait for their text, or for the owner's trust in new keys.
+
+use rookery_client::protocol::Message;
+use serde::{Deserialize, Serialize};
+
+use super::{Stored, Table, Tables};
+
+const HELD: Table<Held> = Table::named("held");
+/// Maximum number of held messages. A further one replaces the oldest.
+const HELD_MAX: usize = 500;
+
+/// Message from the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Arrival {
+    pub(crate) mid: String,
+    pub(crate) conv: String,
+    pub(crate) from: String,
+    pub(crate) at: u64,
+    pub(crate) kind: String,
+    pub(crate) body: String,
+    pub(crate) reply_to: Option<String>,
+    pub(crate) ttl_s: Option<u32>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Held {
+    pub(crate) message: Arrival,
+    pub(crate) reason: Reason,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Reason {
+    /// The message is still encrypted. Its sender is asked for the text.
+    Unreadable,
+    /// The message is decrypted. It comes from new keys with this safety number.
+    NewKeys(String),
+}
+
+impl From<Message> for Arrival {
+    fn from(Message { mid, conv, from, at, kind, body, reply_to, ttl_s, .. }: Message) -> Self {
+        Self { mid, conv, from, at, kind, body, reply_to, ttl_s }
+    }
+}
+
+impl From<Arrival> for Message {
+    fn from(Arrival { mid, conv, from, at, kind, body, reply_to, ttl_s }: Arrival) -> Self {
+        let (device, seq, client, erased) = (String::new(), 0, None, false);
+        Self { mid, conv, from, device, seq, at, kind, body, reply_to, client, ttl_s, erased }
+    }
+}
+
+impl Tables {
+    pub(crate) fn hold(&self, held: &Held) -> Stored<()> {
+        self.put(&HELD, &held.message.mid, held)?;
+        if self.count(&HELD)? > HELD_MAX as u64 {
+            for oldest in self.list(&HELD, "", 1)? {
+                tracing::warn!(user = oldest.message.from, "held message dropped: too many wait");
+                self.release(&oldest.message.mid)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the held messages, oldest first.
+    pub(crate) fn held(&self) -> Stored<Vec<Held>> {
+        self.list(&HELD, "", HELD_MAX)
+    }
+
+    pub(crate) fn release(&self, mid: &str) -> Stored<()> {
+        self.remove(&HELD, mid)
+    }
+}

@@ -1,0 +1,146 @@
+//! Trust: the owner's view of the chats, and the consent to a person or to new keys.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use hyper::Method;
+use rookery_client::{Profile, http};
+use serde::{Deserialize, Serialize};
+
+use crate::bot::{Bot, Session};
+use crate::chat_id::{ChatId, direct};
+use crate::inbound;
+use crate::refusal::Refusal;
+use crate::store::chats::Chat;
+use crate::store::held::{Held, Reason};
+use crate::store::{Stored, Tables};
+
+/// Time for which a command waits for a connection.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
+
+/// Everything that the owner needs to connect programs.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Overview {
+    pub(crate) user: String,
+    pub(crate) only_writes: bool,
+    pub(crate) api_token: String,
+    pub(crate) chats: Vec<ListedChat>,
+    /// Safety numbers of the people with new keys.
+    pub(crate) new_keys: BTreeMap<String, String>,
+    /// Names of the chats with messages that cannot leave, with the reason.
+    pub(crate) obstacles: BTreeMap<String, String>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ListedChat {
+    pub(crate) name: String,
+    pub(crate) id: ChatId,
+    pub(crate) conv: String,
+    /// Secret of the hook.
+    pub(crate) hook: String,
+}
+
+/// Lists all groups, and the people that the owner has chosen.
+pub(crate) async fn overview(bot: &Bot) -> Stored<Overview> {
+    let account = &bot.account;
+    let (mut chats, people, held) =
+        bot.store.with(|it| Ok((it.groups()?, it.people()?, it.held()?)))?;
+    chats.sort_by_key(|group| group.title.to_lowercase());
+    chats.extend(people.into_iter().filter(|person| person.is_trusted));
+    let mut new_keys = BTreeMap::new();
+    for Held { message, reason } in held {
+        if let Reason::NewKeys(number) = reason {
+            new_keys.insert(message.from, number);
+        }
+    }
+    if let Some(session) = bot.session()
+        && let Ok(Ok(Some(keys))) =
+            tokio::time::timeout(PATIENCE, session.encryption.contact(&account.owner)).await
+        && keys.new_keys
+    {
+        new_keys.insert(account.owner.clone(), keys.number);
+    }
+    let listed = |chat: &Chat| ListedChat {
+        name: chat.name(),
+        id: chat.id(),
+        conv: chat.conv.clone(),
+        hook: account.hook_secret(chat.id()),
+    };
+    let obstacles = bot.obstacles().clone().into_iter();
+    let named = |(conv, why): (String, String)| {
+        Ok((bot.store.with(|it| it.chat_or_new(&conv))?.name(), why))
+    };
+    Ok(Overview {
+        user: account.user.clone(),
+        only_writes: account.only_writes(),
+        api_token: account.api_token(),
+        chats: chats.iter().map(listed).collect(),
+        new_keys,
+        obstacles: obstacles.map(named).collect::<Stored<_>>()?,
+    })
+}
+
+/// Accepts the new keys of a person. Without any, lets the person command the bot. Returns a sentence
+/// for the owner.
+pub(crate) async fn grant(bot: &Bot, user: &str) -> Stored<String> {
+    let session = bot.online(PATIENCE).await?;
+    let keys =
+        session.encryption.contact(user).await.map_err(|it| Refusal::Unavailable(it.message))?;
+    let keys =
+        keys.ok_or_else(|| Refusal::invalid(format!("@{user} does not exist, or has no keys")))?;
+    let is_held = |it: &Held| it.message.from == user && it.reason != Reason::Unreadable;
+    if !keys.new_keys && !bot.store.with(Tables::held)?.iter().any(is_held) {
+        add_person(bot, &session, user).await?;
+        return Ok(format!("@{user} can command the bot. Safety number: {}", keys.number));
+    }
+    let accepted = session.encryption.accept_keys(user, user == bot.account.owner);
+    accepted.map_err(|fault| Refusal::Disk(fault.message))?;
+    let count = bot.change(|tables| release(tables, user, &keys.number))?;
+    Ok(format!(
+        "The new keys of @{user} are accepted. Held messages passed on: {count}. Safety number: {}",
+        keys.number
+    ))
+}
+
+/// Ends the hook of a person, and the right to command the bot without a common group.
+pub(crate) fn revoke(bot: &Bot, user: &str) -> Stored<String> {
+    bot.store.with(|tables| {
+        let conv = direct(user);
+        if user == bot.account.owner || !tables.chat_or_new(&conv)?.is_trusted {
+            return Err(Refusal::invalid(format!("`rookery-bot trust` has not added @{user}")));
+        }
+        tables.change_chat(&conv, |it| it.is_trusted = false)?;
+        Ok(format!("@{user} can command the bot only as a member of its groups."))
+    })
+}
+
+/// Trusts a person, and stores the display name if a node tells it.
+pub(crate) async fn add_person(bot: &Bot, session: &Session, user: &str) -> Stored<()> {
+    let url = session.client.nodes().await.into_iter().next().unwrap_or_default();
+    let path = format!("/v1/users/{user}/profile");
+    let profile = http::call::<Profile>(&url, Method::GET, &path, Some(&session.token), None).await;
+    let name = profile.ok().and_then(|profile| profile.name);
+    bot.store.with(|tables| {
+        tables.change_chat(&direct(user), |chat| {
+            chat.is_trusted = true;
+            name.into_iter().for_each(|name| chat.title = name);
+        })
+    })
+}
+
+/// Passes on the held messages that the accepted keys have sent, and drops those of any other keys.
+fn release(tables: &Tables, user: &str, accepted: &str) -> Stored<usize> {
+    let mut count = 0;
+    for Held { message, reason } in tables.held()?.into_iter().filter(|it| it.message.from == user)
+    {
+        match reason {
+            Reason::NewKeys(number) if number == accepted => {
+                inbound::pass(tables, message)?;
+                count += 1;
+            }
+            Reason::NewKeys(_) => tables.release(&message.mid)?,
+            Reason::Unreadable => {}
+        }
+    }
+    Ok(count)
+}
