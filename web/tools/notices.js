@@ -1,4 +1,4 @@
-// Notices: prints the licence notices of all libraries in the program, with the addresses of their source code.
+// Notices: prints the licence notices of all libraries in the programs, with the addresses of their source code.
 //
 //   node tools/notices.js BUNDLE    BUNDLE is a folder that `bundler/main.js` has written
 
@@ -25,9 +25,10 @@ const run = (program, options) =>
 const standardText = (id) =>
   readFileSync(join(run("rustc", "--print sysroot"), "share/doc/rust/licenses", `${id}.txt`), "utf8");
 
-/** Returns the crates of other authors that the program contains on this machine. */
+/** Returns the crates of other authors that the programs contain on this machine. */
 function linkedCrates() {
-  const tree = run("cargo", "tree --locked --package rookery --edges normal,no-proc-macro --prefix none");
+  const packages = "--package rookery --package rookery-bot";
+  const tree = run("cargo", `tree --locked ${packages} --edges normal,no-proc-macro --prefix none`);
   const linked = new Set(tree.split("\n").map((line) => line.split(" ", 2).join(" ")));
   /** @type {Crate[]} */
   const all = JSON.parse(run("cargo", "metadata --locked --format-version 1 --filter-platform host-tuple")).packages;
@@ -94,9 +95,9 @@ function format(libraries) {
 
 const [bundle] = process.argv.slice(2);
 if (!bundle) throw new Error("name the folder of a bundle: node tools/notices.js BUNDLE");
-console.log(`The program rookery contains these libraries. Its own licence is Apache-2.0.
+console.log(`The programs rookery and rookery-bot contain these libraries. Their own licence is Apache-2.0.
 
-=== Libraries of the node ===
+=== Libraries of the node and the bot ===
 
 ${format([...linkedCrates().map(libraryOf), ...otherLibraries()])}
 
