@@ -5,3 +5,4 @@ mod handshake;
 mod keepalive;
 mod msgpack;
 mod rate_limits;
+mod readme;
