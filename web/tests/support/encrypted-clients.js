@@ -7,7 +7,7 @@ import { isLive, open, until } from "../../client/tests/cluster.js";
 import { openSeal } from "../../e2ee/seal.js";
 
 /** @import { Chat, ChatOptions, Seal, Store } from "../../client/rookery.js" */
-/** `prepare` gets the chat before the encryption does. @typedef {Partial<ChatOptions> & { keyStore?: Store, prepare?: (chat: Chat) => void }} Options */
+/** `prepare` gets the chat before the encryption does. @typedef {Partial<ChatOptions> & { keyStore?: Store, beginsAnew?: boolean, prepare?: (chat: Chat) => void }} Options */
 
 /** Opens an encrypted chat. Closing the chat ends its encryption. @param {string} url @param {string} user @param {Options} [options] */
 export async function enter(url, user, { keyStore = memoryStore(), prepare, beginsAnew, ...options } = {}) {
