@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use rookery_client::Client;
+use rookery_client::{Client, Fault};
 use rookery_client_encryption::Encryption;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -23,6 +23,8 @@ use crate::system;
 const CONTENT_MAX: usize = 19_000;
 /// Maximum size of a key against repetitions, in bytes.
 const KEY_MAX: usize = 256;
+/// Code of the fault for a message that cannot be encrypted.
+pub(crate) const ENCRYPTION: &str = "encryption";
 /// Time for which a caller over HTTP waits for a refusal of the cluster. Libraries give up after 5 s.
 pub(crate) const HTTP_PATIENCE: Duration = Duration::from_secs(2);
 
@@ -38,7 +40,7 @@ pub(crate) struct Bot {
     /// Ids of the records for which a caller waits, once for each caller.
     awaited: Mutex<Vec<u64>>,
     /// Reasons why the queues of conversations stand still.
-    obstacles: Mutex<BTreeMap<String, String>>,
+    obstacles: Mutex<BTreeMap<String, Fault>>,
 }
 
 /// State of the connection to the cluster.
@@ -131,6 +133,10 @@ impl Bot {
         if let Some(record) = known {
             return Ok(vec![record.id]);
         }
+        // Such a chat could fill the queue of all.
+        if let Some(fault) = self.obstacles().get(&conv).filter(|fault| fault.code == ENCRYPTION) {
+            return Err(Refusal::Unavailable(fault.message.clone()));
+        }
         file.as_ref().map(SpoolFile::sync).transpose()?;
         let ids = self.change(|tables| {
             if conv.starts_with("u:") {
@@ -165,7 +171,7 @@ impl Bot {
         let deadline = tokio::time::Instant::now() + patience;
         let mut is_late = false;
         while let Some(conv) = self.store.with(|tables| first_queued(tables, ids))? {
-            let obstacle = self.obstacles().get(&conv).cloned();
+            let obstacle = self.obstacles().get(&conv).map(|fault| fault.message.clone());
             let why = match (&*status.borrow_and_update(), obstacle) {
                 (Status::Refused(why), _) => Some(why.clone()),
                 (Status::Offline(why), _) => is_late.then(|| why.clone()),
@@ -188,7 +194,7 @@ impl Bot {
         locked(&self.awaited).contains(&id)
     }
 
-    pub(crate) fn obstacles(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
+    pub(crate) fn obstacles(&self) -> MutexGuard<'_, BTreeMap<String, Fault>> {
         locked(&self.obstacles)
     }
 

@@ -34,8 +34,9 @@ pub(crate) enum Request {
     Chats,
     Trust {
         user: String,
-        undo: bool,
+        number: Option<String>,
     },
+    Distrust(String),
     /// Asks for the address of `serve`.
     Address,
 }
@@ -113,8 +114,10 @@ async fn converse(bot: &Bot, stream: UnixStream, address: Option<SocketAddr>) ->
             let _ = bot.online(trust::PATIENCE).await;
             trust::overview(bot).await.map(|overview| Reply::Chats(overview, address))
         }
-        Request::Trust { user, undo: false } => trust::grant(bot, &user).await.map(Reply::Done),
-        Request::Trust { user, undo: true } => trust::revoke(bot, &user).map(Reply::Done),
+        Request::Trust { user, number } => {
+            trust::grant(bot, &user, number.as_deref()).await.map(Reply::Done)
+        }
+        Request::Distrust(user) => trust::revoke(bot, &user).map(Reply::Done),
         Request::Address => Ok(Reply::Address(address)),
     };
     write_line(&mut stream, &reply).await

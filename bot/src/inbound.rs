@@ -5,23 +5,25 @@
 use futures_util::{StreamExt, TryStreamExt, stream};
 use rookery_client::media::{self, Attachment};
 use rookery_client::protocol::Message;
-use rookery_client::{Event, GroupRefused};
-use rookery_client_encryption::{Contact, Notice, Protection};
+use rookery_client::{Event, Group, GroupRefused};
+use rookery_client_encryption::{Contact, Notice, Protection, Unreadable};
 use serde::Deserialize;
 
 use crate::account::is_bot_device;
 use crate::bot::{Bot, Session};
 use crate::chat_id::direct;
 use crate::refusal::Refusal;
-use crate::store::chats::Chat;
 use crate::store::held::{Arrival, Held, Reason};
 use crate::store::records::{Action, Content, File, Place, Record, State};
 use crate::store::settings::Stage;
 use crate::store::{Stored, Tables};
+use crate::system;
 use crate::text::Text;
 
 /// Number of groups that are loaded at the same time.
 const AT_ONCE: usize = 16;
+/// Age at which an unreadable message is given up: 30 days.
+const UNREADABLE_MAX_MS: u64 = 30 * 86_400_000;
 /// Kinds of content that become updates.
 const KINDS: [&str; 4] = ["text", media::KIND, ".edit", ".press"];
 
@@ -93,16 +95,14 @@ impl<'a> Inbound<'a> {
         let listed = client.groups().await.map_err(|refused| unavailable(&refused))?;
         let loads =
             stream::iter(listed).map(|it| async move { member_of(client.group(&it.group).await) });
-        let groups: Vec<_> = loads.buffer_unordered(AT_ONCE).try_collect().await?;
+        let groups: Vec<Option<Group>> = loads.buffer_unordered(AT_ONCE).try_collect().await?;
+        for group in groups.iter().flatten() {
+            self.keep_group(group).await?;
+        }
         self.bot.store.with(|tables| {
-            let is_left =
-                |known: &Chat| !groups.iter().flatten().any(|it| it.group == known.conv[2..]);
-            tables
-                .groups()?
-                .into_iter()
-                .filter(is_left)
-                .try_for_each(|it| tables.remove_group(&it.conv))?;
-            groups.iter().flatten().try_for_each(|group| tables.keep_group(group))?;
+            let mut left = tables.groups()?;
+            left.retain(|known| !groups.iter().flatten().any(|it| it.group == known.conv[2..]));
+            left.iter().try_for_each(|group| tables.remove_group(&group.conv))?;
             tables.change_progress(|it| it.stage = it.stage.max(Stage::Keys))
         })?;
         self.open_held().await?;
@@ -123,36 +123,35 @@ impl<'a> Inbound<'a> {
             if tables.progress()?.stage == Stage::Backlog {
                 tables.change_progress(|it| it.ignored_until = it.ignored_until.max(message.at))?;
             }
-            let is_known = tables.record_of_mid(&message.mid)?.is_some();
-            Ok(is_known || message.at <= tables.progress()?.ignored_until)
+            Ok(tables.is_decided(&message.mid)? || message.at <= tables.progress()?.ignored_until)
         })?;
         if is_old { Ok(()) } else { self.open(message).await }
     }
 
     async fn open(&mut self, message: Message) -> Stored<()> {
         let (encryption, sealed) = (&self.session.encryption, Arrival::from(message.clone()));
-        let (event, protection) = match encryption.open(Event::Message { n: 0, message }).await {
-            Some((event, protection @ (Protection::Encrypted | Protection::Unreadable(_)))) => {
-                (event, protection)
-            }
-            Some(_) => {
-                tracing::debug!(user = sealed.from, "message ignored: it is not encrypted");
-                return Ok(());
-            }
-            None => {
-                self.steps.push(Step::Release(sealed.mid));
-                return Ok(());
-            }
-        };
-        let step = match event {
-            _ if protection != Protection::Encrypted => {
-                Step::Hold(Held { message: sealed, reason: Reason::Unreadable })
-            }
-            Event::Message { message, .. } if KINDS.contains(&message.kind.as_str()) => {
+        let step = match encryption.open(Event::Message { n: 0, message }).await {
+            Some((Event::Message { message, .. }, Protection::Encrypted))
+                if KINDS.contains(&message.kind.as_str()) =>
+            {
                 let contact = encryption.contact(&message.from).await;
                 judge(message.into(), contact.map_err(|fault| unavailable(&fault))?)
             }
-            event => Step::Timer(Box::new(event)),
+            Some((event, Protection::Encrypted)) => {
+                self.steps.push(Step::Timer(Box::new(event)));
+                Step::Release(sealed.mid)
+            }
+            Some((_, Protection::Unreadable(why))) if can_become_readable(&sealed, &why) => {
+                Step::Hold(Held { message: sealed, reason: Reason::Unreadable })
+            }
+            Some(_) => {
+                tracing::info!(
+                    user = sealed.from,
+                    "message ignored: it is clear text, erased or unreadable"
+                );
+                Step::Release(sealed.mid)
+            }
+            None => Step::Release(sealed.mid),
         };
         self.steps.push(step);
         Ok(())
@@ -172,11 +171,24 @@ impl<'a> Inbound<'a> {
     async fn load_group(&mut self, conv: &str) -> Stored<()> {
         // Earlier messages count with the earlier members.
         self.commit()?;
-        let group = member_of(self.session.client.group(conv.trim_start_matches("g:")).await)?;
-        self.bot.store.with(|tables| match group {
-            Some(group) => tables.keep_group(&group),
-            None => tables.remove_group(conv),
-        })
+        match member_of(self.session.client.group(conv.trim_start_matches("g:")).await)? {
+            Some(group) => self.keep_group(&group).await,
+            None => self.bot.store.with(|tables| tables.remove_group(conv)),
+        }
+    }
+
+    /// Stores a group. Loads the keys of new members first, so that a later change of them shows.
+    async fn keep_group(&self, group: &Group) -> Stored<()> {
+        let members: Vec<String> = group.members.iter().map(|it| it.user.clone()).collect();
+        let is_known = self.bot.store.with(|tables| {
+            let known = tables.chat_or_new(&format!("g:{}", group.group))?;
+            Ok(known.members == members && tables.progress()?.stage > Stage::Backlog)
+        })?;
+        if !is_known {
+            // The size needs the chains of all members.
+            self.session.encryption.group_size(&members).await.map_err(|it| unavailable(&it))?;
+        }
+        self.bot.store.with(|tables| tables.keep_group(group))
     }
 
     fn apply(&self, tables: &Tables, step: Step) -> Stored<()> {
@@ -186,9 +198,8 @@ impl<'a> Inbound<'a> {
                 self.tell_owner(tables, &held)?;
                 tables.hold(&held)
             }
-            Step::Hold(Held { message: Arrival { mid, .. }, .. }) | Step::Release(mid) => {
-                tables.release(&mid)
-            }
+            Step::Hold(held) => tables.drop_message(&held.message.mid),
+            Step::Release(mid) => tables.release(&mid),
             Step::Sent { cid, mid } => match tables.record_of_cid(&cid)? {
                 Some(record) if record.mid.is_none() => tables.finish(record.id, Ok(Some(mid))),
                 _ => Ok(()),
@@ -218,6 +229,13 @@ impl<'a> Inbound<'a> {
     }
 }
 
+/// Returns whether a sender can still hand out the text of an unreadable message.
+fn can_become_readable(message: &Arrival, why: &str) -> bool {
+    let is_final =
+        [Unreadable::Malformed, Unreadable::WrongSender].iter().any(|it| it.to_string() == why);
+    !is_final && system::now_ms().saturating_sub(message.at) < UNREADABLE_MAX_MS
+}
+
 /// Decides about a decrypted message by the keys of its sender.
 fn judge(message: Arrival, sender: Option<Contact>) -> Step {
     match sender {
@@ -242,7 +260,7 @@ pub(crate) fn pass(tables: &Tables, message: Arrival) -> Stored<()> {
             conv = message.conv,
             "message ignored: the sender may not command the bot"
         );
-        return Ok(());
+        return tables.drop_message(&message.mid);
     }
     let is_known = tables.record_of_mid(&message.mid)?.is_some();
     let Some((action, content)) = meaning(tables, &message)?.filter(|_| !is_known) else {

@@ -15,15 +15,19 @@ use rookery_client::media::{self, Attachment, MediaError};
 use rookery_client::{Fault, Letter};
 use serde_json::{Map, Value, json};
 
-use crate::bot::{Bot, Session};
+use crate::bot::{Bot, ENCRYPTION, Session};
 use crate::refusal::Refusal;
 use crate::store::records::{Action, Content, Place, Record, State};
+use crate::store::settings::Stage;
 use crate::store::{Stored, Tables};
+use crate::system;
 
 /// Maximum number of unanswered messages in a chat.
 const WINDOW: usize = 32;
 /// Pause of a chat with an obstacle.
 const PAUSE: Duration = Duration::from_secs(5);
+/// Age at which a message that cannot be encrypted is given up: 30 days.
+const WAIT_MAX_MS: u64 = 30 * 86_400_000;
 /// Codes by which a node refuses a message for good.
 const FINAL: [&str; 6] = ["bad_request", "blocked", "forbidden", "gone", "not_found", "too_large"];
 
@@ -44,7 +48,7 @@ pub(crate) async fn keep(bot: &Bot) -> Refusal {
     let (mut running, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
     loop {
         if let Some(session) = bot.session() {
-            let waiting = match bot.store.with(Tables::waiting_chats) {
+            let waiting = match bot.store.with(due_chats) {
                 Ok(waiting) => waiting,
                 Err(failure) => return failure,
             };
@@ -73,6 +77,11 @@ pub(crate) async fn finish(bot: &Bot) {
     }
 }
 
+/// Returns the chats with queued records. After a new link, they wait for the check of the owner's keys.
+fn due_chats(tables: &Tables) -> Stored<Vec<String>> {
+    if tables.progress()?.stage == Stage::Ready { tables.waiting_chats() } else { Ok(Vec::new()) }
+}
+
 /// Delivers the oldest records of a conversation, and returns its id.
 async fn deliver(bot: &Bot, session: Session, conv: String) -> Stored<String> {
     let (mut answers, mut stopped) = (Vec::new(), None);
@@ -94,9 +103,9 @@ async fn deliver(bot: &Bot, session: Session, conv: String) -> Stored<String> {
         results.push((id, answer.await));
     }
     results.extend(stopped);
-    if let Some(why) = conclude(bot, &session, &conv, results).await? {
-        if bot.obstacles().insert(conv.clone(), why.clone()).as_ref() != Some(&why) {
-            tracing::warn!(conv, why, "messages wait");
+    if let Some(fault) = conclude(bot, &session, &conv, results).await? {
+        if bot.obstacles().insert(conv.clone(), fault.clone()).as_ref() != Some(&fault) {
+            tracing::warn!(conv, %fault, "messages wait");
         }
         bot.changes.send_replace(());
         tokio::time::sleep(PAUSE).await;
@@ -112,31 +121,37 @@ async fn conclude(
     session: &Session,
     conv: &str,
     results: Vec<(u64, Result<Option<String>, Fault>)>,
-) -> Stored<Option<String>> {
-    let has_fault = results.iter().any(|(_, result)| result.is_err());
-    // A stopped client reports `gone` for everything.
-    let is_stopped = has_fault && session.client.nodes().await.is_empty();
-    let remedy = if has_fault { remedy(bot, session).await } else { String::new() };
+) -> Stored<Option<Fault>> {
+    let has_code =
+        |code: &str| results.iter().any(|(_, it)| it.as_ref().is_err_and(|it| it.code == code));
+    // A stopped client reports `gone` for everything, as a node does for a deleted account.
+    let is_stopped = has_code("gone") && session.client.privacy().await.is_err();
+    let remedy = if has_code(ENCRYPTION) { remedy(bot, session).await } else { String::new() };
     let (mut obstacle, mut files) = (None, Vec::new());
     bot.change(|tables| {
         for (id, result) in results {
-            let outcome = match result {
+            let Some(record) = tables.record(id)? else { continue };
+            let is_given_up =
+                bot.is_awaited(id) || system::now_ms().saturating_sub(record.at) > WAIT_MAX_MS;
+            let outcome = match result.map_err(|it| Fault { message: it.message + &remedy, ..it }) {
                 Ok(mid) => Ok(mid),
                 // The cluster has an earlier encryption of this record. Its event `sent` has the `mid`.
                 Err(fault) if fault.code == "conflict" => Ok(None),
                 Err(fault) if FINAL.contains(&fault.code.as_str()) && !is_stopped => {
-                    tracing::warn!(conv, %fault, "message refused");
                     Err(Refusal::Forbidden(fault.message))
                 }
-                Err(fault) if fault.code == "encryption" && bot.is_awaited(id) => {
-                    Err(Refusal::Unavailable(fault.message + &remedy))
+                Err(fault) if fault.code == ENCRYPTION && is_given_up => {
+                    Err(Refusal::Unavailable(fault.message))
                 }
                 Err(fault) => {
-                    obstacle.get_or_insert(fault.message + &remedy);
+                    obstacle.get_or_insert(fault);
                     continue;
                 }
             };
-            files.extend(tables.record(id)?.and_then(|it| it.spooled().map(str::to_owned)));
+            if let Err(refusal) = &outcome {
+                tracing::warn!(conv, %refusal, "message not sent");
+            }
+            files.extend(record.spooled().map(str::to_owned));
             tables.finish(id, outcome)?;
         }
         Ok(())
@@ -149,11 +164,7 @@ async fn conclude(
 async fn remedy(bot: &Bot, session: &Session) -> String {
     let owner = &bot.account.owner;
     match session.encryption.contact(owner).await {
-        Ok(Some(keys)) if keys.new_keys => {
-            format!(
-                ". `rookery-bot chats` shows the number, and `rookery-bot trust @{owner}` accepts it"
-            )
-        }
+        Ok(Some(keys)) if keys.new_keys => format!(". Begin with `rookery-bot trust @{owner}`"),
         _ => String::new(),
     }
 }

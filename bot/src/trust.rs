@@ -1,10 +1,11 @@
 //! Trust: the owner's view of the chats, and the consent to a person or to new keys.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use hyper::Method;
-use rookery_client::{Profile, http};
+use rookery_client::{Fault, Profile, http};
+use rookery_client_encryption::Contact;
 use serde::{Deserialize, Serialize};
 
 use crate::bot::{Bot, Session};
@@ -47,19 +48,10 @@ pub(crate) async fn overview(bot: &Bot) -> Stored<Overview> {
         bot.store.with(|it| Ok((it.groups()?, it.people()?, it.held()?)))?;
     chats.sort_by_key(|group| group.title.to_lowercase());
     chats.extend(people.into_iter().filter(|person| person.is_trusted));
-    let mut new_keys = BTreeMap::new();
-    for Held { message, reason } in held {
-        if let Reason::NewKeys(number) = reason {
-            new_keys.insert(message.from, number);
-        }
-    }
-    if let Some(session) = bot.session()
-        && let Ok(Ok(Some(keys))) =
-            tokio::time::timeout(PATIENCE, session.encryption.contact(&account.owner)).await
-        && keys.new_keys
-    {
-        new_keys.insert(account.owner.clone(), keys.number);
-    }
+    let senders = held.into_iter().filter(|it| it.reason != Reason::Unreadable);
+    let users = senders.map(|it| it.message.from).chain([account.owner.clone()]).collect();
+    // Without a connection, the numbers are unknown.
+    let new_keys = tokio::time::timeout(PATIENCE, new_keys(bot, users)).await.unwrap_or_default();
     let listed = |chat: &Chat| ListedChat {
         name: chat.name(),
         id: chat.id(),
@@ -67,8 +59,8 @@ pub(crate) async fn overview(bot: &Bot) -> Stored<Overview> {
         hook: account.hook_secret(chat.id()),
     };
     let obstacles = bot.obstacles().clone().into_iter();
-    let named = |(conv, why): (String, String)| {
-        Ok((bot.store.with(|it| it.chat_or_new(&conv))?.name(), why))
+    let named = |(conv, fault): (String, Fault)| {
+        Ok((bot.store.with(|it| it.chat_or_new(&conv))?.name(), fault.message))
     };
     Ok(Overview {
         user: account.user.clone(),
@@ -80,26 +72,37 @@ pub(crate) async fn overview(bot: &Bot) -> Stored<Overview> {
     })
 }
 
-/// Accepts the new keys of a person. Without any, lets the person command the bot. Returns a sentence
-/// for the owner.
-pub(crate) async fn grant(bot: &Bot, user: &str) -> Stored<String> {
+/// Accepts the new keys of a person, if they have the typed safety number. Without new keys, lets the
+/// person command the bot. Returns a sentence for the owner.
+pub(crate) async fn grant(bot: &Bot, user: &str, typed: Option<&str>) -> Stored<String> {
     let session = bot.online(PATIENCE).await?;
     let keys =
         session.encryption.contact(user).await.map_err(|it| Refusal::Unavailable(it.message))?;
-    let keys =
+    let Contact { number, new_keys, .. } =
         keys.ok_or_else(|| Refusal::invalid(format!("@{user} does not exist, or has no keys")))?;
-    let is_held = |it: &Held| it.message.from == user && it.reason != Reason::Unreadable;
-    if !keys.new_keys && !bot.store.with(Tables::held)?.iter().any(is_held) {
+    if typed.is_none() && !new_keys {
         add_person(bot, &session, user).await?;
-        return Ok(format!("@{user} can command the bot. Safety number: {}", keys.number));
+        return Ok(format!("@{user} can command the bot. Safety number: {number}"));
+    }
+    // The keys can change again between the comparison and this command.
+    let digits = |text: &str| text.replace(|c: char| !c.is_ascii_digit(), "");
+    if typed.map(digits) != Some(digits(&number)) {
+        let why = if typed.is_some() { "the keys have another number. " } else { "" };
+        return Err(Refusal::invalid(format!("{why}{}", advice(user, &number))));
     }
     let accepted = session.encryption.accept_keys(user, user == bot.account.owner);
     accepted.map_err(|fault| Refusal::Disk(fault.message))?;
-    let count = bot.change(|tables| release(tables, user, &keys.number))?;
-    Ok(format!(
-        "The new keys of @{user} are accepted. Held messages passed on: {count}. Safety number: {}",
-        keys.number
-    ))
+    bot.obstacles().clear();
+    let count = bot.change(|tables| release(tables, user, &number))?;
+    Ok(format!("The keys of @{user} are accepted. Held messages passed on: {count}"))
+}
+
+/// Tells the owner how to accept new keys.
+pub(crate) fn advice(user: &str, number: &str) -> String {
+    format!(
+        "@{user} has new keys. If @{user} sees this safety number in the chat with the bot, run: \
+         rookery-bot trust @{user} '{number}'"
+    )
 }
 
 /// Ends the hook of a person, and the right to command the bot without a common group.
@@ -128,6 +131,20 @@ pub(crate) async fn add_person(bot: &Bot, session: &Session, user: &str) -> Stor
     })
 }
 
+/// Returns the safety numbers of the users with new keys.
+async fn new_keys(bot: &Bot, users: BTreeSet<String>) -> BTreeMap<String, String> {
+    let mut numbers = BTreeMap::new();
+    let Some(session) = bot.session() else { return numbers };
+    for user in users {
+        if let Ok(Some(Contact { number, new_keys: true, .. })) =
+            session.encryption.contact(&user).await
+        {
+            numbers.insert(user, number);
+        }
+    }
+    numbers
+}
+
 /// Passes on the held messages that the accepted keys have sent, and drops those of any other keys.
 fn release(tables: &Tables, user: &str, accepted: &str) -> Stored<usize> {
     let mut count = 0;
@@ -138,7 +155,7 @@ fn release(tables: &Tables, user: &str, accepted: &str) -> Stored<usize> {
                 inbound::pass(tables, message)?;
                 count += 1;
             }
-            Reason::NewKeys(_) => tables.release(&message.mid)?,
+            Reason::NewKeys(_) => tables.drop_message(&message.mid)?,
             Reason::Unreadable => {}
         }
     }

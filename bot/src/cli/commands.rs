@@ -45,6 +45,9 @@ pub(super) struct Trust {
     /// User name of the person.
     #[arg(value_name = "@NAME", value_parser = user_name)]
     user: String,
+    /// Safety number of the person's new keys, as the person sees it in the chat with the bot.
+    #[arg(conflicts_with = "undo")]
+    number: Vec<String>,
     /// End the person's hook, and the right to command the bot without a common group.
     #[arg(long)]
     undo: bool,
@@ -85,9 +88,12 @@ impl Chats {
 
 impl Trust {
     pub(super) async fn run(self, folder: &Folder) -> Outcome {
-        if let Reply::Done(done) =
-            folder.ask(&Request::Trust { user: self.user, undo: self.undo }, None).await?
-        {
+        let number = (!self.number.is_empty()).then(|| self.number.concat());
+        let request = match self.undo {
+            true => Request::Distrust(self.user),
+            false => Request::Trust { user: self.user, number },
+        };
+        if let Reply::Done(done) = folder.ask(&request, None).await? {
             report::say(&done);
         }
         Ok(())

@@ -106,7 +106,7 @@ async fn publish_keys(bot: &Bot, link: &Link) -> Outcome {
         )));
     }
     trust::add_person(bot, &session, owner).await?;
-    bot.store.with(|tables| tables.change_progress(|it| it.stage = Stage::Ready))?;
+    bot.change(|tables| tables.change_progress(|it| it.stage = Stage::Ready))?;
     session::close(bot).await;
     Ok(())
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use crate::trust::{ListedChat, Overview};
+use crate::trust::{ListedChat, Overview, advice};
 
 pub(super) const DEFAULT_ADDRESS: &str = "127.0.0.1:8790";
 
@@ -45,9 +45,9 @@ pub(super) fn table(overview: &Overview, address: Option<SocketAddr>) -> String 
     for (name, chat) in names.iter().zip(&overview.chats) {
         lines.push(format!("{name:width$}  {:>17}  {}", chat.id.0, hook_of(&base, chat)));
     }
-    for (user, number) in &overview.new_keys {
-        lines.push(format!("\n@{user} has new keys. Safety number: {number}\nTo accept them: rookery-bot trust @{user}"));
-    }
+    lines.extend(
+        overview.new_keys.iter().map(|(user, number)| format!("\n{}", advice(user, number))),
+    );
     for (chat, why) in &overview.obstacles {
         lines.push(format!("\nMessages to {} wait: {}", printable(chat), printable(why)));
     }

@@ -8,6 +8,10 @@ use super::{Stored, Table, Tables};
 const HELD: Table<Held> = Table::named("held");
 /// Maximum number of held messages. A further one replaces the oldest.
 const HELD_MAX: usize = 500;
+/// Ids of decrypted messages that were dropped.
+const DROPPED: Table<String> = Table::named("dropped");
+/// Maximum number of these ids. The encryption can open only fewer messages again.
+const DROPPED_MAX: u64 = 2_000;
 
 /// Message from the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,7 +59,7 @@ impl Tables {
         if self.count(&HELD)? > HELD_MAX as u64 {
             for oldest in self.list(&HELD, "", 1)? {
                 tracing::warn!(user = oldest.message.from, "held message dropped: too many wait");
-                self.release(&oldest.message.mid)?;
+                self.drop_message(&oldest.message.mid)?;
             }
         }
         Ok(())
@@ -64,6 +68,25 @@ impl Tables {
     /// Returns the held messages, oldest first.
     pub(crate) fn held(&self) -> Stored<Vec<Held>> {
         self.list(&HELD, "", HELD_MAX)
+    }
+
+    /// Drops a message for good. Otherwise a repetition could pass after the owner has trusted its
+    /// sender, or other keys of its sender.
+    pub(crate) fn drop_message(&self, mid: &str) -> Stored<()> {
+        self.put(&DROPPED, mid, &mid.to_owned())?;
+        if self.count(&DROPPED)? > DROPPED_MAX {
+            self.list(&DROPPED, "", 1)?
+                .iter()
+                .try_for_each(|oldest| self.remove(&DROPPED, oldest))?;
+        }
+        self.release(mid)
+    }
+
+    /// Returns whether a message is passed on, dropped, or held for the owner.
+    pub(crate) fn is_decided(&self, mid: &str) -> Stored<bool> {
+        Ok(self.record_of_mid(mid)?.is_some()
+            || self.get(&DROPPED, mid)?.is_some()
+            || self.get(&HELD, mid)?.is_some_and(|held| held.reason != Reason::Unreadable))
     }
 
     pub(crate) fn release(&self, mid: &str) -> Stored<()> {

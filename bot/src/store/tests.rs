@@ -134,6 +134,15 @@ fn only_present_members_command_the_bot() {
 }
 
 #[test]
+fn a_dropped_message_stays_dropped() {
+    check(|tables| {
+        assert!(!arrives(tables, "u:eve", "eve", "text", "/open")?);
+        assert!(tables.is_decided("mid0")? && !tables.is_decided("mid1")?);
+        Ok(())
+    });
+}
+
+#[test]
 fn a_name_finds_one_chat_or_none() {
     check(|tables| {
         add_group(tables, "A", "Family", "ann")?;

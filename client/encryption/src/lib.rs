@@ -47,7 +47,7 @@ use rookery_e2ee::{Readers, Rules, Store};
 use tokio::sync::{Notify, RwLock, mpsc, watch};
 
 pub use backup::{BackupStatus, log_in_by_code};
-pub use rookery_e2ee::{Approval, Contact, GroupSize, Readable, StoreError};
+pub use rookery_e2ee::{Approval, Contact, GroupSize, Readable, StoreError, Unreadable};
 pub use rookery_e2ee::{CodeError, RecoveryCode, SavedMessage, SpareChange};
 
 use directory::Directory;

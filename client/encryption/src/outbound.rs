@@ -19,6 +19,8 @@ use crate::turns::Turn;
 const PACKAGE_ATTEMPTS: usize = 4;
 /// Pause between these attempts.
 const PACKAGE_PAUSE: Duration = Duration::from_secs(1);
+/// Codes by which a node says that it has not stored these bytes.
+const REFUSALS: [&str; 4] = ["blocked", "conflict", "forbidden", "not_found"];
 
 impl Encryption {
     /// Encrypts and sends a message. Sends it as it is if a participant has no keys, and no earlier
@@ -82,9 +84,13 @@ impl EncryptionState {
     /// Waits until the cluster has stored or refused a submitted message.
     pub(super) async fn answer_to(&self, ticket: SendTicket) -> Result<Accepted, Fault> {
         let cid = ticket.cid().to_owned();
-        let accepted = ticket.await?;
-        self.change(|rules| rules.accepted(&cid, &accepted.mid))?;
-        Ok(accepted)
+        let answer = ticket.await;
+        self.change(|rules| match &answer {
+            Ok(accepted) => rules.accepted(&cid, &accepted.mid),
+            Err(fault) if REFUSALS.contains(&fault.code.as_str()) => rules.refused(&cid),
+            Err(_) => {}
+        })?;
+        answer
     }
 
     /// Encrypts a message, if possible.
@@ -157,10 +163,9 @@ impl EncryptionState {
                 self.change(|rules| rules.stored_welcome(&cid, &file))
             }
             Sealed::Invitation { cid, body } => {
-                let invitation = Letter::text(conv, cid.clone(), &body);
-                let invitation = Letter { kind: ".mls".to_owned(), ..invitation };
-                let accepted = self.client.send_past_gate(invitation).await?;
-                self.change(|rules| rules.accepted(&cid, &accepted.mid))
+                let invitation =
+                    Letter { kind: ".mls".to_owned(), ..Letter::text(conv, cid, &body) };
+                self.answer_to(self.client.send_past_gate(invitation)).await.map(drop)
             }
             Sealed::Encrypted { .. } | Sealed::Unencrypted(_) => Ok(()),
         }

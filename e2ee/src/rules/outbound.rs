@@ -270,6 +270,16 @@ impl Rules {
         kept.mid = Some(mid.to_owned());
     }
 
+    /// Records that the cluster has refused a message for good, so that no retry needs its bytes.
+    pub fn refused(&mut self, cid: &str) {
+        self.messages.retain(|_, kept| kept.sent.as_ref().is_none_or(|(sent, _)| sent != cid));
+        let invitations = self.groups.values_mut().filter_map(|group| group.invitation.as_mut());
+        for (invitation, _) in invitations.filter(|(invitation, _)| invitation == cid) {
+            // The id stays refused, also if the user may post later.
+            *invitation = format!("mls-{}", &digest(cid)[..16]);
+        }
+    }
+
     /// Stores the members of a group that may read a message. Returns the key of the list.
     pub(super) fn keep_members(&mut self, conv: &str, members: &[String]) -> Option<String> {
         if !conv.starts_with("g:") {

@@ -19,9 +19,13 @@ impl Rules {
             let Some(oldest) = oldest else { break };
             self.messages.remove(&oldest);
         }
-        keep_last(&mut self.earlier.erased);
-        keep_last(&mut self.earlier.contents);
-        keep_last(&mut self.earlier.answered);
+        let earlier = &mut self.earlier;
+        keep_last(&mut earlier.missing);
+        keep_last(&mut earlier.contents);
+        keep_last(&mut earlier.files);
+        keep_last(&mut earlier.erased);
+        keep_last(&mut earlier.requests);
+        keep_last(&mut earlier.answered);
         self.backup.unsaved.clear();
     }
 }

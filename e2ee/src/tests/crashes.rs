@@ -37,6 +37,26 @@ fn the_encrypted_body_is_kept_until_the_cluster_has_it() {
 }
 
 #[test]
+fn a_refused_invitation_gets_another_id_and_a_refused_message_is_deleted() {
+    let mut world = World::new();
+    let [mut ann, _bob] = world.devices(["ann/a", "bob/b"]);
+    let mut invitation = |ann: &mut Rules| loop {
+        match ann.seal(&HI, world.now).unwrap() {
+            Sealed::Needs(needs) => world.supply(ann, needs),
+            Sealed::Invitation { cid, body } => return (cid, body),
+            other => panic!("no invitation: {other:?}"),
+        }
+    };
+    let first = invitation(&mut ann);
+    ann.refused(&first.0);
+    let second = invitation(&mut ann);
+    assert!(first.0 != second.0 && first.1 == second.1);
+    let Ok(Sealed::Encrypted { body, .. }) = world.seal(&mut ann, &HI) else { panic!() };
+    ann.refused("1");
+    assert!(!serde_json::to_string(&ann).unwrap().contains(&body));
+}
+
+#[test]
 fn a_crash_before_the_store_is_written_uses_no_key_twice() {
     let mut world = World::new();
     let [mut ann, mut bob] = world.devices(["ann/a", "bob/b"]);

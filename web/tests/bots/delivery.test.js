@@ -101,17 +101,20 @@ test("clear text, strangers and new keys do not pass", { skip }, async (t) => {
   await stranger.chat.talk("u:door").send("/open stranger");
   await assert.rejects(stranger.chat.createGroup("Family", ["door"]), { code: "forbidden" });
   await owner.chat.call("POST /v1/messages", { to: "u:door", body: "/open clear" });
-  await member.chat.talk("u:door").send("/open member");
-  assert.deepEqual(await updatesUntil(bot, "/open member"), ["/open member"]);
+  await owner.chat.talk("u:door").send("/open owner");
+  assert.deepEqual(await updatesUntil(bot, "/open owner"), ["/open owner"]);
 
-  // Somebody with the password begins a new chain.
+  // Somebody with the password of a member begins a new chain. The bot has never heard from that member.
   await member.chat.close();
   const thief = await person(t, member.user, { beginsAnew: true });
   await thief.chat.talk("u:door").send("/open new keys");
   await until(owner.chat.talk("u:door").messages, (all) => all.at(-1)?.body.includes(`trust @${member.user}`));
-  assert.deepEqual(await updatesUntil(bot, "/open member"), ["/open member"]);
-  assert.match(await bot.succeed(["trust", `@${member.user}`]), /passed on: 1/);
-  assert.deepEqual(await updatesUntil(bot, "/open new keys"), ["/open member", "/open new keys"]);
+  assert.deepEqual(await updatesUntil(bot, "/open owner"), ["/open owner"]);
+  const trust = ["trust", `@${member.user}`];
+  for (const wrong of [[], ["12345"]]) assert.match((await bot.run([...trust, ...wrong])).output, /has new keys/);
+  const { number } = await thief.keys.contact("door");
+  assert.match(await bot.succeed([...trust, number]), /passed on: 1/);
+  assert.deepEqual(await updatesUntil(bot, "/open new keys"), ["/open owner", "/open new keys"]);
   assert.deepEqual((await script.call("GET /v1/messages", {})).messages, []);
 });
 
