@@ -58,17 +58,22 @@ pub(crate) fn idempotency_key(headers: &HeaderMap) -> Result<Option<Cid>, Proble
 /// Returns the `cid` of the body or the value of the header `Idempotency-Key`. If the request has
 /// both, they must be equal.
 pub(crate) fn cid(raw: Option<&RawValue>, key: Option<Cid>) -> Result<Cid, Problem> {
+    let must = "is missing; send this field or the header `Idempotency-Key`";
+    optional_cid(raw, key)?.ok_or_else(|| Problem::field("cid", must))
+}
+
+/// Like `cid`, but `None` if the request has neither.
+pub(crate) fn optional_cid(
+    raw: Option<&RawValue>,
+    key: Option<Cid>,
+) -> Result<Option<Cid>, Problem> {
     let own = optional_text("cid", raw)?.map(|cid| name("cid", Cid::parse(&cid))).transpose()?;
     match (own, key) {
         (Some(own), Some(key)) if own != key => {
             let must = "differs from the header `Idempotency-Key`; send only one of them";
             Err(Problem::field("cid", must))
         }
-        (Some(cid), _) | (None, Some(cid)) => Ok(cid),
-        (None, None) => {
-            let must = "is missing; send this field or the header `Idempotency-Key`";
-            Err(Problem::field("cid", must))
-        }
+        (own, key) => Ok(own.or(key)),
     }
 }
 

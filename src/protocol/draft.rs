@@ -12,6 +12,8 @@ use actors::message::{Content, Extra, TTL_S};
 
 use super::{names, strict_json};
 
+/// Kind of a message that names none.
+const DEFAULT_KIND: &str = "text";
 /// Maximum size of `client` as JSON, in bytes.
 const CLIENT_BYTES_MAX: usize = 1_024;
 
@@ -96,7 +98,10 @@ impl<V> DraftFields<V> {
         let to = names::conversation(&text("to", self.to)?);
         let to = to.map_err(|bad| Fault::NoConversation(bad).of("to"))?;
         let cid = cid?;
-        let kind = name("kind", self.kind, Kind::parse)?;
+        let kind = match self.kind {
+            None => Kind::parse(DEFAULT_KIND).expect("a valid kind"),
+            given => name("kind", given, Kind::parse)?,
+        };
         let body = text("body", self.body)?;
         if body.len() > body_max {
             return Err(Fault::TooLarge(body_max).of("body").into());

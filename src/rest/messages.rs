@@ -14,6 +14,7 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{Request, StatusCode};
 use axum::response::{IntoResponse, Response};
+use rand::Rng;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
@@ -36,13 +37,14 @@ struct SendMessageRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Conv)]
     to: Option<&'a RawValue>,
-    /// Id that makes a retry safe. Required, unless the request has an `Idempotency-Key` header.
+    /// Id that makes a retry safe. Without it and without an `Idempotency-Key` header, the server
+    /// chooses one, and a retry sends the message again.
     #[serde(borrow)]
     #[schema(value_type = Option<schemas::Cid>)]
     cid: Option<&'a RawValue>,
-    /// Type of the body, such as `text`.
+    /// Type of the body, such as `text`, which is the default.
     #[serde(borrow)]
-    #[schema(value_type = schemas::Kind)]
+    #[schema(value_type = Option<schemas::Kind>)]
     kind: Option<&'a RawValue>,
     /// Content of the message.
     #[serde(borrow)]
@@ -73,6 +75,9 @@ struct SendMessageResponse {
     /// Id that the server gave to the message.
     #[schema(value_type = Mid)]
     mid: String,
+    /// Id of the request, or the one that the server has chosen.
+    #[schema(value_type = schemas::Cid)]
+    cid: String,
     /// Number of the message: in the order of messages from the caller to this user, or in the
     /// order of the group.
     seq: u64,
@@ -102,6 +107,7 @@ struct SendMessageResponse {
     request_body(content = SendMessageRequest, examples(
         ("to a user" = (value = json!({"to": "u:bob", "cid": "m-1", "kind": "text", "body": "hi"}))),
         ("retry" = (value = json!({"to": "u:bob", "cid": "m-1", "kind": "text", "body": "hi"}))),
+        ("shortest" = (value = json!({"to": "u:bob", "body": "disk full"}))),
         ("with all fields" = (value = json!({
             "to": "u:bob", "cid": "m-2", "kind": "text", "body": "hi again",
             "reply_to": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "client": {"draft": 7},
@@ -137,7 +143,7 @@ async fn answer(rest: &Rest, from: UserId, request: Request<Body>) -> Result<Res
     let (bytes, _permit) = rest.body(request).await?;
     rest.rate_limits.message_bytes(&from, bytes.len())?;
     let send = compose(rest.message_body_max, from, key, &bytes)?;
-    let to = send.to.clone();
+    let (to, cid) = (send.to.clone(), send.cid.to_string());
     let _ticket = admitted(rest, &send).await?;
     let sent = rest.accounts.backend.send_once(send, rest.accounts.timeout).await;
     let Accepted { mid, seq, at, dup } = sent.map_err(|refusal| match (refusal, &to) {
@@ -150,7 +156,7 @@ async fn answer(rest: &Rest, from: UserId, request: Request<Body>) -> Result<Res
         _ => refusal.into(),
     })?;
     let status = if dup { StatusCode::OK } else { StatusCode::CREATED };
-    let stored = SendMessageResponse { mid: mid.to_string(), seq: seq.0, at: at.0, dup };
+    let stored = SendMessageResponse { mid: mid.to_string(), cid, seq: seq.0, at: at.0, dup };
     Ok((status, Json(stored)).into_response())
 }
 
@@ -178,9 +184,15 @@ pub(super) fn compose(
     let SendMessageRequest { to, cid, kind, body, reply_to, client, ttl_s, urgent } =
         input::object(bytes)?;
     let fields = DraftFields { to, kind, body, reply_to, client, ttl_s, urgent };
-    let Draft { to, cid, content } = fields.validate(input::cid(cid, key), body_max)?;
+    let cid = input::optional_cid(cid, key).map(|cid| cid.unwrap_or_else(random_cid));
+    let Draft { to, cid, content } = fields.validate(cid, body_max)?;
     let device = input::name("device", DeviceId::parse(DEVICE))?;
     Ok(message::Send { from, device, to, cid, content })
+}
+
+fn random_cid() -> Cid {
+    let digits = format!("{:032x}", rand::rng().random::<u128>());
+    Cid::parse(&digits).expect("digits are a valid cid")
 }
 
 impl<'a> FieldValue<'a> for &'a RawValue {

@@ -20,7 +20,7 @@ async fn a_message_is_sent_and_answered() {
     let reply = stage.send(message).await;
     assert_eq!(reply.status, 201, "{}", reply.body);
     let mid = MessageId(7).to_string();
-    assert_eq!(reply.body, json!({"mid": mid, "seq": 3, "at": 1000, "dup": false}));
+    assert_eq!(reply.body, json!({"mid": mid, "cid": "c-1", "seq": 3, "at": 1000, "dup": false}));
     let sent = stage.backend.sent.lock().unwrap();
     let sent = &sent[0];
     assert_eq!(sent.from.as_str(), "alice");
@@ -30,6 +30,16 @@ async fn a_message_is_sent_and_answered() {
     assert_eq!(&*sent.content.body, "hi");
     assert_eq!(sent.content.reply_to, Some(MessageId(9)));
     assert_eq!(sent.content.extra.client(), Some("{\"a\":[1,{\"b\":2}]}"));
+}
+
+#[tokio::test]
+async fn a_message_needs_only_recipient_and_body() {
+    let (stage, message) = (stage(), json!({"to": "u:bob", "body": "disk full"}));
+    let replies = [stage.send(message.clone()).await, stage.send(message).await];
+    assert_ne!(replies[0].body["cid"], replies[1].body["cid"]);
+    let sent = stage.backend.sent.lock().unwrap();
+    assert_eq!(replies[0].body["cid"], sent[0].cid.as_str());
+    assert_eq!(sent[0].content.kind.as_str(), "text");
 }
 
 #[tokio::test]
@@ -49,8 +59,10 @@ async fn errors_name_the_wrong_field_of_a_message() {
         let reply = stage.send(message).await;
         assert_eq!(reply.refuses(400, "bad_request", says).body["field"], field);
     };
-    for field in ["to", "cid", "kind", "body"] {
+    for field in ["to", "body"] {
         check(field, Value::Null, "is missing").await;
+    }
+    for field in ["to", "cid", "kind", "body"] {
         check(field, json!(["x"]), "must be a string").await;
     }
     check("to", json!("bob"), "u:<user> or g:<group>").await;

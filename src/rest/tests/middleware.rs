@@ -273,8 +273,6 @@ async fn the_idempotency_key_header_replaces_the_cid() {
     let count = stage.backend.sent.lock().unwrap().len();
     let reply = send(Some("c-1"), &["k-1"]).await;
     assert_eq!(reply.refuses(400, "bad_request", "`Idempotency-Key`").body["field"], "cid");
-    let reply = send(None, &[]).await;
-    assert_eq!(reply.refuses(400, "bad_request", "is missing").body["field"], "cid");
     for bad in ["", "a b", "\"", &"x".repeat(65)] {
         let reply = send(None, &[bad]).await;
         assert_eq!(reply.refuses(400, "bad_request", "1 to 64").body["field"], "Idempotency-Key");

@@ -47,8 +47,8 @@ pub(super) struct SendMessageRequest {
     pub(super) to: Conv,
     /// Id that makes a retry safe. Each message of a user needs its own id.
     pub(super) cid: Cid,
-    /// Type of the body, such as `text`.
-    pub(super) kind: Kind,
+    /// Type of the body, such as `text`, which is the default.
+    pub(super) kind: Option<Kind>,
     /// Content of the message.
     pub(super) body: MessageBody,
     /// Id of the message that this message replies to.
