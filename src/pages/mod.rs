@@ -33,6 +33,9 @@ use source::Source;
 /// Response header that allows a script to control pages outside its own folder.
 const SERVICE_WORKER_ALLOWED: HeaderName = HeaderName::from_static("service-worker-allowed");
 
+/// Folder of the modules that other pages can import. These import assets.
+const PARTS: &str = "chat/parts/";
+
 /// Page in the place of a missing chat.
 const MISSING_PAGE: &str = include_str!("missing.html");
 
@@ -142,10 +145,13 @@ async fn chat(
     Path(path): Path<String>,
     headers: HeaderMap,
 ) -> Response {
-    match path.strip_prefix('#') {
-        Some(link) => escaped_links::redirect(link),
-        None => pages.serve(&format!("chat/{path}"), &headers).await,
+    if let Some(link) = path.strip_prefix('#') {
+        return escaped_links::redirect(link);
     }
+    let path = format!("chat/{path}");
+    let response = pages.serve(&path, &headers).await;
+    let is_part = path.starts_with(PARTS) || path.starts_with(files::ASSETS);
+    if is_part { for_all_origins(response) } else { response }
 }
 
 async fn escaped_link(Path(link): Path<String>) -> Response {
@@ -164,7 +170,11 @@ async fn client(
     Path(path): Path<String>,
     headers: HeaderMap,
 ) -> Response {
-    let mut response = pages.serve(&format!("client/{path}"), &headers).await;
+    for_all_origins(pages.serve(&format!("client/{path}"), &headers).await)
+}
+
+/// Lets pages of other origins import a public file. One value for all keeps caches from varying.
+fn for_all_origins(mut response: Response) -> Response {
     response.headers_mut().insert(ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
     response
 }

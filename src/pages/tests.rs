@@ -151,6 +151,11 @@ async fn a_directory_replaces_the_files_and_changes_the_service_worker() {
         (library.body, &library.headers[ACCESS_CONTROL_ALLOW_ORIGIN]),
         (b"2".to_vec(), &"*".parse().unwrap())
     );
+    write(dir.path(), "chat/parts/seal.js", "3");
+    let part = ask(&router, "/chat/parts/seal.js", &[]).await;
+    assert_eq!(part.headers[ACCESS_CONTROL_ALLOW_ORIGIN], "*");
+    let worker = ask(&router, "/chat/sw.js", &[]).await;
+    assert!(!worker.headers.contains_key(ACCESS_CONTROL_ALLOW_ORIGIN));
 }
 
 #[tokio::test]
