@@ -279,6 +279,7 @@ fn client_routes(
     services: Routes,
 ) -> Routes {
     let ready = Arc::clone(view);
+    let media_url = own.media.as_ref().map_or(&own.url, |media| &media.url);
     let routes = rest::router(
         Arc::clone(rest),
         Arc::new(move || admin::StatusSource::ready(&*ready)),
@@ -289,7 +290,7 @@ fn client_routes(
             }),
             document: gateway::asyncapi().to_string().into(),
         },
-        rest::Services { routes: services, openapi: documents::client_api() },
+        rest::Services { routes: services, openapi: documents::client_api(media_url) },
     );
     if config.http.chat {
         let pages = pages::router(pages_settings(config, own, router, view));

@@ -105,7 +105,7 @@ use replication::upload::RecentUploads;
 pub use api::discovery::{Information, routes as information_routes};
 pub use api::export::Listing;
 pub use api::losses::{LostFile, LostFiles};
-pub(crate) use api::openapi::{add_servers, client_calls, operator_calls};
+pub(crate) use api::openapi::{client_calls, complete_calls, operator_calls};
 pub use import::{Import, NotImported};
 pub use replication::census::{CensusResult, Roster};
 pub use replication::peer_client::{Condition, Conditions};

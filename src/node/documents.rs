@@ -33,11 +33,11 @@ use crate::{admin, media, rest};
 )]
 struct AdminApi;
 
-/// Returns the OpenAPI document of all calls for clients.
+/// Returns the OpenAPI document of all calls for clients, with the address of a media service.
 #[must_use]
-pub fn client_api() -> Value {
+pub fn client_api(media_url: &str) -> Value {
     let mut document = rest::openapi_with(media::client_calls());
-    media::add_servers(&mut document);
+    media::complete_calls(&mut document, media_url);
     document
 }
 

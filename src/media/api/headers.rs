@@ -62,9 +62,14 @@ pub(crate) fn check_version(headers: &HeaderMap) -> Result<(), Problem> {
 
 /// Returns whether a request has the content type of upload bytes.
 pub(crate) fn has_upload_type(headers: &HeaderMap) -> bool {
+    has_type(headers, "application/offset+octet-stream")
+}
+
+/// Returns whether the body of a request has this media type.
+pub(crate) fn has_type(headers: &HeaderMap, wanted: &str) -> bool {
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let kind = kind.split(';').next().unwrap_or_default().trim();
-    kind.eq_ignore_ascii_case("application/offset+octet-stream")
+    kind.eq_ignore_ascii_case(wanted)
 }
 
 /// Parses a header with a number of bytes. Returns `None` if the header is missing.

@@ -42,17 +42,26 @@ pub(crate) fn client_calls() -> utoipa::openapi::OpenApi {
     discovery::api_routes().into_openapi().merge_from(Calls::openapi())
 }
 
-/// Lets the calls of the media service in a finished document name its address.
-pub(crate) fn add_servers(document: &mut Value) {
+/// Lets the calls of the media service in a finished document name its address `url`, and describes
+/// their bodies as bytes. utoipa describes them as arrays of numbers.
+pub(crate) fn complete_calls(document: &mut Value, url: &str) {
     let servers = json!([{
         "url": "{media}",
         "description": "Media service. `GET /v1/media` returns its address.",
-        "variables": {"media": {"default": "http://127.0.0.1:8380"}},
+        "variables": {"media": {"default": url}},
     }]);
     for path in Calls::openapi().paths.paths.keys() {
         let operations = document["paths"][path].as_object_mut();
         for (_, operation) in operations.into_iter().flatten() {
             operation["servers"] = servers.clone();
+            for at in ["/requestBody/content", "/responses/200/content", "/responses/206/content"] {
+                let bodies = operation.pointer_mut(at).and_then(Value::as_object_mut);
+                let bytes =
+                    bodies.into_iter().flatten().filter(|it| it.0.ends_with("octet-stream"));
+                bytes.for_each(|(_, body)| {
+                    body["schema"] = json!({"type": "string", "format": "binary"})
+                });
+            }
         }
     }
 }

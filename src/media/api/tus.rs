@@ -195,9 +195,8 @@ pub(crate) async fn head(
         ("Upload-Offset" = u64, Header, description = "Position of the first byte of the body."),
     ),
     request_body(
-        content_type = "application/offset+octet-stream",
         description = "Bytes of the file.",
-        content = Vec<u8>,
+        content((Vec<u8> = "application/offset+octet-stream"), (Vec<u8> = "application/octet-stream")),
     ),
     responses((
         status = 204,
@@ -217,7 +216,9 @@ pub(crate) async fn patch(
 ) -> Result<Response, Problem> {
     let (head, body) = request.into_parts();
     headers::check_version(&head.headers)?;
-    if !headers::has_upload_type(&head.headers) {
+    // Some generators of clients know only the general media type.
+    let is_general = headers::has_type(&head.headers, "application/octet-stream");
+    if !is_general && !headers::has_upload_type(&head.headers) {
         let detail = "send the header `Content-Type: application/offset+octet-stream`";
         let problem = Problem::new(Code::BadRequest, detail);
         return Err(problem.status(StatusCode::UNSUPPORTED_MEDIA_TYPE));

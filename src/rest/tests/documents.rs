@@ -12,7 +12,7 @@ use super::{Stage, stage};
 
 /// Returns the document with the calls of all services.
 fn whole_document() -> ApiDocument {
-    ApiDocument::new(crate::media::openapi())
+    ApiDocument::new(crate::media::openapi("/"))
 }
 
 const METHODS: [&str; 7] = ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE"];

@@ -150,7 +150,10 @@ fn calls(document: &Value) -> Vec<(String, Method, &str, &Value)> {
         let own = item.as_object().unwrap().iter().filter(|(_, call)| call["servers"].is_null());
         // No example has a valid secret or signature. The tests in `accounts` send these.
         let own = own.filter(|(_, call)| {
-            !matches!(call["tags"][0].as_str(), Some("invitations" | "passkeys" | "recovery"))
+            !matches!(
+                call["tags"][0].as_str(),
+                Some("bots" | "invitations" | "passkeys" | "recovery")
+            )
         });
         // This call ends the walk's login, and needs a fresh one. The tests of thefts send it.
         for (method, operation) in own.filter(|_| path != "/v1/account/stolen") {
@@ -185,9 +188,9 @@ async fn stage() -> (Cluster, String, String) {
 
 #[tokio::test]
 async fn every_http_call_answers_as_the_openapi_document_says() {
-    let (_cluster, url, _) = stage().await;
+    let (cluster, url, _) = stage().await;
     let document = web::get(&format!("{url}/v1/openapi.json")).await.unwrap().body;
-    assert_eq!(document, rookery::media::openapi());
+    assert_eq!(document, rookery::media::openapi(&cluster.media_url("a")));
     let (mut token, mut mid, mut secret) = (String::new(), MID.to_owned(), String::new());
     for (call, method, path, operation) in calls(&document) {
         let walk = Walk {
