@@ -40,10 +40,12 @@ tokio::task_local! {
 }
 
 /// Client and user of a request.
+#[derive(Default)]
 struct Request {
     client: Option<IpAddr>,
     user: OnceLock<UserId>,
     invitation: OnceLock<InvitationId>,
+    bot: OnceLock<UserId>,
 }
 
 /// Event for the audit log.
@@ -86,6 +88,8 @@ struct Line<'a> {
     user: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     invitation: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    bot: Option<String>,
     #[serde(flatten)]
     event: Event<'a>,
 }
@@ -149,7 +153,7 @@ pub fn read_bytes(from: u64) -> io::Result<Vec<u8>> {
 /// This is no `async fn`, because its future would have room for `request` twice. Each connection
 /// would then need several KiB more.
 pub fn of_client<F: Future>(client: Option<IpAddr>, request: F) -> impl Future<Output = F::Output> {
-    REQUEST.scope(Request { client, user: OnceLock::new(), invitation: OnceLock::new() }, request)
+    REQUEST.scope(Request { client, ..Request::default() }, request)
 }
 
 /// Names the user of the present request, for its events.
@@ -162,6 +166,11 @@ pub fn about(user: &UserId) {
 /// Names the invitation of the present request, for its events.
 pub fn about_invitation(id: InvitationId) {
     let _nobody_logs = REQUEST.try_with(|request| request.invitation.set(id));
+}
+
+/// Names the bot that the present request manages, for its events.
+pub fn about_bot(bot: &UserId) {
+    let _nobody_logs = REQUEST.try_with(|request| request.bot.set(bot.clone()));
 }
 
 /// Returns whether the user of the present request is known.
@@ -214,8 +223,9 @@ impl AuditLog {
     fn write(&self, client: Option<IpAddr>, user: Option<&str>, event: Event<'_>) {
         let invitation = REQUEST.try_with(|request| request.invitation.get().copied());
         let invitation = invitation.ok().flatten().map(|id| id.to_string());
-        let client = client.map(|client| client.to_canonical());
-        let line = Line { time: now(), node: &self.node, client, user, invitation, event };
+        let bot = REQUEST.try_with(|request| request.bot.get().map(UserId::to_string));
+        let (client, bot) = (client.map(|client| client.to_canonical()), bot.ok().flatten());
+        let line = Line { time: now(), node: &self.node, client, user, invitation, bot, event };
         let mut line = serde_json::to_vec(&line).unwrap_or_default();
         line.push(b'\n');
         if self.jobs.try_send(Job::Line(line)).is_err() {

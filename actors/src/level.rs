@@ -86,6 +86,9 @@
 //! The owner can undo the steps of older tokens (`features/standing/mod.rs`,
 //! `features/keys/provisional.rs`). Operators revoke the invitations of locked accounts.
 //! One of a user's sessions can have a lease on `cid`s (`shard/leader/cid_leases.rs`).
+//! Accounts can be bots (`features/bots/mod.rs`, `features/groups/bots.rs`).
+//! Key directories store the format of each upload (`features/keys/mod.rs`).
+//! Blocked senders get the receipts of the other members (`features/groups/blocks.rs`).
 //!
 //! # Adding a level
 //!

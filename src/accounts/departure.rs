@@ -36,8 +36,22 @@ pub struct LeftGroup {
 }
 
 impl Accounts {
-    /// Removes a user from all groups, and erases the account. Returns the number of groups.
+    /// Erases an account with its bots. Returns the number of groups that the user has left.
     pub(crate) async fn erase(&self, user: &UserId) -> Result<usize, Refusal> {
+        // The owner goes last, because a repetition finds the bots only in that mailbox.
+        try_join_all(self.bots_of(user).await?.iter().map(|bot| self.erase_bot(&bot.user))).await?;
+        self.erase_one(user).await
+    }
+
+    /// Erases the account of a bot. A repetition succeeds.
+    pub(crate) async fn erase_bot(&self, user: &UserId) -> Result<(), Refusal> {
+        let erased = self.erase_one(user).await;
+        self.access.forget(user);
+        if erased == Err(Refusal::Gone) { Ok(()) } else { erased.map(drop) }
+    }
+
+    /// Removes a user from all groups, and erases the account. Returns the number of groups.
+    async fn erase_one(&self, user: &UserId) -> Result<usize, Refusal> {
         let groups = self.ask(user, ListGroups).await?;
         for (group, ..) in &groups {
             match self
@@ -130,7 +144,7 @@ impl Accounts {
     }
 
     /// Chooses a new admin, unless an admin can log in: the successor, or else the longest-standing
-    /// member who can log in. Never adds a member, who could then read the group.
+    /// member who can log in. Ignores bots. Never adds a member, who could then read the group.
     async fn heir(
         &self,
         mut members: Vec<(UserId, bool)>,
@@ -138,7 +152,7 @@ impl Accounts {
     ) -> Result<Option<UserId>, Refusal> {
         members.sort_by_key(|(member, is_admin)| (!is_admin, Some(member) != successor));
         for (member, is_admin) in members {
-            if self.is_active(&member).await? {
+            if self.is_active(&member).await? && self.bot(&member).await?.is_none() {
                 return Ok((!is_admin).then_some(member));
             }
         }

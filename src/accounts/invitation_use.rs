@@ -25,7 +25,7 @@ use super::Accounts;
 use crate::{audit, auth};
 
 /// Time between the deadline of a reservation and its release. It covers differences of clocks.
-const RELEASE_AFTER: Duration = Duration::from_secs(60);
+pub(super) const RELEASE_AFTER: Duration = Duration::from_secs(60);
 /// Maximum number of reservations that one request examines.
 const SETTLED_MAX: usize = 8;
 
@@ -96,7 +96,6 @@ impl<'a> FoundInvitation<'a> {
 
     /// Adds a user with an account and a use to contacts and groups, and completes the use.
     pub(super) async fn complete(&self, user: &UserId) -> Result<(), Refusal> {
-        let invited_at = self.invitation.created_at;
         if self.owner.is_user() {
             for (owner, other) in [(user, &self.owner), (&self.owner, user)] {
                 skip_if_final(
@@ -104,15 +103,8 @@ impl<'a> FoundInvitation<'a> {
                 )?;
             }
         }
-        for (group, title) in &self.invitation.groups {
-            let (by, call) = match self.owner.is_user() {
-                true => (self.owner.clone(), group::Call::Admit { user: user.clone(), invited_at }),
-                false => (user.clone(), group::Call::Enter { title: title.clone(), invited_at }),
-            };
-            skip_if_final(
-                self.accounts.ask(group, ChangeGroup { by, call: Box::new(call) }).await,
-            )?;
-        }
+        let Invitation { groups, created_at, .. } = &self.invitation;
+        self.accounts.enter_groups(user, &self.owner, groups, *created_at).await?;
         skip_if_final(self.advance(user, Stage::Complete).await)
     }
 
@@ -171,9 +163,29 @@ impl<'a> FoundInvitation<'a> {
     }
 }
 
+impl Accounts {
+    /// Adds a user to the groups to which another user or the operators have invited it.
+    pub(super) async fn enter_groups(
+        &self,
+        user: &UserId,
+        inviter: &UserId,
+        groups: &[(GroupId, Box<str>)],
+        invited_at: Timestamp,
+    ) -> Result<(), Refusal> {
+        for (group, title) in groups {
+            let (by, call) = match inviter.is_user() {
+                true => (inviter.clone(), group::Call::Admit { user: user.clone(), invited_at }),
+                false => (user.clone(), group::Call::Enter { title: title.clone(), invited_at }),
+            };
+            skip_if_final(self.ask(group, ChangeGroup { by, call: Box::new(call) }).await)?;
+        }
+        Ok(())
+    }
+}
+
 /// Skips a step that no repetition can mend: a group is full, or the inviter has lost a right. The
 /// account exists by then, so its user must get a token.
-fn skip_if_final<T>(step: Result<T, Refusal>) -> Result<(), Refusal> {
+pub(super) fn skip_if_final<T>(step: Result<T, Refusal>) -> Result<(), Refusal> {
     match step {
         Err(refusal) if refusal.retry() => return Err(refusal),
         Err(refusal) => tracing::info!(%refusal, "step of an invitation skipped"),

@@ -8,11 +8,13 @@
 //! |---|---|
 //! | create an account, with or without an invitation | `registration` |
 //! | count the uses of an invitation, and join its groups | `invitation_use` |
+//! | create a bot, and let it join | `bots` |
 //! | offboard a user, or erase an account | `departure` |
 //! | close an account, or end a theft | `standing` |
 //! | delete the files of an account | `files` |
 
 mod backend;
+mod bots;
 mod departure;
 pub(crate) mod files;
 mod invitation_use;
@@ -32,6 +34,7 @@ use actors::packet::{Address, Answer, GetEntry, Question, ReadHistory, Subject, 
 
 use crate::auth::{AccessCache, Mailboxes};
 pub use backend::{Backend, Pending};
+pub(crate) use bots::FoundBot;
 pub use departure::{LeftGroup, Offboarded};
 pub(crate) use invitation_use::FoundInvitation;
 pub(crate) use registration::NotRegistered;

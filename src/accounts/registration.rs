@@ -14,7 +14,7 @@ use super::{Accounts, FoundInvitation};
 use crate::audit;
 
 /// Time from the reservation of a use to the latest creation of its account.
-const CREATE_WITHIN: Duration = Duration::from_secs(60);
+pub(super) const CREATE_WITHIN: Duration = Duration::from_secs(60);
 
 /// Reason why an account was not created.
 #[derive(Debug)]

@@ -56,6 +56,9 @@ pub struct Account {
     pub state: AccountState,
     /// Way in which the user logs in.
     pub login: LoginBy,
+    /// Owner and access of a bot. Omitted for a person.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bot: Option<AccountBot>,
     /// Devices of the user.
     pub devices: Vec<AccountDevice>,
     /// Total size of the user's files, in bytes. Omitted below level 4.
@@ -75,6 +78,19 @@ pub struct Account {
     /// Omitted for `false`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub also_locked: bool,
+}
+
+/// Part of an account that only bots have.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct AccountBot {
+    /// Person who is responsible for the bot.
+    pub owner: String,
+    /// `write` if the bot only writes in groups, `read` if it reads everything.
+    pub access: String,
+    /// Whether the bot has a key from a link.
+    pub joined: bool,
+    /// Whether the bot is locked because its owner is locked or closed.
+    pub owner_locked: bool,
 }
 
 /// Device of an account.
@@ -113,7 +129,7 @@ pub enum LoginBy {
     Passkey,
     /// At the token issuer of the cluster.
     Issuer,
-    /// With a token of `rookery token`.
+    /// With a token of `rookery token`, or as a bot.
     Token,
 }
 
@@ -261,6 +277,12 @@ async fn account(api: &Api, user: UserId) -> Result<Account, Problem> {
         Some(_) => LoginBy::Password,
         None => LoginBy::Token,
     };
+    let bot = api.accounts.bot(&user).await?.map(|bot| AccountBot {
+        owner: bot.owner.to_string(),
+        access: bot.access.as_str().to_owned(),
+        joined: bot.key.is_some(),
+        owner_locked: bot.is_owner_shut,
+    });
     let standing = api.accounts.standing(&user).await?;
     let access = api.accounts.ask(&user, GetAccess).await;
     let is_locked = access.as_ref().is_ok_and(|access| access.is_locked());
@@ -290,7 +312,8 @@ async fn account(api: &Api, user: UserId) -> Result<Account, Problem> {
         name,
         mail,
         state,
-        login,
+        login: if bot.is_some() { LoginBy::Token } else { login },
+        bot,
         devices,
         file_bytes,
         invited_by: standing.inviter.map(name_of),

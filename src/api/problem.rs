@@ -257,6 +257,7 @@ impl From<Refused> for Problem {
             | Refused::TooManyPasskeys
             | Refused::LastCredential
             | Refused::MayNotInvite
+            | Refused::Bot
             | Refused::UserOfIssuer => problem,
         }
     }

@@ -39,6 +39,8 @@ const SEARCHES_EVERY: Duration = Duration::from_millis(200);
 const KEYS_AT_ONCE: u32 = 4_096;
 /// Time for each further user after the first `KEYS_AT_ONCE`.
 const KEYS_EVERY: Duration = Duration::from_millis(100);
+/// Time for each member of a group whose formats a user reads, after the first `KEYS_AT_ONCE`.
+const FORMATS_EVERY: Duration = Duration::from_millis(10);
 /// Uploads of key packages that a user can make at once. Each can have 136 KiB.
 const KEY_UPLOADS_AT_ONCE: u32 = 60;
 /// Chain entries that a user can append at once: a whole chain, after a restore.
@@ -62,9 +64,15 @@ const REFUSALS_PER_MINUTE: u32 = 60;
 const INVITED_AT_ONCE: u32 = 100;
 /// Time between two such registrations after the first `INVITED_AT_ONCE`.
 const INVITED_EVERY: Duration = Duration::from_secs(60);
-/// Paths that serve only links and passkeys.
-const GUESSED_PATHS: [&str; 9] = [
+/// Requests for new bots that a user can make at once. The name of a deleted bot stays reserved.
+const BOTS_AT_ONCE: u32 = 40;
+/// Time between two such requests after the first `BOTS_AT_ONCE`.
+const BOTS_EVERY: Duration = Duration::from_mins(10);
+/// Paths that serve only links, passkeys and the keys of bots.
+const GUESSED_PATHS: [&str; 11] = [
     "/nodes/join",
+    "/v1/bot/join",
+    "/v1/bot/login",
     "/v1/invitations/preview",
     "/v1/invitations/accept",
     "/v1/groups/preview",
@@ -111,6 +119,8 @@ pub(crate) struct RateLimits {
     /// Device chains that a user reads, at the rate of `requests`. A batch must not use up those.
     chains: RateLimiter,
     keys: RateLimiter,
+    formats: RateLimiter,
+    bots: RateLimiter,
     key_uploads: RateLimiter,
     chain_entries: RateLimiter,
     /// Writes of a backup and reads of its replaced heads, by user.
@@ -231,6 +241,8 @@ impl RateLimits {
             settings: RateLimiter::new(SETTINGS_EVERY, SETTINGS_AT_ONCE),
             chains: per_second(limits.http_requests_per_second),
             keys: RateLimiter::new(KEYS_EVERY, KEYS_AT_ONCE),
+            formats: RateLimiter::new(FORMATS_EVERY, KEYS_AT_ONCE),
+            bots: RateLimiter::new(BOTS_EVERY, BOTS_AT_ONCE),
             key_uploads: RateLimiter::new(KEY_CHANGES_EVERY, KEY_UPLOADS_AT_ONCE),
             chain_entries: RateLimiter::new(KEY_CHANGES_EVERY, CHAIN_ENTRIES_AT_ONCE),
             backups: RateLimiter::new(KEY_CHANGES_EVERY, BACKUPS_AT_ONCE),
@@ -417,6 +429,18 @@ impl RateLimits {
             Lookup::Chain => &self.chains,
             Lookup::Keys => &self.keys,
         }
+    }
+
+    /// Counts the members of a group whose formats a user reads.
+    pub(crate) fn formats(&self, user: &UserId, members: usize) -> Result<(), Problem> {
+        let slowed = |wait| limited("too many requests for formats; try again later", wait);
+        let members = u32::try_from(members).unwrap_or(u32::MAX);
+        self.formats.take_many(user, members, clock::wall()).map_err(slowed)
+    }
+
+    /// Counts a request for a new bot.
+    pub(crate) fn bot(&self, user: &UserId) -> Result<(), Problem> {
+        take_of_user(&self.bots, user, "bot_rate", "too many new bots; try again later")
     }
 
     /// Counts an upload of key packages.

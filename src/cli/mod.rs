@@ -13,6 +13,7 @@ mod archive;
 mod audit_logs;
 mod backup;
 mod backup_source;
+mod bot;
 mod bucket;
 mod check;
 mod default_config;
@@ -273,6 +274,11 @@ enum Command {
         rookery invite --group Family --uses 30 --config cluster.toml\n  \
         rookery invite --reset alice --config cluster.toml")]
     Invite(invite::Invite),
+    /// Create the account of a program, or a new link for it.
+    ///
+    /// `rookery user` lists, locks and deletes bots like other accounts.
+    #[command(after_help = "Example: rookery bot add backups --owner alice --config cluster.toml")]
+    Bot(bot::Options),
     /// List, show and close the reports that users have sent about people and groups.
     ///
     /// The messages in a report are the reporter's word: the server cannot verify them.
@@ -433,6 +439,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Token(token) => or_default(token.config.as_deref())
             .and_then(|file| token::run(&file, &token.user, token.days, token.json)),
         Command::Invite(invite) => block_on(invite::run(invite)),
+        Command::Bot(options) => block_on(bot::run(options)),
         Command::User(user) => block_on(user::run(user)),
         Command::Reports(options) => block_on(moderation::reports::run(options)),
         Command::Groups(options) => block_on(moderation::groups::run(options)),

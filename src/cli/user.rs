@@ -13,7 +13,7 @@ use actors::ids::{DeviceId, Timestamp, UserId};
 use clap::{Args, Subcommand};
 use hyper::Method;
 use rookery::admin::AlertsView;
-use rookery::rest::{Account, AccountDevice, AccountList, AccountState, LoginBy};
+use rookery::rest::{Account, AccountBot, AccountDevice, AccountList, AccountState, LoginBy};
 use serde_json::json;
 
 use self::password::{NewPassword, PasswordOptions};
@@ -97,7 +97,7 @@ enum UserCommand {
     },
     /// Lock an account: log the user out everywhere and refuse new logins.
     ///
-    /// Messages for the user are still stored.
+    /// Messages for the user are still stored. The bots of the user are locked, too.
     #[command(after_help = "Example: rookery user lock alice")]
     Lock {
         /// Name of the user.
@@ -128,8 +128,8 @@ enum UserCommand {
     Offboard(departure::Offboard),
     /// Delete an account with its messages and its profile picture. This cannot be undone.
     ///
-    /// Messages that the user has sent stay with their recipients. The name stays reserved. After an
-    /// interruption, repeat the command.
+    /// Also deletes the bots of the user. Messages that the user has sent stay with their recipients.
+    /// The name stays reserved. After an interruption, repeat the command.
     #[command(after_help = "Example: rookery user delete alice --files")]
     Delete(departure::Delete),
     /// Send a user the problems of `rookery status` as chat messages, or list who gets them.
@@ -290,7 +290,7 @@ fn row(account: &Account) -> [String; 8] {
     [
         account.user.clone(),
         state(account).to_owned(),
-        login(account.login).to_owned(),
+        login(account),
         account.devices.len().to_string(),
         if is_connected { "connected".to_owned() } else { last.map_or("-".to_owned(), ago) },
         account.file_bytes.map_or_else(|| "-".to_owned(), size),
@@ -309,13 +309,24 @@ const fn state(account: &Account) -> &'static str {
     }
 }
 
-const fn login(login: LoginBy) -> &'static str {
-    match login {
+fn login(account: &Account) -> String {
+    if let Some(bot) = &account.bot {
+        return format!("bot of {}", bot.owner);
+    }
+    let way = match account.login {
         LoginBy::Password => "password",
         LoginBy::Passkey => "passkey",
         LoginBy::Issuer => "issuer",
         LoginBy::Token => "token",
-    }
+    };
+    way.to_owned()
+}
+
+fn bot_state(bot: &AccountBot) -> String {
+    let access = if bot.access == "read" { "reads everything" } else { "only writes" };
+    let joined = if bot.joined { "" } else { ", has not joined" };
+    let locked = if bot.owner_locked { ", locked with its owner" } else { "" };
+    format!("{access}{joined}{locked}")
 }
 
 fn describe(account: &Account) {
@@ -330,7 +341,10 @@ fn describe(account: &Account) {
     let unlock = if account.also_locked { "you unlock it and " } else { "" };
     let end = left.map(|left| format!("; deleted in {left}, unless {unlock}the user signs in"));
     say(format_args!("state    {}{}", state(account), end.unwrap_or_default()));
-    say(format_args!("login    {}", login(account.login)));
+    say(format_args!("login    {}", login(account)));
+    if let Some(bot) = &account.bot {
+        say(format_args!("bot      {}", bot_state(bot)));
+    }
     if let Some(by) = &account.invited_by {
         say(format_args!("invited  by {}", if by.is_empty() { "an operator" } else { by }));
     }

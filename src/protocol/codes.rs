@@ -136,6 +136,7 @@ impl From<Refusal> for Code {
             | Refusal::NotAMember
             | Refusal::NotAnAdmin
             | Refusal::NotAddable
+            | Refusal::OnlyWrites
             | Refusal::Locked
             | Refusal::OnlyAdminsPost
             | Refusal::Removed
@@ -162,6 +163,7 @@ impl From<Refused> for Code {
             | Refused::UsedChallenge
             | Refused::ExpiredChallenge
             | Refused::MayNotInvite
+            | Refused::Bot
             | Refused::UserOfIssuer => Self::Forbidden,
         }
     }
@@ -205,6 +207,7 @@ mod tests {
             Refusal::Gone,
             Refusal::Blocked,
             Refusal::NotAddable,
+            Refusal::OnlyWrites,
             Refusal::Oneself,
             Refusal::TooManyBlocked,
             Refusal::AlreadyRemoved,

@@ -17,7 +17,7 @@ use actors::packet::{
 use axum::Json;
 use axum::body::{Body, Bytes};
 use axum::extract::{Path, Query, State};
-use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
+use axum::http::header::{ACCEPT, CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::{self, Stream};
@@ -25,6 +25,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::authentication::CallerToken;
+use super::bots::{BotProfile, BotSummary};
 use super::keys::recovery::{self, BackupSummary, SpareKey};
 use super::passkeys::PasskeySummary;
 use super::reports::forms::ReportDetails;
@@ -97,6 +98,10 @@ pub(super) enum Line<'a> {
         /// Avatar, or `null`.
         #[schema(required = true)]
         avatar: Option<&'a str>,
+        /// Owner, access and commands of a bot. Missing for a person.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        #[schema(nullable = false)]
+        bot: Option<BotProfile>,
     },
     /// Privacy settings of the user.
     Settings {
@@ -136,6 +141,8 @@ pub(super) enum Line<'a> {
     Passkey(PasskeySummary),
     /// Invitation that the user has created.
     Invitation(InvitationSummary),
+    /// Bot that the user owns.
+    Bot(BotSummary),
     /// Open report that the user has sent to the operator.
     Report(ReportDetails),
     /// Spare key of the user.
@@ -168,7 +175,7 @@ pub(super) struct Confirmation {
 
 /// Deletes the caller's account. After a fresh login, this cannot be undone.
 ///
-/// Removes the caller from all groups, deletes the caller's stored messages on all nodes, and
+/// Removes the caller from all groups, deletes the caller's bots and stored messages on all nodes, and
 /// closes the caller's WebSockets with code 4304. Later messages to the user and later requests of
 /// the user fail with 410 `gone`; a repeated deletion gets this answer, too. The user name stays
 /// reserved. Messages that the user has sent stay with their recipients.
@@ -271,8 +278,8 @@ enum Stage {
 /// Downloads the caller's account data and messages.
 ///
 /// The answer has one JSON object per line, each an `ExportLine`: account, devices, profile,
-/// settings, directory entry, blocked users, contacts, passkeys, invitations, reports, spare keys,
-/// backup, groups and messages, in this order. Each user can run one export at a time on a node;
+/// settings, directory entry, blocked users, contacts, passkeys, invitations, bots, reports, spare
+/// keys, backup, groups and messages, in this order. Each user can run one export at a time on a node;
 /// another is refused with 429 `rate_limited`. If the connection breaks, start again from the
 /// beginning.
 #[utoipa::path(
@@ -282,9 +289,8 @@ enum Stage {
     tag = "accounts",
     responses((
         status = 200,
-        description = "JSON Lines. Each line is an `ExportLine`.",
-        body = String,
-        content_type = "application/jsonl",
+        description = "JSON Lines. Each line is an `ExportLine`. `Accept: text/plain` changes only the media type.",
+        content((String = "application/jsonl"), (String = "text/plain")),
     )),
     extensions(("x-codes" = json!(["not_found"]))),
 )]
@@ -293,7 +299,13 @@ pub(super) async fn export(
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let caller = rest.caller(&headers).await?;
-    export_of(rest, caller.user.clone(), Some(caller)).await
+    let mut response = export_of(rest, caller.user.clone(), Some(caller)).await?;
+    // Some generators of clients drop an answer that has only a media type unknown to them.
+    if headers.get(ACCEPT).is_some_and(|accept| accept == "text/plain") {
+        let plain = HeaderValue::from_static("text/plain; charset=utf-8");
+        response.headers_mut().insert(CONTENT_TYPE, plain);
+    }
+    Ok(response)
 }
 
 /// Streams the export of an account, like `GET /v1/export`.
@@ -407,6 +419,9 @@ async fn about(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Problem> {
         part.extend(line(&Line::Contact { user: contact.as_str() }));
     }
     part.extend(passkeys_and_invitations(rest, user).await?);
+    for bot in rest.accounts.bots_of(user).await? {
+        part.extend(line(&Line::Bot(bot.into())));
+    }
     for report in reports::of_user(rest, user).await? {
         part.extend(line(&Line::Report(report)));
     }
@@ -421,7 +436,8 @@ async fn people(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {
     let Profile { name, about, avatar } =
         *rest.accounts.ask(user, GetProfile { by: user.clone() }).await?;
     let (name, about, avatar) = (name.as_deref(), about.as_deref(), avatar.as_deref());
-    let mut part = line(&Line::Profile { name, about, avatar });
+    let bot = rest.accounts.bot(user).await?.map(BotProfile::from);
+    let mut part = line(&Line::Profile { name, about, avatar, bot });
     let (set, options) = rest.accounts.ask(user, GetSettings).await?;
     part.extend(line(&Line::Settings {
         last_seen: set.last_seen.as_str(),

@@ -108,7 +108,7 @@ pub(super) async fn renew(
     CallerToken(caller, _slot): CallerToken,
 ) -> Result<Response, Problem> {
     let issued = rest.tokens.renew(&caller, rest.token_life, rest.session)?;
-    Ok(admit(&caller.user, issued, StatusCode::OK))
+    Ok(admit(TokenResponse::of(&caller.user, issued), StatusCode::OK))
 }
 
 /// Changes the caller's password. Requires the current password, or a passkey as `proof`.
@@ -170,17 +170,26 @@ pub(super) async fn password(
     changed.map(|()| StatusCode::NO_CONTENT.into_response())
 }
 
-/// Answers with the first token of a login. The login undoes a closure of the account.
+/// Answers with the first token of a login.
 pub(super) async fn log_in(
     rest: &Rest,
     user: &UserId,
     new: NewLogin,
     status: StatusCode,
 ) -> Result<Response, Problem> {
+    Ok(admit(first_token(rest, user, new).await?, status))
+}
+
+/// Returns the first token of a login. The login undoes a closure of the account.
+pub(super) async fn first_token(
+    rest: &Rest,
+    user: &UserId,
+    new: NewLogin,
+) -> Result<TokenResponse, Problem> {
     let issued = rest.tokens.log_in(user, rest.token_life, new)?;
     reopen(user, &issued.grant, &rest.accounts).await?;
     record_device(rest, user, &issued.grant).await;
-    Ok(admit(user, issued, status))
+    Ok(TokenResponse::of(user, issued))
 }
 
 /// Checks that the field `password` has the password of a user who is logged in.
@@ -328,11 +337,12 @@ async fn credentials(rest: &Rest, user: &UserId) -> Result<Option<Box<str>>, Pro
     }
 }
 
-fn admit(user: &UserId, issued: IssuedToken, status: StatusCode) -> Response {
-    let token = TokenResponse {
-        user: user.to_string(),
-        token: issued.token,
-        expires_at: issued.expires_at.0,
-    };
+impl TokenResponse {
+    fn of(user: &UserId, issued: IssuedToken) -> Self {
+        Self { user: user.to_string(), token: issued.token, expires_at: issued.expires_at.0 }
+    }
+}
+
+fn admit(token: TokenResponse, status: StatusCode) -> Response {
     (status, [(CACHE_CONTROL, "no-store")], Json(token)).into_response()
 }

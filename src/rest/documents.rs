@@ -77,6 +77,7 @@ impl Documents {
     tags(
         (name = "accounts", description = "Registration, login, access tokens, data export and account deletion."),
         (name = "invitations", description = "Links that create an account, and links that replace a forgotten password."),
+        (name = "bots", description = "Accounts of programs."),
         (name = "passkeys", description = "Login without a password (WebAuthn)."),
         (name = "recovery", description = "Spare keys and encrypted backups, for users who lose all their devices."),
         (name = "messages", description = "Sending messages, and reading conversations and stored messages."),
@@ -272,6 +273,7 @@ fn complete(document: &mut Value) {
             },
         },
     }});
+    name_export_lines(&mut document["components"]["schemas"]);
     let schemas = document["components"]["schemas"].as_object_mut().into_iter().flatten();
     schemas.for_each(|(_, schema)| describe_properties(schema));
     let paths = document["paths"].as_object_mut().into_iter().flatten();
@@ -282,6 +284,21 @@ fn complete(document: &mut Value) {
             }
         }
     }
+}
+
+/// Gives each line of an export that extends another schema a name. openapi-python-client cannot read
+/// an `allOf` with a reference inside a `oneOf`.
+fn name_export_lines(schemas: &mut Value) {
+    let mut named = Vec::new();
+    let lines = schemas.pointer_mut("/ExportLine/oneOf").and_then(Value::as_array_mut);
+    for line in lines.into_iter().flatten() {
+        if let Some(base) = line["allOf"][0]["$ref"].as_str().and_then(|it| it.rsplit('/').next()) {
+            let name = format!("Exported{base}");
+            let reference = json!({"$ref": format!("#/components/schemas/{name}")});
+            named.push((name, std::mem::replace(line, reference)));
+        }
+    }
+    named.into_iter().for_each(|(name, line)| schemas[name] = line);
 }
 
 /// Moves the descriptions of optional properties to the properties themselves. utoipa adds them to

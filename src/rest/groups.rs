@@ -169,7 +169,7 @@ pub(super) async fn info(
     params(("group" = Group, Path, description = "Id of the group.", example = "XEQFQBPNY8S2KN2NMB33Y7")),
     responses((
         status = 200,
-        description = "One entry for each member, including the caller.",
+        description = "One entry for each member that is no bot, including the caller.",
         body = GroupReceiptsResponse,
     )),
     extensions(("x-codes" = json!(["not_found", "forbidden"]))),
@@ -374,7 +374,7 @@ pub(super) async fn reserve(
 }
 
 /// Converts a refusal into a problem. `NotFound` names the group.
-fn of_group(refusal: Refusal, group: &GroupId) -> Problem {
+pub(super) fn of_group(refusal: Refusal, group: &GroupId) -> Problem {
     match refusal {
         Refusal::NotFound => {
             Problem::new(Code::NotFound, format!("no such group: {group}")).of("group")

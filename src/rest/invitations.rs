@@ -18,6 +18,7 @@ use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::{Request, StatusCode};
+use serde_json::value::RawValue;
 use ulid::Ulid;
 use unicode_normalization::UnicodeNormalization;
 
@@ -173,24 +174,35 @@ async fn create_for(
     let form: CreateInvitationRequest<'_> = input::object(bytes)?;
     let ((link, hash), now) = (NewLink::create(rest, "invite", owner), rest.accounts.backend.now());
     let mut invitation = form.invitation(owner, hash, now)?;
-    for group in form.groups()? {
+    invitation.groups = groups_of(rest, owner, form.groups).await?;
+    audit::about_invitation(invitation.id());
+    let summary = InvitationSummary::of(&invitation, now);
+    change(rest, owner, Call::Create(invitation)).await?;
+    Ok((StatusCode::CREATED, Json(NewInvitation { summary, link })))
+}
+
+/// Returns id and title of the groups in the field `groups`, to which `owner` may add newcomers.
+pub(super) async fn groups_of(
+    rest: &Rest,
+    owner: &UserId,
+    field: Option<&RawValue>,
+) -> Result<Vec<(GroupId, Box<str>)>, Problem> {
+    let mut found: Vec<(GroupId, Box<str>)> = Vec::new();
+    for group in forms::groups(field)? {
         let group = match owner.is_user() {
             true => group_of_admin(rest, owner, &group).await?,
             false => group_of_operators(&group)?,
         };
-        if invitation.groups.iter().all(|(known, _)| *known != group.0) {
+        if found.iter().all(|(known, _)| *known != group.0) {
             if owner.is_user() {
                 // The inviter pays for the additions, and a registration must not fail for that.
                 let addition = actors::message::group::Call::Add(Vec::new());
                 groups::reserve(rest, &group.0, owner, &addition).await?;
             }
-            invitation.groups.push(group);
+            found.push(group);
         }
     }
-    audit::about_invitation(invitation.id());
-    let summary = InvitationSummary::of(&invitation, now);
-    change(rest, owner, Call::Create(invitation)).await?;
-    Ok((StatusCode::CREATED, Json(NewInvitation { summary, link })))
+    Ok(found)
 }
 
 async fn list_for(rest: &Rest, owner: &UserId) -> Result<Json<InvitationList>, Problem> {

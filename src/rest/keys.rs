@@ -5,17 +5,18 @@
 pub(super) mod batch;
 mod chain_check;
 pub(super) mod erasure;
+pub(super) mod formats;
 pub(super) mod recovery;
 
 use std::sync::Arc;
 
 use actors::ids::{DeviceId, UserId};
-use actors::message::keys::{PACKAGE_BYTES_MAX, Package, SINGLE_MAX};
+use actors::message::keys::{FORMAT, PACKAGE_BYTES_MAX, Package, SINGLE_MAX};
 use actors::message::recovery::{is_spare, ordinary_device};
 use actors::message::{Refusal, provisional};
 use actors::packet::{
-    AppendToChain, CountPackages, GetChain, ListBlocked, ReplacePackages, ReplaceWithLong,
-    TakePackages, TakeShare,
+    AppendToChain, CountPackages, GetChain, GetFormats, ListBlocked, ReplacePackages,
+    ReplaceWithFormat, ReplaceWithLong, TakePackages, TakeShare,
 };
 use axum::Json;
 use axum::body::Body;
@@ -29,8 +30,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::{IntoParams, ToSchema};
 
-use super::Rest;
 use super::authentication::{Caller, CallerToken};
+use super::{Rest, bots};
 use crate::api::rate_limits::Lookup;
 use crate::api::{Code, Problem, input};
 use crate::auth::{VerifiedToken, access_of};
@@ -78,6 +79,11 @@ struct ReplaceKeysRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = Option<String>)]
     long: Option<&'a RawValue>,
+    /// `2` if the device leaves out bots that only write. The default is `1`. Send it only if the
+    /// supply of the device has the field `format`.
+    #[serde(borrow)]
+    #[schema(value_type = Option<u8>, minimum = 1, maximum = 2)]
+    format: Option<&'a RawValue>,
 }
 
 /// Supply of key packages of a device.
@@ -91,6 +97,10 @@ struct KeysLeftResponse {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     long: Option<bool>,
+    /// Format of the device's last upload. Missing while the cluster cannot store it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    format: Option<u8>,
     /// Cluster clock, in milliseconds since the Unix epoch. Only with the parameter `time`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -188,6 +198,11 @@ pub(super) async fn append(
         chain_check::Refused::Moved => Refusal::ChainMoved.into(),
         chain_check::Refused::Invalid(must) => Problem::field("entry", must),
     })?;
+    if entry.number == 1
+        && let Some(bot) = rest.accounts.bot(user).await?
+    {
+        bots::check_device("entry", bot.access, &entry.device)?;
+    }
     if !may_end_spares {
         spares::protect(&chain, &entry)?;
     }
@@ -242,16 +257,19 @@ pub(super) async fn replace(
     }
     rest.rate_limits.key_upload(&caller.user)?;
     let (bytes, _permit) = rest.body(request).await?;
-    let ReplaceKeysRequest { single, last, long } = input::object(&bytes)?;
+    let ReplaceKeysRequest { single, last, long, format } = input::object(&bytes)?;
     let single = packages_in(single)?;
     let last = package("last", &input::text("last", last)?)?;
     let (accounts, user) = (&rest.accounts, &caller.user);
-    match input::optional_text("long", long)? {
-        Some(long) => {
-            let long = package("long", &long)?;
+    let long = input::optional_text("long", long)?.map(|it| package("long", &it)).transpose()?;
+    match (input::optional_count("format", format, FORMAT.into())?, long) {
+        (Some(2), long) => {
+            accounts.ask(user, ReplaceWithFormat { device, single, last, long, format: 2 }).await?
+        }
+        (_, Some(long)) => {
             accounts.ask(user, ReplaceWithLong { device, single, last, long }).await?
         }
-        None => accounts.ask(user, ReplacePackages { device, single, last }).await?,
+        (_, None) => accounts.ask(user, ReplacePackages { device, single, last }).await?,
     }
     Ok(StatusCode::NO_CONTENT.into_response())
 }
@@ -275,11 +293,15 @@ pub(super) async fn left(
     let time = time.map_or(Ok(false), |time| time.parse());
     let wants_time = time.map_err(|_| Problem::field("time", "must be `true` or `false`"))?;
     let device = input::name("device", DeviceId::parse(&device))?;
+    let format = match rest.accounts.ask(&user, GetFormats).await {
+        Err(Refusal::Upgrading) => None,
+        formats => Some(formats?.named.get(&device).copied().unwrap_or(1)),
+    };
     let (left, long) =
         rest.accounts.find(&user, CountPackages { device }).await?.unwrap_or_default();
     let (single, last) = (left.unwrap_or(0), left.is_some());
     let server_time_ms = wants_time.then(|| rest.accounts.backend.now().0);
-    Ok(Json(KeysLeftResponse { single, last, long, server_time_ms }).into_response())
+    Ok(Json(KeysLeftResponse { single, last, long, format, server_time_ms }).into_response())
 }
 
 /// Takes one key package of each device of a user.

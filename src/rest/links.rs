@@ -1,4 +1,4 @@
-//! Links for invitations and resets: their secrets, addresses and QR codes.
+//! Links for invitations, resets and bots: their secrets, addresses and QR codes.
 //!
 //! ```text
 //! <user>.<128 random bits in base32>    the mailbox of this user has the hash
@@ -61,6 +61,12 @@ impl NewLink {
         let url = format!("{}/chat/#{screen}/{secret}", rest.chat_url);
         let hash = group_links::hash(&secret.to_ascii_lowercase());
         (Self { qr: qr_rows(&url), secret, url }, hash)
+    }
+
+    /// Appends a part to the address.
+    pub(super) fn with_part(self, part: &str) -> Self {
+        let url = format!("{}/{part}", self.url);
+        Self { qr: qr_rows(&url), url, ..self }
     }
 }
 

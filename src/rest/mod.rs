@@ -9,6 +9,7 @@
 mod account_data;
 mod accounts;
 mod authentication;
+mod bots;
 mod contacts;
 mod devices;
 mod directory;
@@ -58,7 +59,9 @@ pub use crate::accounts::files::{FileState, UserFile, UserFiles};
 pub use crate::accounts::{Backend, LeftGroup, Offboarded, Pending};
 pub use crate::admin::explain::{Explanation, Reached, SenderKnows};
 pub use crate::admin::groups::{GroupDetails, GroupMember, GroupOverview};
-pub use crate::admin::users::{Account, AccountDevice, AccountList, AccountState, LoginBy};
+pub use crate::admin::users::{
+    Account, AccountBot, AccountDevice, AccountList, AccountState, LoginBy,
+};
 pub use crate::api::health::{Ready, while_starting};
 pub use crate::api::{Code, ListPage, NodeUrls, Problem, peer_of};
 pub use crate::http::{
@@ -84,6 +87,8 @@ pub struct Rest {
     directory: bool,
     all_known: bool,
     inviters: Inviters,
+    /// Whether the cluster accepts the tokens that it issues at a login.
+    own_tokens: bool,
     passkeys: Option<RelyingParty>,
     /// Parties for the hosts of `http.former_urls`.
     former_passkeys: Vec<RelyingParty>,
@@ -122,6 +127,7 @@ impl Rest {
             directory: auth.directory,
             all_known: auth.all_known,
             inviters: auth.invite,
+            own_tokens: auth.own_tokens,
             passkeys: RelyingParty::of(auth),
             former_passkeys: former_hosts.map(|host| RelyingParty::at(host, auth)).collect(),
             chat_url: String::new(),
@@ -195,6 +201,7 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(invitations::revoke))
         .routes(routes!(invitations::preview))
         .routes(routes!(invitations::accept))
+        .merge(bots::calls())
         .routes(routes!(passkeys::challenge))
         .routes(routes!(passkeys::login))
         .routes(routes!(passkeys::add, passkeys::list))
@@ -237,6 +244,7 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(keys::chain))
         .routes(routes!(keys::replace, keys::left))
         .routes(routes!(keys::take))
+        .routes(routes!(keys::formats::outdated))
         .routes(routes!(keys::batch::chains))
         .routes(routes!(keys::batch::keys))
         .merge(keys::recovery::calls())
@@ -266,6 +274,7 @@ pub(crate) fn operator_calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(invitations::operator::revoke))
         .routes(routes!(invitations::operator::permit, invitations::operator::forbid))
         .routes(routes!(accounts::theft::end_for_operator))
+        .merge(bots::operator_calls())
         .routes(routes!(reports::list))
         .routes(routes!(reports::show, reports::close))
 }

@@ -25,6 +25,7 @@ use utoipa_axum::routes;
 
 use super::Rest;
 use super::authentication::{Authenticated, Caller};
+use super::bots::BotProfile;
 use crate::api::problem::of_user;
 use crate::api::{Code, Problem, input};
 use crate::protocol::schemas::{AddedBy, SeenBy, User};
@@ -87,6 +88,10 @@ struct ProfileResponse {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     avatar: Option<Box<str>>,
+    /// Owner, access and commands of a bot. Missing for a person.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    bot: Option<BotProfile>,
 }
 
 /// Privacy settings of the caller.
@@ -143,7 +148,7 @@ pub(super) async fn profile_of(
 ) -> Result<Response, Problem> {
     let user = input::name("user", UserId::parse(&user))?;
     let answer = rest.accounts.ask(&user, GetProfile { by }).await;
-    Ok(shown(&user, *answer.map_err(|refusal| of_user(refusal, &user))?))
+    shown(&rest, &user, *answer.map_err(|refusal| of_user(refusal, &user))?).await
 }
 
 /// Returns the caller's own profile.
@@ -159,7 +164,7 @@ pub(super) async fn profile(
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
     let profile = rest.accounts.find(&user, GetProfile { by: user.clone() }).await?;
-    Ok(shown(&user, *profile.unwrap_or_default()))
+    shown(&rest, &user, *profile.unwrap_or_default()).await
 }
 
 /// Changes the caller's profile.
@@ -186,7 +191,7 @@ pub(super) async fn describe(
         new if new.is_empty() => rest.accounts.ask(&user, GetProfile { by: user.clone() }).await,
         profile => rest.accounts.ask(&user, SetProfile { profile }).await,
     };
-    Ok(shown(&user, *profile?))
+    shown(&rest, &user, *profile?).await
 }
 
 /// Returns the caller's privacy settings.
@@ -322,8 +327,10 @@ pub(super) async fn hides(rest: &Rest, user: &UserId) -> Result<bool, Problem> {
     Ok(settings.is_some_and(|(settings, _)| settings.last_seen == Permitted::Nobody))
 }
 
-fn shown(user: &UserId, Profile { name, about, avatar }: Profile) -> Response {
-    Json(ProfileResponse { user: user.to_string(), name, about, avatar }).into_response()
+async fn shown(rest: &Rest, user: &UserId, profile: Profile) -> Result<Response, Problem> {
+    let Profile { name, about, avatar } = profile;
+    let bot = rest.accounts.bot(user).await?.map(BotProfile::from);
+    Ok(Json(ProfileResponse { user: user.to_string(), name, about, avatar, bot }).into_response())
 }
 
 fn set_so((settings, options): (Settings, privacy::Options)) -> Response {

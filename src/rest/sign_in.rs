@@ -26,6 +26,8 @@ pub(super) struct SignInOptions {
     recover: bool,
     /// People who can create invitations: only `operators`, or also `users`.
     invite: &'static str,
+    /// Whether users can add bots.
+    bots: bool,
     /// Whether users can search the directory of people.
     directory: bool,
     /// Whether this node fetches link previews.
@@ -67,6 +69,7 @@ pub(super) async fn options(
         registration: rest.open_registration,
         password: rest.login,
         recover: rest.recovery.has_login(),
+        bots: rest.has_bots(),
         directory: rest.directory,
         previews: rest.previews.is_some(),
         sso: SignOn::of(&rest.tokens).ok().map(|it| SsoOptions { label: it.label().to_owned() }),

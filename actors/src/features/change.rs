@@ -17,7 +17,8 @@ use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestam
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::group::Call;
 use crate::message::{
-    Accepted, ErasureTarget, Refusal, Send, keys, moderation, people, sign_in, standing, uploaders,
+    Accepted, ErasureTarget, Refusal, Send, bots, keys, moderation, people, sign_in, standing,
+    uploaders,
 };
 
 /// A change of one mailbox.
@@ -200,6 +201,13 @@ pub enum Change {
     },
     /// Changes the standing of an account. Since level 4.
     Standing(Box<standing::Call>),
+    /// Creates or changes a bot, or changes the list of an owner. Since level 4.
+    Bots {
+        /// The change.
+        call: Box<bots::Call>,
+        /// The epoch to assign if the mailbox is new.
+        epoch: Epoch,
+    },
 }
 
 impl Change {
@@ -241,6 +249,7 @@ impl Change {
             Self::SignIn { .. } => level >= sign_in::LEVEL,
             Self::Report { .. } => level >= moderation::LEVEL,
             Self::Standing(_) => level >= standing::LEVEL,
+            Self::Bots { .. } => level >= bots::LEVEL,
             Self::Keys { call, .. } => level >= call.level(),
             Self::Uploaders { .. } | Self::FileCharge { .. } => level >= uploaders::LEVEL,
             Self::People(call) => level >= call.level(),
@@ -283,6 +292,7 @@ impl Features {
         match change {
             Change::Register { password, .. } => self.password = Password::new(password),
             Change::Password { old, new } => self.password.change(&old, new, now.level)?,
+            Change::Bots { call, .. } => bots::Bots::apply(self, *call, now, events)?,
             Change::ChangePassword { old, new, revocation } => {
                 Password::apply(self, (old, new, revocation), now, events)?
             }

@@ -6,6 +6,7 @@
 //! `groups` and `directory` have no part in [`Features`]. The changes of a group are entries of its
 //! queue (`mailbox/groups.rs`), and the directory belongs to a whole shard.
 
+pub(crate) mod bots;
 pub mod change;
 pub mod contacts;
 pub mod devices;
@@ -125,6 +126,7 @@ features! {
     uploaders: LazyBox<uploaders::UploaderTable>,
     reports: LazyBox<reports::Reports>,
     standing: LazyBox<standing::model::Standing>,
+    bots: LazyBox<bots::model::Bots>,
 }
 
 /// Part at the end of a mailbox's stored head.
@@ -163,6 +165,8 @@ const PARTS: &[Part] = &[
     part!(settings.mutes),
     part!(standing),
     part!(keys.provisional),
+    part!(bots),
+    part!(keys.formats),
 ];
 
 impl Features {

@@ -92,10 +92,19 @@ impl Mailbox {
         self.features.account_summary(self.erased)
     }
 
+    /// Returns whether the owner learns of the activity of other users in a conversation.
+    #[must_use]
+    pub fn reads(&self, conv: &Conversation) -> bool {
+        matches!(conv, Conversation::User(_)) || !self.features.is_writer()
+    }
+
     /// Returns whether the owner's devices may receive a signal.
     pub fn admit_signal(&self, signal: &Signal) -> Result<(), Refusal> {
         if self.erased {
             return Err(Refusal::Gone);
+        }
+        if !self.reads(&signal.conv) {
+            return Err(Refusal::OnlyWrites);
         }
         if self.blocks(&signal.from) { Err(Refusal::Blocked) } else { Ok(()) }
     }

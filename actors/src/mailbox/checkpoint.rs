@@ -291,7 +291,7 @@ fn save_head(
 fn append_group_part(bytes: &mut Vec<u8>, group: &Group, level: u8) {
     codec::append(bytes, &(group.removals(), group.blocks()));
     if level >= ENCRYPTION_LEVEL {
-        codec::append(bytes, &group.is_encrypted());
+        codec::append(bytes, &(group.is_encrypted(), group.bots(), group.blocked_senders()));
     }
 }
 
@@ -409,6 +409,10 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     removals.for_each(|removal| codec::append(&mut bytes, removal));
     let blocks = mailbox.group.iter().flat_map(|group| group.blocks());
     blocks.for_each(|list| codec::append(&mut bytes, &list));
+    let bots = mailbox.group.iter().flat_map(|group| group.bots());
+    bots.for_each(|bot| codec::append(&mut bytes, &bot));
+    let senders = mailbox.group.iter().flat_map(|group| group.blocked_senders());
+    senders.for_each(|sender| codec::append(&mut bytes, &sender));
     xxhash_rust::xxh3::xxh3_64(&bytes)
 }
 

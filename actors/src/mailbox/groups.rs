@@ -8,7 +8,7 @@ pub(super) use memberships::{Membership, Memberships, adds_user};
 
 use super::dedup_ledger::{Ledger, Row};
 use super::rules::{Effect, Fanout, Mailbox, Now};
-use crate::features::groups::{Group, Watermarks};
+use crate::features::groups::{BLOCKED_RECEIPTS_LEVEL, Group, Watermarks};
 use crate::ids::{Cid, Conversation, GroupId, MessageId, Number, Seq, UserId};
 use crate::message::group::{Call, News};
 use crate::message::{
@@ -36,10 +36,12 @@ impl Mailbox {
             }
             return;
         }
+        let is_writer = self.features.is_writer();
         match what {
+            EntryKind::GroupMessage { from, .. } if is_writer && *from != self.features.owner => {}
+            EntryKind::Referred { .. } if is_writer => {}
             EntryKind::GroupMessage { group, mid, from, device, seq, at, content } => {
-                let has_no_receipt = now.level >= privacy::LEVEL
-                    && self.features.hides_delivery(from, what.is_silent());
+                let has_no_receipt = self.withholds_receipt(from, what.is_silent(), now.level);
                 let Some(known) = self.memberships.get_mut(group) else { return };
                 match cid.filter(|_| *from == self.features.owner) {
                     Some(cid) => {
@@ -80,6 +82,9 @@ impl Mailbox {
                 if concerns_owner {
                     self.record(what.clone(), now, effects);
                 }
+                if adds_user(news, &self.features.owner) {
+                    effects.extend(self.introduce_bot(group));
+                }
             }
             EntryKind::Erased { conv, mid, seq } => {
                 let (conv, mid, seq) = (conv.clone(), *mid, *seq);
@@ -93,6 +98,15 @@ impl Mailbox {
     #[must_use]
     pub fn groups(&self) -> Vec<(GroupId, Box<str>, bool)> {
         self.memberships.list()
+    }
+
+    /// Returns whether the delivery of a group message must cause no receipt.
+    fn withholds_receipt(&self, from: &UserId, is_silent: bool, level: u8) -> bool {
+        // A group learns of a block only by a receipt. Until then, the blocked sender would wait for
+        // the owner.
+        let reports_block =
+            level >= BLOCKED_RECEIPTS_LEVEL && !self.features.hides_from_strangers();
+        level >= privacy::LEVEL && !reports_block && self.features.hides_delivery(from, is_silent)
     }
 }
 
@@ -136,6 +150,9 @@ impl Mailbox {
         let n = self.log.head().next();
         let seq = Seq(n.0);
         let (from, content) = (send.from, send.content);
+        if now.level >= BLOCKED_RECEIPTS_LEVEL {
+            held.record_blocked_message(&from, seq);
+        }
         let conv = Conversation::Group(group.clone());
         self.ledger.push(Row {
             key,
@@ -242,30 +259,37 @@ impl Mailbox {
         by: &UserId,
         had: Watermarks,
         blocked: Option<privacy::BlockList>,
+        now: Now,
         effects: &mut Vec<Effect>,
     ) {
         let head = Seq(self.log.head().0);
         let Some(group) = &mut self.group else { return };
-        group.set_block_list(by, blocked);
-        if group.advance_member(by, had, head) {
+        let has_new_list = group.set_block_list(by, blocked) && now.level >= BLOCKED_RECEIPTS_LEVEL;
+        if has_new_list {
+            group.record_earlier_messages(by, &|after, to| senders(&self.ledger, after, to));
+        }
+        if group.advance_member(by, had, head) || has_new_list {
             self.send_group_receipts(effects);
         }
     }
 
-    fn send_group_receipts(&mut self, effects: &mut Vec<Effect>) {
+    /// Sends the receipts that are due after a change of the members or of their progress.
+    pub(super) fn send_group_receipts(&mut self, effects: &mut Vec<Effect>) {
         let (Some(held), Some(group)) = (&mut self.group, self.features.owner.group()) else {
             return;
         };
-        let ledger = &self.ledger;
-        let posts = |after: Seq, to: Seq| {
-            let rows = ledger.between(Number(after.0), Number(to.0));
-            rows.map(|row| (row.from.clone(), row.seq)).collect()
-        };
+        let posts = |after, to| senders(&self.ledger, after, to);
         for (to, Watermarks { delivered, read }) in held.due_receipts(&posts) {
             let what = EnvelopeKind::Ticks { group: group.clone(), delivered, read };
             effects.push(Effect::envelope(to, what));
         }
     }
+}
+
+/// Returns sender and sequence number of a group's messages after `after`, up to `to`.
+fn senders(ledger: &Ledger, after: Seq, to: Seq) -> Vec<(UserId, Seq)> {
+    let rows = ledger.between(Number(after.0), Number(to.0));
+    rows.map(|row| (row.from.clone(), row.seq)).collect()
 }
 
 #[cfg(test)]

@@ -43,6 +43,7 @@ use crate::supervision::{ActorKind, Running};
 
 mod accessors;
 mod backlog_size;
+mod bots;
 pub mod checkpoint;
 pub mod cids;
 pub mod conversation_index;

@@ -9,6 +9,7 @@
 //! - All receipts to blocked users. A group gets the block list, and applies it (`group::blocks`).
 //! - Delivery receipts that would reveal a hidden presence. Contacts still get them for messages
 //!   that are not silent.
+//! - All receipts of a bot to a group.
 
 use std::collections::BTreeMap;
 
@@ -135,7 +136,7 @@ impl Mailbox {
     fn receipt_for(&self, to: UserId, had: Watermarks, level: u8) -> Option<Effect> {
         let had = shown(had, self.features.settings.options);
         if level >= privacy::LEVEL {
-            if self.blocks(&to) {
+            if self.blocks(&to) || !to.is_user() && self.features.bot().is_some() {
                 return None;
             }
             if !to.is_user()

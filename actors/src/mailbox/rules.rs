@@ -167,6 +167,7 @@ impl Mailbox {
         now: Now,
         effects: &mut Vec<Effect>,
     ) -> Result<Outcome, Refusal> {
+        let owner_state = self.owner_state();
         match change {
             Change::Append { mid, send } => {
                 return self.append(*send, mid, now, effects).map(Outcome::Accepted);
@@ -196,6 +197,9 @@ impl Mailbox {
             Change::LogOutDevice { device, by } => self.log_out_device(device, by, now, effects)?,
             Change::Erase => self.erase(now.level, effects),
             change => self.features.apply(change, now, effects)?,
+        }
+        if let Some(before) = owner_state {
+            self.update_bots(before, effects);
         }
         Ok(Outcome::Done)
     }
@@ -277,11 +281,11 @@ impl Mailbox {
                 self.record_own(copy, cid_use, now, effects);
             }
             EnvelopeKind::Receipt { by, delivered, read } if self.group.is_some() => {
-                self.apply_member_receipt(&by, Watermarks { delivered, read }, None, effects);
+                self.apply_member_receipt(&by, Watermarks { delivered, read }, None, now, effects);
             }
             EnvelopeKind::RestrictedReceipt { by, delivered, read, blocked } => {
                 let had = Watermarks { delivered, read };
-                self.apply_member_receipt(&by, had, Some(blocked), effects);
+                self.apply_member_receipt(&by, had, Some(blocked), now, effects);
             }
             EnvelopeKind::Receipt { by, delivered, read } => {
                 let conv = Conversation::User(by);
@@ -299,6 +303,7 @@ impl Mailbox {
                 let conv = Conversation::User(by);
                 self.record(EntryKind::Expired { conv, mid, seq }, now, effects);
             }
+            EnvelopeKind::Bot { by, notice } => self.apply_bot_notice(&by, notice, now, effects),
             EnvelopeKind::Erased(message) => self.erase_copy(message, now, effects),
             EnvelopeKind::Charge { bytes, joins, .. } => {
                 self.charge(Usage { bytes, groups: joins.into() }, now);

@@ -50,6 +50,9 @@ pub enum Limit {
     /// Conversations about which browsers get no notifications.
     #[error("you have too many muted and archived conversations; unmute some")]
     Mutes,
+    /// Bots of one owner. Since level 4.
+    #[error("a user can have at most 20 bots; delete one first")]
+    Bots,
 }
 
 impl Limit {
@@ -67,6 +70,7 @@ impl Limit {
             Self::StoredFiles => "stored_files",
             Self::OpenUploads => "open_uploads",
             Self::Mutes => "mutes",
+            Self::Bots => "bots",
         }
     }
 

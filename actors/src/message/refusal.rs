@@ -98,6 +98,9 @@ pub enum Refusal {
     /// The user's setting does not let the caller add them to groups. Since level 3.
     #[error("this user does not let you add them to groups; send them a link to the group")]
     NotAddable,
+    /// A bot that only writes has asked for the messages of a group. Since level 4.
+    #[error("this bot only writes in groups; its owner can add another bot that reads everything")]
+    OnlyWrites,
 }
 
 impl Refusal {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{Cid, Conversation, DeviceId, GroupId, MessageId, Seq, Timestamp, UserId};
 use crate::message::privacy::{self, BlockList};
-use crate::message::{Content, EntryKind, ErasureTarget, REFERENCES_MAX};
+use crate::message::{Content, EntryKind, ErasureTarget, REFERENCES_MAX, bots};
 use crate::mutant::{Mutant, is_planted};
 
 /// Message from one mailbox to another, possibly in a different shard. Envelopes are numbered per
@@ -105,6 +105,13 @@ pub enum EnvelopeKind {
         /// Users who must not see the receipt.
         blocked: BlockList,
     },
+    /// Notice from a bot to its group, or from an owner to its bot. Since level 4.
+    Bot {
+        /// The sender.
+        by: UserId,
+        /// The notice.
+        notice: bots::Notice,
+    },
 }
 
 impl Envelope {
@@ -117,6 +124,7 @@ impl Envelope {
     /// Returns the lowest level at which a shard applies the envelope correctly.
     pub(crate) fn level(&self) -> u8 {
         match &self.what {
+            EnvelopeKind::Bot { .. } => bots::LEVEL,
             EnvelopeKind::RestrictedReceipt { .. } => privacy::LEVEL,
             EnvelopeKind::Erased(_) => 2,
             EnvelopeKind::Sent { content, .. } if content.needs_level_2() => 2,

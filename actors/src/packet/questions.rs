@@ -10,8 +10,8 @@ use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::history::{ConversationSummary, HistoryFilter};
 use crate::message::{
-    CidUse, DeviceInfo, Entry, group, invitation, keys, moderation, people, privacy, provisional,
-    recovery, sign_in, standing, uploaders,
+    CidUse, DeviceInfo, Entry, bots, group, invitation, keys, moderation, people, privacy,
+    provisional, recovery, sign_in, standing, uploaders,
 };
 use crate::register::{self, Register};
 use crate::supervision::ActorStatus;
@@ -74,7 +74,9 @@ questions! {
             => keys::ReplaceWithLong { device, single, last, long },
         (keys::Call::TakeShare { request, except, by }) => keys::TakeShare { request, except, by },
         (keys::Call::Recovery(call)) => recovery::ChangeRecovery { call },
-        (keys::Call::Provisional(call)) => provisional::ChangeProvisional { call };
+        (keys::Call::Provisional(call)) => provisional::ChangeProvisional { call },
+        (keys::Call::ReplaceWithFormat { device, single, last, long, format })
+            => keys::ReplaceWithFormat { device, single, last, long, format };
     DeviceChain: {} => keys::GetChain {} -> DeviceChain;
     KeysLeft(DeviceId): (device) => keys::CountPackages { device };
     KeysTaken(u128): (request) => keys::GetTaken { request };
@@ -123,6 +125,9 @@ questions! {
     OrderErasure { device: DeviceId, order: Option<Box<Signal>> }:
         { device, order } => standing::OrderErasure { device, order };
     Provisional: {} => provisional::GetProvisional {} -> Provisional;
+    Bots: {} => bots::GetBots {} -> Bots;
+    ChangeBots(Box<bots::Call>): (call) => bots::ChangeBots { call };
+    Formats: {} => keys::GetFormats {} -> Formats;
 }
 
 /// Sender of a `Question`, who receives its answer.
@@ -253,6 +258,10 @@ pub enum Answer {
     Standing(Box<standing::Standing>),
     /// Provisional keys of a user. Since level 4.
     Provisional(Box<(recovery::Present, provisional::Provisional)>),
+    /// Data of a bot, or the list of an owner. Since level 4.
+    Bots(Box<bots::Account>),
+    /// Formats of a user's key packages. Since level 4.
+    Formats(keys::Formats),
 }
 
 impl Answer {

@@ -153,6 +153,7 @@ impl Command {
             Self::Mailbox(_, Change::Group { call, .. }) => FIXED + call.weight(),
             Self::Mailbox(_, Change::Report { call, .. }) => FIXED + call.weight(),
             Self::Mailbox(_, Change::SignIn { call, .. }) => FIXED + call.weight(),
+            Self::Mailbox(_, Change::Bots { call, .. }) => FIXED + call.weight(),
             Self::Mailbox(_, Change::Keys { call, .. }) => FIXED + call.weight(),
             Self::Receive { envelopes, .. } => {
                 envelopes.iter().map(super::outbox::weight).sum::<usize>() + FIXED

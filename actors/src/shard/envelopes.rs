@@ -50,7 +50,11 @@ impl State {
             return;
         };
         let mut effects = Vec::new();
+        let may_lock = matches!(envelope.what, EnvelopeKind::Bot { .. });
         mailbox.receive(envelope.what, now, &mut effects);
+        if may_lock {
+            self.index_mailbox(&user);
+        }
         self.spread(&user, effects, happened);
     }
 

@@ -234,6 +234,7 @@ pub(super) fn weight(envelope: &Envelope) -> usize {
         | EnvelopeKind::Ticks { .. }
         | EnvelopeKind::Left { .. }
         | EnvelopeKind::Charge { .. }
+        | EnvelopeKind::Bot { .. }
         | EnvelopeKind::Erased(_) => FIXED,
     }
 }

@@ -316,41 +316,8 @@ impl State {
         {
             return Err(Refusal::Overloaded);
         }
-        match &change {
-            Change::Register { .. } if self.knows(&user) => return Err(Refusal::Taken),
-            Change::Register { epoch, .. }
-            | Change::Connect { epoch, .. }
-            | Change::LogIn { epoch, .. }
-            | Change::Uploaders { epoch, .. }
-            | Change::FileCharge { epoch, .. }
-            | Change::Open { epoch }
-            | Change::Report { epoch, .. }
-            | Change::Keys {
-                call:
-                    keys::Call::Append(_)
-                    | keys::Call::Replace { .. }
-                    | keys::Call::ReplaceWithLong { .. },
-                epoch,
-            } if !self.knows(&user) => {
-                self.create(&user, *epoch);
-            }
-            Change::Keys { call: keys::Call::Provisional(call), epoch }
-                if matches!(**call, provisional::Call::Begin(..)) && !self.knows(&user) =>
-            {
-                self.create(&user, *epoch);
-            }
-            Change::Group { call, epoch, .. }
-                if matches!(**call, Call::Create { .. } | Call::Enter { .. })
-                    && !self.knows(&user) =>
-            {
-                self.create(&user, *epoch);
-            }
-            Change::SignIn { call, epoch }
-                if call.creates_mailbox(self.knows(&user), now.wall)? =>
-            {
-                self.create(&user, *epoch);
-            }
-            _ => {}
+        if let Some(epoch) = new_mailbox(&change, self.knows(&user), now.wall)? {
+            self.create(&user, epoch);
         }
         self.apply_terms(&user, &change);
         let shards = self.shards;
@@ -488,4 +455,36 @@ impl State {
     pub const fn shard(&self) -> ShardId {
         self.shard
     }
+}
+
+/// Returns the epoch of the mailbox that a change creates. Refuses an account that cannot be created.
+fn new_mailbox(change: &Change, exists: bool, now: Timestamp) -> Result<Option<Epoch>, Refusal> {
+    let (creates, epoch) = match change {
+        Change::Register { .. } if exists => return Err(Refusal::Taken),
+        Change::Register { epoch, .. }
+        | Change::Connect { epoch, .. }
+        | Change::LogIn { epoch, .. }
+        | Change::Uploaders { epoch, .. }
+        | Change::FileCharge { epoch, .. }
+        | Change::Open { epoch }
+        | Change::Report { epoch, .. }
+        | Change::Keys {
+            call:
+                keys::Call::Append(_)
+                | keys::Call::Replace { .. }
+                | keys::Call::ReplaceWithLong { .. }
+                | keys::Call::ReplaceWithFormat { .. },
+            epoch,
+        } => (true, epoch),
+        Change::Keys { call: keys::Call::Provisional(call), epoch } => {
+            (matches!(**call, provisional::Call::Begin(..)), epoch)
+        }
+        Change::Group { call, epoch, .. } => {
+            (matches!(**call, Call::Create { .. } | Call::Enter { .. }), epoch)
+        }
+        Change::SignIn { call, epoch } => (call.creates_mailbox(exists, now)?, epoch),
+        Change::Bots { call, epoch } => (call.creates_mailbox(exists, now)?, epoch),
+        _ => return Ok(None),
+    };
+    Ok((creates && !exists).then_some(*epoch))
 }

@@ -1,9 +1,10 @@
 //! Tests: each workflow fails at each of its steps, is repeated, and leaves no half account.
 
 use actors::files::{DIRECTORIES, FileId};
-use actors::ids::{DeviceId, GroupId, UserId};
+use actors::ids::{DeviceId, GroupId, Timestamp, UserId};
 use actors::message::Refusal;
 use actors::message::access::{Grant, LoginId};
+use actors::message::bots::{Bot, BotAccess, Link};
 use actors::message::group::{self, LinkHash};
 use actors::message::invitation::{self, Invitation, Stage, Use};
 use actors::message::people::Profile;
@@ -17,7 +18,7 @@ use rand::Rng;
 
 use super::faulty_node::{DAY, DISK, fail_each_step, wait_until};
 use crate::accounts::files::FileStorage;
-use crate::accounts::{Accounts, FoundInvitation, NotRegistered};
+use crate::accounts::{Accounts, FoundBot, FoundInvitation, NotRegistered};
 
 /// Ann is the only admin of two groups, and Bob is a member. Cat has no account.
 struct Club {
@@ -135,6 +136,28 @@ async fn register_cat(accounts: &Accounts, club: &Club) -> Result<(), Refusal> {
     accounts.finish_registration(&club.cat, profile, Some(&found)).await
 }
 
+/// Creates Cat as a bot of Ann.
+async fn create_bot(accounts: &Accounts, club: &Club) -> Result<(), Refusal> {
+    let link = Link { hash: club.hash, expires_at: Timestamp(u64::MAX), is_used: false };
+    let bot = Bot::new(club.ann.clone(), BotAccess::Write, link);
+    accounts
+        .create_bot(&FoundBot { user: club.cat.clone(), name: None, revocations: 0, bot }, true)
+        .await
+}
+
+#[tokio::test]
+async fn an_owner_knows_its_bot_after_an_interrupted_creation() {
+    let create = async |accounts: &Accounts, club: &Club| match create_bot(accounts, club).await {
+        // The first attempt has created the account.
+        Err(Refusal::Taken) => Ok(()),
+        created => created,
+    };
+    let check = async |accounts: &Accounts, club: &Club| {
+        assert_eq!(accounts.bots_of(&club.ann).await.unwrap().len(), 1);
+    };
+    assert_eq!(fail_each_step(Club::new, create, check).await, 5);
+}
+
 #[tokio::test]
 async fn a_repeated_registration_gives_the_whole_account_for_one_use() {
     for (inviter, steps) in [(None, 11), (Some(UserId::of_operators()), 9)] {
@@ -167,12 +190,13 @@ async fn a_repeated_acceptance_joins_all_groups_for_one_use() {
 }
 
 #[tokio::test]
-async fn a_repeated_erasure_leaves_no_membership_and_no_picture() {
+async fn a_repeated_erasure_leaves_no_membership_no_picture_and_no_bot() {
     let prepare = async |accounts: &Accounts, tag: &str| {
         let club = Club::new(accounts, tag).await.with_files(accounts).await;
         let profile =
             Profile { avatar: Some(club.files[0].to_string().into()), ..Profile::default() };
         accounts.ask(&club.ann, SetProfile { profile }).await.unwrap();
+        create_bot(accounts, &club).await.unwrap();
         club
     };
     let erase = async |accounts: &Accounts, club: &Club| {
@@ -184,11 +208,12 @@ async fn a_repeated_erasure_leaves_no_membership_and_no_picture() {
     };
     let check = async |accounts: &Accounts, club: &Club| {
         assert_eq!(accounts.ask(&club.ann, GetAccess).await, Err(Refusal::Gone));
+        assert_eq!(accounts.ask(&club.cat, GetAccess).await, Err(Refusal::Gone));
         club.has_members(accounts, &[(&club.bob, true)]).await;
         assert_eq!(club.files.map(|file| DISK.0.lock().unwrap().contains(&file)), [false, true]);
         assert!(accounts.uploaders(&club.files[0]).await.unwrap().unwrap().is_deleted());
     };
-    assert_eq!(fail_each_step(prepare, erase, check).await, 8);
+    assert_eq!(fail_each_step(prepare, erase, check).await, 14);
 }
 
 #[tokio::test]

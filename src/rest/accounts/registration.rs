@@ -95,6 +95,14 @@ async fn permission<'a>(
                       operator for an account or an invitation";
         return Err(Problem::new(Code::Forbidden, detail));
     }
+    check_name(rest, user)?;
+    let Some(secret) = secret else { return Ok(None) };
+    rest.rate_limits.may_guess(from)?;
+    invitations::find(rest, "invitation", secret).await.map(Some)
+}
+
+/// Refuses a name that no new account can have.
+pub(in crate::rest) fn check_name(rest: &Rest, user: &UserId) -> Result<(), Problem> {
     if matches!(user.as_str(), "." | "..") {
         // Browsers and proxies remove such parts from paths.
         return Err(Problem::field("user", "must not be `.` or `..`"));
@@ -103,9 +111,7 @@ async fn permission<'a>(
         let must = "must not end with `-` and 16 letters or digits, like a name from `auth.issuer`";
         return Err(Problem::field("user", must));
     }
-    let Some(secret) = secret else { return Ok(None) };
-    rest.rate_limits.may_guess(from)?;
-    invitations::find(rest, "invitation", secret).await.map(Some)
+    Ok(())
 }
 
 async fn register_openly(rest: &Rest, new: NewAccount) -> Result<Response, Problem> {

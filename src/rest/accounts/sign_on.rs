@@ -210,7 +210,7 @@ pub(in crate::rest) async fn redeem(
     let issued = rest.tokens.first_token(&login, rest.token_life, rest.session)?;
     reopen(&login.user, &issued.grant, &rest.accounts).await?;
     record_device(&rest, &login.user, &issued.grant).await;
-    Ok(admit(&login.user, issued, StatusCode::OK))
+    Ok(admit(TokenResponse::of(&login.user, issued), StatusCode::OK))
 }
 
 impl From<SignOnRefused> for Problem {

@@ -29,7 +29,7 @@ pub(super) struct CreateInvitationRequest<'a> {
     /// Groups that invited people join, at most 8. The caller must be an admin of each.
     #[serde(borrow)]
     #[schema(value_type = Option<Vec<Group>>)]
-    groups: Option<&'a RawValue>,
+    pub(super) groups: Option<&'a RawValue>,
     /// Number of people who can use the invitation, 1 to 100. The default is 1.
     #[serde(borrow)]
     #[schema(value_type = Option<u16>, minimum = 1, maximum = 100)]
@@ -168,14 +168,6 @@ impl CreateInvitationRequest<'_> {
             is_revoked: false,
         })
     }
-
-    /// Returns the groups: ids from a user, titles from an operator.
-    pub(super) fn groups(&self) -> Result<Vec<String>, Problem> {
-        let groups = serde_json::from_str::<Vec<String>>(self.groups.map_or("[]", RawValue::get));
-        groups.ok().filter(|groups| groups.len() <= GROUPS_MAX).ok_or_else(|| {
-            Problem::field("groups", &format!("must be an array of at most {GROUPS_MAX} strings"))
-        })
-    }
 }
 
 impl InvitationSummary {
@@ -203,4 +195,12 @@ impl InvitedGroup {
         let groups = groups.iter();
         groups.map(|(id, title)| Self { group: id.to_string(), title: title.to_string() }).collect()
     }
+}
+
+/// Parses the field `groups`: ids from a user, titles from an operator.
+pub(super) fn groups(field: Option<&RawValue>) -> Result<Vec<String>, Problem> {
+    let groups = serde_json::from_str::<Vec<String>>(field.map_or("[]", RawValue::get));
+    groups.ok().filter(|groups| groups.len() <= GROUPS_MAX).ok_or_else(|| {
+        Problem::field("groups", &format!("must be an array of at most {GROUPS_MAX} strings"))
+    })
 }

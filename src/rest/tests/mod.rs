@@ -151,6 +151,8 @@ impl Backend for FakeBackend {
                 Question::SignIn(_)
                 | Question::Recovery(_)
                 | Question::Standing
+                | Question::Bots
+                | Question::Formats
                 | Question::Provisional,
             ) => Err(Refusal::Upgrading),
             (Ok(()), Question::Groups) => reply::<ListGroups>(Vec::new()),

@@ -107,7 +107,7 @@ async fn key_packages_are_given_out_once_each() {
     let supply = format!("{keys}?time=true");
     let left =
         async || without_time(call(&cluster.url("b"), Method::GET, &supply, &ann, None).await);
-    assert_eq!(left().await, json!({"single": 2, "last": true, "long": false}));
+    assert_eq!(left().await, json!({"single": 2, "last": true, "long": false, "format": 1}));
 
     let path = format!("/v1/users/{}/keys", ann.name);
     let take = async || call(&cluster.url("c"), Method::POST, &path, &bob, None).await;
@@ -115,7 +115,7 @@ async fn key_packages_are_given_out_once_each() {
         let expected = json!({"keys": [{"device": "phone", "package": package}]});
         assert_eq!(without_time(take().await), expected);
     }
-    assert_eq!(left().await, json!({"single": 0, "last": true, "long": false}));
+    assert_eq!(left().await, json!({"single": 0, "last": true, "long": false, "format": 1}));
 
     let long = "A".repeat(8_000);
     for bad in [

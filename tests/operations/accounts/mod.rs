@@ -1,4 +1,5 @@
 //! Accounts: the ways into a server and out of it, and the powers of its operator.
+mod bots;
 mod closed_server;
 mod departure;
 mod directory;

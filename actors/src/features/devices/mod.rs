@@ -138,7 +138,16 @@ impl Devices {
 impl Features {
     /// Removes the devices that were silent for too long. Their tokens stay valid.
     pub(super) fn remove_silent_devices(&mut self, now: Now, events: &mut dyn Events) {
-        for device in self.devices.remove_if(|device| now.is_over(device.seen, now.policy.expiry)) {
+        self.forget_devices(|device| now.is_over(device.seen, now.policy.expiry), events);
+    }
+
+    /// Removes the matching devices, without revoking their tokens.
+    pub(super) fn forget_devices(
+        &mut self,
+        matches: impl Fn(&Device) -> bool,
+        events: &mut dyn Events,
+    ) {
+        for device in self.devices.remove_if(matches) {
             if let Some(access) = self.access.used() {
                 access.forget(&device);
             }

@@ -98,7 +98,7 @@ impl Group {
         self.entering(by)
     }
 
-    /// Returns the changes that add a user without an admin. The only member becomes the admin.
+    /// Returns the changes that add a user without an admin. The only person becomes an admin.
     pub(super) fn entering(&self, by: &UserId) -> Result<Vec<(UserId, News)>, Refusal> {
         if self.has(by) {
             return Ok(Vec::new());
@@ -107,7 +107,8 @@ impl Group {
             return Err(Refusal::GroupFull);
         }
         let news = News::Added { title: self.title.clone(), users: vec![by.clone()] };
-        let role = self.members.is_empty().then(|| News::Role { user: by.clone(), admin: true });
+        let role =
+            self.people().next().is_none().then(|| News::Role { user: by.clone(), admin: true });
         Ok([news].into_iter().chain(role).map(|news| (by.clone(), news)).collect())
     }
 }

@@ -40,6 +40,8 @@ impl Group {
             removals: VecDeque::new(),
             blocks: BTreeMap::new(),
             is_encrypted: false,
+            bots: BTreeMap::new(),
+            blocked_senders: BTreeMap::new(),
             index: Index::default(),
         };
         Ok((group, News::Created { title: title.into(), users }))
@@ -182,13 +184,13 @@ impl Group {
     }
 
     /// If no admin would remain, returns the change that makes the longest-standing remaining
-    /// member an admin.
+    /// member an admin. A bot is chosen only if no person remains.
     fn heir(&self, gone: &[UserId]) -> Option<(UserId, News)> {
         let stays = || self.members.iter().filter(|(user, _)| !gone.contains(user));
         if stays().any(|(_, member)| member.admin) {
             return None;
         }
-        let (user, _) = stays().min_by_key(|(_, member)| member.joining_order)?;
+        let (user, _) = stays().min_by_key(|(user, it)| (self.is_bot(user), it.joining_order))?;
         Some((user.clone(), News::Role { user: user.clone(), admin: true }))
     }
 
@@ -205,7 +207,10 @@ impl Group {
             let admin = first_is_admin && at == 0;
             let member = Member { admin, joining_order: self.joined_total, at: from, ahead: from };
             self.joined_total += 1;
-            self.index.enter(user, from);
+            self.index.roster = None;
+            if !self.is_bot(user) {
+                self.index.enter(user, from);
+            }
             self.members.insert(user.clone(), member);
             self.joined.insert(user.clone(), seq);
             self.access.added(user);
@@ -247,6 +252,7 @@ impl Group {
     fn dismiss(&mut self, user: &UserId) {
         self.joined.remove(user);
         self.blocks.remove(user);
+        self.blocked_senders.remove(user);
         if let Some(gone) = self.members.remove(user) {
             self.index.leave(user, gone.at);
         }

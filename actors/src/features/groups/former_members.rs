@@ -53,6 +53,7 @@ impl Group {
             let Some(user) = first.map(|(user, _)| user.clone()) else { return };
             self.former.remove(&user);
         }
+        self.bots.retain(|bot, _| self.members.contains_key(bot) || self.former.contains_key(bot));
     }
 
     /// Returns the former members.

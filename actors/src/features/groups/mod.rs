@@ -14,13 +14,15 @@
 //! **Receipts without counting members.** The sender of a message must learn when all *other*
 //! members have received it. That is the lowest watermark of the group. If only the sender has the
 //! lowest watermark, the next lowest counts. So each message is examined once when all have
-//! received it and once when all have read it, regardless of the number of members.
+//! received it and once when all have read it, regardless of the number of members. Bots do not
+//! count (`bots`), and neither do members who have blocked the sender (`blocks`).
 //!
 //! **Large groups.** Their members store only references to the messages in the group's log.
 //! `shard::leader::group_fetch` describes the whole feature.
 
 mod access;
 mod blocks;
+mod bots;
 mod commands;
 mod encryption;
 mod former_members;
@@ -32,6 +34,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use self::blocks::BlockedSenders;
+use self::bots::GroupBots;
 use self::receipts::Index;
 use super::change::Change;
 use crate::features::request::{propose, reply, requests};
@@ -43,6 +47,7 @@ use crate::message::sign_in::Refused;
 use crate::mutant::{Mutant, is_planted};
 
 pub use self::access::AccessRules;
+pub(crate) use self::blocks::BLOCKED_RECEIPTS_LEVEL;
 pub use self::blocks::Blocks;
 pub use self::encryption::ENCRYPTION_LEVEL;
 pub use self::former_members::FormerMembers;
@@ -150,6 +155,12 @@ pub struct Group {
     /// Whether the group has had an encrypted message. Also stored separately.
     #[serde(skip)]
     is_encrypted: bool,
+    /// Bots. Also stored separately.
+    #[serde(skip)]
+    bots: GroupBots,
+    /// Blocked senders who wait for a receipt. Also stored separately.
+    #[serde(skip)]
+    blocked_senders: BlockedSenders,
     #[serde(skip)]
     index: Index,
 }
@@ -276,17 +287,21 @@ impl Group {
         }
     }
 
-    /// Returns the progress of each member, 0 for those who block `by`. Only members may see it.
+    /// Returns the progress of each person, 0 for those who block `by`. Only members may see it.
     pub fn progress(&self, by: &UserId) -> Result<Vec<Progress>, Refusal> {
         if !self.has(by) {
             return Err(Refusal::NotAMember);
         }
         let progress = |(user, member): (&UserId, &Member)| {
-            let is_hidden = self.blocks.get(user).is_some_and(|list| list.contains(by));
-            let at = if is_hidden { Watermarks::default() } else { member.at };
+            let at = if self.has_blocked(user, by) { Watermarks::default() } else { member.at };
             Progress { user: user.clone(), delivered: at.delivered, read: at.read }
         };
-        Ok(self.members.iter().map(progress).collect())
+        Ok(self.people().map(progress).collect())
+    }
+
+    /// Returns the members that are no bots.
+    fn people(&self) -> impl Iterator<Item = (&UserId, &Member)> + Clone {
+        self.members.iter().filter(|(user, _)| !self.is_bot(user))
     }
 
     /// Returns the approximate memory size in bytes.
@@ -316,6 +331,6 @@ impl Group {
         }
         let admins = self.members.values().filter(|member| member.admin).count();
         assert!(self.members.is_empty() || admins > 0, "a group with members has an admin");
-        self.index.check(&self.members);
+        self.index.check(self.people());
     }
 }

@@ -1,17 +1,17 @@
 //! Group receipts: track the members' progress and find the senders that must get a receipt.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::{Group, Member, Roster, Watermarks};
 use crate::ids::{Seq, UserId};
 use crate::mutant::{Mutant, is_planted};
 
-/// Indexes derived from the members. They do not take part in comparisons of groups.
+/// Indexes derived from the members, without the progress of bots. They do not take part in comparisons of groups.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Index {
     pub(super) roster: Option<Roster>,
-    delivered: BTreeSet<(Seq, UserId)>,
-    read: BTreeSet<(Seq, UserId)>,
+    pub(super) delivered: BTreeSet<(Seq, UserId)>,
+    pub(super) read: BTreeSet<(Seq, UserId)>,
 }
 
 impl PartialEq for Index {
@@ -35,9 +35,9 @@ impl Index {
         self.read.remove(&(at.read, user.clone()));
     }
 
-    pub(super) fn check(&self, members: &BTreeMap<UserId, Member>) {
+    pub(super) fn check<'a>(&self, people: impl Iterator<Item = (&'a UserId, &'a Member)> + Clone) {
         let of = |mark: fn(&Watermarks) -> Seq| -> BTreeSet<(Seq, UserId)> {
-            members.iter().map(|(user, member)| (mark(&member.at), user.clone())).collect()
+            people.clone().map(|(user, member)| (mark(&member.at), user.clone())).collect()
         };
         assert_eq!(self.delivered, of(|at| at.delivered), "the delivery index matches the members");
         assert_eq!(self.read, of(|at| at.read), "the read index matches the members");
@@ -52,7 +52,7 @@ impl Group {
     /// Rebuilds the indexes after the group was decoded.
     pub(super) fn restore_index(&mut self) {
         let mut index = Index::default();
-        for (user, member) in &self.members {
+        for (user, member) in self.people() {
             index.enter(user, member.at);
         }
         self.index = index;
@@ -60,7 +60,7 @@ impl Group {
 
     /// Updates the progress of a member. Returns whether it has changed.
     pub fn advance_member(&mut self, by: &UserId, had: Watermarks, head: Seq) -> bool {
-        let Some(member) = self.members.get_mut(by) else {
+        let Some(member) = self.members.get_mut(by).filter(|_| !self.bots.contains_key(by)) else {
             return false;
         };
         let old = member.at;
@@ -78,7 +78,7 @@ impl Group {
     }
 
     /// Returns the senders that must get a receipt after a change, with the progress of all other
-    /// members. Each progress is reported once. A blocked sender gets none.
+    /// people. Each progress is reported once.
     pub fn due_receipts(&mut self, posts: SenderLookup<'_>) -> Vec<(UserId, Watermarks)> {
         let mut senders = BTreeSet::new();
         for kind in KINDS {
@@ -90,7 +90,9 @@ impl Group {
             let is_told = self.has(&user) && !self.is_blocked(&user);
             is_told.then_some((user, Watermarks { delivered, read }))
         });
-        receipts.collect()
+        let mut receipts: Vec<_> = receipts.collect();
+        receipts.extend(self.due_to_blocked_senders());
+        receipts
     }
 
     /// Returns a range that covers the lookups of `due_receipts` after any change.
@@ -109,12 +111,16 @@ impl Group {
         for kind in KINDS {
             let mark = |mut marks: Watermarks| *(kind.of)(&mut marks);
             let mut lowest = (kind.set)(&self.index).iter();
-            let (Some(slowest), Some(second)) = (lowest.next(), lowest.next()) else { continue };
+            let (Some(slowest), second) = (lowest.next(), lowest.next()) else { continue };
+            if second.is_none() && self.bots.is_empty() {
+                continue;
+            }
             let end = |(at, user): &(Seq, UserId)| {
                 if user == by && mark(had) > *at { Seq(u64::MAX) } else { *at }
             };
             ranges.push((mark(self.reported), end(slowest)));
-            ranges.push((mark(self.members[&slowest.1].ahead).max(slowest.0), end(second)));
+            let ahead = mark(self.members[&slowest.1].ahead).max(slowest.0);
+            ranges.extend(second.map(|second| (ahead, end(second))));
         }
         ranges
     }
@@ -127,9 +133,11 @@ impl Group {
         if is_planted(Mutant::TicksOfTheFastest) {
             low = (kind.set)(&self.index).last().map_or(low, |(seq, _)| *seq);
         }
-        // A group with a single member needs no receipts.
-        let Some((next, _)) = lowest.next().cloned() else {
-            return;
+        let next = match lowest.next() {
+            Some((next, _)) => *next,
+            // A single person gets no receipts, but gives them to bots.
+            None if self.bots.is_empty() => return,
+            None => low,
         };
         let reported = (kind.of)(&mut self.reported);
         let from = std::mem::replace(reported, low.max(*reported));

@@ -20,7 +20,10 @@ use crate::features::request::{propose_then, reply, requests};
 use crate::ids::{DeviceId, Timestamp, UserId};
 use crate::lazy_box::Empty;
 use crate::message::Refusal;
-use crate::message::keys::{Call, ChainEntry, ENTRIES_MAX, LONG_LEVEL, Package, Packages};
+use crate::message::bots::BotAccess;
+use crate::message::keys::{
+    Call, ChainEntry, ENTRIES_MAX, FORMAT, FORMAT_LEVEL, Formats, LONG_LEVEL, Package, Packages,
+};
 use crate::message::recovery::{LEVEL as SPARES_LEVEL, SPARES_MAX, is_spare};
 use provisional::Provisional;
 use recovery::Recovery;
@@ -53,6 +56,18 @@ requests! {
     ReplaceWithLong { device: DeviceId, single: Vec<Package>, last: Package, long: Package } -> (),
         to Keys, level LONG_LEVEL,
         |view| change(Call::ReplaceWithLong { device, single, last, long }, view);
+
+    /// Replaces the key packages of a device, and stores its format.
+    ReplaceWithFormat {
+        device: DeviceId, single: Vec<Package>, last: Package, long: Option<Package>, format: u8
+    } -> (), to Keys, level FORMAT_LEVEL,
+        |view| change(Call::ReplaceWithFormat { device, single, last, long, format }, view);
+
+    /// Gets the formats of the uploads. They are empty for a user without keys.
+    GetFormats {} -> Formats, to Keys, level FORMAT_LEVEL, |view| {
+        let formats = |all: &Features| Some(all.keys.formats_of(&all.owner.user_of_keys()?));
+        reply(view.since(FORMAT_LEVEL)?.features.and_then(formats).unwrap_or_default())
+    };
 
     /// Gets the number of a device's single-use packages, and whether it has a long-lived one. The
     /// number is `None` without any packages. Older levels know no long-lived ones.
@@ -103,6 +118,9 @@ pub struct KeyDirectory {
     /// Steps of older tokens. Since level 4, in a further part of a checkpoint.
     #[serde(skip)]
     pub(crate) provisional: Provisional,
+    /// Formats that the devices in `packages` have named. Since level 4, in a further part.
+    #[serde(skip)]
+    pub(crate) formats: BTreeMap<DeviceId, u8>,
 }
 
 /// Data of level 3 about the last upload of a device.
@@ -131,6 +149,7 @@ impl Empty for KeyDirectory {
         extras: BTreeMap::new(),
         recovery: Recovery::new(),
         provisional: Provisional::new(),
+        formats: BTreeMap::new(),
     };
 
     fn is_unused(&self) -> bool {
@@ -171,6 +190,16 @@ impl KeyDirectory {
         devices.filter_map(last).collect()
     }
 
+    fn formats_of(&self, user: &UserId) -> Formats {
+        let first = self.chain.first().and_then(|entry| ChainEntry::parse(user, entry).ok());
+        let is_writer = first.is_some_and(|entry| BotAccess::Write.fits(&entry.device));
+        let is_old = |device: &DeviceId| {
+            self.packages.contains_key(device) && self.formats.get(device) < Some(&FORMAT)
+        };
+        let is_outdated = !is_writer && self.devices(user).iter().any(is_old);
+        Formats { named: self.formats.clone(), is_outdated }
+    }
+
     /// Adds the long-lived package of each device that has one.
     fn with_long(&self, taken: Packages) -> TakenPackages {
         let add = |(device, package): (DeviceId, Package)| {
@@ -208,6 +237,11 @@ impl KeyDirectory {
                 self.extras.entry(device.clone()).or_default().long = Some(long);
                 self.replace(user, device, single, last);
             }
+            Call::ReplaceWithFormat { device, single, last, long, format } => {
+                self.extras.entry(device.clone()).or_default().long = long;
+                self.replace(user, device.clone(), single, last);
+                self.formats.insert(device, format);
+            }
             Call::Take { request, except } => {
                 if self.taken(request).is_none() {
                     self.take(user, request, except.as_ref());
@@ -220,10 +254,12 @@ impl KeyDirectory {
             }
         }
         self.extras.retain(|device, _| self.packages.contains_key(device));
+        self.formats.retain(|device, _| self.packages.contains_key(device));
         result
     }
 
     fn replace(&mut self, user: &UserId, device: DeviceId, single: Vec<Package>, last: Package) {
+        self.formats.remove(&device);
         let upload = hash(&single, &last);
         if self.packages.get(&device).is_some_and(|known| known.upload == upload) {
             // A repeated request. Some of its packages may be taken already, and nobody else must

@@ -3,6 +3,8 @@
 //! Nodes store both as they are, and cannot read any message with them. Replicas check only that
 //! the entries of a chain follow each other. The HTTP API and the clients check the signatures.
 
+use std::collections::BTreeMap;
+
 use aws_lc_rs::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +21,10 @@ pub const PACKAGE_BYTES_MAX: usize = 4_096;
 pub const SINGLE_MAX: usize = 32;
 /// First level at which a device can have a long-lived package.
 pub const LONG_LEVEL: u8 = 3;
+/// First level that stores the format of an upload.
+pub const FORMAT_LEVEL: u8 = 4;
+/// Newest format of an upload: the device knows writers. An upload without a format has format 1.
+pub const FORMAT: u8 = 2;
 
 /// `before` of the very first entry of a user.
 const NO_ENTRY: &str = "0000000000000000000000000000000000000000000000000000000000000000";
@@ -28,6 +34,15 @@ pub type Package = Box<[u8]>;
 
 /// Devices with a key package for each.
 pub type Packages = Vec<(DeviceId, Package)>;
+
+/// Formats of a user's uploads.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Formats {
+    /// Devices whose last upload has named a format.
+    pub named: BTreeMap<DeviceId, u8>,
+    /// Whether a device in the chain has packages of an older format. `false` for a writer.
+    pub is_outdated: bool,
+}
 
 /// Change of a user's key directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,6 +89,19 @@ pub enum Call {
     Recovery(Box<recovery::Call>),
     /// Changes the provisional keys. Since level 4.
     Provisional(Box<provisional::Call>),
+    /// Like `Replace` or `ReplaceWithLong`, and stores the format of the device. Since level 4.
+    ReplaceWithFormat {
+        /// The device.
+        device: DeviceId,
+        /// Packages that are given out once each.
+        single: Vec<Package>,
+        /// Package that is given out when no other is left.
+        last: Package,
+        /// Long-lived package.
+        long: Option<Package>,
+        /// The format.
+        format: u8,
+    },
 }
 
 impl Call {
@@ -86,6 +114,7 @@ impl Call {
             Self::TakeShare { .. } => 3,
             Self::Recovery(_) => recovery::LEVEL,
             Self::Provisional(_) => standing::LEVEL,
+            Self::ReplaceWithFormat { .. } => FORMAT_LEVEL,
         }
     }
 
@@ -98,6 +127,9 @@ impl Call {
             Self::Replace { single, last, .. } => sum(single) + last.len(),
             Self::ReplaceWithLong { single, last, long, .. } => {
                 sum(single) + last.len() + long.len()
+            }
+            Self::ReplaceWithFormat { single, last, long, .. } => {
+                sum(single) + last.len() + sum(long.as_slice())
             }
             Self::Take { .. } | Self::TakeShare { .. } => 0,
             Self::Recovery(call) => call.weight(),

@@ -44,8 +44,10 @@ impl Feature for Access {
         now: Now,
         events: &mut dyn Events,
     ) -> Applied {
-        all.access.revoke(revocation, now.wall);
-        all.announce_revocation(events);
+        if all.record_bot_lock(revocation) {
+            all.access.revoke(revocation, now.wall);
+            all.announce_revocation(events);
+        }
         Ok(())
     }
 

@@ -67,6 +67,7 @@ impl Feature for Password {
         now: Now,
         events: &mut dyn Events,
     ) -> Applied {
+        all.refuse_bot()?;
         let is_repeated = all.password.hash() == Some(&new);
         all.password.change(&old, new, now.level)?;
         if is_repeated {

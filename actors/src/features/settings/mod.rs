@@ -212,10 +212,11 @@ impl Features {
         self.settings.blocked.contains(user)
     }
 
-    /// Returns whether a user may add the owner to a group.
+    /// Returns whether a user may add the owner to a group. The owner of a bot needs no setting.
     pub(crate) fn admit_adding(&self, by: &UserId) -> Result<(), Refusal> {
         match self.settings.options.group_add {
             _ if self.blocks(by) => Err(Refusal::Blocked),
+            _ if self.bot().is_some_and(|bot| bot.owner == *by) => Ok(()),
             Permitted::Everyone => Ok(()),
             Permitted::Contacts if self.is_contact(by) => Ok(()),
             Permitted::Contacts | Permitted::Nobody => Err(Refusal::NotAddable),

@@ -167,8 +167,9 @@ impl Features {
         Ok(())
     }
 
-    /// Refuses the changes that a locked account, or that of an issuer's user, does not permit.
+    /// Refuses the changes that a bot, a locked account or an issuer's user does not permit.
     fn permit(&self, call: &Call, now: Now) -> Result<(), Refusal> {
+        self.refuse_bot()?;
         match call {
             Call::Invitation(invitation::Call::Revoke(_)) if now.level >= standing::LEVEL => Ok(()),
             Call::Invitation(invitation::Call::Create(_)) if self.standing.may_not_invite => {

@@ -240,4 +240,10 @@ pub enum Refused {
     /// An operator has taken the right to invite. Since level 4.
     #[error("the operator does not let this account invite; ask the operator for an invitation")]
     MayNotInvite,
+    /// The account is a bot. Since level 4.
+    #[error(
+        "a bot has no password, passkeys, invitations or bots; it gets a new key by a new link from \
+         its owner or from `rookery bot link`"
+    )]
+    Bot,
 }

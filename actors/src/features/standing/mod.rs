@@ -123,6 +123,7 @@ impl Feature for Standing {
             }
             Call::EndTheft { attempt, .. } if all.standing.secured_by == Some(attempt) => {}
             Call::EndTheft { attempt, credential, by } => {
+                all.refuse_bot()?;
                 by.map_or(Ok(()), |grant| all.access.check(&grant, None))?;
                 if all.standing.closure.is_some_and(|closure| closure.is_final) {
                     return Err(Refusal::Gone);

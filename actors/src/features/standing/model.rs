@@ -43,7 +43,7 @@ pub struct Standing {
     /// Values of `Access::ended_before` after and before the last closure.
     pub(super) closure_revocations: (u32, u32),
     /// Request that has last ended a theft.
-    pub(super) secured_by: Option<Attempt>,
+    pub(crate) secured_by: Option<Attempt>,
 }
 
 /// Deletion that a login undoes.

@@ -57,6 +57,8 @@ fn read_group_part<'a>(
         group.restore_blocks(codec::take_or_default(&mut bytes)?);
         if level >= crate::features::groups::ENCRYPTION_LEVEL {
             group.restore_encryption(codec::take_or_default(&mut bytes)?);
+            group.restore_bots(codec::take_or_default(&mut bytes)?);
+            group.restore_blocked_senders(codec::take_or_default(&mut bytes)?);
         }
     }
     Ok(bytes)

@@ -9,6 +9,7 @@ use crate::lazy_box::LazyBox;
 use crate::mailbox::groups::leave_envelope;
 use crate::mailbox::rules::{Effect, Mailbox};
 use crate::mailbox::time_index::TimeIndex;
+use crate::message::bots::Notice;
 
 impl Mailbox {
     /// Erases the account. Senders of messages that were never fetched are told that these expired.
@@ -21,6 +22,7 @@ impl Mailbox {
         effects
             .extend(self.features.devices.remove_if(|_| true).into_iter().map(Effect::DeviceGone));
         self.expire_to(self.log.head(), effects);
+        self.tell_bots(Notice::OwnerShut(true), effects);
         self.features.erase(level);
         // Leave all groups, including those whose admins have added the user again: a group must
         // not wait for receipts of an erased member.

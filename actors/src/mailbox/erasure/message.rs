@@ -4,6 +4,7 @@
 //! Its ledger knows author and time. An envelope follows to each other mailbox with a copy, behind
 //! the copy itself.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::ids::{Conversation, MessageId, Number, Seq, Timestamp, UserId};
@@ -47,7 +48,10 @@ impl Mailbox {
             return Ok(());
         }
         if let Some(group) = self.features.owner.group() {
-            self.erase_post(ErasureTarget { conv: Conversation::Group(group), mid, seq }, effects);
+            let message = ErasureTarget { conv: Conversation::Group(group), mid, seq };
+            // Without the row, any writer can be the author.
+            let has_row = row.is_some();
+            self.erase_post(message, |writer| !has_row || *writer == from, effects);
             return Ok(());
         }
         if from != self.features.owner {
@@ -68,18 +72,30 @@ impl Mailbox {
         for message in ended {
             match self.group {
                 Some(_) if self.erasures.contains(message.mid) => {}
-                Some(_) => self.erase_post(message, effects),
+                Some(_) => self.erase_post(message, |_| false, effects),
                 None => self.erase_copy(message, now, effects),
             }
         }
     }
 
-    /// Erases a message in the log of a group, and in the mailboxes of the members.
-    fn erase_post(&mut self, message: ErasureTarget, effects: &mut Vec<Effect>) {
+    /// Erases a message in the log of a group, and in the mailboxes of the members. A writer has
+    /// only copies of its own messages, so `tells_writer` chooses among the writers.
+    fn erase_post(
+        &mut self,
+        message: ErasureTarget,
+        tells_writer: impl Fn(&UserId) -> bool,
+        effects: &mut Vec<Effect>,
+    ) {
         let Some(group) = &mut self.group else { return };
         let ErasureTarget { conv, mid, seq } = message;
-        let (roster, former) = (group.roster_at(seq), group.former_at(seq));
-        for user in former {
+        let mut roster = group.roster_at(seq);
+        let is_told = |user: &&UserId| !group.is_writer(user) || tells_writer(user);
+        if !group.bots().is_empty() {
+            let told = |members: &[UserId]| members.iter().filter(is_told).cloned().collect();
+            let lists = roster.iter().map(|(shard, members)| (*shard, told(members)));
+            roster = lists.filter(|(_, told): &(_, Arc<[UserId]>)| !told.is_empty()).collect();
+        }
+        for user in group.former_at(seq).filter(is_told) {
             let what = EnvelopeKind::Erased(ErasureTarget { conv: conv.clone(), mid, seq });
             effects.push(Effect::envelope(user.clone(), what));
         }

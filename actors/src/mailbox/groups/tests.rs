@@ -7,15 +7,18 @@ use proptest::prelude::*;
 use super::*;
 use crate::ids::{DeviceId, Epoch, Kind, Timestamp};
 use crate::level::NEWEST;
+use crate::mailbox::checkpoint::{CheckpointIndex, Loader, head_of, save};
 use crate::mailbox::rules::Policy;
 use crate::message::group::MEMBERS_MAX;
 use crate::message::{Content, Extra};
 use crate::packet::Envelope;
 
 mod access;
+mod bots;
 mod privacy;
 mod references;
 
+const NAMES: [&str; 4] = ["ann", "bob", "cat", "dan"];
 const AT: Now = Now {
     level: NEWEST,
     wall: Timestamp(1_000),
@@ -161,6 +164,51 @@ impl Bench {
             _ => None,
         };
         self.log(who).iter().filter_map(ticks).next_back().unwrap_or_default()
+    }
+
+    /// Replaces all mailboxes by their checkpoints.
+    fn restore(&mut self) {
+        let Self { group, people } = self;
+        for mailbox in people.values_mut().chain([group]) {
+            let puts: BTreeMap<_, _> =
+                save(mailbox, &mut CheckpointIndex::default(), NEWEST).puts.into_iter().collect();
+            let (key, head) = puts.iter().find(|(key, _)| head_of(key).is_some()).unwrap();
+            assert_eq!(head_of(key).as_ref(), Some(&mailbox.features.owner));
+            let loader =
+                Loader::new(mailbox.features.owner.clone(), std::slice::from_ref(head)).unwrap();
+            let values: Vec<_> = loader.keys().iter().map(|key| puts[key].clone()).collect();
+            let (read, _) = loader.finish(&values).unwrap();
+            read.check();
+            assert_eq!(read, *mailbox);
+            *mailbox = read;
+        }
+    }
+
+    /// Takes step number `at`. `written` has sender and `seq` of the messages that can get a receipt.
+    fn take(&mut self, step: Step, at: usize, written: &mut Vec<(usize, u64)>) {
+        match step {
+            Step::Write(who) => {
+                if let Ok(accepted) = self.write(NAMES[who], &format!("c{at}")) {
+                    written.push((who, accepted.seq.0));
+                }
+            }
+            Step::Acknowledge(who, back) => {
+                let head = self.people[&user(NAMES[who])].log.head().0;
+                self.acknowledge(NAMES[who], head.saturating_sub(back));
+            }
+            Step::Read(who, back) => {
+                self.read(NAMES[who], self.group.log.head().0.saturating_sub(back));
+            }
+            Step::Add(by, whom) => drop(self.call(NAMES[by], &Call::Add(users(&[NAMES[whom]])))),
+            Step::Remove(by, whom) => {
+                let gone = self.call(NAMES[by], &Call::Remove(users(&[NAMES[whom]])));
+                // Members who were removed get no receipts for their earlier messages, even if
+                // they join again.
+                if gone.is_ok() {
+                    written.retain(|(who, _)| *who != whom);
+                }
+            }
+        }
     }
 
     fn members(&self) -> Vec<(UserId, bool)> {
@@ -309,25 +357,11 @@ fn receipts_cover_all_other_members() {
 
 #[test]
 fn a_restored_group_equals_the_saved_one() {
-    use crate::mailbox::checkpoint::{CheckpointIndex, Loader, head_of, save};
     let mut club = Bench::new();
     club.create("ann", &["bob", "cat"]).unwrap();
     club.write("ann", "a1").unwrap();
     club.acknowledge_all("bob");
-    let Bench { group, people } = &mut club;
-    for mailbox in people.values_mut().chain([group]) {
-        let puts: BTreeMap<_, _> =
-            save(mailbox, &mut CheckpointIndex::default(), NEWEST).puts.into_iter().collect();
-        let (key, head) = puts.iter().find(|(key, _)| head_of(key).is_some()).unwrap();
-        assert_eq!(head_of(key).as_ref(), Some(&mailbox.features.owner));
-        let loader =
-            Loader::new(mailbox.features.owner.clone(), std::slice::from_ref(head)).unwrap();
-        let values: Vec<_> = loader.keys().iter().map(|key| puts[key].clone()).collect();
-        let (read, _) = loader.finish(&values).unwrap();
-        read.check();
-        assert_eq!(read, *mailbox);
-        *mailbox = read;
-    }
+    club.restore();
     club.acknowledge_all("cat");
     assert_eq!(club.told("ann").0, 2);
 }
@@ -357,34 +391,11 @@ proptest! {
     /// members have.
     #[test]
     fn receipts_agree_with_a_count_of_all_members(steps in prop::collection::vec(step(), 1..80)) {
-        const NAMES: [&str; 4] = ["ann", "bob", "cat", "dan"];
         let mut club = Bench::new();
         club.create("ann", &["bob", "cat"]).unwrap();
         let mut written: Vec<(usize, u64)> = Vec::new();
         for (at, step) in steps.into_iter().enumerate() {
-            match step {
-                Step::Write(who) => {
-                    if let Ok(accepted) = club.write(NAMES[who], &format!("c{at}")) {
-                        written.push((who, accepted.seq.0));
-                    }
-                }
-                Step::Acknowledge(who, back) => {
-                    let head = club.people[&user(NAMES[who])].log.head().0;
-                    club.acknowledge(NAMES[who], head.saturating_sub(back));
-                }
-                Step::Read(who, back) => {
-                    club.read(NAMES[who], club.group.log.head().0.saturating_sub(back));
-                }
-                Step::Add(by, whom) => drop(club.call(NAMES[by], &Call::Add(users(&[NAMES[whom]])))),
-                Step::Remove(by, whom) => {
-                    let gone = club.call(NAMES[by], &Call::Remove(users(&[NAMES[whom]])));
-                    // Members who were removed get no receipts for their earlier messages, even if
-                    // they join again.
-                    if gone.is_ok() {
-                        written.retain(|(who, _)| *who != whom);
-                    }
-                }
-            }
+            club.take(step, at, &mut written);
             let group = club.group.group().unwrap();
             let Some(any) = NAMES.into_iter().find(|name| group.has(&user(name))) else { break };
             let progress = group.progress(&user(any)).unwrap();

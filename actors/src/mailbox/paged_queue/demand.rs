@@ -5,12 +5,13 @@
 
 use crate::features::change::Change;
 use crate::features::groups::Watermarks;
-use crate::ids::{Cid, MessageId, Number, Seq};
+use crate::ids::{Cid, MessageId, Number, Seq, UserId};
 use crate::mailbox::checkpoint::RowRun;
 use crate::mailbox::cids::LISTED_MAX;
 use crate::mailbox::dedup_ledger::Ledger;
 use crate::mailbox::rules::{Mailbox, Now};
 use crate::message::group::Call;
+use crate::message::privacy::BlockList;
 use crate::message::{CidUse, EntryKind, Send};
 use crate::packet::{EnvelopeKind, Question, ShardRequest};
 
@@ -57,14 +58,14 @@ impl Mailbox {
                 cid: Some(cid),
                 ..
             } if *from == self.features.owner => self.runs_with_cid(cid),
-            EnvelopeKind::Receipt { by, delivered, read }
-            | EnvelopeKind::RestrictedReceipt { by, delivered, read, .. } => {
-                let had = Watermarks { delivered: *delivered, read: *read };
-                let ranges =
-                    self.group.iter().flat_map(|group| group.lookups_after_receipt(by, had));
-                ranges.flat_map(|range| self.runs_with_posts(range)).collect()
+            EnvelopeKind::Receipt { by, delivered, read } => {
+                self.runs_for_receipt(by, Watermarks { delivered: *delivered, read: *read }, None)
             }
-            EnvelopeKind::Left { .. } => self.unreported_runs(),
+            EnvelopeKind::RestrictedReceipt { by, delivered, read, blocked } => {
+                let had = Watermarks { delivered: *delivered, read: *read };
+                self.runs_for_receipt(by, had, Some(blocked))
+            }
+            EnvelopeKind::Left { .. } | EnvelopeKind::Bot { .. } => self.unreported_runs(),
             EnvelopeKind::Spread { .. }
             | EnvelopeKind::Ticks { .. }
             | EnvelopeKind::Expired { .. }
@@ -105,6 +106,20 @@ impl Mailbox {
 
     fn runs_for_send(&self, send: &Send) -> Vec<RowRun> {
         of_ledger(self.ledger.rows.runs_with_key(Ledger::key(&send.from, &send.cid)))
+    }
+
+    fn runs_for_receipt(
+        &self,
+        by: &UserId,
+        had: Watermarks,
+        blocked: Option<&BlockList>,
+    ) -> Vec<RowRun> {
+        let Some(group) = self.group() else { return Vec::new() };
+        if group.blocks().get(by) != blocked {
+            return self.unreported_runs();
+        }
+        let ranges = group.lookups_after_receipt(by, had).into_iter();
+        ranges.flat_map(|range| self.runs_with_posts(range)).collect()
     }
 
     fn runs_with_cid(&self, cid: &Cid) -> Vec<RowRun> {

@@ -7,7 +7,7 @@ use crate::features::request::{Failure, LaterReply, Plan, Rule, View};
 use crate::ids::{Epoch, SessionId, Timestamp, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::Mailbox;
-use crate::message::{Limit, Refusal, sign_in};
+use crate::message::{Limit, Refusal, bots, sign_in};
 use crate::packet::{self, Answer, Handler, Question, Request, Requester, Wire};
 use crate::register;
 use crate::shard::replica::Replica;
@@ -264,6 +264,7 @@ fn found(is_there: bool) -> Handled<()> {
 fn registers(change: &Change) -> bool {
     match change {
         Change::SignIn { call, .. } => matches!(**call, sign_in::Call::Register { .. }),
+        Change::Bots { call, .. } => matches!(**call, bots::Call::Create { .. }),
         change => matches!(change, Change::Register { .. }),
     }
 }

@@ -150,6 +150,9 @@ impl Search {
             Question::GroupLog { by, mut wanted } => {
                 let group = mailbox.group().ok_or(Refusal::NotFound)?;
                 let joined = group.joined().get(&by).copied().ok_or(Refusal::NotAMember)?;
+                if group.is_writer(&by) {
+                    return Err(Refusal::OnlyWrites);
+                }
                 wanted.floor = Number(joined.0);
                 messages(*wanted, mailbox, None)
             }

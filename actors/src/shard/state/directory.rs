@@ -55,7 +55,7 @@ impl State {
     }
 
     /// Updates the entry of a mailbox in memory.
-    pub(super) fn index_mailbox(&mut self, user: &UserId) {
+    pub(in crate::shard) fn index_mailbox(&mut self, user: &UserId) {
         if let Some(summary) = self.account_summary(user) {
             self.unindexed.remove(user);
             self.directory.update(user, summary);

@@ -124,6 +124,7 @@ fn sender(envelope: &Envelope) -> UserId {
         EnvelopeKind::Receipt { by, .. }
         | EnvelopeKind::RestrictedReceipt { by, .. }
         | EnvelopeKind::Expired { by, .. }
+        | EnvelopeKind::Bot { by, .. }
         | EnvelopeKind::Left { by } => by.clone(),
         EnvelopeKind::Spread { .. } => envelope.to.clone(),
         EnvelopeKind::Ticks { group, .. } | EnvelopeKind::Charge { group, .. } => {

@@ -327,7 +327,8 @@ impl WorkerCore {
             let event = || Event::Typing(Typing { conv, from, on, to: vec![user.clone()] });
             self.users.is_attached(user) && !self.defer_event(user, event)
         });
-        to.retain(|user| self.loaded_mailbox(user).is_some_and(|mailbox| !mailbox.blocks(&from)));
+        let is_told = |mailbox: &Mailbox| !mailbox.blocks(&from) && mailbox.reads(&conv);
+        to.retain(|user| self.loaded_mailbox(user).is_some_and(is_told));
         for session in to.iter().flat_map(|user| self.users.sessions_at(user)) {
             let tell = ShardEvent::Typing { conv: conv.clone(), from: from.clone(), on };
             self.outgoing.tell(session, tell);

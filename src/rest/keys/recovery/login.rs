@@ -143,6 +143,9 @@ async fn admit(rest: &Rest, user: &UserId, key: &Signer) -> Result<u32, Problem>
     let detail = if password.as_deref().is_some_and(is_mark) {
         // The locks of the issuer must stay effective.
         "this user logs in at the token issuer of the cluster; do so, then use the spare key"
+    } else if rest.accounts.bot(user).await?.is_some() {
+        // Only the owner's link may decide about the logins of a bot.
+        "a bot logs in only with its key; ask its owner for a new link"
     } else if !gate.admits(&key.name, &key.spare, &key.marks) {
         // The holder of a stolen token may have added the key.
         "the logins of this spare key were ended; sign in in another way, then use the key"

@@ -101,7 +101,8 @@ impl<'a> Scene<'a> {
         // `{id}` names another object in each part of the API.
         let part = path.split('/').nth(2).unwrap_or_default();
         let id = if method == "PUT" { self.file.hex() } else { format!("{{{part}}}") };
-        let path = self.fill(caller, &path.replace("{id}", &id));
+        let path = path.replace("{id}", &id).replace("/bots/{user}", "/bots/{bots}");
+        let path = self.fill(caller, &path);
         let answer = match part {
             "media" | "uploads" if path != "/v1/media" => self.ask_media(user, method, &path).await,
             _ if input.starts_with('?') => self.call(user, method, &(path + &input), None).await,
@@ -205,7 +206,9 @@ impl<'a> Scene<'a> {
         let challenge = self.post(ann, "/v1/passkeys/challenge", json!({"purpose": "login"})).await;
         let stored = files::upload(&media, ann, &self.file).await;
         let (upload, _) = files::create(&media, ann, &File::new(100)).await;
+        let bot = self.post(ann, "/v1/bots", json!({"user": unique("bot"), "name": PRIVATE})).await;
         self.values.extend([
+            ("bots", text(&bot["bot"]["user"])),
             ("device", "phone".to_owned()),
             ("name", ".spare-a".to_owned()),
             ("file", "swagger-ui.css".to_owned()),

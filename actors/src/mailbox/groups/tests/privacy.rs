@@ -4,7 +4,7 @@ use super::*;
 use crate::message::people::{self, Permitted};
 
 impl Bench {
-    fn set(&mut self, who: &str, call: people::Call) {
+    pub(super) fn set(&mut self, who: &str, call: people::Call) {
         self.people.get_mut(&user(who)).unwrap().change_settings(call, &mut Vec::new()).unwrap();
     }
 
@@ -26,7 +26,7 @@ fn a_blocked_member_learns_nothing_of_the_progress_of_the_blocker() {
         club.acknowledge_all(who);
         club.read(who, 3);
     }
-    assert_eq!((club.told("bob"), club.ann_as_seen_by("bob")), ((0, 0), (0, 0)));
+    assert_eq!((club.told("bob"), club.ann_as_seen_by("bob")), ((3, 3), (0, 0)));
     assert_eq!((club.told("cat"), club.ann_as_seen_by("cat")), ((3, 3), (3, 3)));
 
     club.set("ann", people::Call::Unblock(user("bob")));
@@ -34,6 +34,30 @@ fn a_blocked_member_learns_nothing_of_the_progress_of_the_blocker() {
     club.acknowledge_all("ann");
     club.acknowledge_all("cat");
     assert_eq!((club.told("bob"), club.ann_as_seen_by("bob")), ((4, 3), (4, 3)));
+}
+
+#[test]
+fn a_blocked_sender_gets_the_receipts_of_the_other_members() {
+    let mut club = Bench::new();
+    club.create("ann", &["bob", "cat"]).unwrap();
+    club.set("ann", people::Call::Block(user("bob")));
+    club.write("bob", "b1").unwrap();
+    club.read("cat", 2);
+    club.acknowledge_all("ann");
+    assert_eq!(club.told("bob"), (2, 2), "ann has not read the message");
+    club.write("bob", "b2").unwrap();
+    club.acknowledge_all("cat");
+    assert_eq!(club.told("bob"), (3, 2), "ann has not received the message");
+}
+
+#[test]
+fn a_sender_whom_all_others_block_gets_no_receipt() {
+    let mut club = Bench::new();
+    club.create("ann", &["bob"]).unwrap();
+    club.set("ann", people::Call::Block(user("bob")));
+    club.write("bob", "b1").unwrap();
+    club.read("ann", 2);
+    assert_eq!(club.told("bob"), (0, 0));
 }
 
 #[test]
