@@ -565,8 +565,8 @@ export type SendMessageRequest = {
   cid: IdempotencyKey;
   /** Additional data of the client, which the server delivers unchanged: a JSON object of at most 1 KiB and 16 levels, without repeated keys. */
   client?: {} | null;
-  /** Type of the body, such as `text`. */
-  kind: MessageKind;
+  /** Type of the body, such as `text`, which is the default. */
+  kind?: MessageKind | null;
   /** Id of the message that this message replies to. */
   reply_to?: MessageId | null;
   /** Recipient: `u:<user>` for a user, `g:<group>` for a group. */
@@ -798,6 +798,79 @@ export type BackupSummary = {
   stored_at: number;
 };
 
+/** Bot, as its owner sees it. */
+export type Bot = {
+  /** Access to groups. */
+  access: BotAccess;
+  /** Whether the bot has a key from a link. */
+  joined: boolean;
+  /** Display name. Missing if the bot has none. */
+  name?: string;
+  /** Person who is responsible for the bot. */
+  owner: UserId;
+  /** Name of the bot's account. */
+  user: UserId;
+};
+
+/** Access of a bot in groups. `write`: the bot only writes. `read`: the bot reads everything. */
+export type BotAccess = "write" | "read";
+
+/** Command that a bot understands. */
+export type BotCommand = {
+  /** Name of the command, without the slash. */
+  command: string;
+  /** Explanation for people. */
+  description: string;
+};
+
+/** Secret of a bot's link, and the bot's new key. */
+export type BotJoinRequest = {
+  /** Device: `writer-` for the access `write`, else `bot-`, and 24 lower-case hexadecimal digits. */
+  device: DeviceId;
+  /** Random key that the bot has chosen: 32 to 128 visible ASCII characters. */
+  key: string;
+  /** Secret of the link. */
+  secret: string;
+};
+
+/** Lifetime of a new link of a bot. */
+export type BotLinkRequest = {
+  /** Lifetime in days, 1 to 90. The default is 7. */
+  days?: number | null;
+};
+
+/** Bots of the caller. */
+export type BotList = {
+  /** The bots, the oldest first. */
+  bots: Bot[];
+};
+
+/** Name and key of a bot. */
+export type BotLoginRequest = {
+  /** Device: `writer-` for the access `write`, else `bot-`, and 24 lower-case hexadecimal digits. */
+  device: DeviceId;
+  /** Key with which the bot has joined. */
+  key: string;
+  /** Name of the bot's account. */
+  user: UserId;
+};
+
+/** Part of a profile that only bots have. */
+export type BotProfile = {
+  /** Access to groups, for display. For encryption, only the device chain decides. */
+  access: BotAccess;
+  /** Commands that the bot understands. */
+  commands: BotCommand[];
+  /** Person who is responsible for the bot. */
+  owner: UserId;
+};
+
+/** Access token of a bot. */
+export type BotTokenResponse = TokenResponse & {
+  /** The bot of the token. */
+  bot: Bot;
+};
+
 /** Users and their known device chains. */
 export type ChainBatchRequest = {
   /** SHA-256 of the newest entry of each chain that the caller has, in small hexadecimal digits. The order does not matter. */
@@ -900,6 +973,20 @@ export type ConversationsResponse = {
   epoch?: Epoch;
   /** Number of the newest entry in the caller's log at the time of the answer. */
   n: number;
+};
+
+/** Settings of a new bot. */
+export type CreateBotRequest = {
+  /** Access to groups. The default is `write`. The access cannot be changed later. */
+  access?: BotAccess | null;
+  /** Lifetime of the link in days, 1 to 90. The default is 7. */
+  days?: number | null;
+  /** Groups that the bot enters when it joins, at most 8. The caller must be an admin of each. */
+  groups?: GroupId[] | null;
+  /** Display name, at most 128 bytes. */
+  name?: string | null;
+  /** Name of the bot's account. The name cannot be changed later. */
+  user: UserId;
 };
 
 /** Title, members and `cid` of a new group. */
@@ -1046,6 +1133,8 @@ export type ExportLine = {
   about: string | null;
   /** Avatar, or `null`. */
   avatar: string | null;
+  /** Owner, access and commands of a bot. Missing for a person. */
+  bot?: BotProfile;
   /** Display name, or `null`. */
   name: string | null;
   type: "profile";
@@ -1071,17 +1160,7 @@ export type ExportLine = {
   type: "contact";
   /** Name of the contact. */
   user: UserId;
-} | PasskeySummary & {
-  type: "passkey";
-} | InvitationSummary & {
-  type: "invitation";
-} | ReportDetails & {
-  type: "report";
-} | SpareKey & {
-  type: "spare_key";
-} | BackupSummary & {
-  type: "backup";
-} | {
+} | ExportedPasskeySummary | ExportedInvitationSummary | ExportedBot | ExportedReportDetails | ExportedSpareKey | ExportedBackupSummary | {
   /** Id of the group. */
   group: GroupId;
   /** Role of the user in the group. */
@@ -1089,8 +1168,41 @@ export type ExportLine = {
   /** Title of the group. */
   title: string;
   type: "group";
-} | HttpMessage & {
+} | ExportedMessage;
+
+/** Head of the user's encrypted backup. */
+export type ExportedBackupSummary = BackupSummary & {
+  type: "backup";
+};
+
+/** Bot that the user owns. */
+export type ExportedBot = Bot & {
+  type: "bot";
+};
+
+/** Invitation that the user has created. */
+export type ExportedInvitationSummary = InvitationSummary & {
+  type: "invitation";
+};
+
+/** Message that the user has sent or received. Messages come in the order of their numbers `n`. */
+export type ExportedMessage = HttpMessage & {
   type: "message";
+};
+
+/** Passkey of the user. */
+export type ExportedPasskeySummary = PasskeySummary & {
+  type: "passkey";
+};
+
+/** Open report that the user has sent to the operator. */
+export type ExportedReportDetails = ReportDetails & {
+  type: "report";
+};
+
+/** Spare key of the user. */
+export type ExportedSpareKey = SpareKey & {
+  type: "spare_key";
 };
 
 /** Link by which users can join a group. */
@@ -1214,6 +1326,8 @@ export type KeyBatchResponse = {
 
 /** Supply of key packages of a device. */
 export type KeysLeftResponse = {
+  /** Format of the device's last upload. Missing while the cluster cannot store it. */
+  format?: number;
   /** Whether the device has a package for the time after these. */
   last: boolean;
   /** Whether the device has a long-lived package. Missing while the cluster cannot store one. */
@@ -1302,6 +1416,14 @@ export type MessagesResponse = {
   next?: number;
 };
 
+/** Bot with its new link. */
+export type NewBotLink = NewLink & {
+  /** The bot of the link. */
+  bot: Bot;
+  /** End of the link's validity, in milliseconds since the Unix epoch. */
+  expires_at: number;
+};
+
 /** New invitation with its link. */
 export type NewInvitation = InvitationSummary & NewLink;
 
@@ -1329,6 +1451,12 @@ export type NewPasskey = {
 export type NewReport = {
   /** Id under which the operator sees the report. */
   id: string;
+};
+
+/** Members with an outdated device. */
+export type OutdatedMembersResponse = {
+  /** Names of the members, in the order in which they joined. */
+  users: UserId[];
 };
 
 /** Result of `navigator.credentials.get`. All values are base64url. */
@@ -1431,6 +1559,8 @@ export type HttpProfileResponse = {
   about?: string;
   /** Avatar, for example the address of a picture. Missing if the user has none, or has blocked the caller. */
   avatar?: string;
+  /** Owner, access and commands of a bot. Missing for a person. */
+  bot?: BotProfile;
   /** Display name. Missing if the user has none. */
   name?: string;
   /** Name of the user. */
@@ -1494,6 +1624,8 @@ export type RegisterRequest = {
 
 /** Key packages of a device (MLS, RFC 9420). */
 export type ReplaceKeysRequest = {
+  /** `2` if the device leaves out bots that only write. The default is `1`. Send it only if the supply of the device has the field `format`. */
+  format?: number | null;
   /** Package that is given out whenever no other is left. */
   last: string;
   /** Package with a longer lifetime, for times when the others have expired. Send it only if the supply of the device has the field `long`. An upload without it deletes the stored one. */
@@ -1578,12 +1710,12 @@ export type SecretRequest = {
 export type HttpSendMessageRequest = {
   /** Content of the message. */
   body: MessageBody;
-  /** Id that makes a retry safe. Required, unless the request has an `Idempotency-Key` header. */
+  /** Id that makes a retry safe. Without it and without an `Idempotency-Key` header, the server chooses one, and a retry sends the message again. */
   cid?: IdempotencyKey | null;
   /** Additional data of the client, which the server delivers unchanged: a JSON object of at most 1 KiB and 16 levels, without repeated keys. */
   client?: {} | null;
-  /** Type of the body, such as `text`. */
-  kind: MessageKind;
+  /** Type of the body, such as `text`, which is the default. */
+  kind?: MessageKind | null;
   /** Id of the message that this message replies to. */
   reply_to?: MessageId | null;
   /** Recipient: `u:<user>` for a user, `g:<group>` for a group. */
@@ -1594,6 +1726,26 @@ export type HttpSendMessageRequest = {
   urgent?: boolean | null;
 };
 
+/** Stored message. */
+export type HttpSendMessageResponse = {
+  /** Time at which the server accepted the message, in milliseconds since the Unix epoch. */
+  at: number;
+  /** Id of the request, or the one that the server has chosen. */
+  cid: IdempotencyKey;
+  /** `true` if an earlier request with the same `cid` had stored the message. All other fields then repeat its answer. */
+  dup: boolean;
+  /** Id that the server gave to the message. */
+  mid: MessageId;
+  /** Number of the message: in the order of messages from the caller to this user, or in the order of the group. */
+  seq: number;
+};
+
+/** New commands of a bot. */
+export type SetCommandsRequest = {
+  /** All commands, at most 100. */
+  commands: BotCommand[];
+};
+
 /** New role of a group member. */
 export type HttpSetMemberRoleRequest = {
   /** New role: `admin` or `member`. */
@@ -1602,6 +1754,8 @@ export type HttpSetMemberRoleRequest = {
 
 /** Ways to get an account and to log in. */
 export type SignInOptions = {
+  /** Whether users can add bots. */
+  bots: boolean;
   /** Whether users can search the directory of people. */
   directory: boolean;
   /** People who can create invitations: only `operators`, or also `users`. */
@@ -1978,6 +2132,26 @@ export interface Calls {
     /** Name of the user to block. */
     user: UserId;
   }; ok: void };
+  /** Replaces the commands that the profile of a bot lists. Only for bots. */
+  "PUT /v1/bot/commands": { given: SetCommandsRequest; ok: void };
+  /** Uses the link of a bot: stores the bot's key, and logs the bot in. */
+  "POST /v1/bot/join": { given: BotJoinRequest; ok: BotTokenResponse };
+  /** Logs a bot in with its key and returns an access token. */
+  "POST /v1/bot/login": { given: BotLoginRequest; ok: BotTokenResponse };
+  /** Lists the caller's bots, the oldest first. */
+  "GET /v1/bots": { given: {}; ok: BotList };
+  /** Creates a bot of the caller, and the link with which its program joins. */
+  "POST /v1/bots": { given: CreateBotRequest; ok: NewBotLink };
+  /** Deletes a bot of the caller. This cannot be undone, and the name stays reserved. */
+  "DELETE /v1/bots/{user}": { given: {
+    /** Name of the bot. */
+    user: UserId;
+  }; ok: void };
+  /** Creates a new link for a bot of the caller, and ends the previous one. */
+  "POST /v1/bots/{user}/link": { given: {
+    /** Name of the bot. */
+    user: UserId;
+  } & BotLinkRequest | null; ok: NewBotLink };
   /** Returns the changed device chains of several users. */
   "POST /v1/chains": { given: ChainBatchRequest; ok: ChainBatchResponse };
   /** Makes a user a contact of the caller, which accepts a message request. */
@@ -2119,6 +2293,11 @@ export interface Calls {
     /** Returns only messages accepted at this time or later, in milliseconds since the Unix epoch. */
     since_ms?: number;
   }; ok: MessagesResponse };
+  /** Lists the members of a group with a device at format 1. Only for members. */
+  "GET /v1/groups/{group}/outdated": { given: {
+    /** Id of the group. */
+    group: GroupId;
+  }; ok: OutdatedMembersResponse };
   /** Returns the delivery and read positions of all group members. Only for members. */
   "GET /v1/groups/{group}/receipts": { given: {
     /** Id of the group. */
@@ -2191,7 +2370,7 @@ export interface Calls {
     since_ms?: number;
   }; ok: MessagesResponse };
   /** Sends a message to a user or a group. */
-  "POST /v1/messages": { given: HttpSendMessageRequest; ok: SendMessageResponse };
+  "POST /v1/messages": { given: HttpSendMessageRequest; ok: HttpSendMessageResponse };
   /** Erases a message for everyone. */
   "DELETE /v1/messages/{mid}": { given: {
     /** Id of the message. */
