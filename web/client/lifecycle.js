@@ -79,8 +79,8 @@ export class Lifecycle {
       if (!isCurrent()) return;
       const run = () => void this.begin(Math.min(2 * pause, RETRY_MAX));
       if (mayPass) this.#retry = { timer: setTimeout(run, pause), run };
-      if (!mayPass || !this.#offline) return this.end(false, error);
       const refusal = new Refusal({ code: "unavailable", message: `${error?.message ?? error}`, retry: true });
+      if (!mayPass || !this.#offline) return this.end(false, mayPass && !error?.retry ? refusal : error);
       this.#chat.link.set({ state: "connecting", retryAt: Date.now() + pause, refusal });
     });
   }

@@ -64,7 +64,7 @@ export class People {
       // The user name stands in for the profile, until `watchAll` repeats the request.
     });
     if (!loaded) return;
-    const { name, about, avatar, bot } = /** @type {typeof loaded & Pick<Person, "bot">} */ (loaded);
+    const { name, about, avatar, bot } = loaded;
     await chat.data.commit([{ table: "people", key: user, row: { name, about, avatar, bot, at: Date.now() } }]);
     this.#requested.delete(user);
   }

@@ -357,28 +357,28 @@ export class Talk extends History {
   }
 
   /** @param {Blob | Message} file @param {FileOptions} [options] @returns {Promise<Message>} */
-  async sendFile(file, options) {
-    return (await import("./media/send.js")).sendFile(this, file, options);
+  sendFile(file, options) {
+    return this.#queued(async () => (await import("./media/send.js")).sendFile(this, file, options));
   }
 
   /** @param {string} question @param {readonly string[]} options @param {boolean} [many] */
-  async poll(question, options, many) {
-    return actions.sendPoll(this, question, options, many);
+  poll(question, options, many) {
+    return this.#queued(() => actions.sendPoll(this, question, options, many));
   }
 
   /** @param {Message} message @param {readonly number[]} options */
   vote(message, options) {
-    return actions.vote(this, message, options);
+    return this.#queued(() => actions.vote(this, message, options));
   }
 
   /** @param {Message} message @param {string} emoji */
   react(message, emoji) {
-    return actions.react(this, message, emoji);
+    return this.#queued(() => actions.react(this, message, emoji));
   }
 
   /** @param {Message} message @param {string} text @param {rookery.ContentFields} [fields] */
   edit(message, text, fields) {
-    return actions.edit(this, message, text, fields);
+    return this.#queued(() => actions.edit(this, message, text, fields));
   }
 
   /** @param {Message} message @param {string} data */
@@ -393,20 +393,20 @@ export class Talk extends History {
 
   /** @param {Message} message */
   deleteForMe(message) {
-    return deleteMessage(this, message);
+    return this.#queued(() => deleteMessage(this, message));
   }
 
   clear() {
-    return clear(this, false);
+    return this.#queued(() => clear(this, false));
   }
 
   delete() {
-    return clear(this, true);
+    return this.#queued(() => clear(this, true));
   }
 
   /** @param {Message} message @param {{ unencrypted?: boolean }} [options] */
   again(message, options) {
-    return actions.sendAgain(this, message, options);
+    return this.#queued(() => actions.sendAgain(this, message, options));
   }
 
   /** @param {Message} message */
@@ -416,24 +416,37 @@ export class Talk extends History {
 
   /** @param {Message} message @param {boolean} on */
   star(message, on) {
-    return actions.setStarred(this, message, on);
+    return this.#queued(() => actions.setStarred(this, message, on));
   }
 
   /** @param {Message} message @param {boolean} on */
   pin(message, on) {
-    return actions.pin(this, message, on);
+    return this.#queued(() => actions.pin(this, message, on));
   }
 
   /** @param {Parameters<typeof actions.changeSettings>[1]} settings */
   set(settings) {
-    return actions.changeSettings(this, settings);
+    return this.#queued(() => actions.changeSettings(this, settings));
   }
 
   /** @param {number} seconds */
-  async setTimer(seconds) {
-    if (!isTtl(seconds))
-      throw new Refusal({ code: "bad_request", message: "the time must be 0, or 5 to 2,592,000 whole seconds" });
-    await this.sendTimer({ ttl_s: seconds });
+  setTimer(seconds) {
+    const message = "the time must be 0, or 5 to 2,592,000 whole seconds";
+    if (!isTtl(seconds)) return Promise.reject(new Refusal({ code: "bad_request", message }));
+    return this.#queued(() => this.sendTimer({ ttl_s: seconds }));
+  }
+
+  /**
+   * Runs an action that waits in the outbox. The end of the chat rejects it, but ends no program that ignores the promise.
+   *
+   * @template T @param {() => Promise<T>} action @returns {Promise<T>}
+   */
+  #queued(action) {
+    const result = (async () => action())().catch((error) => {
+      if (this.chat.failure) void Promise.allSettled([result]);
+      throw error;
+    });
+    return result;
   }
 
   /** Sends a change of the timer, or repeats a setting. @param {object} body */

@@ -48,7 +48,6 @@ export class Supply {
 
   /** Uploads key packages if the cluster has few, or if the last one is old. */
   async refill() {
-    /** @type {Awaited<ReturnType<Supply["read"]>> & { format?: number | null }} */
     const { single, last, long, format } = await withRetry(() => this.read());
     const now = this.#directory.clock.now();
     const reusable = /** @type {PackageRow[]} */ (await this.#vault.all("packages")).filter(({ isLast }) => isLast);

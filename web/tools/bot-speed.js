@@ -39,9 +39,9 @@ const cluster = await start(1);
 const url = /** @type {string} */ (cluster.urls[0]);
 const { chat } = await enter(url, "ann");
 const { conv } = await chat.createGroup("Family", []);
-const created = await chat.call(/** @type {any} */ ("POST /v1/bots"), { user: "alerts", groups: [conv.slice(2)] });
+const created = await chat.call("POST /v1/bots", { user: "alerts", groups: [conv.slice(2)] });
 await chat.close();
-const bot = await BotProcess.join(/** @type {any} */ (created).url);
+const bot = await BotProcess.join(created.url);
 try {
   let sent = 0;
   for (const goal of [100, total]) {

@@ -12,7 +12,8 @@ const BUSY_MS = 3_000;
 
 /** Returns the buttons that a message may show. @param {Message} message @param {Context} context */
 export function buttonsNode(message, context) {
-  if (!message.buttons || context.request || !context.isBot?.(message.from)) return undefined;
+  // An admin who shares the history could change the labels.
+  if (!message.buttons || message.sharedBy || context.request || !context.isBot?.(message.from)) return undefined;
   const nodeOf = (/** @type {Button} */ button, /** @type {string} */ place) =>
     "url" in button ? linkNode(button) : pressNode(button, place, message, context);
   const rows = message.buttons.map((row, y) => el("div", {}, ...row.map((button, x) => nodeOf(button, `${y} ${x}`))));

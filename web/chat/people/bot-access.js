@@ -15,12 +15,9 @@ export const ACCESS = {
   read: [t("Reads everything"), t("It reads all messages in its groups, like any member.")],
 };
 
-/** Makes a call about bots. @param {Chat} chat @param {string} call @param {object} given @returns {Promise<any>} */
-export const callAboutBots = (chat, call, given) => chat.call(/** @type {any} */ (call), given);
-
 /** Returns the members whose clients encrypt for a bot that only writes. @param {Chat} chat @param {string} conv @returns {Promise<string[]>} */
 export async function loadOutdated(chat, conv) {
-  return (await callAboutBots(chat, "GET /v1/groups/{group}/outdated", { group: conv.slice(2) })).users;
+  return (await chat.call("GET /v1/groups/{group}/outdated", { group: conv.slice(2) })).users;
 }
 
 /** @param {readonly string[]} users @param {(user: string) => string} nameOf */

@@ -10,13 +10,12 @@ import { ask, sheetBar } from "../ui/sheet.js";
 import { refill, showPage } from "../ui/sheet-page.js";
 import { signInOptions } from "../ui/sign-in-options.js";
 import { reasonOf, toastError } from "../ui/toast.js";
-import { ACCESS, callAboutBots } from "./bot-access.js";
+import { ACCESS } from "./bot-access.js";
 import { joinCommand } from "./bot-link.js";
 import { chosenGroups, groupChoices } from "./group-choices.js";
 
-/** @import { BotProfile, Chat } from "../../client/rookery.js" */
-/** @typedef {{ user: string, name?: string, access: BotProfile["access"], joined: boolean }} Bot */
-/** @typedef {{ bot: Bot, url: string, expires_at: number }} BotLink */
+/** @import { Bot, BotAccess, NewBotLink } from "../../client/protocol.js" */
+/** @import { Chat } from "../../client/rookery.js" */
 
 export class BotsSheet extends LiveElement {
   /** @type {Chat} */
@@ -46,7 +45,7 @@ export class BotsSheet extends LiveElement {
   }
 
   async #loadList() {
-    const loading = callAboutBots(this.chat, "GET /v1/bots", {}).then(
+    const loading = this.chat.call("GET /v1/bots", {}).then(
       (/** @type {{ bots: Bot[] }} */ { bots }) => bots.map((bot) => this.#row(bot)),
       (error) => [el("p", { class: "note", text: reasonOf(error) })],
     );
@@ -123,8 +122,9 @@ export class BotsSheet extends LiveElement {
     const user = `${fields.get("user")}`.trim().replace(/^@/, "").toLowerCase();
     if (!/^[a-z0-9._-]+$/.test(user)) throw new Error(t("Use only letters a to z, digits, dots and dashes."));
     const name = `${fields.get("name")}`.trim() || undefined;
-    const given = { user, name, access: fields.get("access"), groups: chosenGroups(fields) };
-    const link = await callAboutBots(this.chat, "POST /v1/bots", given).catch((error) => {
+    const access = /** @type {BotAccess} */ (fields.get("access"));
+    const given = { user, name, access, groups: chosenGroups(fields) };
+    const link = await this.chat.call("POST /v1/bots", given).catch((error) => {
       if (error.code === "conflict")
         throw new Error(t("The user name “{user}” is taken. Choose another one.", { user }));
       throw error;
@@ -132,7 +132,7 @@ export class BotsSheet extends LiveElement {
     await this.#showLink(link);
   }
 
-  /** @param {BotLink} link */
+  /** @param {NewBotLink} link */
   async #showLink({ bot, url, expires_at: until }) {
     await encryption.value?.forgetProof(proofIdOf(bot));
     const proof = await encryption.value?.createProof(proofIdOf(bot), until);
@@ -156,8 +156,7 @@ export class BotsSheet extends LiveElement {
     const [access, consequence] = ACCESS[bot.access];
     const button = (/** @type {string} */ text, /** @type {string} */ style, /** @type {() => Promise<void>} */ run) =>
       el("button", { type: "button", class: `button ${style}`, text, onclick: () => void run().catch(toastError) });
-    const renew = async () =>
-      this.#showLink(await callAboutBots(this.chat, "POST /v1/bots/{user}/link", { user: bot.user }));
+    const renew = async () => this.#showLink(await this.chat.call("POST /v1/bots/{user}/link", { user: bot.user }));
     const page = el(
       "div",
       { class: "inset" },
@@ -178,7 +177,7 @@ export class BotsSheet extends LiveElement {
     const title = t("Delete the bot {name}?", { name: titleOf(bot) });
     const text = t("It leaves its groups and stops working. This cannot be undone.");
     if (!(await ask({ title, text, choices: [{ value: "delete", label: t("Delete"), danger: true }] }))) return;
-    await callAboutBots(this.chat, "DELETE /v1/bots/{user}", { user: bot.user });
+    await this.chat.call("DELETE /v1/bots/{user}", { user: bot.user });
     await encryption.value?.forgetProof(proofIdOf(bot));
     this.#back();
   }

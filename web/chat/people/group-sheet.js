@@ -41,6 +41,7 @@ export class GroupSheet extends LiveElement {
   #all = false;
   /** Access of the bots, by their device chains. Undefined until these are checked. @type {Map<string, "write" | "read"> | undefined} */
   #bots;
+  #isEncrypted = false;
   /** Members whose clients encrypt for a bot that only writes. @type {string[]} */
   #outdated = [];
   #canAddBots = false;
@@ -78,6 +79,7 @@ export class GroupSheet extends LiveElement {
     this.watch(encryptionOf(detail.conv), async ({ state, bots = {} }) => {
       if (state === "checking") return;
       this.#bots = new Map(Object.entries(bots));
+      this.#isEncrypted = state === "encrypted";
       this.#show();
       const hasWriter = Object.values(bots).includes("write");
       // Without a connection, the last warning stays.
@@ -233,7 +235,8 @@ export class GroupSheet extends LiveElement {
           const { avatar: picture, bot } = this.chat.person(member.user).value;
           const isBot = !!bot || !!this.#bots?.has(member.user);
           // Nodes can invent a profile. Without the chain of a writer, a member gets all keys.
-          const access = isBot && this.#bots && ACCESS[this.#bots.get(member.user) ?? "read"][0];
+          const checked = this.#bots?.get(member.user) ?? (isBot && this.#isEncrypted && "read");
+          const access = checked && ACCESS[checked][0];
           return el(
             "li",
             {},

@@ -295,8 +295,9 @@ test("a function for tokens is called again after a failure, also for another us
     return until(chat.link, ({ refusal }) => refusal?.message === "the application is down").then(() => chat);
   };
   const first = await enter(carol);
-  await isLive(first);
-  await first.talk("u:carol").send("note");
+  const note = await first.talk("u:carol").send("note");
+  // A program may ignore such a promise.
+  void first.talk("u:carol").star(note, true);
   await first.close();
 
   const second = await enter(ida);

@@ -6,7 +6,8 @@ use super::{Group, Member, Roster, Watermarks};
 use crate::ids::{Seq, UserId};
 use crate::mutant::{Mutant, is_planted};
 
-/// Indexes derived from the members, without the progress of bots. They do not take part in comparisons of groups.
+/// Indexes derived from the members, without the progress of bots. They do not take part in
+/// comparisons of groups.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Index {
     pub(super) roster: Option<Roster>,
