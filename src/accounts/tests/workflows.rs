@@ -240,7 +240,7 @@ async fn a_repeated_offboarding_leaves_no_device_and_no_group_without_an_admin()
         assert_eq!(accounts.ask(&club.ann, ListDevices).await, Ok(Vec::new()));
         club.has_members(accounts, &[(&club.bob, true)]).await;
     };
-    assert_eq!(fail_each_step(prepare, offboard, check).await, 17);
+    assert_eq!(fail_each_step(prepare, offboard, check).await, 19);
 }
 
 #[tokio::test]

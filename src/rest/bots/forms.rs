@@ -20,6 +20,9 @@ const COMMAND_MAX: usize = 32;
 /// Maximum length of a command's description, in characters.
 const DESCRIPTION_MAX: usize = 256;
 
+/// Commands, each with its description.
+type Commands = Vec<(Box<str>, Box<str>)>;
+
 /// Settings of a new bot.
 #[derive(Deserialize, ToSchema)]
 pub(super) struct CreateBotRequest<'a> {
@@ -187,8 +190,8 @@ impl CreateBotRequest<'_> {
 }
 
 impl SetCommandsRequest<'_> {
-    /// Returns the commands, each with its description.
-    pub(super) fn commands(&self) -> Result<Vec<(Box<str>, Box<str>)>, Problem> {
+    /// Parses and checks the commands.
+    pub(super) fn commands(&self) -> Result<Commands, Problem> {
         let all = self.commands.and_then(|raw| serde_json::from_str(raw.get()).ok());
         let all: Vec<BotCommand> = all.ok_or_else(|| {
             Problem::field(

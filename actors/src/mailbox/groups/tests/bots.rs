@@ -122,6 +122,11 @@ proptest! {
             }
             club.take(step, at, &mut written);
             let group = club.group.group().unwrap();
+            // The messages of a person who was alone need no receipt when somebody joins.
+            written.retain(|(who, _)| {
+                let people = group.progress(&user(NAMES[*who])).unwrap();
+                people.iter().any(|member| member.user != user(NAMES[*who]))
+            });
             for (who, seq) in &written {
                 let sender = user(NAMES[*who]);
                 // A member who blocks the sender is shown at 0.
