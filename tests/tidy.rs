@@ -163,7 +163,7 @@ const E2EE: &[(&str, &[&str])] = &[
 /// Modules of the bot, from top to bottom, and the modules that each may import beside the shared ones.
 const BOT: &[(&str, &[&str])] = &[
     ("fuzzing", &["hook", "markup", "telegram"]),
-    ("cli", &["control", "exchange", "listener", "session", "trust"]),
+    ("cli", &["control", "exchange", "listener", "outbound", "session", "trust"]),
     ("listener", &["exchange", "hook", "telegram"]),
     ("hook", &["exchange"]),
     ("telegram", &["exchange", "markup"]),

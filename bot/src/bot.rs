@@ -217,14 +217,33 @@ impl Bot {
         }
     }
 
-    /// Finds a chat. A group can be new, so an unknown name waits for a connection.
+    /// Finds a chat. An unknown name waits for a connection, because the chat can be new.
     pub(crate) async fn find_chat(&self, name: &str, patience: Duration) -> Result<Chat, Refusal> {
-        let find = || self.store.with(|tables| tables.find_chat(name));
-        if find().is_err() {
-            // Without a connection, the stored chats decide.
-            let _ = self.online(patience).await;
+        let known = self.store.with(|tables| tables.chat(tables.find_chat(name)?.id()));
+        if let Ok(Some(chat)) = known {
+            return Ok(chat);
         }
-        find()
+        // Without a connection, the stored chats decide.
+        let session = self.online(patience).await;
+        let chat = self.store.with(|tables| tables.find_chat(name))?;
+        if let (Ok(session), Some(user)) = (session, chat.user())
+            && let Ok(Ok(None)) =
+                tokio::time::timeout(patience, session.encryption.contact(user)).await
+        {
+            return Err(Refusal::invalid(format!(
+                "chat not found: @{user} does not exist, or has no keys"
+            )));
+        }
+        Ok(chat)
+    }
+}
+
+impl Status {
+    pub(crate) const fn problem(&self) -> Option<&String> {
+        match self {
+            Self::Offline(why) | Self::Refused(why) => Some(why),
+            Self::Online(_) => None,
+        }
     }
 }
 

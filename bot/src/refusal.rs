@@ -51,5 +51,5 @@ impl From<std::io::Error> for Refusal {
 
 /// Returns the beginning of a caller's text, in quotes and without control characters.
 pub(crate) fn quoted(text: &str) -> String {
-    format!("{:?}", &text[..text.floor_char_boundary(64)])
+    format!("\"{}\"", text[..text.floor_char_boundary(64)].replace(char::is_control, " "))
 }

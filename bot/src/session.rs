@@ -20,7 +20,7 @@ use crate::refusal::Refusal;
 /// Pause after a failed attempt.
 const PAUSE: Duration = Duration::from_secs(2);
 /// Pause while the account is locked, or another process uses the device.
-const LONG_PAUSE: Duration = Duration::from_secs(30);
+const LONG_PAUSE: Duration = Duration::from_secs(10);
 /// Close code of a connection that another one of the same device has replaced.
 const REPLACED: u16 = 4305;
 /// Maximum number of events in one transaction.
@@ -222,14 +222,10 @@ async fn keep_nodes(bot: &Bot, client: &Client) -> Result<(), Refusal> {
 
 /// Sets the status, and logs a change.
 fn report(bot: &Bot, status: Status) {
-    let problem = |status: &Status| match status {
-        Status::Offline(why) | Status::Refused(why) => Some(why.clone()),
-        Status::Online(_) => None,
-    };
-    let new = problem(&status);
-    match (problem(&bot.status.send_replace(status)), new) {
+    let new = status.problem().cloned();
+    match (bot.status.send_replace(status).problem(), new) {
         (Some(_), None) => tracing::info!("connected"),
-        (old, Some(why)) if old.as_ref() != Some(&why) => tracing::info!(why, "not connected"),
+        (old, Some(why)) if old != Some(&why) => tracing::info!(why, "not connected"),
         _ => {}
     }
 }

@@ -3,6 +3,8 @@
 use encoding_rs::{Encoding, WINDOWS_1252};
 use serde::{Deserialize, Serialize};
 
+use crate::refusal::Refusal;
+
 /// Maximum number of spans in a message. Further text has no style.
 const SPANS_MAX: usize = 100;
 /// Maximum size of one part of a long text as JSON, in bytes. It leaves room for the spans.
@@ -38,8 +40,8 @@ impl Text {
     /// Takes the output of a program. Lines with columns get a font of fixed width.
     pub(crate) fn from_output(output: &str) -> Self {
         let body = clean(output);
-        let has_columns = |line: &&str| line.trim().contains("  ") || line.trim().contains('\t');
-        let is_table = body.lines().filter(has_columns).nth(1).is_some();
+        let lines: Vec<&str> = body.lines().collect();
+        let is_table = lines.windows(2).any(|pair| have_common_gap(pair[0], pair[1]));
         let spans = is_table.then(|| Span(0, units(&body), Style::Pre)).into_iter().collect();
         Self { body, spans }
     }
@@ -139,14 +141,37 @@ pub(crate) fn units(text: &str) -> usize {
     text.encode_utf16().count()
 }
 
-/// Decodes UTF-8, UTF-16 with a byte order mark, or else Windows-1252.
-pub(crate) fn decode(bytes: &[u8]) -> String {
+/// Decodes UTF-8, UTF-16 with a byte order mark, or else Windows-1252. Refuses other data.
+pub(crate) fn decode(bytes: &[u8]) -> Result<String, Refusal> {
     let has_utf8 = bytes.utf8_chunks().any(|chunk| !chunk.valid().is_ascii());
-    match Encoding::for_bom(bytes) {
-        None if has_utf8 => String::from_utf8_lossy(bytes).into_owned(),
+    let text = match Encoding::for_bom(bytes) {
+        None if has_utf8 => String::from_utf8_lossy(bytes),
         // `decode` follows the mark.
-        _ => WINDOWS_1252.decode(bytes).0.into_owned(),
+        _ => WINDOWS_1252.decode(bytes).0,
+    };
+    // Terminals use the other control characters.
+    let foreign = text.matches(|c| matches!(c, '\0'..='\u{6}' | '\u{10}'..='\u{1a}')).count();
+    if foreign > 3 && foreign > bytes.len() / 32 {
+        return Err(Refusal::invalid(
+            "the input is no text: convert it to UTF-8, or send it as a file",
+        ));
     }
+    Ok(text.into_owned())
+}
+
+/// Returns whether two lines have tabs, or two spaces at the same place, between their words.
+fn have_common_gap(one: &str, other: &str) -> bool {
+    let gaps = |line: &str| -> Vec<bool> {
+        let characters: Vec<char> = line.trim_end().chars().collect();
+        let indent = characters.iter().take_while(|it| **it == ' ').count();
+        characters
+            .windows(2)
+            .enumerate()
+            .map(|(at, pair)| at >= indent && pair == [' '; 2])
+            .collect()
+    };
+    [one, other].iter().all(|line| line.trim().contains('\t'))
+        || gaps(one).into_iter().zip(gaps(other)).any(|(first, second)| first && second)
 }
 
 /// Removes the colours of terminals, control characters, and empty lines at both ends.
@@ -194,16 +219,24 @@ mod tests {
         let coloured = "\n\u{1b}[1;31mgröße\u{1b}[0m\0\n\n";
         for bytes in [&utf16, &b"gr\xf6\xdfe"[..], "\u{feff}größe".as_bytes(), coloured.as_bytes()]
         {
-            assert_eq!(Text::from_output(&decode(bytes)), Text::plain("größe"), "{bytes:?}");
+            assert_eq!(
+                Text::from_output(&decode(bytes).unwrap()),
+                Text::plain("größe"),
+                "{bytes:?}"
+            );
         }
-        assert_eq!(decode(&"größe ä".as_bytes()[..9]), "größe \u{fffd}");
+        assert_eq!(decode(&"größe ä".as_bytes()[..9]).unwrap(), "größe \u{fffd}");
+        assert!(decode(&utf16[2..]).is_err() && decode(&Vec::from_iter(0..=255)).is_err());
     }
 
     #[test]
     fn only_lines_with_columns_get_a_fixed_width() {
         let table = Text::from_output("Size  Used\n 10G    4G\n");
         assert_eq!(table.spans, [Span(0, 21, Style::Pre)]);
-        assert_eq!(Text::from_output("Done.  Really.\n  *all* of it").spans, []);
+        assert_eq!(
+            Text::from_output("Done.  Really.\nAnd here.  Too.\n  *all*\n  of it").spans,
+            []
+        );
     }
 
     proptest! {

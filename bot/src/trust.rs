@@ -28,6 +28,10 @@ pub(crate) struct Overview {
     pub(crate) chats: Vec<ListedChat>,
     /// Safety numbers of the people with new keys.
     pub(crate) new_keys: BTreeMap<String, String>,
+    /// Number of messages in the queue.
+    pub(crate) queued: u64,
+    /// Reason why the bot is not connected.
+    pub(crate) offline: Option<String>,
     /// Names of the chats with messages that cannot leave, with the reason.
     pub(crate) obstacles: BTreeMap<String, String>,
 }
@@ -68,6 +72,8 @@ pub(crate) async fn overview(bot: &Bot) -> Stored<Overview> {
         api_token: account.api_token(),
         chats: chats.iter().map(listed).collect(),
         new_keys,
+        queued: bot.store.with(Tables::queue_length)?,
+        offline: bot.status.borrow().problem().cloned(),
         obstacles: obstacles.map(named).collect::<Stored<_>>()?,
     })
 }
@@ -87,8 +93,11 @@ pub(crate) async fn grant(bot: &Bot, user: &str, typed: Option<&str>) -> Stored<
     // The keys can change again between the comparison and this command.
     let digits = |text: &str| text.replace(|c: char| !c.is_ascii_digit(), "");
     if typed.map(digits) != Some(digits(&number)) {
-        let why = if typed.is_some() { "the keys have another number. " } else { "" };
-        return Err(Refusal::invalid(format!("{why}{}", advice(user, &number))));
+        return Err(Refusal::Invalid(match new_keys {
+            true if typed.is_none() => advice(user, &number),
+            true => format!("the number does not match. {}", advice(user, &number)),
+            false => format!("the number does not match, and the keys of @{user} have not changed"),
+        }));
     }
     let accepted = session.encryption.accept_keys(user, user == bot.account.owner);
     accepted.map_err(|fault| Refusal::Disk(fault.message))?;

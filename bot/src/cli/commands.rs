@@ -15,12 +15,15 @@ use crate::exchange::BODY_MAX;
 use crate::store::chats::is_user;
 use crate::{system, text};
 
+// Without this, an unquoted `-h` in a text would end the command with success.
 #[derive(Args)]
+#[command(disable_help_flag = true)]
 pub(super) struct Send {
     /// Title of a group, @NAME of a person, or a chat id.
     #[arg(allow_negative_numbers = true)]
     chat: String,
     /// Text, or caption of the file. Without a text and a file, or with `-`, standard input is read.
+    /// Put `--` before a text that can begin with a dash.
     text: Vec<String>,
     /// File to send.
     #[arg(long, value_name = "PATH")]
@@ -31,6 +34,9 @@ pub(super) struct Send {
     /// Time to wait for the server, up to a day. After it, the message stays in the queue.
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(..=86_400))]
     wait: u64,
+    /// Print help.
+    #[arg(long, action = clap::ArgAction::Help)]
+    help: Option<bool>,
 }
 
 #[derive(Args)]
@@ -126,7 +132,7 @@ fn standard_input() -> Result<String, Failure> {
     let mut bytes = Vec::new();
     let read = std::io::stdin().take(BODY_MAX as u64 + 1).read_to_end(&mut bytes);
     match read.map_err(|error| Failure::of(format!("cannot read the text: {error}")))? {
-        ..=BODY_MAX => Ok(text::decode(&bytes)),
+        ..=BODY_MAX => Ok(text::decode(&bytes)?),
         _ => Err(Failure::of(format!(
             "the text is longer than {} KiB: send it with --file",
             BODY_MAX >> 10

@@ -13,9 +13,9 @@ use super::Failure;
 use crate::bot::Bot;
 use crate::control::{self, Control, Reply, Request};
 use crate::refusal::Refusal;
-use crate::session;
 use crate::store::Store;
 use crate::store::settings::Stage;
+use crate::{outbound, session, trust};
 
 const DATABASE: &str = "bot.redb";
 /// Time between attempts while another process opens or closes the database.
@@ -104,10 +104,17 @@ impl Folder {
             };
             busy_since += started.elapsed();
             if let Some((bot, control)) = self.open()? {
-                return tokio::select! {
-                    reply = async { (call().await, session::close(&bot).await).0 } => {
-                        Ok(reply.map_err(|error| self.failed(&error))??)
+                let work = async {
+                    let mut reply = call().await;
+                    if matches!(reply, Ok(Err(Refusal::QueueFull(_)))) && deliver_queue(&bot).await
+                    {
+                        reply = call().await;
                     }
+                    session::close(&bot).await;
+                    reply
+                };
+                return tokio::select! {
+                    reply = work => Ok(reply.map_err(|error| self.failed(&error))??),
                     failure = session::keep(&bot) => Err(failure.into()),
                     failure = control.serve(&bot, None) => Err(failure.into()),
                 };
@@ -145,4 +152,14 @@ impl Folder {
     fn failed(&self, error: &std::io::Error) -> Failure {
         Refusal::Disk(format!("{}: {error}", self.0.display())).into()
     }
+}
+
+/// Makes room in a full queue, which no `serve` does here. Returns false without a connection.
+async fn deliver_queue(bot: &Bot) -> bool {
+    let is_online = bot.online(trust::PATIENCE).await.is_ok();
+    if is_online {
+        // A part of the queue is enough.
+        let _ = tokio::time::timeout(BUSY_MAX, outbound::finish(bot)).await;
+    }
+    is_online
 }

@@ -62,7 +62,9 @@ async fn use_link(folder: &Folder, store: &Store, link: &Link) -> Result<Account
     }
     let (account, token) = Account::join(link, &salt).await.map_err(|failed| match failed {
         Failed::Refused(fault) if ["not_found", "gone"].contains(&fault.code.as_str()) => {
-            Failure::of(format!("{}. The owner of the bot can create a new link", fault.message))
+            Failure::of(
+                "the link is used, expired or replaced: ask the owner of the bot for a new link",
+            )
         }
         Failed::Refused(fault) => Failure::of(fault.message),
         failed => Failure::of(format!(

@@ -48,6 +48,10 @@ pub(super) fn table(overview: &Overview, address: Option<SocketAddr>) -> String 
     lines.extend(
         overview.new_keys.iter().map(|(user, number)| format!("\n{}", advice(user, number))),
     );
+    lines.extend(overview.offline.iter().map(|why| format!("\nNot connected: {}", printable(why))));
+    if overview.queued > 0 {
+        lines.push(format!("\nMessages in the queue: {}", overview.queued));
+    }
     for (chat, why) in &overview.obstacles {
         lines.push(format!("\nMessages to {} wait: {}", printable(chat), printable(why)));
     }
@@ -66,6 +70,8 @@ pub(super) fn json(overview: &Overview, address: Option<SocketAddr>) -> Value {
         "token": overview.api_token,
         "chats": overview.chats.iter().map(chat).collect::<Vec<_>>(),
         "new_keys": overview.new_keys,
+        "offline": overview.offline,
+        "queued": overview.queued,
         "waiting": overview.obstacles,
     })
 }

@@ -1,6 +1,6 @@
 //! `rookery-bot serve`: stays connected, and answers other programs until a signal ends it.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use clap::Args;
@@ -16,7 +16,7 @@ use crate::{listener, session, trust};
 #[derive(Args)]
 pub(super) struct Serve {
     /// Address to listen on. Requests are not encrypted, so keep other machines out.
-    #[arg(long, value_name = "IP:PORT", default_value = report::DEFAULT_ADDRESS)]
+    #[arg(long, value_name = "IP:PORT", default_value = report::DEFAULT_ADDRESS, value_parser = address)]
     listen: SocketAddr,
     /// Do not print the addresses, which contain secrets. `rookery-bot chats` prints them.
     #[arg(long)]
@@ -63,6 +63,13 @@ impl Serve {
         }
         Ok(())
     }
+}
+
+/// Reads an address. A port alone stands for loopback.
+fn address(typed: &str) -> Result<SocketAddr, String> {
+    let port = typed.strip_prefix("localhost:").unwrap_or(typed).parse::<u16>();
+    let on_loopback = port.map(|port| (Ipv4Addr::LOCALHOST, port).into());
+    on_loopback.or(typed.parse()).map_err(|_| format!("write it like {}", report::DEFAULT_ADDRESS))
 }
 
 /// Opens the bot. Waits for a running command, but not for another `serve`.

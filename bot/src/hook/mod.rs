@@ -15,7 +15,7 @@ pub(crate) async fn answer(bot: &Bot, secret: &str, request: Request) -> Respons
         Ok(None) => {
             return exchange::text(
                 StatusCode::NOT_FOUND,
-                "unknown hook: `rookery-bot chats` prints all\n",
+                "unknown hook, or the bot has left its group: `rookery-bot chats` prints all\n",
             );
         }
         Ok(Some(_)) if ![Method::POST, Method::PUT].contains(request.method()) => {

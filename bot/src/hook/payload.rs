@@ -8,7 +8,12 @@ use crate::text::{Builder, Style, Text, clean, decode};
 
 /// Reads plain text, a form, or JSON with `text`, with `title` and `message`, or in Slack's form.
 pub(crate) fn parse(content_type: &str, body: &[u8]) -> Result<Text, Refusal> {
-    let source = decode(body);
+    if is_type(content_type, "multipart/form-data") {
+        return Err(Refusal::invalid(
+            "a hook takes no multipart form: send the text as the body, or JSON",
+        ));
+    }
+    let source = decode(body)?;
     if is_type(content_type, "application/json") {
         let json = serde_json::from_str(&source);
         let text =

@@ -2,6 +2,7 @@
 
 use rookery_client::protocol::{Group, conversation_id};
 use serde::{Deserialize, Serialize};
+use unicode_normalization::UnicodeNormalization;
 
 use super::{Stored, Table, Tables};
 use crate::chat_id::{ChatId, direct};
@@ -106,12 +107,14 @@ impl Tables {
         if let Some(chat) = self.chat(name.parse().map_or_else(|_| ChatId::of(&name), ChatId))? {
             return Ok(chat);
         }
-        let name = typed.trim().to_lowercase();
-        let mut named = self.groups()?.into_iter().filter(|it| it.title.to_lowercase() == name);
+        let name = folded(typed);
+        let mut named = self.groups()?.into_iter().filter(|it| folded(&it.title) == name);
         let why = match (named.next().or(self.chat(ChatId::of_user(&name))?), named.next()) {
             (Some(chat), None) => return Ok(chat),
             (Some(_), Some(_)) => "several groups have this title, so use the chat id",
-            (None, _) => "use the title of one of the bot's groups, or @NAME for a person",
+            (None, _) => {
+                "use the title of a group in which the bot is a member, or @NAME for a person"
+            }
         };
         Err(Refusal::invalid(format!(
             "chat not found: {}: {why}. `rookery-bot chats` lists all",
@@ -122,6 +125,10 @@ impl Tables {
 
 const fn table_of(id: ChatId) -> &'static Table<Chat> {
     if id.0 < 0 { &GROUPS } else { &PEOPLE }
+}
+
+fn folded(title: &str) -> String {
+    title.trim().to_lowercase().nfc().collect()
 }
 
 /// Returns whether a text has the form of a user's name.

@@ -129,7 +129,7 @@ impl Tables {
         let record = Record { id: self.newest_id()? + 1, ..record };
         if record.state == State::Received {
             self.put(&UPDATES, &number(record.id), &record.id)?;
-        } else if self.count(&QUEUE)? < QUEUE_MAX {
+        } else if self.queue_length()? < QUEUE_MAX {
             self.put(&QUEUE, &place_in_queue(&record), &(record.conv.clone(), record.id))?;
         } else {
             return Err(Refusal::QueueFull(format!("{QUEUE_MAX} messages")));
@@ -169,6 +169,10 @@ impl Tables {
     pub(crate) fn record_of_cid(&self, cid: &str) -> Stored<Option<Record>> {
         let id = cid.split_once('-').and_then(|(id, _)| id.parse().ok());
         Ok(id.map_or(Ok(None), |id| self.record(id))?.filter(|record| record.cid() == cid))
+    }
+
+    pub(crate) fn queue_length(&self) -> Stored<u64> {
+        self.count(&QUEUE)
     }
 
     /// Returns the conversations with queued records.

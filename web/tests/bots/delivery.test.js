@@ -76,6 +76,7 @@ test("messages and updates arrive once and in order across kill -9 and an outage
   await bot.server.stop("SIGKILL");
   const { code, output } = await bot.run(["send", "Family", "--wait", "0", "last"]);
   assert.equal(code, 75, output);
+  assert.equal((await bot.run(["send", "Family", "deploy", "-h"])).code, 2);
   await cluster.up();
   for (const { chat } of [owner, member]) chat.reconnect();
   await command();
@@ -96,7 +97,7 @@ test("clear text, strangers and new keys do not pass", { skip }, async (t) => {
   const [stranger, script] = [await person(t, "stranger"), open(cluster.urls, "script", { store: memoryStore() })];
   t.after(() => script.close());
   await isLive(script);
-  assert.match((await bot.run(["send", "@script", "secret"])).output, /sends no clear text/);
+  assert.match((await bot.run(["send", "@script", "secret"])).output, /has no keys/);
   await bot.serve();
   await stranger.chat.talk("u:door").send("/open stranger");
   await assert.rejects(stranger.chat.createGroup("Family", ["door"]), { code: "forbidden" });
