@@ -6,7 +6,7 @@ import { BotProcess } from "../tests/support/bot-process.js";
 import { enter } from "../tests/support/encrypted-clients.js";
 
 /** Number of runs for each median. */
-const RUNS = 21;
+const RUNS = 51;
 /** Number of requests at the same time while the bot fills its folder. */
 const AT_ONCE = 32;
 
@@ -34,6 +34,9 @@ async function memory(bot) {
   return (Number(/VmRSS:\s*(\d+)/.exec(status)?.[1]) / 1_024).toFixed(1);
 }
 
+/** Returns the processor time of `serve` so far, in milliseconds. @param {BotProcess} bot */
+const processorTime = async (bot) => parseInt(await readFile(`/proc/${bot.server?.child.pid}/schedstat`, "utf8")) / 1e6;
+
 const total = Number(process.argv[2] ?? 100_000);
 const cluster = await start(1);
 const url = /** @type {string} */ (cluster.urls[0]);
@@ -44,17 +47,21 @@ await chat.close();
 const bot = await BotProcess.join(created.url);
 try {
   let sent = 0;
-  for (const goal of [100, total]) {
+  for (const goal of [100, 1_000, total]) {
     await bot.serve();
     const fill = async () => {
       while (sent++ < goal) await post(bot);
     };
     await Promise.all(Array.from({ length: AT_ONCE }, fill));
     await bot.succeed(["send", "Family", "--wait", "3600", "the queue is empty"]);
+    const before = await processorTime(bot);
     const [request, resident] = [await median(() => post(bot)), await memory(bot)];
+    const processor = (((await processorTime(bot)) - before) / RUNS).toFixed(1);
     await bot.server?.stop("SIGTERM");
     const send = await median(() => bot.succeed(["send", "Family", "disk at 96 %"]));
-    console.log(`after ${goal} messages: send ${send} ms, sendMessage ${request} ms, idle serve ${resident} MiB`);
+    console.log(
+      `after ${goal} messages: send ${send} ms, sendMessage ${request} ms (${processor} ms in the bot), idle serve ${resident} MiB`,
+    );
   }
 } finally {
   await bot.remove();

@@ -1,4 +1,4 @@
-//! Held messages: those that wait for their text, or for the owner's trust in new keys.
+//! Held messages: they wait for their text, or for the owner's trust in new keys.
 
 use rookery_client::protocol::Message;
 use serde::{Deserialize, Serialize};

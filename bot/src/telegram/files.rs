@@ -1,4 +1,4 @@
-//! Files: those that the program downloads, or sends again by their id.
+//! Files: downloads of the program, and files that it sends again by their id.
 
 use std::io::{self, Read};
 use std::time::Duration;
