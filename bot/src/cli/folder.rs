@@ -1,7 +1,7 @@
 //! Folder: the place of one bot. One process has its database, and the others ask that one.
 
 use std::fs::{self, DirBuilder, Permissions};
-use std::io::{Read, Seek};
+use std::io::{self, Read, Seek};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,8 +13,8 @@ use super::Failure;
 use crate::bot::Bot;
 use crate::control::{self, Control, Reply, Request};
 use crate::refusal::Refusal;
-use crate::store::Store;
 use crate::store::settings::Stage;
+use crate::store::{Store, Stored};
 use crate::{outbound, session, trust};
 
 const DATABASE: &str = "bot.redb";
@@ -104,17 +104,8 @@ impl Folder {
             };
             busy_since += started.elapsed();
             if let Some((bot, control)) = self.open()? {
-                let work = async {
-                    let mut reply = call().await;
-                    if matches!(reply, Ok(Err(Refusal::QueueFull(_)))) && deliver_queue(&bot).await
-                    {
-                        reply = call().await;
-                    }
-                    session::close(&bot).await;
-                    reply
-                };
                 return tokio::select! {
-                    reply = work => Ok(reply.map_err(|error| self.failed(&error))??),
+                    reply = call_own(&bot, &call) => Ok(reply.map_err(|error| self.failed(&error))??),
                     failure = session::keep(&bot) => Err(failure.into()),
                     failure = control.serve(&bot, None) => Err(failure.into()),
                 };
@@ -149,17 +140,24 @@ impl Folder {
         ))
     }
 
-    fn failed(&self, error: &std::io::Error) -> Failure {
+    fn failed(&self, error: &io::Error) -> Failure {
         Refusal::Disk(format!("{}: {error}", self.0.display())).into()
     }
 }
 
-/// Makes room in a full queue, which no `serve` does here. Returns false without a connection.
-async fn deliver_queue(bot: &Bot) -> bool {
-    let is_online = bot.online(trust::PATIENCE).await.is_ok();
-    if is_online {
+/// Makes a call to the bot of this process, and closes its connection.
+async fn call_own(
+    bot: &Bot,
+    call: impl AsyncFn() -> io::Result<Stored<Reply>>,
+) -> io::Result<Stored<Reply>> {
+    let mut reply = call().await;
+    // No `serve` empties the queue.
+    if matches!(reply, Ok(Err(Refusal::QueueFull(_)))) && bot.online(trust::PATIENCE).await.is_ok()
+    {
         // A part of the queue is enough.
         let _ = tokio::time::timeout(BUSY_MAX, outbound::finish(bot)).await;
+        reply = call().await;
     }
-    is_online
+    session::close(bot).await;
+    reply
 }
