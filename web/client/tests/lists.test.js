@@ -16,8 +16,8 @@ const conv = "g:lake";
 const bodies = (messages) => messages.map(({ body }) => body);
 
 /** Returns a client of Ann that never connects, and functions that give it events. */
-async function device() {
-  const chat = new Client({ url: "http://localhost", signedOut: true, requests: true });
+async function device(options) {
+  const chat = new Client({ url: "http://localhost", signedOut: true, requests: true, ...options });
   await settle();
   chat.data = new Data(memoryStore(), chat);
   chat.me.set({ user: "ann", device: "d" });
@@ -173,13 +173,16 @@ test("forwarded messages keep their order and previews, and the draft of a chat 
   globalThis.HTMLElement ??= class {};
   globalThis.navigator ??= { language: "en", languages: ["en"] };
   const { forwardMessages } = await import("../../chat/conversation/forwarded-messages.js");
-  const { chat, say } = await device();
+  // Only an encrypted content has these fields.
+  const { chat, say } = await device({ seal: {} });
   await chat.data.commit([{ table: "drafts", key: "u:eve", row: "Dear" }]);
   forwardMessages(chat, [await say("a"), await say("b")], ["u:eve", "u:finn"]);
   const sent = [...chat.tables.outbox.values()].map((row) => `${row.conv} ${row.body}`);
   assert.deepEqual(sent, ["u:eve a", "u:finn a", "u:eve b", "u:finn b"]);
   assert.equal(chat.tables.drafts.get("u:eve"), "Dear");
   const preview = { url: "https://birds.example/", title: "Rooks" };
-  forwardMessages(chat, [await say(preview.url, { preview })], ["u:eve"]);
-  assert.deepEqual([...chat.tables.outbox.values()].at(-1).preview, preview);
+  const fields = { preview, spans: [[0, 5, "bold"]] };
+  forwardMessages(chat, [await say(preview.url, { ...fields, buttons: [[{ text: "Go", data: "go" }]] })], ["u:eve"]);
+  const copy = [...chat.tables.outbox.values()].at(-1);
+  assert.deepEqual([copy.preview, copy.spans, copy.buttons], [preview, fields.spans, undefined]);
 });
