@@ -12,8 +12,8 @@ import { isNotice } from "../bundler/licences.js";
 
 /** Folders of a crate whose code is not in the program. */
 const UNUSED = /(^|\/)(contrib|examples|programs|tests)\//;
-/** Licence of glibc on Debian and Ubuntu. */
-const LGPL = "/usr/share/common-licenses/LGPL-2.1";
+/** Folder with the texts of licences on Debian and Ubuntu. */
+const SYSTEM_LICENCES = "/usr/share/common-licenses";
 
 /** @param {string} program @param {string} options */
 const run = (program, options) =>
@@ -24,6 +24,10 @@ const run = (program, options) =>
 /** Returns the standard text of a licence, from the documents of Rust. @param {string} id */
 const standardText = (id) =>
   readFileSync(join(run("rustc", "--print sysroot"), "share/doc/rust/licenses", `${id}.txt`), "utf8");
+
+/** Returns the system's text of a licence, or else its address. @param {string} name @param {string} address */
+const systemText = (name, address) =>
+  existsSync(join(SYSTEM_LICENCES, name)) ? readFileSync(join(SYSTEM_LICENCES, name), "utf8") : address;
 
 /** Returns the crates of other authors that the programs contain on this machine. */
 function linkedCrates() {
@@ -49,8 +53,9 @@ function libraryOf({ name, version, license, repository, authors, manifest_path 
   const library = { title: `${name} ${version}`, licence: license, address, texts };
   if (texts.length) return library;
   const id = ["Apache-2.0", "MIT"].find((id) => license.split(/ OR |\//).includes(id));
-  if (!id) throw new Error(`the crate ${name} has no licence file`);
-  return { ...library, holders: authors.join(", "), texts: [standardText(id)] };
+  if (!id && license !== "MPL-2.0") throw new Error(`the crate ${name} has no licence file`);
+  const text = id ? standardText(id) : systemText(license, "https://www.mozilla.org/MPL/2.0/");
+  return { ...library, holders: authors.join(", "), texts: [text] };
 }
 
 /** Returns the libraries that are no crates of their own. @returns {Library[]} */
@@ -74,7 +79,7 @@ const otherLibraries = () => [
     licence: "LGPL-2.1-or-later",
     address: "https://sourceware.org/glibc/",
     holders: "Free Software Foundation, Inc.",
-    texts: [existsSync(LGPL) ? readFileSync(LGPL, "utf8") : "https://www.gnu.org/licenses/old-licenses/lgpl-2.1.txt"],
+    texts: [systemText("LGPL-2.1", "https://www.gnu.org/licenses/old-licenses/lgpl-2.1.txt")],
   },
 ];
 
