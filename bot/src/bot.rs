@@ -5,10 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use hyper::Method;
+use rookery_client::http::{self, Failed};
 use rookery_client::{Client, Fault};
 use rookery_client_encryption::Encryption;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::sync::watch;
 
 use crate::account::Account;
@@ -259,6 +262,19 @@ impl Order {
             return Err(Refusal::invalid("the text is empty"));
         }
         Ok(Self { parts, ..Self::new(conv, Action::Alert, Content::default()) })
+    }
+}
+
+impl Session {
+    /// Calls the HTTP API of the client's first node.
+    pub(crate) async fn call<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<T, Failed> {
+        let url = self.client.nodes().await.into_iter().next().unwrap_or_default();
+        http::call(&url, method, path, Some(&self.token), body).await
     }
 }
 

@@ -19,7 +19,7 @@ use tokio::net::{UnixListener, UnixStream};
 use crate::bot::{Bot, Delivery, Order};
 use crate::refusal::Refusal;
 use crate::spool::{SPOOL_MAX, SpoolFile};
-use crate::store::records::{Action, Content, File, Place};
+use crate::store::records::{Action, Content};
 use crate::text::Text;
 use crate::trust::{self, Overview};
 
@@ -135,8 +135,7 @@ async fn send(
         None => Order::alert(&conv, text)?,
         Some((name, size)) => {
             let spooled = receive(bot, &name, size, stream).await?;
-            let photo = spooled.photo_type()?.map(str::to_owned);
-            let file = Some(File { name, photo, place: Place::Spool(spooled.name()) });
+            let file = Some(spooled.describe(name)?);
             let order = Order::new(&conv, Action::Alert, Content { file, ..text.into() });
             Order { file: Some(spooled), ..order }
         }

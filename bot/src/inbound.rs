@@ -276,8 +276,7 @@ pub(crate) fn pass(tables: &Tables, message: Arrival) -> Stored<()> {
 fn meaning(tables: &Tables, message: &Arrival) -> Stored<Option<(Action, Content)>> {
     let Arrival { conv, from, kind, body, reply_to, .. } = message;
     let post = |mid: &str| -> Stored<Option<Record>> {
-        let record = tables.record_of_mid(mid)?;
-        Ok(record.filter(|it| matches!(it.action, Action::Post { .. } | Action::Alert)))
+        Ok(tables.record_of_mid(mid)?.filter(Record::is_message))
     };
     if kind == ".press" {
         let Ok(Press { mid, data }) = serde_json::from_str(body) else { return Ok(None) };

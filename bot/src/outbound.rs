@@ -10,7 +10,7 @@ use futures_util::future::LocalBoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use hyper::Method;
-use rookery_client::http::{self, Failed};
+use rookery_client::http::Failed;
 use rookery_client::media::{self, Attachment, MediaError};
 use rookery_client::{Fault, Letter};
 use serde_json::{Map, Value, json};
@@ -265,12 +265,9 @@ fn body_of(Content { text, file, .. }: &Content) -> String {
     Attachment { text: caption, ..Attachment::clone(attachment) }.body()
 }
 
-async fn publish(Session { client, token, .. }: &Session, commands: &Value) -> Result<(), Stop> {
-    let (url, body) = (
-        client.nodes().await.into_iter().next().unwrap_or_default(),
-        json!({"commands": commands}),
-    );
-    match http::call(&url, Method::PUT, "/v1/bot/commands", Some(token), Some(&body)).await {
+async fn publish(session: &Session, commands: &Value) -> Result<(), Stop> {
+    let body = json!({"commands": commands});
+    match session.call(Method::PUT, "/v1/bot/commands", Some(&body)).await {
         Ok(()) => Ok(()),
         Err(Failed::Refused(fault)) => Err(fault.into()),
         Err(failed) => Err(Fault::here("unavailable", &failed.to_string(), true).into()),

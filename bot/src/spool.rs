@@ -6,6 +6,7 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 use crate::refusal::Refusal;
+use crate::store::records::{self, Place};
 use crate::system;
 
 /// Maximum size of all files, in bytes.
@@ -82,8 +83,14 @@ impl SpoolFile {
         File::open(&self.path)
     }
 
+    /// Describes the file for a record. People see it under `name`.
+    pub(crate) fn describe(&self, name: String) -> io::Result<records::File> {
+        let photo = self.photo_type()?.map(str::to_owned);
+        Ok(records::File { name, photo, place: Place::Spool(self.name()) })
+    }
+
     /// Returns the media type, if the file begins like a picture that browsers show.
-    pub(crate) fn photo_type(&self) -> io::Result<Option<&'static str>> {
+    fn photo_type(&self) -> io::Result<Option<&'static str>> {
         let mut start = Vec::new();
         self.reader()?.take(12).read_to_end(&mut start)?;
         Ok(match start.as_slice() {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use hyper::Method;
-use rookery_client::{Fault, Profile, http};
+use rookery_client::{Fault, Profile};
 use rookery_client_encryption::Contact;
 use serde::{Deserialize, Serialize};
 
@@ -128,9 +128,8 @@ pub(crate) fn revoke(bot: &Bot, user: &str) -> Stored<String> {
 
 /// Trusts a person, and stores the display name if a node tells it.
 pub(crate) async fn add_person(bot: &Bot, session: &Session, user: &str) -> Stored<()> {
-    let url = session.client.nodes().await.into_iter().next().unwrap_or_default();
     let path = format!("/v1/users/{user}/profile");
-    let profile = http::call::<Profile>(&url, Method::GET, &path, Some(&session.token), None).await;
+    let profile = session.call::<Profile>(Method::GET, &path, None).await;
     let name = profile.ok().and_then(|profile| profile.name);
     bot.store.with(|tables| {
         tables.change_chat(&direct(user), |chat| {

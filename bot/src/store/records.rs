@@ -104,6 +104,11 @@ pub(crate) enum Place {
 }
 
 impl Record {
+    /// Returns whether people see this record as a message of its own.
+    pub(crate) const fn is_message(&self) -> bool {
+        matches!(self.action, Action::Post { .. } | Action::Alert)
+    }
+
     pub(crate) fn cid(&self) -> String {
         format!("{}-{}", self.id, self.nonce)
     }
@@ -245,8 +250,10 @@ impl Tables {
     }
 
     fn delete_if_old(&self, id: u64) -> Stored<()> {
-        let is_old = id + RECORDS_MAX <= self.newest_id()?;
-        let record = self.record(id)?.filter(|record| is_old && record.state != State::Queued);
+        if id + RECORDS_MAX > self.newest_id()? {
+            return Ok(());
+        }
+        let record = self.record(id)?.filter(|record| record.state != State::Queued);
         let Some(Record { mid, key, state, at, .. }) = record else { return Ok(()) };
         mid.map_or(Ok(()), |mid| self.remove(&MIDS, &mid))?;
         key.map_or(Ok(()), |key| self.remove(&KEYS, &key))?;

@@ -10,7 +10,7 @@ use crate::bot::{Bot, Order};
 use crate::refusal::Refusal;
 use crate::spool::SpoolFile;
 use crate::store::chats::Chat;
-use crate::store::records::{Action, Content, File, Place, Record, State};
+use crate::store::records::{Action, Content, Record, State};
 use crate::text::Text;
 
 pub(super) async fn send_text(bot: &Bot, given: Parameters) -> Result<Value, Refusal> {
@@ -28,10 +28,7 @@ pub(super) async fn send_file(
     let attached =
         given.get(field).and_then(|it| it.strip_prefix("attach://")).unwrap_or(field).to_owned();
     let (mut file, spooled) = match given.files.remove(&attached) {
-        Some(Upload { name, file }) => {
-            let photo = file.photo_type()?.map(str::to_owned);
-            (File { name, photo, place: Place::Spool(file.name()) }, Some(file))
-        }
+        Some(Upload { name, file }) => (file.describe(name)?, Some(file)),
         None => files::again(bot, given.required(field)?).await?,
     };
     if field != "photo" {

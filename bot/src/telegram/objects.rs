@@ -56,10 +56,7 @@ impl Objects<'_> {
 
     /// Returns the record of a message that is not erased.
     pub(super) fn post(self, id: u64) -> Stored<Option<Record>> {
-        Ok(self
-            .tables
-            .record(id)?
-            .filter(|it| matches!(it.action, Action::Post { .. } | Action::Alert)))
+        Ok(self.tables.record(id)?.filter(Record::is_message))
     }
 
     fn single_message(self, record: &Record) -> Stored<Value> {
