@@ -137,11 +137,10 @@ impl Group {
             Call::Role { user, admin: to } => {
                 admin()?;
                 let known = self.members.get(user).ok_or(Refusal::NoSuchMember)?;
-                let admins = self.members.values().filter(|member| member.admin).count();
                 if known.admin == *to {
                     return Ok(Vec::new());
                 }
-                if !to && admins == 1 {
+                if !to && !self.people().any(|(other, it)| other != user && it.admin) {
                     return Err(Refusal::LastAdmin);
                 }
                 mine(News::Role { user: user.clone(), admin: *to })
@@ -184,14 +183,12 @@ impl Group {
     }
 
     /// If no admin would remain, returns the change that makes the longest-standing remaining
-    /// member an admin. A bot is chosen only if no person remains.
+    /// member an admin. Bots count only if no person remains.
     fn heir(&self, gone: &[UserId]) -> Option<(UserId, News)> {
-        let stays = || self.members.iter().filter(|(user, _)| !gone.contains(user));
-        if stays().any(|(_, member)| member.admin) {
-            return None;
-        }
-        let (user, _) = stays().min_by_key(|(user, it)| (self.is_bot(user), it.joining_order))?;
-        Some((user.clone(), News::Role { user: user.clone(), admin: true }))
+        let staying = self.members.iter().filter(|(user, _)| !gone.contains(user));
+        let (user, first) =
+            staying.min_by_key(|(user, it)| (self.is_bot(user), !it.admin, it.joining_order))?;
+        (!first.admin).then(|| (user.clone(), News::Role { user: user.clone(), admin: true }))
     }
 
     /// Applies the first part of a change, before it is sent to the members as entry `seq`. New

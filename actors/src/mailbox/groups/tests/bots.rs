@@ -94,6 +94,18 @@ fn a_bot_inherits_the_admin_role_only_without_people() {
 }
 
 #[test]
+fn a_bot_that_is_an_admin_does_not_replace_the_last_person_with_that_role() {
+    let role = |name, admin| Call::Role { user: user(name), admin };
+    let mut club = Bench::with_bot(BotAccess::Write);
+    club.create("ann", &["bob", "dan"]).unwrap();
+    club.call("ann", &role("dan", true)).unwrap();
+    assert_eq!(club.call("dan", &role("ann", false)), Err(Refusal::LastAdmin));
+    club.call("ann", &Call::Leave).unwrap();
+    assert_eq!(club.members(), [(user("bob"), true), (user("dan"), true)]);
+    club.call("bob", &role("dan", false)).unwrap();
+}
+
+#[test]
 fn a_restored_group_knows_its_bots_and_blocked_senders() {
     let mut club = Bench::with_bot(BotAccess::Write);
     club.create("ann", &["bob", "cat", "dan"]).unwrap();
