@@ -12,6 +12,7 @@ import { Refusal, offline } from "./http.js";
 import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
 import { noteReaction, reactionsToUser } from "./lists/reactions.js";
 import { completeStates } from "./message-actions.js";
+import { isLatePress } from "./presses.js";
 import { loadConversations } from "./sign-in.js";
 import { Turns } from "./storage/turns.js";
 
@@ -175,6 +176,10 @@ export class Leader {
       // The event `sent` may have confirmed the message before.
       if (row && !this.#isOver) this.#data.commit([{ table: "outbox", key: cid, row: { ...row, ...changes } }]);
     };
+    if (isLatePress(letter.kind, at)) {
+      if (sealed) this.#chat.emit("discarded", sealed.body);
+      return void this.#data.commit([{ table: "outbox", key: cid, conv }]);
+    }
     // The cluster knows a `cid` for 30 days. An older message could arrive twice.
     if (at < Date.now() - 29 * DAY)
       return change({

@@ -16,6 +16,9 @@ const ANSWER_WITHIN = 60_000;
 /** Longest text of an answer, in characters. */
 const ANSWER_MAX = 1_000;
 
+/** Returns whether a message is a press that nobody waits for, such as one of a closed tab. @param {string | undefined} kind @param {number} at */
+export const isLatePress = (kind, at) => kind === PRESS && at < Date.now() - ANSWER_WITHIN;
+
 /** @param {Client} chat @param {Message} message @param {string} data @returns {Promise<PressAnswer | undefined>} */
 export async function press(chat, { conv, from, mid }, data) {
   if (!chat.options.seal) throw new Refusal({ code: "bad_request", message: "buttons need the encryption" });

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
 import WebSocket from "ws";
+import { UNSENT } from "../kinds.js";
 import { memoryStore } from "../rookery.js";
 import { isLive, open, skip, start, until } from "./cluster.js";
 
@@ -497,4 +498,22 @@ test("a message names the limit that has stopped its encryption", async () => {
   const chat = /** @type {any} */ ({ leader: {}, options: { seal }, data: { tables: { outbox }, commit() {} } });
   const { refusal } = await new Promise((submit) => close(chat, "a", { submit }));
   assert.equal(refusal.limit, "stored_bytes");
+});
+
+test("a press that an earlier start has left in the outbox is not sent late", { skip }, async () => {
+  const {
+    users: [ann, bob],
+    chats: [a],
+  } = await people("ann", "bob");
+  const conv = `u:${bob}`;
+  const left = { conv, from: ann, at: Date.now() - 61_000, seq: UNSENT, body: "{}" };
+  await a.enqueue({ ...left, cid: "press", kind: ".press" });
+  await a.enqueue({ ...left, cid: "text", kind: "text" });
+  await a.talk(conv).send("last");
+  const { messages } = await a.call("GET /v1/conversations/{conv}/messages", { conv });
+  assert.deepEqual(
+    messages.map(({ kind }) => kind),
+    ["text", "text"],
+  );
+  await eventually(() => !a.tables.outbox.has("press"));
 });
