@@ -104,6 +104,13 @@ impl Directory {
         }
     }
 
+    /// Returns whether the profile of a user names a bot that only writes. `None` without a profile.
+    pub(super) async fn only_writes(&self, user: &str) -> Option<bool> {
+        let path = format!("/v1/users/{user}/profile");
+        let profile: Value = self.call(Method::GET, &path, None).await.ok()?;
+        Some(profile["bot"]["access"] == "write")
+    }
+
     /// Appends an entry to the user's own device chain. Returns false if the chain has changed.
     pub(super) async fn append(&self, entry: &str) -> Result<bool, Fault> {
         self.append_with(json!({"entry": entry})).await

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use rookery_client_core::protocol::Fault;
 use rookery_e2ee::{Keys, Need, Rules};
 
@@ -11,6 +12,9 @@ use super::{EncryptionState, Notice};
 /// Maximum size of an invitation in a file, in bytes. One for 2,048 devices has about 700 KB, and
 /// 2.4 MB with the largest valid key packages.
 const WELCOME_MAX: usize = 3 << 20;
+/// Maximum number of profiles that are read at once. A large group can have hundreds of members without
+/// a chain.
+const PROFILES_MAX: usize = 16;
 
 impl EncryptionState {
     /// Loads the data that the rules need. Tells the application about unexpected keys.
@@ -27,8 +31,12 @@ impl EncryptionState {
             }
         }
         let chains = self.directory.chains(known).await?;
+        let profiles = self.profiles_without(&chains).await;
         let packages = self.directory.packages_of_all(users).await?;
         let changed = self.change(|rules| {
+            for (user, only_writes) in &profiles {
+                rules.learn_profile(user, *only_writes);
+            }
             for (user, packages) in &packages {
                 rules.learn_packages(user, packages, self.now());
             }
@@ -47,6 +55,17 @@ impl EncryptionState {
     /// Loads a device chain.
     pub(super) async fn load_chain(&self, user: &str) -> Result<(), Fault> {
         self.supply(vec![Need::Chain(user.to_owned())]).await
+    }
+
+    /// Returns users with an empty chain, and whether their profiles name bots that only write.
+    async fn profiles_without(&self, chains: &Chains) -> Vec<(String, bool)> {
+        let keyless = chains.iter().filter(|(_, entries)| entries.is_empty()).map(|(user, _)| user);
+        let unknown = keyless.filter(|user| self.lock().rules().lacks_profile(user));
+        let users: Vec<String> = unknown.take(PROFILES_MAX).cloned().collect();
+        let reads = users.into_iter().map(|user| async move {
+            self.directory.only_writes(&user).await.map(|only_writes| (user, only_writes))
+        });
+        join_all(reads).await.into_iter().flatten().collect()
     }
 
     async fn welcome(&self, file: &str) -> Option<Vec<u8>> {

@@ -112,6 +112,7 @@ impl Rules {
         }
         let result = chain.as_ref().map(|_| keys).map_err(Clone::clone);
         self.chains.insert(user.to_owned(), LoadedChain { chain, served: entries.len(), at: now });
+        self.exclude_if_writer(user);
         if user == self.user {
             self.renew_removed_key();
             self.judge_own_chain();

@@ -116,6 +116,9 @@ pub struct Rules {
     /// Device chains that a node has sent, by user.
     #[serde(skip)]
     chains: BTreeMap<String, LoadedChain>,
+    /// Whether a user's profile names a bot that only writes. Only for users without a chain.
+    #[serde(skip)]
+    profiles: BTreeMap<String, bool>,
     /// Key packages for the next group, by user.
     #[serde(skip)]
     fetched: BTreeMap<String, FetchedPackages>,
@@ -243,6 +246,7 @@ impl Rules {
             encrypted: BTreeSet::new(),
             epoch: None,
             chains: BTreeMap::new(),
+            profiles: BTreeMap::new(),
             fetched: BTreeMap::new(),
             welcomes: BTreeMap::new(),
             never_clear_text: false,

@@ -64,14 +64,13 @@ impl Rules {
         let users = if conv.starts_with("g:") { self.without_writers(&users) } else { users };
         let has_writer = users.len() < all;
         let (devices, without) = self.devices(&users)?;
-        let has_others = has_writer || devices.keys().any(|name| user_of(name) != self.user);
+        let has_others = devices.keys().any(|name| user_of(name) != self.user);
         self.refuse_invalid_chains(&users, has_others)?;
         let was_encrypted = self.was_encrypted(conv);
         // A new member without keys must not end the encryption of a group for the others.
         let is_for_some = conv.starts_with("g:")
-            && (was_encrypted || self.never_clear_text || has_writer)
-            && !without.contains(&self.user)
-            && has_others;
+            && (has_writer || (has_others && (was_encrypted || self.never_clear_text)))
+            && !without.contains(&self.user);
         let size_max = if was_encrypted { GroupSize::Large } else { GroupSize::Usual };
         let size = self.size_limits.size_of(users.len(), devices.len());
         let reason = match without.first() {

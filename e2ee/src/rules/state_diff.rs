@@ -82,7 +82,7 @@ impl Rules {
         #[rustfmt::skip]
         let Self {
             user, device, key, trust, groups, packages, upload, messages, members, memberships, earlier,
-            backup, own, requests, encrypted, epoch, chains: _, fetched: _, welcomes: _,
+            backup, own, requests, encrypted, epoch, chains: _, profiles: _, fetched: _, welcomes: _,
             never_clear_text: _, is_unattended: _, size_limits: _,
         } = self;
         let mut changes = Changes::default();

@@ -8,13 +8,33 @@ use crate::chain::is_writer;
 use crate::streams::{stream, writer_stream};
 
 impl Rules {
-    /// Returns whether a user only writes in groups: by the loaded chain, or else by the expected one.
+    /// Returns whether [`Rules::learn_profile`] is due for a user without a device chain.
+    #[must_use]
+    pub fn lacks_profile(&self, user: &str) -> bool {
+        user != self.user && !self.profiles.contains_key(user)
+    }
+
+    /// Records whether the profile of a user names a bot that only writes. A bot is a member before it
+    /// has a chain, and must cause no clear text meanwhile. A profile gives nobody a key.
+    pub fn learn_profile(&mut self, user: &str, only_writes: bool) {
+        self.profiles.insert(user.to_owned(), only_writes);
+    }
+
+    /// Returns whether a user only writes in groups: by the loaded chain, or else by the expected one
+    /// or the profile.
     pub(super) fn is_writer(&self, user: &str) -> bool {
         match self.chain(user) {
             Some(LoadedChain { chain: Ok(chain), .. }) if chain.first().is_some() => {
                 is_writer(chain.entries())
             }
-            _ => is_writer(self.known_chain(user)),
+            _ => is_writer(self.known_chain(user)) || self.profiles.get(user) == Some(&true),
+        }
+    }
+
+    /// Ends the right of a writer to earlier messages of groups, whatever its later chains say.
+    pub(super) fn exclude_if_writer(&mut self, user: &str) {
+        if user != self.user && self.is_writer(user) {
+            self.members.values_mut().for_each(|members| members.retain(|it| it != user));
         }
     }
 

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::earlier_messages::work;
 use super::{World, text};
 use crate::keys::sha256;
-use crate::rules::{Opened, Outgoing, Rules, Sealed, Task, Unreadable};
+use crate::rules::{Opened, Outgoing, Refusal, Rules, Sealed, Task, Unreadable};
 
 const WRITER: &str = "bot/writer-0123456789abcdef01234567";
 const ALL: &[&str] = &["ann", "bob", "bot"];
@@ -46,6 +46,27 @@ fn a_member_that_becomes_a_writer_gets_no_earlier_message() {
     let request = world.post(&mut bot, "u:ann", &[], ".missing", &request);
     assert!(world.read(&mut ann, &request).is_some());
     assert_eq!(ann.next_task(world.now), None);
+
+    // A node serves the chain of a reader, and the user accepts it.
+    world.chains.remove("bot");
+    world.packages.retain(|(user, _), _| user != "bot");
+    let [mut reader] = world.devices(["bot/phone"]);
+    world.tell_chain(&mut ann, "bot");
+    assert!(ann.accept_keys("bot", false));
+    let request = json!({"mids": [secret.mid]}).to_string();
+    let request = world.post(&mut reader, "u:ann", &[], ".missing", &request);
+    assert!(world.read(&mut ann, &request).is_some());
+    assert_eq!(ann.next_task(world.now), None);
+}
+
+#[test]
+fn a_writer_does_not_hide_that_no_other_person_can_read() {
+    let mut world = World::new();
+    let [mut ann, _bot] = world.devices(["ann/a", WRITER]);
+    world.chains.insert("bob".to_owned(), world.chains["ann"].clone());
+    let members = &["ann", "bob", "bot"].map(str::to_owned);
+    let outgoing = Outgoing { cid: "1", conv: "g:G", members, kind: "text", body: "hi", ttl: None };
+    assert!(matches!(world.seal(&mut ann, &outgoing), Err(Refusal::InvalidChain(..))));
 }
 
 #[test]

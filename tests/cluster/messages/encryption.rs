@@ -461,3 +461,17 @@ async fn a_newcomer_encrypts_in_an_encrypted_group_with_a_member_without_keys() 
     assert_eq!(c.encryption.next(&encrypted).await, Ok(Next::EncryptedExcept(vec![script.name])));
     assert!(matches!(c.encryption.next(&clear).await, Ok(Next::Unencrypted(_))));
 }
+
+#[tokio::test]
+async fn a_group_with_a_writer_is_encrypted_before_the_bot_has_keys() {
+    let cluster = shared().await;
+    let (ann, bot) = (cluster.user("ann").await, unique("cron"));
+    let a = Device::start(&cluster, &ann, "laptop");
+    let (url, wish) = (&cluster.urls()[0], json!({"user": bot}));
+    let _: serde_json::Value =
+        rookery::client::http::call(url, Method::POST, "/v1/bots", Some(&ann.token), Some(&wish))
+            .await
+            .unwrap();
+    let group = a.client.create_group("Family", &[&bot]).await.unwrap();
+    assert_eq!(a.encryption.next(&group).await, Ok(Next::Encrypted));
+}
