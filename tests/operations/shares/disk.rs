@@ -123,7 +123,7 @@ async fn a_filling_disk_refuses_the_files_of_the_largest_accounts_first() {
     cluster.start_all();
     cluster.ready().await;
     let (node, mut stored) = (cluster.url("a"), Vec::new());
-    disk.leave((128 + 18) << 20).unwrap();
+    disk.leave((128 + 36) << 20).unwrap();
     let put = async |user: &User, file: &File| {
         let url = format!("{node}/v1/media/{}", file.hex());
         ask(Method::PUT, &url, user, &[], file.bytes.clone()).await

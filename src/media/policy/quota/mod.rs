@@ -103,8 +103,8 @@ impl Media {
         let charge = Charge { kind, upload: name.short_hash(), bytes, until, bytes_max };
         match self.api.accounts.charge_file(user, charge).await {
             Err(message::Refusal::Limit(Limit::StoredFiles)) if bytes_max < usual_max => {
-                let detail = "the server's disks are filling up, and your files take more than twice \
-                              the space that is left; wait until old files expire, or tell the operator";
+                let detail = "the server's disks are filling up, and your files take more than three \
+                              times the space that is left; wait until old files expire, or tell the operator";
                 Err(Problem::new(Code::TooLarge, detail).limit("stored_files"))
             }
             charged => Ok(charged?),

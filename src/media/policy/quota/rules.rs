@@ -21,7 +21,7 @@ pub(super) const FILE_COST_MIN: u64 = 16 << 10;
 /// Source: Choudhury and Hahne, "Dynamic Queue Length Thresholds for Shared-Memory Packet
 /// Switches".
 pub(super) fn share_of_room(room: u64, upload: u64) -> u64 {
-    room.saturating_mul(2).max(upload)
+    room.saturating_mul(3).max(upload)
 }
 
 /// Uploads of all users through one node.
