@@ -56,7 +56,7 @@ pub(super) fn table(overview: &Overview, address: Option<SocketAddr>) -> String 
         lines.push(format!("\nMessages to {} wait: {}", printable(chat), printable(why)));
     }
     if address.is_none() {
-        lines.push("\nThe addresses work while `rookery-bot serve` runs.".to_owned());
+        lines.push("\nThe addresses work while `rookery-bot serve` runs without --listen.".into());
     }
     lines.join("\n")
 }

@@ -36,11 +36,13 @@ pub(crate) fn parse(content_type: &str, body: &[u8]) -> Result<Text, Refusal> {
 }
 
 fn form_as_json(source: &str) -> Option<Value> {
-    let first = source.split_once('=')?.0;
+    // As a form, `text=R&D` would lose its end.
+    let is_field = |part: &str| part.is_empty() || part.contains('=');
+    let first = source.split_once('=').filter(|_| source.split('&').all(is_field))?.0;
     let mut fields = form_urlencoded::parse(source.as_bytes());
     match first {
         "payload" => serde_json::from_str(&fields.next()?.1).ok(),
-        "text" | "title" | "message" => {
+        "text" | "title" | "message" | "body" => {
             Some(fields.map(|(name, value)| (name, Value::from(value))).collect())
         }
         _ => None,
@@ -52,11 +54,13 @@ fn in_json(json: &Value) -> Option<Text> {
     if let Some(string) = json.as_str() {
         text.push_line(&Text::from_output(string));
     }
-    heading(&mut text, field(json, "title"), "");
-    text.push_line(&Text::from_output(field(json, "message")));
+    heading(&mut text, &field(json, "title"), "");
+    for name in ["message", "body"] {
+        text.push_line(&Text::from_output(&field(json, name)));
+    }
     // Beside blocks, `text` is only a summary for notifications.
     if !blocks(&mut text, json) {
-        slack_line(&mut text, field(json, "text"));
+        slack_line(&mut text, &field(json, "text"));
     }
     list(json, "attachments").iter().for_each(|it| attachment(&mut text, it));
     Some(text.finish()).filter(|text| !text.is_blank())
@@ -64,16 +68,16 @@ fn in_json(json: &Value) -> Option<Text> {
 
 fn attachment(text: &mut Builder, json: &Value) {
     let title = field(json, "title");
-    let mut has_content = slack_line(text, field(json, "pretext")) | !title.trim().is_empty();
-    heading(text, &unescaped(title), field(json, "title_link"));
-    has_content |= slack_line(text, field(json, "text")) | blocks(text, json);
+    let mut has_content = slack_line(text, &field(json, "pretext")) | !title.trim().is_empty();
+    heading(text, &unescaped(&title), &field(json, "title_link"));
+    has_content |= slack_line(text, &field(json, "text")) | blocks(text, json);
     for pair in list(json, "fields") {
         let parts = [field(pair, "title"), field(pair, "value")].into_iter();
         has_content |=
             slack_line(text, &parts.filter(|it| !it.is_empty()).collect::<Vec<_>>().join(": "));
     }
     if !has_content {
-        slack_line(text, field(json, "fallback"));
+        slack_line(text, &field(json, "fallback"));
     }
 }
 
@@ -85,7 +89,9 @@ fn blocks(text: &mut Builder, json: &Value) -> bool {
             .into_iter()
             .chain(list(block, "fields"))
             .chain(list(block, "elements"));
-        parts.for_each(|part| has_text |= slack_line(text, field(part, "text")));
+        // The text of a button is an object.
+        let lines = parts.filter_map(|part| part["text"].as_str());
+        lines.for_each(|line| has_text |= slack_line(text, line));
     }
     has_text
 }
@@ -125,8 +131,13 @@ fn unescaped(source: &str) -> String {
     text.finish().body.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&")
 }
 
-fn field<'a>(json: &'a Value, name: &str) -> &'a str {
-    json[name].as_str().unwrap_or_default()
+/// Returns a field as text. A number, a list or an object keeps its JSON form.
+fn field(json: &Value, name: &str) -> String {
+    match &json[name] {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
+    }
 }
 
 fn list<'a>(json: &'a Value, name: &str) -> &'a [Value] {
@@ -186,6 +197,19 @@ mod tests {
             assert!(matches!(parse(JSON, body.as_bytes()), Err(Refusal::Invalid(_))), "{body}");
         }
         assert_eq!(parse(FORM, b"title=a&message=b+c").unwrap().body, "a\nb c");
+    }
+
+    #[test]
+    fn no_part_of_a_text_is_dropped() {
+        for (kind, source, body) in [
+            (JSON, r#"{"title":"Disk","body":"full"}"#, "Disk\nfull"),
+            (FORM, "body=full&title=Disk", "Disk\nfull"),
+            (JSON, r#"{"title":"Load","message":[4,2]}"#, "Load\n[4,2]"),
+            (JSON, r#"{"attachments":[{"fields":[{"title":"load","value":42}]}]}"#, "load: 42"),
+            (FORM, "text=R&D backup failed", "text=R&D backup failed"),
+        ] {
+            assert_eq!(parse(kind, source.as_bytes()).unwrap().body, body);
+        }
     }
 
     proptest! {
