@@ -4,8 +4,10 @@ import { asciiDigits } from "../../client/internal.js";
 
 /** Letters of the scripts that have no space after a link. */
 const UNSPACED = String.raw`\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}`;
+/** End of an address in brackets, also without a space after it: `[…](` and `(https://…)`. */
+const BRACKET = String.raw`\]\(|\)(?<=\(https?://[^\s()]*\))`;
 /** Character of a web address. Of the punctuation outside ASCII, only that inside words and titles counts. */
-const INSIDE = String.raw`(?:(?!\]\()[!#-;=?-~·’–・]|[^\s\p{P}\p{S}\p{Cc}\p{Bidi_Control}\u200b])`;
+const INSIDE = String.raw`(?:(?!${BRACKET})[!#-;=?-~·’–・]|[^\s\p{P}\p{S}\p{Cc}\p{Bidi_Control}\u200b])`;
 /** Unspaced letters belong to an address only if the first one begins a part of it, as in `/wiki/東京`. */
 const REST = String.raw`(?:(?![${UNSPACED}])${INSIDE})*(?:(?<=[/=#._:+-]|_\()${INSIDE}+)?`;
 const WEB = String.raw`(?:https?://|(?<![\w@./-])www\.(?=[\p{L}\p{N}-]{1,63}\.[\p{L}\p{N}]))${REST}`;

@@ -31,6 +31,11 @@ test("a link keeps a closing bracket that it has opened", () => {
   assert.deepEqual(special(`(${link})`), [link]);
 });
 
+test("a link in brackets ends with them, also if no space follows", () => {
+  const [repository, branch] = ["http://git.example/ann/app", "http://git.example/ann/app/src/main"];
+  assert.deepEqual(special(`[ann/app (${repository}):main (${branch})]`), [repository, branch]);
+});
+
 test("a link ends before the sentence goes on, in each script", () => {
   const link = "https://example.org/map";
   const sentences = [
