@@ -90,11 +90,22 @@ function recordShares() {
   navigator.share = async ({ files: [{ name, type, size }] }) => void (window.given = { name, type, size });
 }
 
+/** Delays the profile of Bob. With a route, Playwright would not report the answers of the service worker. */
+function holdName() {
+  const { fetch } = window;
+  const released = new Promise((resolve) => (window.releaseName = resolve));
+  window.fetch = async (address, options) => {
+    if (/\/bob-\w+\/profile/.test(address)) await released;
+    return fetch(address, options);
+  };
+}
+
 browserTest(
   "other apps share photos, texts and exported chats, and no node gets them unencrypted",
   async (visit) => {
     const [ann, bob] = await Promise.all([joinByPhone(visit, "Ann", recordShares), visit.join("Bob")]);
     await makeContacts(ann, bob);
+    await Promise.all([ann.evaluate(holdName), ann.addInitScript(holdName)]);
     await bob.locator("talk-list").evaluate(({ chat }, user) => chat.talk(`u:${user}`).send("Hi"), visit.user("ann"));
     await installed(ann);
     const answers = [];
@@ -105,6 +116,8 @@ browserTest(
 
     const files = [await photo(bob, "green")];
     let sheet = await share(ann, visit, { title: "green.jpg", text: "A wolpertinger", files });
+    await sheet.getByRole("button", { name: /^bob-/ }).waitFor();
+    await ann.evaluate(() => window.releaseName());
     await sheet.getByRole("button", { name: /^Bob/ }).waitFor();
     await checkAccessibility(ann, "share sheet");
     await sheet.getByRole("button", { name: /^Bob/ }).click();

@@ -6,7 +6,7 @@ import { icon } from "../ui/icon.js";
 import { closeSheet, moveInList, sheetBar } from "../ui/sheet.js";
 import { toast } from "../ui/toast.js";
 import { forwardMessages, isForwardable } from "./forwarded-messages.js";
-import { onNewRecipients, recipientItem, recipientsFor } from "./recipients.js";
+import { onChangedRecipients, recipientItem, recipientsFor } from "./recipients.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 
@@ -50,7 +50,7 @@ export class ForwardSheet extends LiveElement {
     );
     this.watch(
       this.chat.conversations,
-      onNewRecipients(this.chat, () => this.#show()),
+      onChangedRecipients(this.chat, () => this.#show()),
     );
   }
 

@@ -30,17 +30,17 @@ export function recipientsFor(chat, search = "") {
 }
 
 /**
- * Returns a listener for the conversations that calls `show` when the number of recipients has changed. Groups and their
- * members arrive later, but new messages must not move the rows below a finger.
+ * Returns a listener for the conversations that calls `show` when the recipients have changed in more than their order.
+ * Groups, members and names arrive later, but new messages must not move the rows below a finger.
  *
  * @param {Chat} chat @param {() => void} show
  */
-export function onNewRecipients(chat, show) {
-  let count = 0;
+export function onChangedRecipients(chat, show) {
+  let shown = new Set();
   return () => {
-    const { length } = recipientsFor(chat);
-    if (length !== count) show();
-    count = length;
+    const rows = new Set(recipientsFor(chat).map(({ conv, avatar, title }) => `${conv} ${avatar} ${title}`));
+    if (rows.size !== shown.size || [...rows].some((row) => !shown.has(row))) show();
+    shown = rows;
   };
 }
 

@@ -1,6 +1,6 @@
 // Sheet that chooses the conversation for the content of another app, or imports it as a chat.
 
-import { onNewRecipients, recipientItem, recipientsFor } from "../conversation/recipients.js";
+import { onChangedRecipients, recipientItem, recipientsFor } from "../conversation/recipients.js";
 import { t } from "../i18n/translation.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -31,7 +31,7 @@ export class ShareSheet extends LiveElement {
     );
     this.watch(
       this.chat.conversations,
-      onNewRecipients(this.chat, () => this.#show()),
+      onChangedRecipients(this.chat, () => this.#show()),
     );
   }
 
