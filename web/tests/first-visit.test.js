@@ -5,7 +5,7 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { browserTest, enterPassword, messages, ready, say } from "./support/browser.js";
+import { browserTest, enterPassword, hold, messages, ready, say, signIn } from "./support/browser.js";
 
 const web = fileURLToPath(new URL("../", import.meta.url));
 
@@ -61,17 +61,6 @@ browserTest(
   },
   { hasServiceWorker: true },
 );
-
-/** Delays some requests of a page. Returns the function that lets them pass. @param {import("playwright-core").Page} page @param {string} pattern */
-async function hold(page, pattern) {
-  let release = () => {};
-  /** @type {Promise<void>} */
-  const released = new Promise((resolve) => {
-    release = resolve;
-  });
-  await page.route(pattern, (route) => released.then(() => route.continue()));
-  return release;
-}
 
 browserTest("a page whose files arrive late shows each step, sends no clear text, and is ready last", async (visit) => {
   const bob = await visit.join("Bob");
@@ -133,3 +122,19 @@ browserTest(
   },
   { allowed: /status of 404 .*settings-sheet/ },
 );
+
+browserTest("a name that is saved before the profile has arrived keeps the status", async (visit) => {
+  const ann = await visit.plainClient("Ann");
+  await ann.profile({ about: "At the lake" });
+  const page = await (await visit.profile()).newPage();
+  await hold(page, `**/v1/users/${ann.user}/profile*`);
+  await page.goto(visit.url);
+  await signIn(page, ann.user);
+  await page.getByRole("button", { name: "Settings" }).click();
+  await page.getByRole("button", { name: `@${ann.user}` }).click();
+  assert.equal(await page.getByRole("textbox", { name: "About" }).inputValue(), "");
+  await page.getByRole("textbox", { name: "Name" }).fill("Anna");
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByRole("button", { name: /^Anna/ }).waitFor();
+  assert.equal((await ann.profile()).about, "At the lake");
+});

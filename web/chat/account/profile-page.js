@@ -41,8 +41,9 @@ export function openProfilePage(sheet) {
       {
         onsubmit: async (/** @type {Event} */ event) => {
           event.preventDefault();
-          if (isFilled(name) && (await attempt(() => chat.profile({ name: name.value, about: about.value.trim() }))))
-            back();
+          // On a new device, the field can be empty only because the profile has not arrived.
+          const status = about.value === (now.about ?? "") ? {} : { about: about.value.trim() };
+          if (isFilled(name) && (await attempt(() => chat.profile({ name: name.value, ...status })))) back();
         },
       },
       el("label", { class: "field" }, el("span", { text: t("Name") }), name),

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { photo } from "../support/attachments.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
-import { browserTest, enterPassword, messages, ready, say, UNREACHABLE } from "../support/browser.js";
+import { browserTest, enterPassword, hold, messages, ready, say, UNREACHABLE } from "../support/browser.js";
 import { eventually } from "../support/eventually.js";
 
 const PHONE = { width: 390, height: 800 };
@@ -121,11 +121,9 @@ browserTest(
     const [ann, bob] = await Promise.all([visit.plainClient("Ann"), visit.plainClient("Bob")]);
     await ann.talk(`u:${bob.user}`).send("Hello Bob");
     const page = await openPage(visit);
-    let release = () => {};
-    const released = new Promise((resolve) => (release = resolve));
     let isHeld = true;
     await page.routeWebSocket(/./, (socket) => (isHeld ? socket.close() : socket.connectToServer()));
-    await page.route("**/v1/conversations**", (route) => released.then(() => route.continue()));
+    const release = await hold(page, "**/v1/conversations**");
     await page.goto(`${visit.url}/chat/#u:${bob.user}`);
     await page.reload();
     await enterPassword(page, ann.user);

@@ -227,6 +227,14 @@ export async function talkTo(page, user) {
   await page.getByRole("textbox", { name: "Message" }).waitFor();
 }
 
+/** Delays some requests. Returns the function that lets them pass. @param {Page | BrowserContext} from @param {string} pattern */
+export async function hold(from, pattern) {
+  let release;
+  const released = new Promise((resolve) => (release = resolve));
+  await from.route(pattern, (route) => released.then(() => route.continue()));
+  return release;
+}
+
 /** Waits until the service worker has stored the app. It serves all pages from then on. @param {Page} page */
 export const installed = (page) =>
   eventually(() =>
