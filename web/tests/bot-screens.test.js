@@ -113,7 +113,7 @@ browserTest("an admin adds a bot, reads its alert, presses its buttons, and dele
   assert.doesNotMatch(await row.textContent(), /edited/);
 
   await ann.locator("talk-view .identity").click();
-  await button(ann, /Alerts.*Only writes.*Bot/).scrollIntoViewIfNeeded();
+  await button(ann, /Alerts.*Only writes.*Bot/).waitFor();
   await ann.locator(".outdated").getByText(bob.user).waitFor();
   await checkAccessibility(ann, "members");
   await ann.keyboard.press("Escape");
