@@ -65,20 +65,13 @@ impl Chat {
 
 /// Checks that a data directory contains all parts, and nothing that the node has set aside.
 pub fn assert_nothing_moved(data: &Path, what: &str) {
-    const OWN: [&str; 9] = [
-        "LOCK",
-        "ballast",
-        "births",
-        "journal",
-        "media",
-        "node.id",
-        "progress",
-        "state",
-        "state.new",
-    ];
+    const OWN: [&str; 8] =
+        ["LOCK", "ballast", "births", "journal", "media", "node.id", "progress", "state"];
     let names = fs::read_dir(data).unwrap().map(|item| item.unwrap().file_name());
     let names: BTreeSet<String> = names.map(|name| name.to_string_lossy().into_owned()).collect();
-    let others: Vec<&String> = names.iter().filter(|name| !OWN.contains(&name.as_str())).collect();
+    // A node can be killed while it replaces a part.
+    let is_own = |name: &str| OWN.contains(&name.trim_end_matches(".new"));
+    let others: Vec<&String> = names.iter().filter(|name| !is_own(name)).collect();
     assert!(others.is_empty(), "{what}: {others:?}");
     assert!(["journal", "node.id", "state"].iter().all(|name| names.contains(*name)), "{names:?}");
 }
