@@ -10,6 +10,7 @@ use super::dedup_ledger::{Ledger, Row};
 use super::rules::{Effect, Fanout, Mailbox, Now};
 use crate::features::groups::{BLOCKED_RECEIPTS_LEVEL, Group, Watermarks};
 use crate::ids::{Cid, Conversation, GroupId, MessageId, Number, Seq, UserId};
+use crate::message::bots::LEVEL as BOTS_LEVEL;
 use crate::message::group::{Call, News};
 use crate::message::{
     Accepted, CidUse, Entry, EntryKind, ErasureTarget, REFERENCES_MAX, Refusal, Send, privacy,
@@ -201,10 +202,14 @@ impl Mailbox {
             }
             (Some(group), call) => group.plan(by, call)?,
         };
+        // A new member has read nothing, and can be a bot that has not reported itself yet.
+        let is_addition = matches!(plan.first(), Some((_, News::Added { .. })));
         for (by, news) in plan {
             self.change(by, news, now, effects);
         }
-        self.send_group_receipts(effects);
+        if !is_addition || now.level < BOTS_LEVEL {
+            self.send_group_receipts(effects);
+        }
         Ok(())
     }
 

@@ -167,7 +167,7 @@ impl GroupModel {
         for (user, since) in &members {
             let mut own = self.order.range(since..).filter(|(_, fact)| fact.is_by(user));
             if let Some((newest, _)) = own.next_back()
-                && members.len() > 1
+                && members.iter().any(|(other, joined)| other != user && joined < newest)
             {
                 let reported = self.ticks.get(user).map_or(0, |ticks| ticks.0.0);
                 assert!(

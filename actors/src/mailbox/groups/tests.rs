@@ -9,7 +9,7 @@ use crate::ids::{DeviceId, Epoch, Kind, Timestamp};
 use crate::level::NEWEST;
 use crate::mailbox::checkpoint::{CheckpointIndex, Loader, head_of, save};
 use crate::mailbox::rules::Policy;
-use crate::message::group::MEMBERS_MAX;
+use crate::message::group::{MEMBERS_MAX, Progress};
 use crate::message::{Content, Extra};
 use crate::packet::Envelope;
 
@@ -199,7 +199,11 @@ impl Bench {
             Step::Read(who, back) => {
                 self.read(NAMES[who], self.group.log.head().0.saturating_sub(back));
             }
-            Step::Add(by, whom) => drop(self.call(NAMES[by], &Call::Add(users(&[NAMES[whom]])))),
+            Step::Add(by, whom) => {
+                // Messages for which no member has counted need no receipt when somebody joins.
+                written.retain(|(who, _)| !self.counted_for(NAMES[*who]).is_empty());
+                let _ = self.call(NAMES[by], &Call::Add(users(&[NAMES[whom]])));
+            }
             Step::Remove(by, whom) => {
                 let gone = self.call(NAMES[by], &Call::Remove(users(&[NAMES[whom]])));
                 // Members who were removed get no receipts for their earlier messages, even if
@@ -209,6 +213,14 @@ impl Bench {
                 }
             }
         }
+    }
+
+    /// Returns the progress of the members who count for the receipts of a sender.
+    fn counted_for(&self, sender: &str) -> Vec<Progress> {
+        let mut counted = self.group.group().unwrap().progress(&user(sender)).unwrap();
+        // A member who blocks the sender is shown at 0.
+        counted.retain(|member| member.user != user(sender) && member.delivered > Seq(0));
+        counted
     }
 
     fn members(&self) -> Vec<(UserId, bool)> {

@@ -3,7 +3,7 @@
 use super::*;
 use crate::features::change::Change;
 use crate::message::bots::{self, Bot, BotAccess, Link};
-use crate::message::group::{LinkHash, Progress};
+use crate::message::group::LinkHash;
 use crate::message::{Signal, people};
 
 impl Bench {
@@ -51,6 +51,15 @@ fn a_single_person_gives_receipts_to_a_bot_and_gets_none() {
     club.read("ann", 3);
     assert_eq!((club.told("ann"), club.told("dan")), ((0, 0), (3, 3)));
     assert_eq!(club.group.group().unwrap().unreported().0, Seq(3), "no message stays open");
+}
+
+#[test]
+fn a_new_bot_causes_no_receipt() {
+    let mut club = Bench::with_bot(BotAccess::Write);
+    club.create("ann", &[]).unwrap();
+    club.write("ann", "a1").unwrap();
+    club.call("ann", &Call::Add(users(&["dan"]))).unwrap();
+    assert_eq!(club.told("ann"), (0, 0));
 }
 
 #[test]
@@ -133,19 +142,10 @@ proptest! {
                 club.set(NAMES[by], call(user(NAMES[whom])));
             }
             club.take(step, at, &mut written);
-            let group = club.group.group().unwrap();
-            // The messages of a person who was alone need no receipt when somebody joins.
-            written.retain(|(who, _)| {
-                let people = group.progress(&user(NAMES[*who])).unwrap();
-                people.iter().any(|member| member.user != user(NAMES[*who]))
-            });
             for (who, seq) in &written {
-                let sender = user(NAMES[*who]);
-                // A member who blocks the sender is shown at 0.
-                let mut counted = group.progress(&sender).unwrap();
-                counted.retain(|member| member.user != sender && member.delivered > Seq(0));
+                let (sender, counted) = (NAMES[*who], club.counted_for(NAMES[*who]));
                 let lowest = |of: fn(&Progress) -> Seq| counted.iter().map(of).min().unwrap_or_default();
-                let (delivered, read) = club.told(NAMES[*who]);
+                let (delivered, read) = club.told(sender);
                 for (kind, told, lowest) in [(0, delivered, lowest(|it| it.delivered)), (1, read, lowest(|it| it.read))] {
                     prop_assert!(told >= *seq || lowest.0 < *seq, "{sender} lacks receipt {kind} for {seq}");
                     let was_covered = covered.insert((*seq, kind), told >= *seq) == Some(true);
