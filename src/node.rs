@@ -290,7 +290,7 @@ fn client_routes(
             }),
             document: gateway::asyncapi().to_string().into(),
         },
-        rest::Services { routes: services, openapi: documents::client_api(media_url) },
+        rest::Services { routes: services, openapi: documents::client_api_with(media_url) },
     );
     if config.http.chat {
         let pages = pages::router(pages_settings(config, own, router, view));

@@ -33,9 +33,14 @@ use crate::{admin, media, rest};
 )]
 struct AdminApi;
 
-/// Returns the OpenAPI document of all calls for clients, with the address of a media service.
+/// Returns the OpenAPI document of all calls for clients, with the media service of `rookery dev`.
 #[must_use]
-pub fn client_api(media_url: &str) -> Value {
+pub fn client_api() -> Value {
+    client_api_with("http://127.0.0.1:8380")
+}
+
+/// Returns that document with the address of another media service.
+pub(super) fn client_api_with(media_url: &str) -> Value {
     let mut document = rest::openapi_with(media::client_calls());
     media::complete_calls(&mut document, media_url);
     document

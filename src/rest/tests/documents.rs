@@ -12,7 +12,7 @@ use super::{Stage, stage};
 
 /// Returns the document with the calls of all services.
 fn whole_document() -> ApiDocument {
-    ApiDocument::new(crate::media::openapi("/"))
+    ApiDocument::new(crate::media::openapi())
 }
 
 const METHODS: [&str; 7] = ["GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE"];
@@ -226,4 +226,16 @@ async fn the_asyncapi_document_names_the_address_of_the_request() {
     assert_eq!(plain, json!({"host": "127.0.0.1:8080", "protocol": "ws"}));
     let secure = server("chat.example.org", "https").await;
     assert_eq!(secure, json!({"host": "chat.example.org", "protocol": "wss"}));
+}
+
+#[test]
+fn the_document_has_the_forms_that_generators_of_clients_need() {
+    let document = crate::media::openapi();
+    let lines = document["components"]["schemas"]["ExportLine"]["oneOf"].as_array().unwrap();
+    assert!(lines.iter().all(|line| line["allOf"][0]["$ref"].is_null()));
+    let paths = document["paths"].as_object().unwrap();
+    assert!(paths["/v1/export"]["get"]["responses"]["200"]["content"]["text/plain"].is_object());
+    let (_, upload) = paths.iter().find(|(path, _)| path.starts_with("/v1/uploads/")).unwrap();
+    let bytes = &upload["patch"]["requestBody"]["content"]["application/octet-stream"];
+    assert_eq!(bytes["schema"], json!({"type": "string", "format": "binary"}));
 }
