@@ -291,7 +291,9 @@ export class Leader {
       if (code === 4101 || fault?.code.startsWith("un")) return this.#chat.signedOut(false, refusal);
       this.#startTimer = setTimeout(() => this.#start(), LONG_PAUSE);
     }
-    this.#chat.share({ link: { state: "connecting", retryAt: Date.now() + (retryIn ?? LONG_PAUSE), refusal: fault } });
+    // The rules go on only if the next attempt can succeed, for example with a new token.
+    const refusal = fault && retryIn !== undefined ? { ...fault, retry: true } : fault;
+    this.#chat.share({ link: { state: "connecting", retryAt: Date.now() + (retryIn ?? LONG_PAUSE), refusal } });
   }
 
   /** This device or its account is removed for good. @param {Refusal} [refusal] */

@@ -228,6 +228,8 @@ export class Lifecycle {
         .call("DELETE /v1/devices/{device}", { device: evicted })
         .catch((error) => console.warn("rookery: cannot remove the evicted device:", error));
     }
+    if (shown && user && user !== chat.user)
+      chat.talks.rejectSends(new Refusal({ code: "unauthenticated", message: "another user has signed in" }));
     this.#clear();
     chat.storage.set("ok");
     if (data.session !== old) {

@@ -51,12 +51,16 @@ export async function signIn(nodes, given, register, isTyped) {
 /** Returns the user of a token. @param {Client} chat @param {Session} session */
 export async function userOf(chat, session) {
   await session.get("start");
-  const name = `${chat.name} ${session.claims.sub}`;
-  const known = chat.remembered(name);
+  const name = () => `${chat.name} ${session.claims.sub}`;
+  const known = chat.remembered(name());
   if (known) return known;
   // The cluster can give the users of another issuer other names.
-  const { user } = await session.call("GET /v1/profile", {});
-  chat.remember(user, name);
+  const ask = () => session.call("GET /v1/profile", {});
+  const { user } = await ask().catch((error) => {
+    if (error?.code !== "unauthenticated" || !session.isRenewable) throw error;
+    return session.get("refused").then(ask);
+  });
+  chat.remember(user, name());
   return user;
 }
 

@@ -1,13 +1,13 @@
 // Tests of single sign-on with a real OpenID Connect provider.
 
 import assert from "node:assert/strict";
-import { createHmac } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { AXE, checkAccessibility } from "./support/axe.js";
 import { browserTest, messages, ready, say, talkTo } from "./support/browser.js";
 import { IdentityProvider } from "./support/identity-provider.js";
 import { LANGUAGE, pagesWithLanguage, watchTexts } from "./support/invented-language.js";
+import { backdate } from "./support/tokens.js";
 
 const provider = new IdentityProvider();
 const options = { settings: await provider.listen(), pages: await pagesWithLanguage() };
@@ -38,12 +38,8 @@ const intercept = (page, step, handler) => page.route(`**/v1/sso/${step}`, handl
 
 /** Replaces the stored token by the same one from two days ago. The chat must be closed. */
 async function passTwoDays(visit, page, token) {
-  const [, secret] = /token_secret = "(\w+)"/.exec(await readFile(join(visit.cluster.data, "cluster.toml"), "utf8"));
-  const [header, body] = token.split(".");
-  const claims = JSON.parse(Buffer.from(body, "base64url"));
-  const old = { ...claims, iat: claims.iat - 2 * 86_400, exp: claims.exp - 2 * 86_400 };
-  const signed = `${header}.${Buffer.from(JSON.stringify(old)).toString("base64url")}`;
-  const expired = `${signed}.${createHmac("sha256", secret).update(signed).digest("base64url")}`;
+  const expired = await backdate(visit.cluster, token, 2);
+  const { sub } = JSON.parse(Buffer.from(token.split(".")[1], "base64url"));
   await page.evaluate(
     async ([user, token]) => {
       const result = (request) =>
@@ -54,7 +50,7 @@ async function passTwoDays(visit, page, token) {
       store.put([key, { ...session, token }], ["self", key]);
       await new Promise((done) => store.transaction.addEventListener("complete", done));
     },
-    [claims.sub, expired],
+    [sub, expired],
   );
 }
 

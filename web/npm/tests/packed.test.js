@@ -16,6 +16,7 @@ import { WEB } from "../../bundler/bundle.js";
 import { isLive, program, skip, start, until } from "../../client/tests/cluster.js";
 import { QUIET, shell } from "../../tests/support/chromium.js";
 import { DEADLINE, eventually } from "../../tests/support/eventually.js";
+import { backdate } from "../../tests/support/tokens.js";
 
 const run = promisify(execFile);
 const folder = await mkdtemp(join(tmpdir(), "rookery-packed-"));
@@ -302,9 +303,68 @@ test("a function for tokens is called again after a failure, also for another us
 
   const second = await enter(ida);
   assert.equal(second.conversations.value[0].last.body, "note");
+  const unsent = second.talk("u:carol").send("late");
   await assert.rejects(second.devices(), { reasonCode: "offline" });
+  await assert.rejects(unsent, /another user/);
   await isLive(second);
   assert.deepEqual([second.me.value.user, second.conversations.value], ["ida", []]);
+});
+
+test("an expired token of the application ends no action", { skip }, async (t) => {
+  const { token } = await tokenOf(await addUser("kim"));
+  const expired = await backdate(cluster, token, 31);
+  // A browser can remember the user of a token. Then the socket is refused, and otherwise the first call.
+  for (const remembered of ["kim", undefined]) {
+    const chat = library.openChat({ url, WebSocket, login: { token: (why) => (why === "refused" ? token : expired) } });
+    t.mock.method(chat, "remembered", () => remembered);
+    t.after(() => chat.close());
+    assert.equal((await chat.talk("u:kim").send("note")).body, "note");
+  }
+});
+
+test("a message arrives that is written while the function for tokens recovers", { skip }, async (t) => {
+  const { token } = await tokenOf(await addUser("lea"));
+  const rows = library.memoryStore();
+  const first = library.openChat({ url, WebSocket, store: rows, login: { token } });
+  await first.talk("u:lea").send("first");
+  await first.close();
+
+  let [calls, sending] = [0, undefined];
+  const flaky = async () => (calls++ ? token : Promise.reject(new Error("the application is down")));
+  const read = async (table, range) => {
+    const found = await rows.read(table, range);
+    if (table === "outbox" && calls > 1) sending ??= chat.talk("u:lea").send("second");
+    return found;
+  };
+  const chat = library.openChat({ url, WebSocket, store: { ...rows, read }, login: { token: flaky } });
+  t.after(() => chat.close());
+  await isLive(chat);
+  await until(chat.talk("u:lea").messages, (all) => all.at(-1)?.body === "second");
+  await sending;
+});
+
+test("a device beyond the limit rejects its message with the cause", { skip }, async (t) => {
+  const login = await addUser("max");
+  const sendFromNewDevice = () => {
+    const chat = library.openChat({ url, WebSocket, login });
+    t.after(() => chat.close());
+    return chat.talk("u:max").send("hi");
+  };
+  for (let i = 0; i < 8; i++) await sendFromNewDevice();
+  await assert.rejects(sendFromNewDevice(), /devices/);
+});
+
+test("TypeScript finds the types of all imports", async () => {
+  const source = `import { sendOnce } from "rookery";
+    import { openEncryptedChat } from "rookery/encryption";
+    import { fileStore } from "rookery/node";
+    const { chat, encryption, messages } = openEncryptedChat({ url: "", keyStore: fileStore("keys") });
+    for await (const { conv, body } of messages) await sendOnce(chat.talk(conv), { body }, "key");
+    // @ts-expect-error
+    encryption.unknown();`;
+  await writeFile(join(folder, "typed.mts"), source);
+  const options = ["--strict", "--noEmit", "--skipDefaultLibCheck", "--module", "nodenext", "typed.mts"];
+  await run(join(WEB, "node_modules/.bin/tsc"), options, { cwd: folder });
 });
 
 test("the examples for tokens and for live values work in Node.js", { skip }, async (t) => {
