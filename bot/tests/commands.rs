@@ -40,3 +40,9 @@ fn a_failed_join_leaves_no_bot_and_takes_no_foreign_folder() {
     check_refusal(&inner, &["send", "Family", "hi"], "rookery-bot join LINK");
     check_refusal(folder.path(), &["join", &link], "has other files");
 }
+
+#[test]
+fn serve_listens_on_loopback_by_default() {
+    let help = Command::new(env!("CARGO_BIN_EXE_rookery-bot")).args(["serve", "--help"]).output();
+    assert!(String::from_utf8(help.unwrap().stdout).unwrap().contains("127.0.0.1:8790]"));
+}

@@ -28,12 +28,6 @@ async function post(bot) {
   else if (!answer.ok) throw new Error(answer.description);
 }
 
-/** Returns the resident memory of `serve`, in MiB. @param {BotProcess} bot */
-async function memory(bot) {
-  const status = await readFile(`/proc/${bot.server?.child.pid}/status`, "utf8");
-  return (Number(/VmRSS:\s*(\d+)/.exec(status)?.[1]) / 1_024).toFixed(1);
-}
-
 /** Returns the processor time of `serve` so far, in milliseconds. @param {BotProcess} bot */
 const processorTime = async (bot) => parseInt(await readFile(`/proc/${bot.server?.child.pid}/schedstat`, "utf8")) / 1e6;
 
@@ -55,7 +49,7 @@ try {
     await Promise.all(Array.from({ length: AT_ONCE }, fill));
     await bot.succeed(["send", "Family", "--wait", "3600", "the queue is empty"]);
     const before = await processorTime(bot);
-    const [request, resident] = [await median(() => post(bot)), await memory(bot)];
+    const [request, resident] = [await median(() => post(bot)), (await bot.memory("VmRSS")).toFixed(1)];
     const processor = (((await processorTime(bot)) - before) / RUNS).toFixed(1);
     await bot.server?.stop("SIGTERM");
     const send = await median(() => bot.succeed(["send", "Family", "disk at 96 %"]));

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { writeFile } from "node:fs/promises";
+import { rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { memoryStore } from "../../client/rookery.js";
@@ -140,6 +140,7 @@ test("a bot that only writes sends files, gets no message of its group, and join
   const other = await BotProcess.join((await owner.chat.call("POST /v1/bots/{user}/link", { user: "cron" })).url);
   t.after(() => other.remove());
   await eventually(() => bot.server.child.exitCode === 1);
+  await bot.server.stop();
   assert.match(bot.server.output(), /has joined on another machine/);
   assert.match((await bot.run(["join", link])).output, /new link/);
   await other.succeed(["send", "Family", "with new keys"]);
@@ -190,4 +191,30 @@ test("Telegram's methods work, and wrong requests get a refusal", { skip }, asyn
   assert.equal((await post(hook, " \n")).status, 400);
   assert.equal((await post(hook, "x".repeat(3e6))).status, 413);
   assert.match((await bot.run(["serve"])).output, /already served/);
+
+  // Bodies without a declared size: a text, a field of a form, and a file.
+  const before = await bot.memory("VmHWM");
+  const part = '--b\r\nContent-Disposition: form-data; name="document"';
+  for (const [url, head] of [
+    [hook, ""],
+    [`${api}/bot${token}/sendDocument`, `${part}\r\n\r\n`],
+    [`${api}/bot${token}/sendDocument`, `${part}; filename="a"\r\n\r\n`],
+  ]) {
+    const body = ReadableStream.from([Buffer.from(head), ...Array(64).fill(Buffer.alloc(1 << 20, "x"))]);
+    const headers = { "content-type": "multipart/form-data; boundary=b" };
+    assert.equal((await fetch(url, { method: "POST", body, headers, duplex: "half" })).status, 413);
+  }
+  const growth = (await bot.memory("VmHWM")) - before;
+  assert.ok(growth < 16, `the memory has grown by ${growth} MiB`);
+
+  // A sparse file stands for a queue full of files.
+  const filler = join(bot.folder, "spool", "filler");
+  await writeFile(filler, "");
+  await truncate(filler, 1 << 30);
+  const full = await post(`${api}/bot${token}/sendDocument`, form("more"));
+  const { description, parameters } = await full.json();
+  assert.deepEqual([full.status, full.headers.get("retry-after"), parameters], [429, "10", { retry_after: 10 }]);
+  assert.match(description, /the queue is full/);
+  await rm(filler);
+  assert.ok((await bot.call("sendDocument", form("more"))).ok);
 });

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { program as node, skip as noCluster } from "../../client/tests/cluster.js";
@@ -71,6 +71,12 @@ export class BotProcess {
     const body = parameters instanceof FormData ? parameters : JSON.stringify(parameters);
     const url = `${this.overview.api}/bot${this.overview.token}/${method}`;
     return (await fetch(url, { method: "POST", body, headers })).json();
+  }
+
+  /** Returns the resident memory of `serve` or its peak, in MiB. @param {"VmRSS" | "VmHWM"} field */
+  async memory(field) {
+    const status = await readFile(`/proc/${this.server?.child.pid}/status`, "utf8");
+    return Number(new RegExp(`${field}:\\s*(\\d+)`).exec(status)?.[1]) / 1_024;
   }
 
   async remove() {
