@@ -61,7 +61,13 @@ async function fireAlert(bot) {
 
 async function sendAlerts(page, bot, cleanups) {
   await bot.succeed(["send", "Family"], `${TABLE}\n`);
-  assert.equal(await row(page, "Filesystem").locator("pre").innerText(), TABLE);
+  const table = row(page, "Filesystem").locator("pre");
+  assert.equal(await table.innerText(), TABLE);
+  const size = page.viewportSize();
+  await page.setViewportSize({ width: 320, height: 640 });
+  // Wrapped lines would mix the columns.
+  await eventually(() => table.evaluate((pre) => pre.scrollWidth > pre.clientWidth));
+  await page.setViewportSize(size);
 
   await bot.serve();
   const alertmanager = await fireAlert(bot);
