@@ -291,7 +291,7 @@ impl Replica {
         }
     }
 
-    fn reaches_majority(&self, linked: impl Fn(NodeId) -> bool) -> bool {
+    pub(super) fn reaches_majority(&self, linked: impl Fn(NodeId) -> bool) -> bool {
         let voters = &self.members().voters;
         let reached = voters
             .iter()

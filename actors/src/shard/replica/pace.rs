@@ -3,6 +3,7 @@
 use raft::StateRole;
 
 use super::Replica;
+use crate::ids::NodeId;
 
 /// Raft settings, the same for all replicas of a cluster.
 #[derive(Debug, Clone, Copy)]
@@ -49,6 +50,29 @@ impl Replica {
             let _later = self.raft.request_snapshot();
         }
         true
+    }
+
+    /// Starts the first election of a new shard, if the linked nodes are a majority. Returns
+    /// whether `advance` has work.
+    ///
+    /// The host calls this at each tick for the preferred replica, because the other nodes drop
+    /// requests until their replicas run. The request is a pre-vote, which changes no term. So a
+    /// leader that the others have elected meanwhile stays, and its term ends the requests.
+    pub fn campaign_if_new(&mut self, linked: impl Fn(NodeId) -> bool) -> bool {
+        let can_lead = self.votes() && !self.lacks_state && !self.installing;
+        if !self.is_new() || !can_lead || !self.reaches_majority(linked) {
+            return false;
+        }
+        self.draw_timeout();
+        let has_begun = self.raft.campaign().is_ok();
+        self.draw_timeout();
+        has_begun
+    }
+
+    /// Whether this replica knows of no election in its shard.
+    #[must_use]
+    pub fn is_new(&self) -> bool {
+        self.raft.raft.term == 0
     }
 
     fn is_only_voter(&self) -> bool {

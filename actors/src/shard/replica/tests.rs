@@ -1,6 +1,7 @@
 //! Replica tests: three replicas in one thread, with manual clock and message delivery.
 
 mod catch_up;
+mod first_election;
 
 use raft::eraftpb::{ConfState, HardState, MessageType};
 use raft::{GetEntriesContext, Storage};

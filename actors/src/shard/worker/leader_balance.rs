@@ -26,6 +26,22 @@ impl WorkerCore {
         self.schedule();
     }
 
+    /// Starts the first election of the new shards that prefer this node. Their leaders then need
+    /// no election timeout and no transfer.
+    pub(super) fn campaign_for_new_shards(&mut self) {
+        if self.draining || !self.replicas().any(Replica::is_new) {
+            return;
+        }
+        let (me, map) = (self.router.me(), self.router.map());
+        for (shard, hosted) in &mut self.shards {
+            let is_preferred = map.voters(*shard).first() == Some(&me);
+            if is_preferred && hosted.replica.campaign_if_new(|node| self.router.is_up(node)) {
+                self.flushes.mark_due(*shard);
+            }
+        }
+        self.schedule();
+    }
+
     /// Transfers the leadership of some shards if `is_due`, and on an unfit node of all at once.
     pub(super) fn move_leaders(&mut self, is_due: bool) {
         let yields = self.router.unfit(self.router.me()).is_some_and(|unfit| unfit.yields_shards);

@@ -356,6 +356,7 @@ impl WorkerCore {
         if let Some(tick) = self.tick_meter.tick(now, clock.processor_time(), *tick) {
             self.router.record_tick(tick);
         }
+        self.campaign_for_new_shards();
         let shards: Vec<ShardId> = self.shards.keys().copied().collect();
         for shard in shards {
             let Some(hosted) = self.shards.get_mut(&shard) else { continue };
