@@ -37,7 +37,7 @@ use anyhow::Context;
 use clap::Parser;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use testkit::build_directory::build;
-use testkit::cluster::Program;
+use testkit::cluster::{Program, Tuning};
 
 use self::load::Load;
 use self::nodes::Nodes;
@@ -138,7 +138,8 @@ impl Stage {
     /// Returns the program for clusters of the test kit.
     pub(crate) fn program(&self) -> anyhow::Result<Program> {
         let leak = |path: &PathBuf| anyhow::Ok(&*path.canonicalize()?.display().to_string().leak());
-        Ok(Program { path: leak(&self.rookery)?, scratch: leak(&self.out)? })
+        let (path, scratch) = (leak(&self.rookery)?, leak(&self.out)?);
+        Ok(Program { path, scratch, tuning: Tuning::ProductDefaults })
     }
 
     /// Returns how many of the wanted users can connect. Each user needs an open file in the load

@@ -16,4 +16,4 @@ mod release_0_2;
 #[cfg(debug_assertions)]
 mod side_by_side;
 
-testkit::program_under_test!();
+testkit::program_under_test!(ProductDefaults);

@@ -181,7 +181,7 @@ async fn a_wrong_batch_is_refused_and_takes_no_package() {
 async fn no_key_package_is_given_out_twice_after_a_crash() {
     const USERS: usize = 9;
     const PACKAGES: usize = 16;
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let bob = cluster.user("bob").await;
     let names: Vec<String> = (10..10 + PACKAGES).map(|n| format!("cGFja{n}A")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();

@@ -67,7 +67,7 @@ async fn heard(socket: &mut Socket, ev: &str) -> Vec<Value> {
 
 #[tokio::test]
 async fn a_block_survives_node_failures_and_keeps_accepted_messages() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user_led_by("bob", "c").await);
     let mut a = Socket::login(&cluster.url("a"), &ann.token, "phone").await;
     let mut b = Socket::login(&cluster.url("b"), &bob.token, "phone").await;
@@ -200,7 +200,7 @@ async fn blocking_and_hiding_apply_to_existing_presence_subscriptions() {
 
 #[tokio::test]
 async fn hidden_users_stay_hidden_when_their_shard_leader_dies() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let bob = cluster.user_led_by("bob", "c").await;
     let ann = cluster.user_led_by("ann", "c").await;
     let mut a = Socket::login(&cluster.url("a"), &ann.token, "phone").await;
@@ -314,7 +314,7 @@ async fn profiles_are_shown_in_conversation_lists_and_groups() {
 
 #[tokio::test]
 async fn a_conversation_list_omits_names_from_shards_without_a_leader() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let (ann, bob) = (cluster.user_led_by("ann", "a").await, cluster.user_led_by("bob", "c").await);
     let patch = (Method::PATCH, "/v1/profile");
     let reply = http(&cluster, "b", &bob, patch, Some(&json!({"name": "Bob"}))).await;
@@ -420,7 +420,7 @@ async fn invalid_requests_about_people_get_specific_errors() {
 
 #[tokio::test]
 async fn blocked_users_do_not_disturb_the_presence_seen_by_others_after_an_election() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let bob = cluster.user_led_by("bob", "c").await;
     let (ann, cat) = (cluster.user_led_by("ann", "a").await, cluster.user_led_by("cat", "a").await);
     let mut b = Socket::login(&cluster.url("b"), &bob.token, "phone").await;

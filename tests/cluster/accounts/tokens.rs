@@ -119,7 +119,7 @@ async fn a_removed_device_needs_a_new_login() {
 
 #[tokio::test]
 async fn a_logout_holds_after_all_nodes_have_crashed() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let (urls, bob) = (cluster.urls(), cluster.user("bob").await);
     let leader = cluster.leader_of(&bob.name, "a").await;
     let other = cluster.others(&leader).remove(0);

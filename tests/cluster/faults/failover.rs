@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 use testkit::client::socket::Socket;
 use testkit::client::traffic::Traffic;
-use testkit::cluster::{Cluster, User};
+use testkit::cluster::{Cluster, SHARDS, User};
 use testkit::deadline::eventually;
 
 use crate::ROOKERY;
@@ -14,7 +14,7 @@ use crate::ROOKERY;
 /// Starts three nodes and creates two users. `leader` leads the shard of the recipient, and another
 /// node leads that of the sender.
 async fn scene(leader: &str) -> (Cluster, User, User) {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let elsewhere = cluster.others(leader).remove(0);
     let alice = cluster.user_led_by("alice", &elsewhere).await;
     let bob = cluster.user_led_by("bob", leader).await;
@@ -75,7 +75,7 @@ fn show(what: &str, mut waited: Vec<Duration>) {
 
 #[tokio::test]
 async fn clients_of_other_nodes_continue_when_a_node_dies() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let mut pairs = Vec::new();
     for leader in ["a", "b", "c", "c"] {
         let (from, to) = (cluster.user("alice").await, cluster.user_led_by("bob", leader).await);
@@ -120,13 +120,13 @@ async fn a_stopping_node_sends_its_clients_the_url_of_another_node() {
     assert_eq!(status.code(), Some(0));
 }
 
-/// Waits until the number of shards led by node b matches, according to node a.
-async fn b_leads(cluster: &Cluster, so_many: impl Fn(u64) -> bool) {
+/// Waits until node b leads this number of shards, according to node a.
+async fn b_leads(cluster: &Cluster, shards: u64) {
     eventually("node b should lead the right number of shards", || async {
         let view = cluster.view("a").await;
         let nodes = view["nodes"].as_array().expect("nodes");
         let b = nodes.iter().find(|node| node["name"] == "b").expect("node b");
-        b["leads"].as_u64().is_some_and(&so_many).then_some(())
+        (b["leads"] == shards).then_some(())
     })
     .await;
 }
@@ -134,12 +134,11 @@ async fn b_leads(cluster: &Cluster, so_many: impl Fn(u64) -> bool) {
 #[tokio::test]
 async fn a_restarted_node_leads_its_shards_again() {
     let cluster = Cluster::start(ROOKERY, 3).await;
-    let half_its_share = |leads| leads >= 64 / 3 / 2;
-    b_leads(&cluster, half_its_share).await;
+    b_leads(&cluster, SHARDS / 3).await;
     cluster.kill9("b");
-    b_leads(&cluster, |leads| leads == 0).await;
+    b_leads(&cluster, 0).await;
     cluster.start_node("b");
-    b_leads(&cluster, half_its_share).await;
+    b_leads(&cluster, SHARDS / 3).await;
 }
 
 #[tokio::test]

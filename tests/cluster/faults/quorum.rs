@@ -10,7 +10,7 @@ use crate::ROOKERY;
 
 #[tokio::test]
 async fn a_minority_accepts_no_messages_and_recovers_by_itself() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let alice = cluster.user("alice").await;
     let bob = cluster.user_led_by("bob", "a").await;
     let mut a = Socket::login(&cluster.url("a"), &alice.token, "phone").await;
@@ -53,7 +53,7 @@ async fn a_minority_accepts_no_messages_and_recovers_by_itself() {
 
 #[tokio::test]
 async fn a_suspended_leader_is_replaced_and_loses_no_message() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let alice = cluster.user_led_by("alice", "b").await;
     let bob = cluster.user_led_by("bob", "a").await;
     let mut a = Socket::login(&cluster.url("b"), &alice.token, "phone").await;

@@ -126,7 +126,7 @@ async fn presence_rows_keep_the_requested_order_and_unwatch_stops_events() {
 
 #[tokio::test]
 async fn a_user_stays_online_when_the_leader_of_their_shard_dies() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let bob = cluster.user_led_by("bob", "c").await;
     let (ann, dan) = (cluster.user_led_by("ann", "a").await, cluster.user_led_by("dan", "c").await);
     let mut b = Socket::login(&cluster.url("b"), &bob.token, "phone").await;
@@ -150,7 +150,7 @@ async fn a_user_stays_online_when_the_leader_of_their_shard_dies() {
 
 #[tokio::test]
 async fn users_count_as_online_until_they_had_time_to_reconnect() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let bob = cluster.user_led_by("bob", "c").await;
     let ann = cluster.user_led_by("ann", "a").await;
     let mut b = Socket::login(&cluster.url("b"), &bob.token, "phone").await;
@@ -166,7 +166,7 @@ async fn users_count_as_online_until_they_had_time_to_reconnect() {
 
 #[tokio::test]
 async fn a_user_goes_offline_when_the_node_of_the_socket_dies() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let bob = cluster.user_led_by("bob", "a").await;
     let ann = cluster.user_led_by("ann", "a").await;
     let b = Socket::login(&cluster.url("c"), &bob.token, "phone").await;
@@ -184,7 +184,7 @@ async fn a_user_goes_offline_when_the_node_of_the_socket_dies() {
 
 #[tokio::test]
 async fn last_seen_is_accurate_to_30_seconds_after_node_failures() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let (ann, bob, cat) =
         (cluster.user("ann").await, cluster.user("bob").await, cluster.user("cat").await);
     let mut b = Socket::login(&cluster.url("b"), &bob.token, "phone").await;

@@ -316,7 +316,7 @@ async fn failed_notifications_are_retried_and_refused_ones_are_not() {
 #[tokio::test]
 async fn a_new_leader_sends_the_pending_notifications() {
     let (service, settings) = Service::start(Duration::from_secs(8));
-    let cluster = Cluster::with(ROOKERY, 3, &settings).await;
+    let cluster = Cluster::with(ROOKERY.with_product_timers(), 3, &settings).await;
     let bob = cluster.user_led_by("bob", "c").await;
     let ann = cluster.user_led_by("ann", "a").await;
     asleep(&cluster, &bob, "phone").await;

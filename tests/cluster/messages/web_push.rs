@@ -159,7 +159,7 @@ async fn a_browser_without_a_page_gets_encrypted_notifications() {
     let (service, browser) = (Service::start(), Browser::new());
     let hosts = format!("web_hosts = [\"{}\"]", service.address);
     let settings = format!("[push]\nweb = true\npush_after = \"2s\"\n{hosts}");
-    let cluster = Cluster::with(ROOKERY, 3, &settings).await;
+    let cluster = Cluster::with(ROOKERY.with_product_timers(), 3, &settings).await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
     let mut a = Socket::login(&cluster.url("a"), &ann.token, "phone").await;
     let mut keys = Vec::new();

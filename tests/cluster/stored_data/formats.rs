@@ -15,8 +15,8 @@ use testkit::client::web;
 use testkit::cluster::Cluster;
 use testkit::cluster::disks::copy_directory;
 
+use super::ROOKERY;
 use super::recording::{login, record, register};
-use crate::ROOKERY;
 
 const OLDEST: u32 = 3;
 

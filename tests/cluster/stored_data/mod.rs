@@ -2,3 +2,6 @@
 mod formats;
 mod recording;
 mod releases;
+
+// Recorded data has the default number of shards.
+testkit::program_under_test!(ProductDefaults);

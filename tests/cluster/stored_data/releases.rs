@@ -22,8 +22,8 @@ use testkit::cluster::disks::copy_directory;
 use testkit::cluster::versions::{Release, rises, start_all, stop_all};
 use testkit::cluster::{Cluster, User};
 
+use super::ROOKERY;
 use super::recording::{login, record, register};
-use crate::ROOKERY;
 
 const FIRST: &str = "786f994";
 const SECOND: &str = "aa3ab08";

@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 
 /// Permits of the whole machine. `RUST_TEST_THREADS` in `.cargo/config.toml` is not lower.
-const PERMITS: usize = 6;
+const PERMITS: usize = 4;
 
 /// Load that a test puts on the machine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

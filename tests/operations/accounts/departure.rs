@@ -18,7 +18,11 @@ use testkit::deadline::eventually;
 use crate::ROOKERY;
 
 fn prepared(nodes: u16) -> Cluster {
-    let cluster = Cluster::prepared(ROOKERY, nodes, "[admin]\naudit_log = 'audit.jsonl'");
+    let cluster = Cluster::prepared(
+        ROOKERY.with_product_timers(),
+        nodes,
+        "[admin]\naudit_log = 'audit.jsonl'",
+    );
     fs::write(cluster.config_file(), edited(&cluster, "cluster.shards = 4")).unwrap();
     cluster
 }

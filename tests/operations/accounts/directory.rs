@@ -221,7 +221,7 @@ async fn the_directory_survives_a_lost_disk_a_restart_and_a_restore() {
 
 #[tokio::test]
 async fn accounts_of_an_earlier_release_appear_at_the_level_of_the_directory() {
-    let cluster = prepared(1, "");
+    let cluster = prepared(1, "cluster.shards = 64");
     let recorded = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cluster/stored_data/format_3");
     copy_directory(&recorded, &cluster.data("a")).unwrap();
     cluster.start_all();

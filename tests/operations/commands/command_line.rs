@@ -10,8 +10,8 @@ use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use serde_json::{Value, json};
 use testkit::client::socket::Socket;
 use testkit::client::web;
-use testkit::cluster::Cluster;
 use testkit::cluster::ports::Block;
+use testkit::cluster::{Cluster, SHARDS};
 use testkit::deadline::{PATIENCE, eventually};
 
 use crate::{ROOKERY, shared};
@@ -329,7 +329,7 @@ async fn status_shows_the_cluster_and_fails_without_all_replicas() {
         output.status.success().then_some(output)
     });
     let table = text(&well.await.stdout);
-    assert!(table.contains("64 shards, 64 with a leader"), "{table}");
+    assert!(table.contains(&format!("{SHARDS} shards, {SHARDS} with a leader")), "{table}");
     let json_out = run(&["status", "--json", "--url", &url]);
     let view: Value = serde_json::from_slice(&json_out.stdout).unwrap();
     assert_eq!(view["nodes"].as_array().map(Vec::len), Some(3));

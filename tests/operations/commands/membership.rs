@@ -23,7 +23,7 @@ use crate::ROOKERY;
 
 /// Prepares five machines. Few shards keep the moves short.
 fn machines() -> Cluster {
-    let cluster = Cluster::prepared(ROOKERY, 5, "");
+    let cluster = Cluster::prepared(ROOKERY.with_product_timers(), 5, "");
     fs::write(cluster.config_file(), edited(&cluster, "cluster.shards = 8\nhttp.chat = true"))
         .unwrap();
     cluster

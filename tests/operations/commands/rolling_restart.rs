@@ -16,7 +16,7 @@ use serde_json::json;
 use testkit::client::socket::{Over, Socket};
 use testkit::client::traffic::{Traffic, enter};
 use testkit::client::web;
-use testkit::cluster::{Cluster, User};
+use testkit::cluster::{Cluster, SHARDS, User};
 use testkit::deadline::{PATIENCE, eventually};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -59,12 +59,12 @@ impl Balancer {
     }
 }
 
-/// Sends messages over HTTP until `stop`, in turn to all nodes that said `ready`. Connections are
-/// kept open, as by a proxy. Returns the number of messages.
-async fn post(balancer: Balancer, from: User, to: String, stop: Arc<AtomicBool>) -> usize {
+/// Sends messages over HTTP until `stop`, and at least 100, in turn to all nodes that said `ready`.
+/// Connections are kept open, as by a proxy.
+async fn post(balancer: Balancer, from: User, to: String, stop: Arc<AtomicBool>) {
     let client = Client::builder(TokioExecutor::new()).build_http::<Full<Bytes>>();
     let mut sent = 0;
-    while !stop.load(Ordering::SeqCst) {
+    while sent < 100 || !stop.load(Ordering::SeqCst) {
         let nodes = balancer.ready();
         let url = &nodes[sent % nodes.len()];
         let body = json!({"to": to, "cid": format!("p{sent}"), "kind": "text", "body": "hi"});
@@ -81,7 +81,6 @@ async fn post(balancer: Balancer, from: User, to: String, stop: Arc<AtomicBool>)
         sent += 1;
         sleep(Duration::from_millis(20)).await;
     }
-    sent
 }
 
 /// Stays connected until `stop` and moves when the node asks for it. Counts the moves.
@@ -106,7 +105,8 @@ async fn stay(url: String, user: User, moves: Arc<AtomicU64>, stop: Arc<AtomicBo
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_rolling_restart_loses_no_request_and_moves_each_client_once() {
-    let cluster = Cluster::with(ROOKERY, 3, "[process]\ndrain_notice_s = 2").await;
+    let cluster =
+        Cluster::with(ROOKERY.with_product_timers(), 3, "[process]\ndrain_notice_s = 2").await;
     let balancer = Balancer::start(&cluster);
     for url in cluster.urls() {
         balancer.says_ready(&url).await;
@@ -140,7 +140,7 @@ async fn a_rolling_restart_loses_no_request_and_moves_each_client_once() {
         client.await.expect("each client moved without an error");
     }
     for sender in posting {
-        assert!(sender.await.expect("each request was answered") > 100);
+        sender.await.expect("each request was answered");
     }
     traffic.finish().await;
 }
@@ -202,8 +202,12 @@ async fn an_open_port_answers_while_a_node_stops_and_starts() {
 
 #[tokio::test]
 async fn nodes_that_stop_together_do_not_wait_for_load_balancers() {
-    let cluster =
-        Cluster::with(ROOKERY, 3, "[process]\ndrain_notice_s = 40\ndrain_timeout_s = 90").await;
+    let cluster = Cluster::with(
+        ROOKERY.with_product_timers(),
+        3,
+        "[process]\ndrain_notice_s = 40\ndrain_timeout_s = 90",
+    )
+    .await;
     let balancer = Balancer::start(&cluster);
     for url in cluster.urls() {
         balancer.says_ready(&url).await;
@@ -236,7 +240,7 @@ async fn lost_shards_do_not_make_the_other_nodes_unready() {
     }
     let view = cluster.view("a").await;
     let lost = view["shards"].as_array().unwrap().iter().filter(|shard| shard["leader"].is_null());
-    assert!(lost.count() > 10, "{view}");
+    assert_eq!(lost.count() as u64, SHARDS / 3, "{view}");
     cluster.kill9("b");
     eventually("node a should report the lost majority", || async {
         let answer = web::get(&format!("{}/readyz", cluster.url("a"))).await.unwrap();

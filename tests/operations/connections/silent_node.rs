@@ -56,7 +56,7 @@ async fn relay(node: String) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_that_knew_one_node_moves_its_messages_and_files_to_another() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
     let (client, mut events) = Client::connect(options(&alice, &[cluster.url("c")]));
     assert_eq!(next(&mut events, connected).await, "c");
@@ -81,7 +81,7 @@ async fn a_client_that_knew_one_node_moves_its_messages_and_files_to_another() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_login_that_a_thawed_node_carries_out_does_not_stop_the_client() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     eventually("node a should lead shards", || async {
         (cluster.view("a").await["nodes"][0]["leads"].as_u64()? > 0).then_some(())
     })

@@ -24,7 +24,7 @@ fn contains(path: &Path, text: &str) -> bool {
 #[tokio::test]
 async fn a_returning_node_fetches_only_the_missed_entries() {
     let settings = "cluster.shards = 1\nstorage.checkpoint_seconds = 1";
-    let cluster = Cluster::prepared(ROOKERY, 3, "");
+    let cluster = Cluster::prepared(ROOKERY.with_product_timers(), 3, "");
     fs::write(cluster.config_file(), edited(&cluster, settings)).unwrap();
     cluster.start_all();
     cluster.ready().await;

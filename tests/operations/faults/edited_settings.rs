@@ -199,7 +199,7 @@ async fn edit_and_restore(chat: &Chat, traffic: &Traffic, edit: &str) {
 
 #[tokio::test]
 async fn nodes_with_edited_files_lose_no_data() {
-    let chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
+    let chat = Chat::start(Cluster::start(ROOKERY.with_product_timers(), 3).await).await;
     let cluster = &chat.cluster;
     let dir = cluster.config_file().parent().unwrap().to_owned();
     let signer = Signer::new("k1", Algorithm::ES256);

@@ -180,7 +180,7 @@ async fn a_node_with_a_damaged_journal_is_restored() {
 
 #[tokio::test]
 async fn an_empty_node_and_an_outdated_node_form_no_majority() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let alice = cluster.user("alice").await;
     let bob = cluster.user("bob").await;
     cluster.kill9("c");

@@ -63,13 +63,13 @@ async fn complains(cluster: &Cluster, name: &str, word: &str) {
 #[tokio::test]
 async fn a_node_with_other_shards_takes_no_part() {
     let cluster = Cluster::prepared(ROOKERY, 3, "");
-    let odd = changed(&cluster, "[cluster]\n", "[cluster]\nshards = 32\n");
+    let odd = changed(&cluster, "shards = 6\n", "shards = 32\n");
     cluster.start_node("a");
     cluster.start_node("b");
     cluster.start_node_with("c", &odd);
     for (name, words) in [
-        ("a", "cluster.shards is 64 on node a and 32 on node c"),
-        ("c", "cluster.shards is 32 on node c and 64 on node b"),
+        ("a", "cluster.shards is 6 on node a and 32 on node c"),
+        ("c", "cluster.shards is 32 on node c and 6 on node b"),
     ] {
         says(&cluster, name, words).await;
         complains(&cluster, name, words).await;
@@ -142,7 +142,7 @@ async fn a_wrong_cookie_is_named_once() {
 async fn a_node_that_does_not_encrypt_its_links_is_named() {
     let cluster = Cluster::start(ROOKERY, 3).await;
     cluster.kill9("c");
-    let odd = changed(&cluster, "[auth]\n", "[link]\nencrypted = false\n\n[auth]\n");
+    let odd = changed(&cluster, "[link]\n", "[link]\nencrypted = false\n");
     cluster.start_node_with("c", &odd);
     for name in ["a", "c"] {
         says(&cluster, name, "or link.encrypted").await;

@@ -42,7 +42,7 @@ async fn survives(chat: &mut Chat, what: &str, remedy: &str, command: impl Fn() 
 #[tokio::test]
 async fn nodes_with_few_open_files_lose_no_data() {
     let _share = capacity::reserve(Load::Heavy);
-    let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
+    let mut chat = Chat::start(Cluster::start(ROOKERY.with_product_timers(), 3).await).await;
     chat.cluster.kill9_all();
     for limit in sweep_switch::values(vec![10, 22, 40, 56], 10..=64) {
         let command = || Resource::Files.limited(limit, Path::new(ROOKERY.path));
@@ -64,7 +64,7 @@ async fn nodes_with_few_threads_lose_no_data() {
         testkit::skip("cannot limit the threads of a program");
         return;
     }
-    let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
+    let mut chat = Chat::start(Cluster::start(ROOKERY.with_product_timers(), 3).await).await;
     chat.cluster.kill9_all();
     for limit in sweep_switch::values(vec![1, 16, 20, 30], 1..=40) {
         let command = || Resource::Threads.limited(limit, Path::new(ROOKERY.path));
@@ -77,7 +77,7 @@ async fn nodes_with_few_threads_lose_no_data() {
 #[tokio::test]
 async fn nodes_with_full_disks_lose_no_data() {
     let _share = capacity::reserve(Load::Heavy);
-    let cluster = Cluster::prepared(ROOKERY, 3, "");
+    let cluster = Cluster::prepared(ROOKERY.with_product_timers(), 3, "");
     let disks = cluster.names().into_iter();
     let disks: Option<Vec<SmallDisk>> =
         disks.map(|name| SmallDisk::mount(&cluster.data(&name), 512)).collect();
@@ -104,7 +104,7 @@ async fn nodes_with_full_disks_lose_no_data() {
 #[tokio::test]
 async fn nodes_with_slow_disks_start_and_lose_no_data() {
     let _share = capacity::reserve(Load::Heavy);
-    let mut chat = Chat::start(Cluster::start(ROOKERY, 3).await).await;
+    let mut chat = Chat::start(Cluster::start(ROOKERY.with_product_timers(), 3).await).await;
     chat.store(100, 20_000).await;
     for bytes_per_second in
         sweep_switch::values([1_000_000], [1_000_000, 2_000_000, 4_000_000, 16_000_000])

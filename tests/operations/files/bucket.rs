@@ -75,7 +75,7 @@ async fn follow(answer: &Answer) -> Answer {
 #[tokio::test]
 async fn files_are_in_the_bucket_and_uploads_continue_through_another_node() {
     let Some(storage) = Storage::start().await else { return };
-    let cluster = Cluster::with(ROOKERY, 3, &storage.settings(true)).await;
+    let cluster = Cluster::with(ROOKERY.with_product_timers(), 3, &storage.settings(true)).await;
     let (ann, eve) = (cluster.user("ann").await, cluster.user("eve").await);
     let [a, b, c] = ["a", "b", "c"].map(|node| cluster.media_url(node));
 

@@ -35,7 +35,7 @@ async fn cluster_with_quick_repair() -> Cluster {
 }
 
 async fn cluster_with_repair(settings: &[&str]) -> Cluster {
-    let cluster = Cluster::prepared(ROOKERY, 3, "");
+    let cluster = Cluster::prepared(ROOKERY.with_product_timers(), 3, "");
     for node in cluster.names() {
         start(&cluster, &node, settings);
     }
@@ -51,7 +51,7 @@ fn start(cluster: &Cluster, node: &str, more: &[&str]) {
 
 #[tokio::test]
 async fn an_upload_continues_through_another_node() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
     let (user, file) = (cluster.user("ann").await, File::new(20 * MIB));
     let [a, b, c] = ["a", "b", "c"].map(|node| cluster.media_url(node));
     let (path, _) = create(&a, &user, &file).await;

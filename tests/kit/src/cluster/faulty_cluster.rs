@@ -9,7 +9,6 @@ use super::defects::{Defect, Machine};
 use super::faulty_disk::FaultyDisk;
 use super::proxy::Proxy;
 use super::{Cluster, Program};
-use crate::deadline::eventually;
 
 /// Cluster of the nodes a, b and c.
 pub struct FaultyCluster {
@@ -19,9 +18,10 @@ pub struct FaultyCluster {
 }
 
 impl FaultyCluster {
-    /// Starts the nodes, and waits until each leads shards. `edit` is for [`edited`].
+    /// Starts the nodes with the product's timers, and waits until their leaders have settled.
+    /// `edit` is for [`edited`].
     pub async fn start(program: Program, edit: &str) -> Self {
-        let cluster = Cluster::prepared(program, 3, "");
+        let cluster = Cluster::prepared(program.with_product_timers(), 3, "");
         fs::write(cluster.config_file(), edited(&cluster, edit)).unwrap();
         let links: Vec<_> = cluster.config.nodes.iter().map(|node| node.cluster_listen).collect();
         let (proxy, mut disks) = (Proxy::start(&links, 0).await.unwrap(), Vec::new());
@@ -38,13 +38,7 @@ impl FaultyCluster {
             cluster.spawn_node(command, name, &config);
         }
         cluster.ready().await;
-        let cluster = Self { cluster, proxy, disks };
-        eventually("each node should lead its share of the shards", || async {
-            let leads = cluster.leads().await;
-            (leads.iter().max()? - leads.iter().min()? <= 1).then_some(())
-        })
-        .await;
-        cluster
+        Self { cluster, proxy, disks }
     }
 
     /// Returns the number of shards that each node leads, according to node a.

@@ -15,13 +15,14 @@ mod program;
 pub mod proxy;
 pub mod resource_limits;
 mod shared_cluster;
+mod tuning;
 pub mod versions;
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Output, Stdio};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -39,6 +40,7 @@ pub use process::NodeProcess;
 pub use program::Program;
 pub use shared_cluster::{ClusterLease, SharedCluster};
 pub use testbase::ports;
+pub use tuning::{SHARDS, Tuning};
 
 /// Secret that signs the tokens of the test clusters.
 pub const SECRET: &str = "tests-only-tests-only-tests-only-tests-only";
@@ -50,6 +52,9 @@ pub const COOKIE: &str = "cookie-for-tests-only-cookie-for-tests-only";
 pub struct Cluster {
     // Fields are dropped in this order: the nodes end before their resources are freed.
     running: Mutex<BTreeMap<String, NodeProcess>>,
+    /// Whether the program under test has started all nodes so far without data, and no test has
+    /// waited for them.
+    is_fresh: AtomicBool,
     program: Program,
     config: Config,
     dir: TempDir,
@@ -100,9 +105,10 @@ impl Cluster {
         let (dir, ports) = (program.scratch(), Block::reserve_for(nodes));
         let text = Config::dev(nodes, ports[0].port(), dir.path(), SECRET, COOKIE);
         let file = dir.path().join("cluster.toml");
-        fs::write(&file, format!("{text}\n{settings}\n")).unwrap();
+        fs::write(&file, program.tuning.configuration(&text, settings)).unwrap();
         let config = Config::load(&file).unwrap_or_else(|error| panic!("{error}"));
-        Self { running: Mutex::default(), program, config, dir, _ports: ports, share }
+        let (running, is_fresh) = (Mutex::default(), AtomicBool::new(true));
+        Self { running, is_fresh, program, config, dir, _ports: ports, share }
     }
 
     /// Returns the token of the operator.
@@ -209,6 +215,9 @@ impl Cluster {
 
     /// Starts a node through a command, with a configuration file of its own.
     pub fn spawn_node(&self, command: Command, name: &str, config: &Path) {
+        let is_empty = self.config.node(name).is_ok_and(|(_, node)| !node.data.exists());
+        let is_fresh = is_empty && command.get_program() == self.program.path;
+        self.is_fresh.fetch_and(is_fresh, Ordering::Relaxed);
         let process = NodeProcess::spawn(command, name, config, &self.log_file(name));
         let old = self.lock().insert(name.to_owned(), process.expect("the program starts"));
         assert!(old.is_none(), "node {name} is already running");
@@ -308,15 +317,36 @@ impl Cluster {
         tokio::time::timeout(grace, self.ready_or_ended(name)).await.ok().flatten()
     }
 
-    /// Waits until every running node is ready and knows a leader for every shard.
+    /// Waits until every running node is ready and knows a leader for every shard. After the first
+    /// start of all nodes, also waits until the leaders have settled.
     pub async fn ready(&self) {
         let names: Vec<String> = self.lock().keys().cloned().collect();
-        for name in names {
-            self.node_ready(&name).await;
+        for name in &names {
+            self.node_ready(name).await;
+        }
+        if self.is_fresh.swap(false, Ordering::Relaxed) && names.len() == self.config.nodes.len() {
+            for name in &names {
+                self.leaders_settle(name).await;
+            }
         }
     }
 
-    /// Waits until a node is ready and knows a leader for every shard.
+    /// Waits until a node knows the preferred replicas as leaders.
+    async fn leaders_settle(&self, name: &str) {
+        let is_settled = |shard: &Value| shard["leader"] == shard["replicas"][0]["node"];
+        eventually(&format!("node {name} should know the preferred leaders"), || async {
+            self.view(name).await["shards"].as_array()?.iter().all(is_settled).then_some(())
+        })
+        .await;
+    }
+
+    /// Returns whether a node of the configuration has no process.
+    fn has_ended(&self, name: &str) -> bool {
+        self.config.node(name).is_ok() && !self.lock().contains_key(name)
+    }
+
+    /// Waits until a node is ready and knows a leader for every shard. A killed node is no leader,
+    /// although the others notice its end only a moment later.
     pub async fn node_ready(&self, name: &str) {
         let (ready, admin) = (format!("{}/readyz", self.url(name)), self.admin_url(name));
         eventually(&format!("node {name} should be ready"), || async {
@@ -325,8 +355,8 @@ impl Cluster {
             let answer = web::get(&ready).await.ok()?;
             let view = web::get(&format!("{admin}/admin/cluster")).await.ok()?.body;
             let shards = view["shards"].as_array().filter(|shards| !shards.is_empty())?;
-            (answer.status == 200 && shards.iter().all(|shard| shard["leader"].is_string()))
-                .then_some(())
+            let is_led = |it: &Value| it["leader"].as_str().is_some_and(|at| !self.has_ended(at));
+            (answer.status == 200 && shards.iter().all(is_led)).then_some(())
         })
         .await;
     }

@@ -6,13 +6,20 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-/// Defines `ROOKERY`, the program that cargo has built for the calling tests.
+use super::Tuning;
+
+/// Defines `ROOKERY`, the program that cargo has built for the calling tests. Its clusters are
+/// calm, unless the argument names another [`Tuning`].
 #[macro_export]
 macro_rules! program_under_test {
     () => {
+        $crate::program_under_test!(Calm);
+    };
+    ($tuning:ident) => {
         const ROOKERY: $crate::cluster::Program = $crate::cluster::Program {
             path: env!("CARGO_BIN_EXE_rookery"),
             scratch: env!("CARGO_TARGET_TMPDIR"),
+            tuning: $crate::cluster::Tuning::$tuning,
         };
     };
 }
@@ -24,9 +31,24 @@ pub struct Program {
     pub path: &'static str,
     /// Directory for the directories of tests, on the same disk as the build.
     pub scratch: &'static str,
+    /// Shards and timers of its clusters.
+    pub tuning: Tuning,
 }
 
 impl Program {
+    /// Keeps the product's timers. For a test that suspends a node, cuts a link, or needs answers
+    /// during an election.
+    #[must_use]
+    pub fn with_product_timers(self) -> Self {
+        Self { tuning: self.tuning.max(Tuning::ProductTimers), ..self }
+    }
+
+    /// Keeps the product's timers and its number of shards, which recorded data has, too.
+    #[must_use]
+    pub const fn with_product_defaults(self) -> Self {
+        Self { tuning: Tuning::ProductDefaults, ..self }
+    }
+
     /// Returns the command that starts the program.
     #[must_use]
     pub fn command(self) -> Command {

@@ -28,12 +28,13 @@ impl SharedCluster {
         Self(OnceCell::const_new())
     }
 
-    /// Returns the ready cluster. The first call starts three nodes with additional settings.
+    /// Returns the ready cluster. The first call starts three nodes with the product's defaults and
+    /// additional settings.
     pub async fn get(&'static self, program: Program, settings: &str) -> ClusterLease {
         let share = capacity::reserve(Load::Light);
         let cluster = self.0.get_or_init(|| async {
             program.remove_old_directories();
-            let mut cluster = Cluster::with(program, 3, settings).await;
+            let mut cluster = Cluster::with(program.with_product_defaults(), 3, settings).await;
             // Each test brings its own share.
             cluster.share = None;
             cluster
