@@ -25,18 +25,32 @@ export const skip = existsSync(program)
   ? false
   : "no cluster: run `cargo build`, or set ROOKERY to the path of `rookery`";
 
+/** Number of shards, unless a test asks for another one. */
+const SHARDS = 6;
+
+/** Timers with which a node that stands still for seconds on a busy machine keeps its links and its shards. */
+const LONG_TIMERS = { raft: "election_ticks = 40", link: "suspect_ms = 10000" };
+
+/** Returns the tables with long timers, without those that a test gives itself. @param {string} settings */
+const longTimers = (settings) =>
+  Object.entries(LONG_TIMERS)
+    .filter(([table]) => !settings.includes(`[${table}]`))
+    .map(([table, line]) => `[${table}]\n${line}\n\n`)
+    .join("");
+
 /**
  * Writes the configuration that `rookery dev` would write, with the pages of this working tree and further settings.
  *
  * @param {string} data Directory of the cluster. @param {number} nodes @param {number} port @param {string} settings
- * @param {{ pages?: string, auth?: string, hasRelay?: boolean, secrets?: Recorded["secrets"], shards?: number }} how
+ * @param {{ pages?: string, auth?: string, hasRelay?: boolean, secrets?: Recorded["secrets"], shards?: number,
+ *   hasProductTimers?: boolean }} how
  */
 async function configure(
   data,
   nodes,
   port,
   settings,
-  { pages, auth = "open_registration = true", hasRelay, secrets, shards },
+  { pages, auth = "open_registration = true", hasRelay, secrets, shards, hasProductTimers },
 ) {
   const secret = () => randomBytes(32).toString("hex");
   const tables = [..."abcde".slice(0, nodes)].map(
@@ -57,7 +71,7 @@ name = "dev"
 cookie = "${secrets?.cookie ?? secret()}"
 ${shards ? `shards = ${shards}` : ""}
 
-[auth]
+${hasProductTimers ? "" : longTimers(settings)}[auth]
 token_secret = "${secrets?.token ?? secret()}"
 ${auth}
 
@@ -76,17 +90,19 @@ ${settings}`,
  * @param {number} nodes 1 to 5.
  * @param {string} [settings] Further tables of `cluster.toml`.
  * @param {{ isDefault?: boolean, previous?: string, pages?: string, auth?: string, hasRelay?: boolean, url?: string,
- *   recorded?: Recorded, shards?: number }} [how]
+ *   recorded?: Recorded, shards?: number, hasProductTimers?: boolean }} [how]
  *   `isDefault`: `dev` writes its own configuration, and
  *   serves the pages of its program. `previous`: program that runs until `upgrade`. `pages`: directory with other pages.
  *   `auth`: settings of `[auth]` in the place of the open registration.
  *   `hasRelay`: the first node relays calls, at the port of a fifth node. `url`: replaces `ROOKERY_URL`.
- *   `recorded`: data with which the nodes begin.
+ *   `recorded`: data with which the nodes begin. `shards`: replaces the few shards of a test cluster.
+ *   `hasProductTimers`: for a test that suspends a node or measures a failover.
+ *   A cluster with `isDefault`, `previous` or `recorded` has the product's shards and timers.
  */
 export async function start(
   nodes,
   settings = "",
-  { isDefault, previous, pages, auth, hasRelay, recorded, shards, url: known = process.env.ROOKERY_URL } = {},
+  { isDefault, previous, pages, auth, hasRelay, recorded, url: known = process.env.ROOKERY_URL, ...tuning } = {},
 ) {
   const nothing = async () => {};
   if (known) {
@@ -148,8 +164,9 @@ export async function start(
   };
 
   if (recorded) await cp(recorded.data, data, { recursive: true });
-  if (!isDefault)
-    await configure(data, nodes, port, settings, { pages, auth, hasRelay, secrets: recorded?.secrets, shards });
+  const usual = previous || recorded ? { hasProductTimers: true } : { shards: SHARDS };
+  const how = { pages, auth, hasRelay, secrets: recorded?.secrets, ...usual, ...tuning };
+  if (!isDefault) await configure(data, nodes, port, settings, how);
   await run();
   /** Returns the process ids of the nodes, in the order of `urls`. `asked` is the index of the node that answers. @returns {Promise<number[]>} */
   const processes = async (asked = 0) => {
