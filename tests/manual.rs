@@ -43,7 +43,7 @@ static PAGES: LazyLock<BTreeMap<&str, String>> = LazyLock::new(|| {
 });
 
 fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap()
 }
 
 fn read(path: &str) -> String {
