@@ -5,6 +5,7 @@
 //! | [`cluster`] | starts, stops and damages real node processes |
 //! | [`client`] | sockets and HTTP requests that compare each answer with the API documents |
 //! | [`capacity`] | limits the number of clusters that run at the same time |
+//! | [`costs`] | measures the processor time of nodes and tests |
 //! | [`deadline`] | waits for conditions |
 //! | [`build_directory`] | builds and finds the other programs of the workspace |
 //! | [`svg_elements`] | draws the parts of charts |
@@ -17,6 +18,7 @@ pub mod build_directory;
 pub mod capacity;
 pub mod client;
 pub mod cluster;
+pub mod costs;
 pub mod deadline;
 pub mod svg_elements;
 

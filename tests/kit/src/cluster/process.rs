@@ -9,6 +9,8 @@ use std::time::Duration;
 use rustix::io::retry_on_intr;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
+use crate::costs;
+
 /// Time between two checks whether a process has ended.
 const POLL: Duration = Duration::from_millis(20);
 
@@ -19,6 +21,9 @@ pub struct NodeProcess {
     log: PathBuf,
     /// Length of the log before this start, in bytes.
     log_start: usize,
+    exit: Option<ExitStatus>,
+    /// Processor time at the last look at the status, in seconds.
+    processor_seconds: f64,
 }
 
 impl NodeProcess {
@@ -30,8 +35,10 @@ impl NodeProcess {
         command.arg("node").arg("--config").arg(config);
         // Standard input closes when this program ends for any reason. The node then ends too.
         command.args(["--name", name, "--exit-with-stdin"]).stdin(Stdio::piped());
+        // A planned crash of an actor would spend seconds on its backtrace.
+        command.env("RUST_BACKTRACE", "0");
         let child = command.stdout(file.try_clone()?).stderr(file).spawn()?;
-        Ok(Self { child, log: log.to_owned(), log_start })
+        Ok(Self { child, log: log.to_owned(), log_start, exit: None, processor_seconds: 0.0 })
     }
 
     /// Returns the log since this start.
@@ -62,7 +69,12 @@ impl NodeProcess {
 
     /// Returns the exit status, or `None` while the process runs.
     pub fn status(&mut self) -> Option<ExitStatus> {
-        self.child.try_wait().expect("the process is a child of this program")
+        // The system forgets the time of a process with its exit status.
+        if self.exit.is_none() {
+            self.processor_seconds = costs::processor_seconds(self.child.id()).unwrap_or_default();
+            self.exit = self.child.try_wait().expect("the process is a child of this program");
+        }
+        self.exit
     }
 
     /// Waits until the process has ended. Returns `None` after the timeout.
@@ -88,6 +100,7 @@ impl Drop for NodeProcess {
     fn drop(&mut self) {
         self.signal(Signal::KILL);
         let _already_ended = self.child.wait();
+        costs::add_node(self.processor_seconds);
     }
 }
 
