@@ -1,38 +1,25 @@
-// Processor time: samples a process and its descendants. The system's own sum lacks most processes of Chromium,
-// because their parents do not wait for them.
+// Processor time: measures a command with all its descendants.
+//
+// The system adds the time of a process to the parent that waits for it. Nobody waits for the renderers of Chromium, so
+// the command runs below `tini`, which adopts such orphans. The shell above it reports the sum.
 
-import { readdirSync, readFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
 
-/** Time between two samples, in milliseconds. The end of each process is missing by up to this time. */
-const SAMPLE_MS = 500;
+/** Whether this machine can measure. */
+export const canMeasure = spawnSync("tini", ["--version"]).status === 0;
 
-/** Returns the parent of a process and its processor seconds, unless it has ended. @param {string} pid */
-function readProcess(pid) {
-  try {
-    const fields = readFileSync(`/proc/${pid}/stat`, "utf8").replace(/.*\) /, "").split(" ");
-    return { parent: fields[1], seconds: (Number(fields[11]) + Number(fields[12])) / 100 };
-  } catch {
-    return undefined;
-  }
-}
+/** The command gets the signal if the shell is killed. */
+const SCRIPT = 'tini -s -p SIGALRM -- "$@" 3>&-; status=$?; times >&3; exit "$status"';
 
-/**
- * Starts to measure. Only Linux tells the times.
- *
- * @param {number | undefined} root Id of the process.
- * @returns {() => number} Stops, and returns the seconds.
- */
-export function meterProcessorTime(root) {
-  if (process.platform !== "linux") return () => 0;
-  const seconds = new Map([[`${root}`, 0]]);
-  const timer = setInterval(() => {
-    for (const pid of readdirSync("/proc").filter(Number)) {
-      const found = readProcess(pid);
-      if (found && (seconds.has(pid) || seconds.has(found.parent))) seconds.set(pid, found.seconds);
-    }
-  }, SAMPLE_MS);
-  return () => {
-    clearInterval(timer);
-    return [...seconds.values()].reduce((sum, part) => sum + part);
-  };
+/** Returns a command that also writes its times to file descriptor 3. @param {string[]} command */
+export const measured = (command) => (canMeasure ? ["bash", "-c", SCRIPT, "bash", ...command] : command);
+
+/** Returns the user and system seconds in the report of a measured command, or `NaN` without one. @param {string} report */
+export function secondsOf(report) {
+  const times = [...report.matchAll(/(\d+)m(\d+)[.,](\d+)s/g)];
+  if (times.length === 0) return NaN;
+  return times.reduce(
+    (sum, [, minutes, seconds, part]) => sum + Number(minutes) * 60 + Number(`${seconds}.${part}`),
+    0,
+  );
 }

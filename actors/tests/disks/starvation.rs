@@ -102,7 +102,8 @@ fn starved_child() {
 }
 
 fn child(dir: &Path, name: &str, limit: u64) -> Command {
-    let mut command = Command::new(std::env::current_exe().unwrap());
+    // Another user can start this link even if the folders above the program are private.
+    let mut command = Command::new("/proc/self/exe");
     command
         .args(["starvation::starved_child", "--exact", "--nocapture", "--test-threads=1"])
         .env(DIR, dir)

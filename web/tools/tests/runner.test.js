@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { canMeasure } from "../processor-time.js";
 
 const runner = fileURLToPath(new URL("../test.js", import.meta.url));
 
@@ -42,7 +43,7 @@ function run(files, options = () => []) {
       { env, encoding: "utf8" },
     );
     const skipped = stdout.split("\n").filter((line) => line.startsWith("SKIPPED"));
-    return { status, skipped, events: readFileSync(log, "utf8").split(" ").filter(Boolean) };
+    return { status, stdout, skipped, events: readFileSync(log, "utf8").split(" ").filter(Boolean) };
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -62,7 +63,7 @@ test("two files run at the same time, and those with calls or uploads alone", ()
   const meets = (/** @type {string} */ other) => `test("meets", () => eventually(() => log().includes("+${other} ")));`;
   const { status, events } = run({ "group-calls": PASSES, uploads: PASSES, a: meets("b"), b: meets("a") });
   assert.equal(status, 0);
-  assert.deepEqual(events.slice(4), ["+group-calls", "-group-calls", "+uploads", "-uploads"]);
+  assert.deepEqual(events.slice(0, 4), ["+group-calls", "-group-calls", "+uploads", "-uploads"]);
 });
 
 test("each skipped test has one line, and a test that is left out has none", () => {
@@ -76,3 +77,20 @@ test("each skipped test has one line, and a test that is left out has none", () 
   assert.deepEqual(skipped, ["SKIPPED one: no relay", "SKIPPED two: no python"]);
   assert.equal(status, 0);
 });
+
+test(
+  "the processor time of a file includes a process for which nobody waits",
+  { skip: !canMeasure && "no tini" },
+  () => {
+    // The shell ends at once, and leaves the busy process without a parent. That process holds the pipe until its end.
+    const busy = "while (process.cpuUsage().user < 1e6);";
+    const { stdout } = run({
+      orphan: `import { execFileSync } from "node:child_process";
+      import { existsSync } from "node:fs";
+      const pid = execFileSync("sh", ["-c", '"$0" -e "$1" & echo $!', process.execPath, "${busy}"], { encoding: "utf8" });
+      test("ends", () => eventually(() => !existsSync("/proc/" + pid.trim())));`,
+    });
+    const [, seconds] = /^ *[\d.]+ +([\d.]+) .*orphan/m.exec(stdout) ?? assert.fail(stdout);
+    assert.ok(Number(seconds) >= 1, stdout);
+  },
+);

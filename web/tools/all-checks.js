@@ -1,0 +1,124 @@
+// All checks: the steps of `.ci/run`, which starts this script in its checkout. Builds first. Then the lints, the Rust
+// tests and the web tests share one queue. The output of each job is also in `target/ci`, while it runs.
+
+import { execFileSync } from "node:child_process";
+import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { costTable, dearestTests } from "./cost-table.js";
+import { recordTimes, runJobs, skippedIn } from "./job-queue.js";
+import { findFiles, jobOf, WEB } from "./test-files.js";
+
+/** @import { Job, Result } from "./job-queue.js" */
+
+const ROOT = join(WEB, "..");
+const TARGET = join(ROOT, "target");
+const LOGS = join(TARGET, "ci");
+/** File in which the test kit notes the processor time of each Rust test. */
+const RUST_COSTS = join(LOGS, "rust-costs");
+
+/** Web tests that `.ci/nightly` runs: the judge of the walks, and releases before the last one. */
+const NIGHTLY_FILES = /^tests\/(walk\/judge\.test\.js$|upgrades\/older\/)/;
+/** Part of the names of the Rust tests that run releases before the last one. */
+const NIGHTLY_NAMES = "release_0_";
+
+/** Targets of the second tier, such as `--test disks`. The alias `long-tests` lists them. */
+const LONG_TARGETS = [...read(".cargo/config.toml").matchAll(/"(--test|--bin)", "(\w+)"/g)].map(
+  ([, kind, name]) => `${kind} ${name}`,
+);
+
+/** @param {string} path Path from the root of the project. */
+function read(path) {
+  return readFileSync(join(ROOT, path), "utf8");
+}
+
+/** Returns a job that runs a line of the shell. @param {string} name @param {string} line @returns {Job} */
+const step = (name, line) => ({ name, command: ["bash", "-c", line], folder: ROOT, slots: 1 });
+
+/** Two slots keep the jobs of cargo apart, which would wait for each other's lock. @type {typeof step} */
+const cargoStep = (name, line) => ({ ...step(name, line), slots: 2 });
+
+const BUILDS = [
+  step("install tools", ".ci/install tools"),
+  // The walks of devices use the terminal chat.
+  cargoStep(
+    "test build",
+    `cargo test --workspace --locked --no-run && cargo long-tests --locked --no-run &&
+      cargo build --workspace --locked --example chat`,
+  ),
+];
+
+/** `--all-targets` leaves out the targets with `test = false`, and overrides their names. */
+const CLIPPY = ["--all-targets", LONG_TARGETS.filter((target) => target.startsWith("--test")).join(" ")].map(
+  (targets) => `cargo clippy --workspace --locked --features rookery-client/encryption ${targets} -- -D warnings`,
+);
+
+const CHECKS = [
+  cargoStep("Rust tests", "cargo test --workspace --locked --no-fail-fast"),
+  ...LONG_TARGETS.map((target) =>
+    cargoStep(
+      `Rust tests: ${target.split(" ")[1]}`,
+      `cargo test --workspace --locked ${target} -- --skip ${NIGHTLY_NAMES}`,
+    ),
+  ),
+  cargoStep("clippy", CLIPPY.join(" && ")),
+  step("rustfmt", "cargo fmt --all --check"),
+  step("Prettier", "npm --prefix web run format:check"),
+  step("tsc", "npm --prefix web run types"),
+  step("ESLint", "npm --prefix web run lint"),
+];
+
+/** Runs jobs, each with a log file. @param {Job[]} jobs */
+function runLogged(jobs) {
+  const logOf = (/** @type {Job} */ { name }) => join(LOGS, `${name.replace(/[^\w.]+/g, "-")}.log`);
+  return runJobs(jobs.map((job) => ({ ...job, onOutput: (text) => appendFileSync(logOf(job), text) })));
+}
+
+/** Prints the skipped tests. Returns those that `.ci/skips` does not permit. @param {Result[]} results */
+function checkSkips(results) {
+  const allowed = read(".ci/skips").match(/^[^#\n].*/gm) ?? [];
+  const skipped = [...new Set(skippedIn(results))];
+  console.log(`\n== skipped tests\n${skipped.join("\n") || "none"}`);
+  return skipped.filter((line) => !allowed.some((name) => line.startsWith(`SKIPPED ${name}: `)));
+}
+
+/** Repeats the reason of a failure, because a CI service may keep only the end of the output. @param {Result} result */
+function printFailure({ job, output }) {
+  const lines = output.split("\n").filter(Boolean);
+  const first = lines.findIndex((line) => /^✖ failing tests:| panicked at |^error/.test(line));
+  const reason = first < 0 ? lines.slice(-10) : lines.slice(first, first + 10);
+  console.log([`\nFAILED ${job.name}`, ...reason.map((line) => line.slice(0, 400))].join("\n"));
+}
+
+const havePassed = (/** @type {Result[]} */ results) => results.every(({ isPassed }) => isPassed);
+
+rmSync(LOGS, { recursive: true, force: true });
+mkdirSync(LOGS, { recursive: true });
+writeFileSync(RUST_COSTS, "");
+Object.assign(process.env, {
+  // The files for a faster second build would cost more time and space than they save here.
+  CARGO_INCREMENTAL: "0",
+  ROOKERY_REQUIRE_CHAT: "1",
+  ROOKERY: join(TARGET, "debug/rookery"),
+  ROOKERY_COSTS: RUST_COSTS,
+  MOTO_SERVER: join(TARGET, "moto/bin/moto_server"),
+  BOT_PYTHON: join(TARGET, "bots/bin/python"),
+});
+
+const results = await runLogged(BUILDS);
+if (havePassed(results)) results.push(...(await runLogged([step("previous release", ".ci/build-previous")])));
+const files = findFiles().filter((file) => !NIGHTLY_FILES.test(file));
+if (havePassed(results)) {
+  process.env.ROOKERY_PREVIOUS = execFileSync(join(ROOT, ".ci/build-previous"), { encoding: "utf8" }).trim();
+  results.push(...(await runLogged([...CHECKS, ...files.map((file) => jobOf(file))])));
+  recordTimes(results);
+}
+
+const forbidden = checkSkips(results);
+const web = results.filter(({ job }) => files.includes(job.name));
+const steps = results.filter((result) => !web.includes(result));
+console.log(`\n${dearestTests(web, readFileSync(RUST_COSTS, "utf8"))}\n\n${costTable(steps, web, process.uptime())}`);
+const failed = results.filter(({ isPassed }) => !isPassed);
+failed.forEach(printFailure);
+for (const line of forbidden) console.log(`\nFAILED, because .ci/skips does not permit it: ${line}`);
+console.log(`\njobs: ${results.length - failed.length} passed, ${failed.length} failed`);
+process.exitCode = failed.length + forbidden.length === 0 ? 0 : 1;
