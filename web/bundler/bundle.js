@@ -180,6 +180,7 @@ async function withReferences(bundle, file) {
 async function addPage(bundle) {
   let page = await readFile(join(WEB, "chat/index.html"), "utf8");
   const addressOf = (/** @type {string} */ path) => path.slice("chat/".length);
+  const preloadOf = (/** @type {string} */ address) => `<link rel="modulepreload" href="${address}" data-delayed>`;
   for (const [tag, name = ""] of page.matchAll(
     /<(?:script [^>]*src|link rel="stylesheet" href)="([^"]+)"[^>]*>(?:<\/script>)?/g,
   )) {
@@ -188,9 +189,9 @@ async function addPage(bundle) {
     const [built = "", ...imports] = await (source === APP
       ? addApp(bundle)
       : bundle.add(source, isClassic ? CLASSIC : {}));
-    const delayed = tag.includes(" data-delayed") ? " data-delayed" : "";
-    const preloads = imports.map((path) => `\n  <link rel="modulepreload" href="${addressOf(path)}"${delayed}>`);
-    page = page.replace(tag, tag.replace(`"${name}"`, `"${addressOf(built)}"`) + preloads.join(""));
+    page = page
+      .replace(tag, tag.replace(`"${name}"`, `"${addressOf(built)}"`))
+      .replace(preloadOf(name), [built, ...imports].map(addressOf).map(preloadOf).join("\n  "));
   }
   // The icon is smaller than the headers of its request.
   const icon = await readFile(join(WEB, "chat/icon.svg"), "base64");
@@ -204,8 +205,7 @@ const addServiceWorker = (bundle) =>
     entryNames: "[name]",
     format: "iife",
     banner: { js: FILE_LIST },
-    // Without a document, no top-level `await` is left, which a classic script cannot have.
-    define: { "import.meta.url": "location.href", "globalThis.document": "undefined" },
+    define: { "import.meta.url": "location.href" },
   });
 
 /** Replaces the modules that ts-mls loads only for other ciphersuites. The bundlers of applications would look for them. @type {Plugin} */

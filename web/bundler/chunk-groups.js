@@ -2,6 +2,7 @@
 // import them, which gives a hundred small files. Each module therefore gets an import of the groups that load before it.
 
 import { build } from "esbuild";
+import { refuseImportedAwait } from "./top-level-await.js";
 
 /** @import { BuildOptions, Metafile } from "esbuild" */
 
@@ -65,7 +66,7 @@ export class Groups {
     this.#session = withStaticImports(SESSION, inputs);
   }
 
-  /** @param {BuildOptions} options */
+  /** Rejects if an imported module has a top-level `await`. @param {BuildOptions} options */
   static async find(options) {
     const { metafile } = await build({
       ...options,
@@ -76,6 +77,7 @@ export class Groups {
       write: false,
       splitting: true,
     });
+    await refuseImportedAwait(metafile.inputs, options.absWorkingDir ?? "");
     return new Groups(metafile.inputs);
   }
 

@@ -1,7 +1,14 @@
 // First paint: the user's colours and language, and the conversation list as it was when the page was left. The
-// real list replaces it when the stored data is read.
+// real list replaces it when the stored data is read. This script also starts the app, once the catalogue has arrived.
 
-import { chooseLanguage, ENGLISH, languageSetting, loadCatalogue, markPageLanguage } from "./i18n/language.js";
+import {
+  chooseLanguage,
+  ENGLISH,
+  languageSetting,
+  loadPageLanguage,
+  markPageLanguage,
+  pageLanguage,
+} from "./i18n/language.js";
 import { applyTheme } from "./ui/theme.js";
 
 const LIST = "last-list";
@@ -82,27 +89,34 @@ function start() {
   return !!last;
 }
 
-/** Loads the scripts that the service worker has delayed. */
+/** Loads the files that the service worker has delayed, and starts the app. Its modules translate texts when they load. */
 function loadRest() {
   for (const { content } of document.head.querySelectorAll("template")) document.head.append(content);
+  const { content } = /** @type {HTMLTemplateElement} */ (document.querySelector("#app-script"));
+  void hasLanguage.then(() => document.head.append(content));
 }
 
-/** Marks the language of the page, and translates its only text. The catalogue loads beside the app. */
+/** Marks the language of the page, loads its catalogue, and translates the only text. The files of the app load meanwhile. */
 async function applyLanguage() {
   const language = chooseLanguage(languageSetting());
   if (language === ENGLISH) return;
   markPageLanguage(language);
-  const text = document.querySelector(".loading")?.lastChild;
-  if (!text) return;
+  const text = /** @type {Node} */ (document.querySelector(".loading")?.lastChild);
   text.textContent = "";
-  const catalogue = await loadCatalogue(language);
-  const t = (/** @type {string} */ phrase) => catalogue?.[phrase] || phrase;
+  await loadPageLanguage(language);
+  const t = (/** @type {string} */ phrase) => pageLanguage().catalogue[phrase] || phrase;
   text.textContent = t("Loading Rookery …");
 }
 
-applyTheme();
-void applyLanguage();
-const isShown = start();
+const hasLanguage = applyLanguage();
+let isShown = false;
+try {
+  applyTheme();
+  isShown = start();
+} catch (error) {
+  // The app must start all the same.
+  console.warn("cannot use the storage of the browser:", error);
+}
 // Without the last list, and in a hidden page, there is nothing to paint before.
 if (document.hidden || !isShown) loadRest();
 else {

@@ -1,10 +1,12 @@
 // Tests of the bundle: fixed addresses, source maps, licences, and the files that load late.
 
 import assert from "node:assert/strict";
-import { readdir, readFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { WEB } from "../bundler/bundle.js";
+import { Groups } from "../bundler/chunk-groups.js";
 import { builtPages } from "./support/built-bundle.js";
 
 const pages = await builtPages();
@@ -95,4 +97,19 @@ test("rare screens and their libraries load with their first use", async () => {
     session,
     /node_modules|-sheet\.js|payments\/sheet\.js|archive\/|calls\/view\.js|stories\/editor\.js/,
   );
+});
+
+test("the bundler refuses a top-level await in each module that another one imports", async (t) => {
+  const folder = await mkdtemp(join(tmpdir(), "rookery-bundle-"));
+  t.after(() => rm(folder, { recursive: true }));
+  await mkdir(join(folder, "chat"));
+  const bundle = async (/** @type {string} */ app, /** @type {string} */ part) => {
+    await writeFile(join(folder, "chat/app.js"), app);
+    await writeFile(join(folder, "chat/part.js"), part);
+    return Groups.find({ absWorkingDir: folder, outdir: "built", bundle: true, format: "esm", logLevel: "silent" });
+  };
+  await bundle('await import("./part.js");', "export const wait = async () => await 0;");
+  await assert.rejects(bundle('import "./part.js";', "export {};\nif (self.document) await 0;"), /chat\/part\.js:2/);
+  await assert.rejects(bundle('import("./part.js");', "for await (const _ of []);"), /chat\/part\.js:1/);
+  await assert.rejects(bundle('await import("./part.js");', 'import("./app.js");'), /chat\/app\.js:1/);
 });

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { browserTest, enterPassword, hold, messages, ready, say, signIn } from "./support/browser.js";
+import { becomes } from "./support/eventually.js";
 
 const web = fileURLToPath(new URL("../", import.meta.url));
 
@@ -62,6 +63,33 @@ browserTest(
   { hasServiceWorker: true },
 );
 
+browserTest("the app waits for a late catalogue, so that its constants are translated", async (visit) => {
+  const german = JSON.parse(await readFile(join(web, "chat/i18n/de.json"), "utf8"));
+  const page = await (await visit.profile({ locale: "de-DE" })).newPage();
+  const releaseCatalogue = await hold(page, "**/assets/de-*.json");
+  await page.route("**/v1/login", (route) => route.fulfill({ status: 413, json: { code: "too_large" } }));
+  const app = page.waitForEvent("requestfinished", (request) => request.url().includes("/assets/chunk-"));
+  await page.goto(visit.url);
+  // The files of the app do not wait for the catalogue.
+  await app;
+  releaseCatalogue();
+  await page.locator("input[name=user]").fill("ann");
+  await page.locator("input[name=password]").fill("correct horse");
+  await page.keyboard.press("Enter");
+  await page.getByText(german["This is too large."]).waitFor();
+});
+
+browserTest(
+  "the app starts in English if the catalogue does not arrive",
+  async (visit) => {
+    const page = await (await visit.profile({ locale: "ar" })).newPage();
+    await page.route("**/assets/ar-*.json", (route) => route.fulfill({ status: 404 }));
+    await page.goto(visit.url);
+    await page.locator("html[lang=en][dir=ltr]").getByLabel("User name").waitFor();
+  },
+  { allowed: /status of 404 .*\/ar-/ },
+);
+
 browserTest("a page whose files arrive late shows each step, sends no clear text, and is ready last", async (visit) => {
   const bob = await visit.join("Bob");
   const page = await (await visit.profile()).newPage();
@@ -79,7 +107,7 @@ browserTest("a page whose files arrive late shows each step, sends no clear text
 
   releaseApp();
   await page.getByRole("group", { name: "Account" }).getByRole("button", { name: "Create account" }).click();
-  assert.equal(await loading.isVisible(), false);
+  await loading.waitFor({ state: "hidden" });
   await page.getByLabel("Your name").fill("Ann");
   await enterPassword(page, visit.user("ann"));
   await page.getByRole("heading", { name: "Chats" }).waitFor();
@@ -132,7 +160,7 @@ browserTest("a name that is saved before the profile has arrived keeps the statu
   await signIn(page, ann.user);
   await page.getByRole("button", { name: "Settings" }).click();
   await page.getByRole("button", { name: `@${ann.user}` }).click();
-  assert.equal(await page.getByRole("textbox", { name: "About" }).inputValue(), "");
+  await becomes(() => page.getByRole("textbox", { name: "About" }).inputValue(), "");
   await page.getByRole("textbox", { name: "Name" }).fill("Anna");
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByRole("button", { name: /^Anna/ }).waitFor();

@@ -14,14 +14,11 @@ const RIGHT_TO_LEFT = ["Adlm", "Arab", "Hebr", "Nkoo", "Rohg", "Syrc", "Thaa"];
 /** Addresses of the catalogues by language tag. The bundler defines the constant. @type {Record<string, string>} */
 export const ADDRESSES = /** @type {any} */ (globalThis).CATALOGUES ?? {};
 
-const shared = /** @type {any} */ (globalThis);
+/** State for both copies of this module: that of the first paint, and that of the app. */
+const shared = /** @type {{ pageLanguage?: { language: string, catalogue: Catalogue } }} */ (globalThis);
 
-/**
- * Catalogues by address, also those that still load. The first paint and the app each have a copy of this module, and share one request.
- *
- * @type {Record<string, Promise<Catalogue> | undefined>}
- */
-const requests = (shared.catalogueRequests ??= {});
+/** Catalogues by address, also those that still load. @type {Record<string, Promise<Catalogue> | undefined>} */
+const requests = {};
 
 /** Tags of all languages of the chat. */
 export const LANGUAGES = [ENGLISH, ...Object.keys(ADDRESSES)];
@@ -111,6 +108,16 @@ export async function loadCatalogue(language) {
     return undefined;
   }
 }
+
+/** Loads the catalogue for `pageLanguage`. The page is English if it does not arrive. @param {string} language */
+export async function loadPageLanguage(language) {
+  const catalogue = await loadCatalogue(language);
+  if (catalogue) shared.pageLanguage = { language, catalogue };
+  else markPageLanguage(ENGLISH);
+}
+
+/** Returns the language that the page has loaded, with its catalogue. English in a worker. */
+export const pageLanguage = () => shared.pageLanguage ?? { language: ENGLISH, catalogue: {} };
 
 /** @param {string} address @returns {Promise<Catalogue>} */
 async function fetchCatalogue(address) {

@@ -4,26 +4,18 @@
 // into `en.json`. Each other file `TAG.json` in this folder is the catalogue of a language, and the bundler finds it by itself.
 // A phrase that a catalogue lacks stays English.
 //
-// A page loads its catalogue before any importer of this module runs, so constants may call `t`. The service worker cannot wait
+// first-paint.js loads the catalogue before it starts the app, so constants may call `t`. The service worker cannot wait
 // at its start: it calls `useLanguage` for each notification, and its modules call `t` only inside functions.
 // first-paint.js and browser-check.js run without this module, and look up their few plain phrases themselves.
 
 import { IntlMessageFormat } from "intl-messageformat";
-import {
-  chooseLanguage,
-  directionOf,
-  ENGLISH,
-  languageSetting,
-  loadCatalogue,
-  markPageLanguage,
-  regionalTag,
-} from "./language.js";
+import { directionOf, ENGLISH, loadCatalogue, pageLanguage, regionalTag } from "./language.js";
 import { useShownValues, withShownValues } from "./placeholders.js";
 
 /** Part of a text. @typedef {Node | string} Part */
 
 /** Tag of the language in use. */
-export let language = ENGLISH;
+export let language = pageLanguage().language;
 
 const browserLanguages = globalThis.navigator?.languages ?? [];
 
@@ -31,22 +23,16 @@ const browserLanguages = globalThis.navigator?.languages ?? [];
 export let locale = regionalTag(language, browserLanguages);
 
 /** @type {"ltr" | "rtl"} */
-let direction = "ltr";
+let direction = language === ENGLISH ? "ltr" : directionOf(language);
 
 /** @type {Intl.NumberFormat | undefined} */
 let numbers;
 
 /** @type {import("./language.js").Catalogue} */
-let catalogue = {};
+let catalogue = pageLanguage().catalogue;
 
 /** Parsed texts by their keys. @type {Map<string, IntlMessageFormat>} */
 const formats = new Map();
-
-// The bundler removes this block from the service worker, which is a classic script.
-if (globalThis.document) {
-  await useLanguage(chooseLanguage(languageSetting()));
-  markPageLanguage(language);
-}
 
 /** Loads a language for all further texts. They are English if its catalogue does not arrive. @param {string} wanted */
 export async function useLanguage(wanted) {
