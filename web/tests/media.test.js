@@ -2,11 +2,12 @@
 
 import assert from "node:assert/strict";
 import { storedRange } from "../client/media/format.js";
-import { browserTest, installed, isStored, keeps } from "./support/browser.js";
-import { eventually } from "./support/eventually.js";
+import { until } from "../client/tests/cluster.js";
+import { browserTest, isStored, keeps } from "./support/browser.js";
+import { DEADLINE, eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
-/** @import { Chat, Message, PreparedFile } from "../client/rookery.js" */
+/** @import { Chat, PreparedFile } from "../client/rookery.js" */
 
 /**
  * Opens the library beside the page, as another tab of the same user. Functions in the page find it as `chat`.
@@ -17,18 +18,28 @@ async function library(page) {
   await page.evaluate(async () => {
     const part = await import(/** @type {string} */ ("/client/rookery.js"));
     const chat = part.openChat({ url: location.origin });
-    Object.assign(globalThis, { ...part, chat });
+    Object.assign(globalThis, { chat });
     await new Promise((resolve) =>
       chat.link.subscribe((/** @type {{ state: string }} */ { state }) => state === "live" && resolve(undefined)),
     );
   });
 }
 
-/** Names that `library` adds to the page. @typedef {{ chat: Chat, prepareFile(file: Blob, options?: object): Promise<PreparedFile> }} Added */
+/** Opens the sign-in page, which has the policy of the chat, and adds `prepareFile`. @param {import("./support/browser.js").Visit} visit */
+async function pageWithoutAccount(visit) {
+  const page = await (await visit.profile()).newPage();
+  await page.goto(`${visit.url}/chat/`);
+  await page.evaluate(async () => {
+    const { prepareFile } = await import(/** @type {string} */ ("/client/rookery.js"));
+    Object.assign(globalThis, { prepareFile });
+  });
+  return page;
+}
+
+/** Names that both functions add to the page. @typedef {{ chat: Chat, prepareFile(file: Blob, options?: object): Promise<PreparedFile> }} Added */
 
 browserTest("a photo is sent upright and small, without the place where it was taken", async (visit) => {
-  const page = await visit.join("Ann");
-  await library(page);
+  const page = await pageWithoutAccount(visit);
   const result = await page.evaluate(async () => {
     const { prepareFile } = /** @type {Added} */ (/** @type {unknown} */ (globalThis));
     const canvas = new OffscreenCanvas(3_000, 2_000);
@@ -71,8 +82,7 @@ browserTest("a photo is sent upright and small, without the place where it was t
 });
 
 browserTest("a film has a size, a length and a thumbnail, and an animated picture keeps its frames", async (visit) => {
-  const page = await visit.join("Ann");
-  await library(page);
+  const page = await pageWithoutAccount(visit);
   const result = await page.evaluate(async () => {
     const { prepareFile } = /** @type {Added} */ (/** @type {unknown} */ (globalThis));
     const canvas = document.createElement("canvas");
@@ -81,11 +91,11 @@ browserTest("a film has a size, a length and a thumbnail, and an animated pictur
     const recorder = new MediaRecorder(canvas.captureStream(20), { mimeType: "video/webm" });
     /** @type {Blob[]} */
     const parts = [];
-    recorder.ondataavailable = ({ data }) => parts.push(data);
-    recorder.start();
-    for (let i = 0; i < 20; i++) {
-      context?.fillRect(i * 10, i * 5, 30, 30);
-      await new Promise((resolve) => setTimeout(resolve, 50));
+    recorder.ondataavailable = ({ data }) => data.size && parts.push(data);
+    recorder.start(100);
+    for (let frame = 0; parts.length < 5; frame++) {
+      context?.fillRect(frame % 320, frame % 240, 30, 30);
+      await new Promise(requestAnimationFrame);
     }
     recorder.stop();
     await new Promise((resolve) => {
@@ -115,7 +125,6 @@ browserTest(
   "a player begins in the middle without the rest of the file",
   async (visit) => {
     const page = await visit.join("Ann");
-    await installed(page);
     await page.reload();
     await page.getByRole("heading", { name: "Chats" }).waitFor();
     await library(page);
@@ -134,7 +143,7 @@ browserTest(
         await route.continue({ headers: { ...headers, range: `bytes=${from}-${withheld.from - 1}` } });
     });
     const result = await page.evaluate(
-      async ({ rate, size }) => {
+      async ({ rate, size, deadline }) => {
         const { chat } = /** @type {Added} */ (/** @type {unknown} */ (globalThis));
         const head = new DataView(new ArrayBuffer(44));
         const texts = /** @type {[number, string][]} */ ([
@@ -175,14 +184,14 @@ browserTest(
         await new Promise((resolve, reject) => {
           player.ontimeupdate = () => player.currentTime > 40.2 && resolve(undefined);
           player.play().catch(reject);
-          setTimeout(() => reject(new Error("the player did not play at second 40 within a minute")), 60_000);
+          setTimeout(() => reject(new Error("the player did not play at second 40 in time")), deadline);
         });
         player.pause();
         const part = await (await fetch(url, { headers: { range: "bytes=1000001-1000100" } })).arrayBuffer();
         const expected = await sound.slice(1_000_001, 1_000_101).arrayBuffer();
         return { url, duration: player.duration, isEqual: `${new Uint8Array(part)}` === `${new Uint8Array(expected)}` };
       },
-      { rate, size },
+      { rate, size, deadline: DEADLINE },
     );
     assert.match(result.url, /^\/chat\/film\//);
     assert.deepEqual([result.duration, result.isEqual], [60, true]);
@@ -194,7 +203,7 @@ browserTest(
 browserTest(
   "an upload continues after its tab was closed, and another tab can do it",
   async (visit) => {
-    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.encryptedClient("Bob")]);
     const context = ann.context();
     /** @type {Page[]} */
     const tabs = [];
@@ -221,15 +230,8 @@ browserTest(
     await context.unroute("**/v1/uploads");
     const later = await context.newPage();
     await later.goto(`${visit.url}/chat/`);
-    await library(bob);
-    const size = await bob.evaluate(async (user) => {
-      const { chat } = /** @type {Added} */ (/** @type {unknown} */ (globalThis));
-      const talk = chat.talk(`u:${user}`);
-      /** @type {Message} */
-      const message = await new Promise((resolve) => talk.messages.subscribe(([first]) => first && resolve(first)));
-      return (await chat.openFile(message)).size;
-    }, visit.user("ann"));
-    assert.equal(size, 40 * 65_536);
+    const [message] = await until(bob.talk(`u:${visit.user("ann")}`).messages, ({ length }) => length);
+    assert.equal((await bob.openFile(message)).size, 40 * 65_536);
   },
   { allowed: /net::ERR_FAILED .*\/v1\/uploads/, hasServiceWorker: true },
 );

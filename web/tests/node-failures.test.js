@@ -1,14 +1,29 @@
 // Tests of the chat while nodes are stopped or killed.
 
 import assert from "node:assert/strict";
-import { browserTest, installed, isStored, messages, say, talkTo, TICK, UNREACHABLE } from "./support/browser.js";
-import { eventually } from "./support/eventually.js";
+import { until } from "../client/tests/cluster.js";
+import { browserTest, isStored, messages, say, talkTo, TICK, UNREACHABLE } from "./support/browser.js";
+import { enter } from "./support/encrypted-clients.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
+
+const OPTIONS = { nodes: 3, allowed: UNREACHABLE, hasProductTimers: true };
 
 /** Returns the numbered texts of the open conversation in their order. @param {Page} page */
 async function numbered(page) {
   return (await messages(page).allTextContents()).flatMap((text) => text.match(/\b(Ann|Bob) writes \d+\./g) ?? []);
+}
+
+/** Returns the texts of a conversation of the library in their order. @param {import("../client/rookery.js").Talk} talk */
+const textsOf = (talk) => talk.messages.value.map(({ body }) => body);
+
+/** Creates Bob with the library at the second node. @param {import("./support/browser.js").Visit} visit */
+async function enterBob(visit) {
+  const { chat } = await enter(visit.cluster.urls[1], visit.user("bob"));
+  visit.clients.push(chat);
+  await chat.profile({ name: "Bob" });
+  return chat;
 }
 
 /** Closes a page as soon as it has stored an unsent text. @param {Page} page @param {string} text */
@@ -20,11 +35,10 @@ async function closeAfter(page, text) {
 browserTest(
   "without any node, the app opens, and its messages are sent once in order later",
   async (visit) => {
-    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+    const [ann, bob] = await Promise.all([visit.join("Ann"), enterBob(visit)]);
     await talkTo(ann, visit.user("bob"));
     await say(ann, "Ann writes 1.");
     await messages(ann).getByRole("img", { name: TICK }).waitFor();
-    await installed(ann);
 
     await visit.cluster.down();
     await say(ann, "Ann writes 2.", "Ann writes 3.");
@@ -40,29 +54,24 @@ browserTest(
     await visit.cluster.up();
     const last = await ann.context().newPage();
     await last.goto(`${visit.url}/chat/#u:${visit.user("bob")}`);
-    await bob.getByRole("link", { name: /Ann/ }).click();
-    await messages(bob).filter({ hasText: "writes 4." }).waitFor();
+    bob.reconnect();
+    const toAnn = bob.talk(`u:${visit.user("ann")}`);
+    await until(toAnn.messages, (all) => all.at(-1)?.body === "Ann writes 4.");
     await messages(last).filter({ hasText: "writes 4." }).getByRole("img", { name: TICK }).waitFor();
     await messages(last).filter({ hasText: "writes 1." }).waitFor();
     const expected = [1, 2, 3, 4].map((number) => `Ann writes ${number}.`);
-    assert.deepEqual(await numbered(bob), expected);
-    assert.deepEqual(await numbered(last), expected);
+    assert.deepEqual(textsOf(toAnn), expected);
+    await becomes(() => numbered(last), expected);
   },
-  { nodes: 3, allowed: UNREACHABLE, hasServiceWorker: true },
+  { ...OPTIONS, hasServiceWorker: true },
 );
 
 browserTest(
   "an open page leaves a machine that falls silent, and so does a page that is opened again",
   async (visit) => {
     const { cluster } = visit;
-    const [ann, bob, cat] = await Promise.all([
-      visit.join("Ann"),
-      visit.join("Bob", { url: cluster.urls[1] }),
-      visit.join("Cat"),
-    ]);
+    const [ann, bob, cat] = await Promise.all([visit.join("Ann"), enterBob(visit), visit.join("Cat")]);
     await talkTo(ann, visit.user("bob"));
-    await talkTo(bob, visit.user("cat"));
-    await installed(cat);
     await cat.close();
 
     const [silent] = await cluster.processes();
@@ -70,7 +79,7 @@ browserTest(
     try {
       await say(ann, "Ann writes 1.");
       await messages(ann).getByRole("img", { name: TICK }).waitFor();
-      await say(bob, "Bob writes 1.");
+      await bob.talk(`u:${visit.user("cat")}`).send("Bob writes 1.");
       const again = await cat.context().newPage();
       await again.goto(`${visit.url}/chat/#u:${visit.user("bob")}`);
       await messages(again).filter({ hasText: "Bob writes 1." }).waitFor();
@@ -78,46 +87,37 @@ browserTest(
       process.kill(silent, "SIGCONT");
     }
   },
-  { nodes: 3, allowed: UNREACHABLE, hasServiceWorker: true },
+  { ...OPTIONS, hasServiceWorker: true },
 );
 
 browserTest(
   "two people write while a node is killed: nothing is lost or doubled, and all is in order",
   async (visit) => {
-    const { cluster } = visit;
-    const ann = await visit.join("Ann");
-    const bob = await visit.join("Bob", { url: cluster.urls[1] });
+    const [ann, bob] = await Promise.all([visit.join("Ann"), enterBob(visit)]);
     await talkTo(ann, visit.user("bob"));
-    await talkTo(bob, visit.user("ann"));
+    const toAnn = bob.talk(`u:${visit.user("ann")}`);
     const count = 20;
-    const write = async (/** @type {Page} */ page, /** @type {string} */ name, from = 1, to = count) => {
-      for (let number = from; number <= to; number++) await say(page, `${name} writes ${number}.`);
+    const sending = [];
+    const write = async (/** @type {number} */ from, /** @type {number} */ to) => {
+      for (let number = from; number <= to; number++) {
+        await say(ann, `Ann writes ${number}.`);
+        sending.push(toAnn.send(`Bob writes ${number}.`));
+      }
     };
-    const writing = write(bob, "Bob");
-    await write(ann, "Ann", 1, 5);
-    await cluster.kill(visit.url);
-    const killed = Date.now();
-    await write(ann, "Ann", 6, 10);
-    await messages(ann).filter({ hasText: "Ann writes 10." }).getByRole("img", { name: TICK }).waitFor();
-    console.log(`Ann's messages had check marks ${Date.now() - killed} ms after the end of her node`);
-    await write(ann, "Ann", 11);
-    await writing;
-    for (const page of [ann, bob]) {
-      for (const name of ["Ann", "Bob"])
-        await messages(page)
-          .filter({ hasText: `${name} writes ${count}.` })
-          .waitFor();
-    }
-    await messages(ann)
-      .filter({ hasText: `Ann writes ${count}.` })
-      .getByRole("img", { name: TICK })
-      .waitFor();
-    await messages(bob)
-      .filter({ hasText: `Bob writes ${count}.` })
-      .getByRole("img", { name: TICK })
-      .waitFor();
-    const seen = await numbered(bob);
-    assert.deepEqual(await numbered(ann), seen);
+    const isSent = (/** @type {number} */ number) =>
+      messages(ann)
+        .filter({ hasText: `Ann writes ${number}.` })
+        .getByRole("img", { name: TICK })
+        .waitFor();
+    await write(1, 5);
+    await visit.cluster.kill(visit.url);
+    await write(6, 10);
+    await isSent(10);
+    await write(11, count);
+    await Promise.all([isSent(count), ...sending]);
+    await until(toAnn.messages, (all) => all.some(({ body }) => body === `Ann writes ${count}.`));
+    const seen = textsOf(toAnn);
+    await becomes(() => numbered(ann), seen);
     for (const name of ["Ann", "Bob"]) {
       assert.deepEqual(
         seen.filter((text) => text.startsWith(name)),
@@ -125,5 +125,5 @@ browserTest(
       );
     }
   },
-  { nodes: 3, allowed: UNREACHABLE },
+  OPTIONS,
 );

@@ -1,23 +1,10 @@
 // Browser tests of notifications. The browser's debugging protocol takes the place of the push service.
 
 import assert from "node:assert/strict";
-import { browserTest, installed, makeContacts, messages, ready, talkTo } from "./support/browser.js";
+import { browserTest, makeContacts, messages, ready, talkTo } from "./support/browser.js";
 import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
-
-/**
- * Calls a method of a conversation of the library. Returns the message.
- *
- * @param {Page} page @param {string} conv @param {string} method @param {...unknown} given @returns {Promise<{ mid?: string }>}
- */
-const act = (page, conv, method, ...given) =>
-  page.evaluate(
-    async ([name, action, values]) => ({
-      mid: (await /** @type {any} */ (document.querySelector("talk-list")).chat.talk(name)[action](...values))?.mid,
-    }),
-    /** @type {const} */ ([conv, method, given]),
-  );
 
 /** Returns the visible notification of a conversation. @param {Page} page @param {string} conv */
 const shown = (page, conv) =>
@@ -77,32 +64,28 @@ browserTest(
   "notifications show the text of encrypted messages without a tab, unless the user hides it",
   async (visit) => {
     const [ann, bob] = await Promise.all([
-      visit.join("Ann"),
+      visit.encryptedClient("Ann"),
       visit.join("Bob", { options: { permissions: ["notifications"] } }),
     ]);
     await makeContacts(ann, bob);
-    const [toBob, toAnn] = [`u:${visit.user("bob")}`, `u:${visit.user("ann")}`];
-    const group = await ann.evaluate(
-      async (member) =>
-        (await /** @type {any} */ (document.querySelector("talk-list")).chat.createGroup("Lake", [member])).conv,
-      visit.user("bob"),
-    );
-    await act(ann, group, "send", "Welcome");
+    const [toBob, toAnn] = [ann.talk(`u:${visit.user("bob")}`), `u:${ann.user}`];
+    const lake = await ann.createGroup("Lake", [visit.user("bob")]);
+    const group = lake.conv;
+    await lake.send("Welcome");
     await bob.getByRole("link", { name: /Lake.*Ann: Welcome/ }).waitFor();
-    await installed(bob);
     await bob.goto(`${visit.url}/chat/icon.svg`);
     const push = await pushesTo(bob, visit.user("bob"));
 
-    await act(ann, toBob, "send", "The first one");
+    await toBob.send("The first one");
     assert.equal(await push(toAnn), "Ann | The first one");
     // The invitation is then on an older page.
-    await Promise.all(Array.from({ length: 20 }, (_, index) => act(ann, toBob, "send", `Number ${index}`)));
-    await act(ann, toBob, "edit", await act(ann, toBob, "send", "At six"), "At seven");
-    await act(ann, toBob, "erase", await act(ann, toBob, "send", "A mistake"));
+    await Promise.all(Array.from({ length: 20 }, (_, index) => toBob.send(`Number ${index}`)));
+    await toBob.edit(await toBob.send("At six"), "At seven");
+    await toBob.erase(await toBob.send("A mistake"));
     assert.equal(await push(toAnn), "Ann | At seven");
-    await act(ann, toBob, "send", { body: "For an hour", ttl: 3_600 });
+    await toBob.send({ body: "For an hour", ttl: 3_600 });
     assert.equal(await push(toAnn), "Ann | Disappearing message");
-    const swimming = await act(ann, group, "send", "Swimming?");
+    const swimming = await lake.send("Swimming?");
     assert.equal(await push(group), "Lake | Ann: Swimming?");
 
     const [eve, toEve] = [await visit.plainClient("Eve"), `u:${visit.user("eve")}`];
@@ -122,7 +105,7 @@ browserTest(
 
     // A tab starts while the worker decrypts, and reads all messages with keys that the worker has used before. Ann is offline, so
     // that she sends no message again.
-    await ann.context().setOffline(true);
+    await ann.lead(false);
     const tab = await bob.context().newPage();
     const [racing] = await Promise.all([push(group), tab.goto(visit.url)]);
     assert.equal(racing, "Lake | Ann: Swimming?");
@@ -132,14 +115,16 @@ browserTest(
       await messages(tab).filter({ hasText: text }).waitFor();
     await tab.getByRole("link", { name: /Lake.*Swimming/ }).waitFor();
     assert.equal(await push(group), "Lake | Ann: Swimming?");
-    await ann.context().setOffline(false);
-    await act(ann, group, "erase", swimming);
+    await ann.lead(true);
+    await lake.erase(swimming);
     await eventually(async () => !(await shown(bob, group)));
 
-    const rude = await act(ann, group, "send", "Rude");
+    const rude = await lake.send("Rude");
     await tab.getByRole("link", { name: /Lake.*Rude/ }).waitFor();
     assert.equal(await push(group), "Lake | Ann: Rude");
-    await act(tab, group, "deleteForMe", { ...rude, conv: group });
+    await tab
+      .locator("talk-list")
+      .evaluate(({ chat }, message) => chat.talk(message.conv).deleteForMe(message), { mid: rude.mid, conv: group });
     await eventually(async () => !(await shown(bob, group)));
 
     await tab.getByRole("button", { name: "Settings" }).click();
@@ -149,7 +134,7 @@ browserTest(
       document.hasFocus = () => false;
     });
     const notified = await notifiedBy(tab);
-    await notified(() => act(ann, group, "send", "Not for the screen"));
+    await notified(() => lake.send("Not for the screen"));
     assert.match((await eventually(() => shown(bob, group))).text, /^Lake \| \d new messages$/);
     await tab.close();
     assert.equal(await push(group, 7), "Lake | 7 new messages");
@@ -163,7 +148,7 @@ browserTest(
     await eventually(async () => !(await shown(bob, toEve)));
   },
   {
-    allowed: /favicon|Push API in incognito|ERR_INTERNET_DISCONNECTED|WebSocket connection/,
+    allowed: /favicon|Push API in incognito/,
     hasServiceWorker: true,
     isFullBrowser: true,
   },

@@ -1,7 +1,7 @@
 // Browser tests of payment requests.
 
-import assert from "node:assert/strict";
-import { browserTest, makeContacts, messages, talkTo } from "./support/browser.js";
+import { assertAbsent, browserTest, makeContacts, messages, talkTo } from "./support/browser.js";
+import { becomes } from "./support/eventually.js";
 
 browserTest("a payment request shows its amount and its way, and a damaged one is shown as text", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob", { options: { locale: "it-IT" } })]);
@@ -40,8 +40,8 @@ browserTest("a payment request shows its amount and its way, and a damaged one i
   const link = messages(bob).last().getByRole("link", { name: "Open payment page" });
   await link.waitFor();
   await messages(bob).last().getByText("pay.example.org", { exact: true }).waitFor();
-  assert.deepEqual(
-    await link.evaluate((/** @type {HTMLAnchorElement} */ { href, rel, target }) => ({ href, rel, target })),
+  await becomes(
+    () => link.evaluate((/** @type {HTMLAnchorElement} */ { href, rel, target }) => ({ href, rel, target })),
     { href: "https://pay.example.org/ann", rel: "noopener noreferrer", target: "_blank" },
   );
 
@@ -57,5 +57,5 @@ browserTest("a payment request shows its amount and its way, and a damaged one i
     await openChat({ url: location.origin }).talk(`u:${to}`).send({ kind: "payment-request", body });
   }, visit.user("bob"));
   await messages(bob).last().getByText("javascript:alert(1)").waitFor();
-  assert.equal(await messages(bob).last().getByRole("link").count(), 0);
+  await assertAbsent(messages(bob).last().getByRole("link"));
 });

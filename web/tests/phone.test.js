@@ -1,11 +1,12 @@
 // Browser tests of the habits of a phone: room in the list, reactions in it, and sharing with other apps.
 
 import assert from "node:assert/strict";
+import { until } from "../client/tests/cluster.js";
 import { photo } from "./support/attachments.js";
 import { AXE, checkAccessibility } from "./support/axe.js";
-import { browserTest, installed, makeContacts, messages, ready } from "./support/browser.js";
+import { assertAbsent, browserTest, makeContacts, messages, ready } from "./support/browser.js";
 import { filesWith } from "./support/disk-search.js";
-import { eventually } from "./support/eventually.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true };
 
@@ -34,7 +35,7 @@ async function share(page, visit, { files = [], ...texts }) {
 }
 
 browserTest("a new account has room for seven chats, one notice, and a button near the thumb", async (visit) => {
-  const [ann, bob] = await Promise.all([joinByPhone(visit, "Ann"), visit.join("Bob")]);
+  const [ann, bob] = await Promise.all([joinByPhone(visit, "Ann"), visit.encryptedClient("Bob")]);
   await ann.locator("talk-list").evaluate(async ({ chat }) => {
     for (let number = 1; number <= 7; number++) await chat.createGroup(`Group ${number}`, []);
   });
@@ -46,41 +47,53 @@ browserTest("a new account has room for seven chats, one notice, and a button ne
   ]) {
     await notices.filter({ hasText: text }).waitFor();
     await checkAccessibility(ann, text);
-    const [notice, first, last] = await Promise.all(
-      [notices, rows.first(), rows.nth(6)].map((each) => each.boundingBox()),
+    await becomes(
+      () => Promise.all([notices, rows.first(), rows.nth(6)].map((each) => each.boundingBox())),
+      ([notice, first, last]) => notice?.y < first?.y && last?.y + last?.height <= 844,
     );
-    assert.ok(notice.y < first.y && last.y + last.height <= 844, JSON.stringify([notice, last]));
     await press(ann, answer);
   }
-  const { x, y } = await ann.getByRole("button", { name: "New conversation" }).boundingBox();
-  assert.ok(x > 300 && y > 740);
+  const button = ann.getByRole("button", { name: "New conversation" });
+  await becomes(
+    () => button.boundingBox(),
+    (box) => box?.x > 300 && box.y > 740,
+  );
 
   await makeContacts(ann, bob);
-  const act = (page, other, step, emoji) =>
-    page.locator("talk-list").evaluate(
-      async ({ chat }, [user, action, body]) => {
+  /** Calls a method of Ann's conversation with the message that has a text. */
+  const act = (...given) =>
+    ann.locator("talk-list").evaluate(
+      async ({ chat }, [user, action, text, emoji]) => {
         const talk = chat.talk(`u:${user}`);
-        if (action === "send") return void (await talk.send(body));
+        if (action === "send") return void (await talk.send(text));
         await talk.earlier();
-        await talk[action](talk.messages.value[0], body);
+        await talk[action](
+          talk.messages.value.find(({ body }) => body === text),
+          emoji,
+        );
       },
-      [visit.user(other), step, emoji],
+      [bob.user, ...given],
     );
   const row = ann.getByRole("link", { name: /^Bob/ });
-  await act(ann, "bob", "send", "Lunch?");
-  await bob.getByRole("link", { name: /Lunch/ }).waitFor();
-  await act(bob, "ann", "send", "Yes");
-  await act(bob, "ann", "react", "👍");
+  const toAnn = bob.talk(`u:${visit.user("ann")}`);
+  await act("send", "Lunch?");
+  await until(toAnn.messages, ([first]) => first?.body === "Lunch?");
+  const react = (emoji) => toAnn.react(toAnn.messages.value[0], emoji);
+  await toAnn.send("Yes");
+  await react("👍");
   await row.getByText("Reacted 👍 to your message").waitFor();
   await ann.reload();
   await ready(ann);
   await row.getByText("Reacted 👍 to your message").waitFor();
-  await bob.getByRole("link", { name: /Ann.*Yes/ }).waitFor();
-  await act(bob, "ann", "react", "");
+  await react("");
   await row.getByText("Yes").waitFor();
-  await act(bob, "ann", "react", "❤️");
+  // The list does not tell of an own reaction.
+  await act("react", "Yes", "🎉");
+  await until(toAnn.messages, ([, yes]) => JSON.stringify(yes.reactions ?? []).includes("🎉"));
+  await assertAbsent(row.getByText("🎉"));
+  await react("❤️");
   await row.getByText("❤️").waitFor();
-  await act(ann, "bob", "erase");
+  await act("erase", "Lunch?");
   await row.getByText("Yes").waitFor();
 });
 
@@ -103,18 +116,18 @@ function holdName() {
 browserTest(
   "other apps share photos, texts and exported chats, and no node gets them unencrypted",
   async (visit) => {
-    const [ann, bob] = await Promise.all([joinByPhone(visit, "Ann", recordShares), visit.join("Bob")]);
+    const [ann, bob] = await Promise.all([joinByPhone(visit, "Ann", recordShares), visit.encryptedClient("Bob")]);
     await makeContacts(ann, bob);
     await Promise.all([ann.evaluate(holdName), ann.addInitScript(holdName)]);
-    await bob.locator("talk-list").evaluate(({ chat }, user) => chat.talk(`u:${user}`).send("Hi"), visit.user("ann"));
-    await installed(ann);
+    const toAnn = bob.talk(`u:${visit.user("ann")}`);
+    await toAnn.send("Hi");
     const answers = [];
     ann.on(
       "response",
       (response) => response.url().endsWith("/chat/share") && answers.push(response.fromServiceWorker()),
     );
 
-    const files = [await photo(bob, "green")];
+    const files = [await photo(ann, "green")];
     let sheet = await share(ann, visit, { title: "green.jpg", text: "A wolpertinger", files });
     await sheet.getByRole("button", { name: /^bob-/ }).waitFor();
     await ann.evaluate(() => window.releaseName());
@@ -122,14 +135,14 @@ browserTest(
     await checkAccessibility(ann, "share sheet");
     await sheet.getByRole("button", { name: /^Bob/ }).click();
     await press(ann.getByRole("dialog", { name: "Send files" }), "Send");
-    await bob.getByRole("link", { name: /A wolpertinger/ }).waitFor();
+    await until(toAnn.messages, (all) => all.at(-1)?.body?.includes("A wolpertinger"));
 
     await messages(ann)
       .getByRole("button", { name: /^Open photo/ })
       .click();
     await press(ann.getByRole("dialog", { name: "Photos and videos" }), "Share");
     await eventually(() => ann.evaluate(() => window.given?.size > 0));
-    assert.equal(await ann.evaluate(() => `${window.given.name} ${window.given.type}`), "green.webp image/webp");
+    await becomes(() => ann.evaluate(() => `${window.given.name} ${window.given.type}`), "green.webp image/webp");
 
     sheet = await share(ann, visit, {
       title: "Rooks",
@@ -138,7 +151,7 @@ browserTest(
     });
     await sheet.getByRole("button", { name: /^Bob/ }).click();
     const input = ann.getByRole("textbox", { name: "Message" });
-    await eventually(async () => (await input.inputValue()) === "Rooks\nSee https://birds.example/");
+    await becomes(() => input.inputValue(), "Rooks\nSee https://birds.example/");
 
     const buffer = Buffer.from("24/12/2020, 14:05 - Ann: An old wolpertinger\n24/12/2020, 14:06 - Tom: Yes");
     sheet = await share(ann, visit, {

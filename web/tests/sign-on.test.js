@@ -3,8 +3,10 @@
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { until } from "../client/tests/cluster.js";
 import { AXE, checkAccessibility } from "./support/axe.js";
-import { browserTest, messages, ready, say, talkTo } from "./support/browser.js";
+import { assertAbsent, browserTest, messages, ready, say } from "./support/browser.js";
+import { becomes } from "./support/eventually.js";
 import { IdentityProvider } from "./support/identity-provider.js";
 import { LANGUAGE, pagesWithLanguage, watchTexts } from "./support/invented-language.js";
 import { backdate } from "./support/tokens.js";
@@ -58,7 +60,9 @@ browserTest(
   "an employee follows a link, and keeps name, messages and keys after the session has ended",
   async (visit) => {
     provider.people.set("00u8X2", { name: "Eve Müller", preferred_username: "Eve", email: "em@corp.example" });
-    const bob = await visit.join("Bob");
+    const bob = await visit.encryptedClient("Bob");
+    const toEve = bob.talk("u:eve");
+    const reachesBob = (text) => until(toEve.messages, (all) => all.some(({ body }) => body === text));
     const eve = await newPhone(visit);
     const link = `${visit.url}/chat/#u:${visit.user("bob")}`;
     await eve.goto(link);
@@ -67,23 +71,22 @@ browserTest(
     await logInAtProvider(eve, "00u8X2");
     const { token } = await (await issued).json();
     await ready(eve);
-    assert.equal(eve.url(), link);
+    await becomes(() => eve.url(), link);
     await say(eve, "first day");
-    await talkTo(bob, "eve");
-    await sees(bob, "first day");
-    await bob.getByRole("main").getByText("Eve Müller").first().waitFor();
+    await reachesBob("first day");
+    await until(bob.person("eve"), ({ name }) => name === "Eve Müller");
 
     // This page has the storage of the chat, but no script and no favicon.
     await eve.goto(`${visit.url}/chat/icon.svg`);
     await passTwoDays(visit, eve, token);
-    await say(bob, "during the night");
+    await toEve.send("during the night");
     provider.people.set("00u8X2", { name: "Eve Smith", preferred_username: "esmith", email: "es@corp.example" });
     await eve.goto(link);
     await button(eve).click();
     await sees(eve, "during the night");
     await sees(eve, "first day");
     await say(eve, "third day");
-    await sees(bob, "third day");
+    await reachesBob("third day");
     const account = JSON.parse(await visit.cluster.command("user", "show", "eve", "--json"));
     assert.deepEqual([account.devices.length, account.mail], [1, "es@corp.example"]);
 
@@ -181,7 +184,7 @@ browserTest(
     await old.evaluate(() => void (location.hash = ""));
     await press(old, "Keep them");
     await press(old, "Create a recovery code");
-    const code = await old.locator("code-card .digits").innerText();
+    const code = await becomes(() => old.locator("code-card .digits").innerText(), /\w/);
     await press(old, "I have saved it");
     await old.getByText("Last backup:").waitFor();
     await old.close();
@@ -219,7 +222,8 @@ browserTest(
     const page = await newPhone(visit);
     await page.goto(`${visit.url}/chat/?code=of-somebody-else&state=guessed`);
     await refuses(page, "began in another tab");
-    assert.equal(await page.getByRole("textbox").count(), 0);
+    await button(page).waitFor();
+    await assertAbsent(page.getByRole("textbox"));
     await button(page).click();
     await logInAtProvider(page, "kim");
     await ready(page);

@@ -1,10 +1,11 @@
 // Tests of what a browser keeps: with a full storage, after an eviction, and when the page is updated.
 
 import assert from "node:assert/strict";
+import { until } from "../client/tests/cluster.js";
 import {
+  assertAbsent,
   browserTest,
   enterPassword,
-  installed,
   isStored,
   makeContacts,
   messages,
@@ -14,7 +15,7 @@ import {
   TICK,
   UNREACHABLE,
 } from "./support/browser.js";
-import { eventually } from "./support/eventually.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -37,29 +38,32 @@ browserTest("a full storage loses no message, and an eviction is explained", asy
   await context.addInitScript(refuseWhileFull);
   const ann = await context.newPage();
   await ann.goto(visit.url);
-  const [bob] = await Promise.all([visit.join("Bob"), visit.register(ann, "Ann")]);
+  const [bob] = await Promise.all([visit.encryptedClient("Bob"), visit.register(ann, "Ann")]);
   // Chromium does not promise to keep the storage of a new page.
   await ann.getByRole("status").filter({ hasText: "install Rookery" }).getByRole("button", { name: "Got it" }).click();
   await makeContacts(ann, bob);
-  await talkTo(bob, visit.user("ann"));
-  await say(bob, "With space");
+  const toAnn = bob.talk(`u:${visit.user("ann")}`);
+  const stateAtBob = (/** @type {string} */ text) => toAnn.messages.value.find(({ body }) => body === text)?.state;
+  const reachesBob = (/** @type {string} */ text) =>
+    until(toAnn.messages, (all) => all.some(({ body }) => body === text));
+  await toAnn.send("With space");
   await ann.getByRole("link", { name: /Bob.*With space/ }).click();
-  await row(bob, "With space").getByRole("img", { name: "Read" }).waitFor();
+  await until(toAnn.messages, () => stateAtBob("With space") === "read");
 
   await setFull(ann, true);
-  await say(bob, "Received while full");
+  await toAnn.send("Received while full");
   await say(ann, "Written while full");
   const full = ann.getByText("The storage is full.");
   await full.waitFor();
   await ann.reload();
   await row(ann, "Written while full").waitFor();
   await full.waitFor();
-  await row(bob, "Received while full").getByRole("img", { name: "Sent" }).waitFor();
-  assert.equal(await ann.getByText(/Not readable|Not sent/).count(), 0);
+  assert.equal(stateAtBob("Received while full"), "sent");
+  await assertAbsent(ann.getByText(/Not readable|Not sent/));
 
   await setFull(ann, false);
   await row(ann, "Received while full").waitFor();
-  await row(bob, "Written while full").waitFor();
+  await reachesBob("Written while full");
   await full.waitFor({ state: "detached" });
   for (const text of ["Received while full", "Written while full"])
     await eventually(() => isStored(ann, text, "messages"));
@@ -77,14 +81,13 @@ browserTest("a full storage loses no message, and an eviction is explained", asy
   // The lost device cannot approve this one, which therefore begins with keys of its own.
   await talkTo(ann, visit.user("bob"));
   await say(ann, "With new keys");
-  await row(bob, "With new keys").waitFor();
+  await reachesBob("With new keys");
 });
 
 browserTest(
   "the tab of the first visit opens a further screen without its node",
   async (visit) => {
     const ann = await visit.join("Ann");
-    await installed(ann);
     await (await ann.context().newCDPSession(ann)).send("Network.clearBrowserCache");
     await ann.context().setOffline(true);
     await ann.getByRole("button", { name: "New conversation" }).click();
@@ -98,14 +101,13 @@ browserTest(
   async (visit) => {
     // The policy of the page allows only one address for the worker. Another address plays the next version.
     const ann = await visit.join("Ann", { options: { bypassCSP: true } });
-    await installed(ann);
     await ann.goto("about:blank");
     await ann.goto(`${visit.url}/chat/#u:${visit.user("ann")}`);
     await ready(ann);
     await ann.getByRole("button", { name: "Record a voice message" }).click();
     await ann
       .getByRole("group", { name: "Voice message" })
-      .getByText(/0:0[1-9]/)
+      .getByText(/\d:(0[1-9]|[1-5]\d)/)
       .waitFor();
     await ann.evaluate(() => {
       // The upload waits until the test lets it go on.
@@ -149,9 +151,7 @@ browserTest(
     await ann.getByRole("textbox", { name: "Message" }).fill("Half a sentence");
     await Promise.all([ann.waitForEvent("load"), ann.evaluate(() => /** @type {any} */ (window).allow())]);
     await messages(ann).getByRole("img", { name: TICK }).waitFor();
-    await eventually(
-      async () => (await ann.getByRole("textbox", { name: "Message" }).inputValue()) === "Half a sentence",
-    );
+    await becomes(() => ann.getByRole("textbox", { name: "Message" }).inputValue(), "Half a sentence");
   },
   { hasServiceWorker: true },
 );

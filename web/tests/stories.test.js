@@ -1,20 +1,19 @@
 // Browser tests of stories: who gets them, who has seen them, answers, and their end.
 
-import assert from "node:assert/strict";
+import { until } from "../client/tests/cluster.js";
 import {
   approval,
+  assertAbsent,
   browserTest,
   enterPassword,
-  installed,
   isStored,
   keeps,
   makeContacts,
   messages,
   say,
-  talkTo,
   UNREACHABLE,
 } from "./support/browser.js";
-import { eventually } from "./support/eventually.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -38,23 +37,44 @@ async function tell(page, text, only) {
 /** Button of a person in the line of stories. @param {Page} page @param {string | RegExp} name */
 const storyOf = (page, name) => page.getByRole("list", { name: "Stories" }).getByRole("button", { name });
 
-/** Three people of whom Ann has written to both others. @param {import("./support/browser.js").Visit} visit */
+/** Sends a message with the library of a page. @param {Page} page @param {string} user @param {string | object} draft */
+const send = (page, user, draft) =>
+  page
+    .locator("talk-list")
+    .evaluate(async ({ chat }, [conv, given]) => void (await chat.talk(conv).send(given)), [`u:${user}`, draft]);
+
+/**
+ * Three people of whom Ann has written to both others. Cem uses the library.
+ *
+ * @param {import("./support/browser.js").Visit} visit
+ */
 async function friends(visit) {
-  const [ann, bob, cem] = await Promise.all([visit.join("Ann"), visit.join("Bob"), visit.join("Cem")]);
-  for (const [name, page] of /** @type {const} */ ([
-    ["bob", bob],
-    ["cem", cem],
-  ])) {
-    await makeContacts(ann, page);
-    await talkTo(ann, visit.user(name));
-    await say(ann, "Hello");
-    await page.getByRole("link", { name: /Ann/ }).waitFor();
-  }
+  const [ann, bob, cem] = await Promise.all([
+    visit.join("Ann"),
+    visit.join("Bob", { options: { serviceWorkers: "block" } }),
+    visit.encryptedClient("Cem"),
+  ]);
+  await makeContacts(ann, bob);
+  for (const name of ["bob", "cem"]) await send(ann, visit.user(name), "Hello");
+  await bob.getByRole("link", { name: /Ann/ }).waitFor();
   return { ann, bob, cem };
+}
+
+/** Ann, who uses the library, and Bob, who has answered her and has their conversation open. @param {import("./support/browser.js").Visit} visit */
+async function acquaintances(visit) {
+  const [ann, bob] = await Promise.all([visit.encryptedClient("Ann"), visit.join("Bob")]);
+  const toBob = ann.talk(`u:${visit.user("bob")}`);
+  await toBob.send("Hello");
+  await bob.getByRole("link", { name: /Ann.*Hello/ }).click();
+  await say(bob, "Hi");
+  await until(toBob.messages, (all) => all.at(-1)?.body === "Hi");
+  return { ann, bob, toBob };
 }
 
 browserTest("a story reaches the chosen contact, who answers it, and its author deletes it", async (visit) => {
   const { ann, bob, cem } = await friends(visit);
+  const storiesOfCem = [];
+  cem.on("other", ({ d }) => d?.kind === ".story" && storiesOfCem.push(d.body));
   await tell(ann, "At the lake", "Bob");
   await storyOf(bob, "Ann, new story").click();
   const viewer = bob.getByRole("dialog", { name: /^Ann/ });
@@ -74,14 +94,7 @@ browserTest("a story reaches the chosen contact, who answers it, and its author 
   await own.getByRole("button", { name: "Seen by 1 of 1" }).click();
   await own.getByText(/^Seen today/).waitFor();
 
-  // Cem gets this message after the story, if the story was sent to him.
   await own.getByRole("button", { name: "Close" }).click();
-  await talkTo(ann, visit.user("cem"));
-  await say(ann, "Good night");
-  await cem.getByRole("link", { name: /Good night/ }).waitFor();
-  assert.equal(await cem.getByRole("list", { name: "Stories" }).count(), 0);
-  assert.equal(await isStored(cem, "At the lake"), false);
-
   await storyOf(ann, "Your story").click();
   await own.getByRole("button", { name: "Actions" }).click();
   await ann.getByRole("menuitem", { name: "Delete for everyone" }).click();
@@ -95,7 +108,12 @@ browserTest("a story reaches the chosen contact, who answers it, and its author 
     .filter({ hasText: "Is it warm?" })
     .getByRole("button", { name: /Story.*Not available/ })
     .waitFor();
-  assert.equal(await messages(bob).count(), 2);
+  await messages(bob).getByText("Hello").waitFor();
+  await assertAbsent(messages(bob).nth(2));
+
+  // Cem gets this marker after the story, if the story was sent to him.
+  await send(ann, cem.user, { kind: ".story", body: "Marker", ttl: 3_600 });
+  await becomes(() => storiesOfCem, ["Marker"]);
 });
 
 browserTest(
@@ -107,7 +125,6 @@ browserTest(
     await bob.reload();
     await bob.getByRole("heading", { name: "Chats" }).waitFor();
     // The stored page needs no connection.
-    await installed(ann);
     await ann.reload();
     await ann.getByRole("button", { name: "New conversation" }).click();
     await ann.getByRole("button", { name: "New story" }).click();
@@ -138,14 +155,14 @@ browserTest(
     const viewer = bob.getByRole("dialog", { name: /^Ann/ });
     await viewer.getByRole("img", { name: "Swimming season" }).waitFor();
     await viewer.getByRole("button", { name: "Pause" }).click();
-    assert.equal(await isStored(bob, "Swimming season"), true);
+    await eventually(() => isStored(bob, "Swimming season"));
     // A new connection would take the jumps for a wrong clock.
     await bob.evaluate(() => /** @type {any} */ (document.querySelector("talk-list")).chat.lead(false));
     await bob.clock.fastForward("23:50:00");
     await viewer.getByRole("img", { name: "Swimming season" }).waitFor();
     await bob.clock.fastForward("11:00");
     await viewer.waitFor({ state: "detached" });
-    assert.equal(await bob.getByRole("list", { name: "Stories" }).count(), 0);
+    await bob.getByRole("list", { name: "Stories" }).waitFor({ state: "hidden" });
     await eventually(async () => !(await isStored(bob, "Swimming season")));
     await keeps(bob, "opened", 0);
   },
@@ -153,58 +170,46 @@ browserTest(
 );
 
 browserTest("a story that ended while its reader was away leaves no trace", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-  await makeContacts(ann, bob);
-  await talkTo(ann, visit.user("bob"));
-  await say(ann, "Hello");
-  await bob.getByRole("link", { name: /Ann.*Hello/ }).click();
-  await messages(bob).filter({ hasText: "Hello" }).waitFor();
-  await messages(ann).getByRole("img", { name: "Read" }).waitFor();
+  const { ann, bob, toBob } = await acquaintances(visit);
+  await until(toBob.messages, ([hello]) => hello.state === "read");
+  await keeps(bob, "outbox", 0);
   const context = bob.context();
   await bob.close();
   // Another program sends stories that end at once.
-  await ann.evaluate(async (user) => {
-    const { openChat } = await import(/** @type {string} */ ("/client/rookery.js"));
-    const chat = openChat({ url: location.origin });
-    const { mid } = await chat.talk(`u:${user}`).send({ kind: ".story", body: "Too late", ttl: 5 });
-    while (!(await chat.call("GET /v1/messages/{mid}", { mid })).erased)
-      await new Promise((resolve) => {
-        setTimeout(resolve, 500);
-      });
-    await chat.close();
-  }, visit.user("bob"));
+  const { mid } = await toBob.send({ kind: ".story", body: "Too late", ttl: 5 });
+  await becomes(
+    () => ann.call("GET /v1/messages/{mid}", { mid }),
+    ({ erased }) => erased,
+  );
   const later = await context.newPage();
   await later.clock.install({ time: Date.now() + 25 * 3_600_000 });
   await later.goto(`${visit.url}/chat/#u:${visit.user("ann")}`);
-  await messages(later).filter({ hasText: "Hello" }).waitFor();
-  await say(ann, "Good morning");
+  for (const text of ["Hello", "Hi"]) await messages(later).getByText(text).waitFor();
+  await toBob.send("Good morning");
   await messages(later).filter({ hasText: "Good morning" }).waitFor();
-  assert.equal(await messages(later).count(), 2);
+  await assertAbsent(messages(later).nth(3));
 });
 
 browserTest("a second device gets the running stories and the lines of groups", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-  await makeContacts(ann, bob);
-  await talkTo(ann, visit.user("bob"));
-  await say(ann, "Hello");
-  await bob.getByRole("link", { name: /Ann.*Hello/ }).click();
-  await say(bob, "Hi");
-  await Promise.all([tell(ann, "At the lake"), tell(bob, "At home")]);
+  const { ann, bob, toBob } = await acquaintances(visit);
+  await toBob.send({ kind: ".story", body: "At the lake", ttl: 86_400 });
+  await tell(bob, "At home");
   await storyOf(bob, "Ann, new story").click();
   await bob.getByRole("dialog").getByText("At the lake").waitFor();
   await bob.keyboard.press("Escape");
-  await ann.locator("talk-list").evaluate(async (/** @type {any} */ { chat }, user) => {
-    const group = await chat.createGroup("Singers", [user]);
-    await group.send("Welcome");
-    await group.update({ title: "Choir" });
-  }, visit.user("bob"));
+  const group = await ann.createGroup("Singers", [visit.user("bob")]);
+  await group.send("Welcome");
+  await group.update({ title: "Choir" });
   await bob.getByRole("link", { name: /Choir/ }).click();
   await messages(bob).getByText("Choir").waitFor();
 
   const phone = await (await visit.profile()).newPage();
   await phone.goto(visit.url);
   await enterPassword(phone, visit.user("bob"));
-  const digits = await approval(phone).getByRole("group", { name: "Digits of this device" }).innerText();
+  const digits = await becomes(
+    () => approval(phone).getByRole("group", { name: "Digits of this device" }).innerText(),
+    /\d/,
+  );
   await approval(phone).getByRole("button", { name: "Later" }).click();
   await phone.getByRole("link", { name: /Choir/ }).click();
   await bob.getByRole("button", { name: "Approve it" }).click();
@@ -215,7 +220,7 @@ browserTest("a second device gets the running stories and the lines of groups", 
     await storyOf(phone, "Ann, seen story").waitFor();
     for (const [index, hasText] of ["created the group", "Welcome", "named the group"].entries())
       await messages(phone).nth(index).filter({ hasText }).waitFor();
-    assert.equal(await messages(phone).count(), 3);
+    await assertAbsent(messages(phone).nth(3));
   };
   await hasAll();
   await keeps(phone, "stories", 2);

@@ -1,7 +1,7 @@
 // Tests of several tabs and several devices of one user.
 
 import { isLive, open } from "../client/tests/cluster.js";
-import { browserTest, messages, say, signIn, talkTo, TICK } from "./support/browser.js";
+import { browserTest, messages, say, signIn, TICK } from "./support/browser.js";
 import { eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
@@ -10,9 +10,8 @@ browserTest(
   "the tabs of a user share one socket, and another tab takes over",
   async (visit) => {
     const ann = await visit.join("Ann");
-    const bob = await visit.join("Bob");
-    await talkTo(bob, visit.user("ann"));
-    await say(bob, "Hello");
+    const toAnn = (await visit.encryptedClient("Bob")).talk(`u:${visit.user("ann")}`);
+    await toAnn.send("Hello");
     await ann.getByRole("link", { name: /Bob/ }).click();
     const tabs = [ann];
     for (let count = 0; count < 2; count++) {
@@ -35,7 +34,7 @@ browserTest(
     const first = await leader();
     await leave(first, () => first.close());
     const second = await leader();
-    await say(bob, "The first tab was closed");
+    await toAnn.send("The first tab was closed");
     for (const tab of tabs) await messages(tab).filter({ hasText: "was closed" }).waitFor();
 
     const debug = await second.context().newCDPSession(second);
@@ -45,7 +44,7 @@ browserTest(
     });
     await crashed;
     await leader();
-    await say(bob, "The second tab crashed");
+    await toAnn.send("The second tab crashed");
     await messages(/** @type {Page} */ (tabs[0]))
       .filter({ hasText: "crashed" })
       .waitFor();

@@ -5,19 +5,12 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
-import {
-  browserTest,
-  enterPassword,
-  installed,
-  messages,
-  ready,
-  say,
-  talkTo,
-  TICK,
-  UNREACHABLE,
-} from "./support/browser.js";
+import { memoryStore } from "../client/rookery.js";
+import { until } from "../client/tests/cluster.js";
+import { browserTest, enterPassword, messages, ready, say, talkTo, TICK, UNREACHABLE } from "./support/browser.js";
 import { filesWith } from "./support/disk-search.js";
-import { eventually } from "./support/eventually.js";
+import { enter } from "./support/encrypted-clients.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Visit } from "./support/browser.js" */
@@ -39,55 +32,57 @@ function shiftClock() {
   });
 }
 
-/** Two people in one conversation, and all that they have written. */
+/** Ann on a page and Bob with the library, in one conversation, and all that they have written. */
 class Year {
   /** @type {string[]} */
   texts = [];
+  /** @type {import("../client/rookery.js").Chat} */
+  bob;
+  #bobStores = { store: memoryStore(), keyStore: memoryStore() };
 
-  /** @param {Visit} visit @param {Page} ann @param {Page} bob */
-  constructor(visit, ann, bob) {
+  /** @param {Visit} visit @param {Page} ann */
+  constructor(visit, ann) {
     this.visit = visit;
     this.ann = ann;
-    this.bob = bob;
     this.user = visit.user("ann");
   }
 
-  /** Writes a message that nobody has to receive. @param {Page} page @param {string} subject */
-  async write(page, subject) {
-    const text = `Wolpertinger ${this.texts.length}: ${subject}.`;
-    this.texts.push(text);
-    await say(page, text);
-    await messages(page).filter({ hasText: text }).getByRole("img", { name: TICK }).waitFor();
-    return text;
+  get toAnn() {
+    return this.bob.talk(`u:${this.user}`);
   }
 
-  /** Lets both write and read a message, and checks that Ann has all earlier ones. @param {string} subject */
+  /** Starts Bob's only device. It signs in again if its token has ended. */
+  async startBob() {
+    const login = { user: this.visit.user("bob"), password: "correct horse" };
+    const prepare = (chat) => chat.link.subscribe(({ state }) => state === "signed-out" && chat.signIn(login));
+    this.bob = (await enter(this.visit.url, login.user, { ...this.#bobStores, prepare })).chat;
+    this.visit.clients.push(this.bob);
+  }
+
+  /** Returns the text of the next message. @param {string} subject */
+  nextText(subject) {
+    this.texts.push(`Wolpertinger ${this.texts.length}: ${subject}.`);
+    return this.texts.at(-1);
+  }
+
+  /** Lets both write and read a message, and checks that they have all earlier ones. @param {string} subject */
   async goesOn(subject) {
-    for (const [from, to] of [
-      [this.ann, this.bob],
-      [this.bob, this.ann],
-    ]) {
-      await messages(to)
-        .filter({ hasText: await this.write(from, subject) })
-        .waitFor();
-    }
-    await this.hasAll(this.ann);
-  }
-
-  /** @param {Page} page */
-  async hasAll(page) {
+    const text = this.nextText(subject);
+    await say(this.ann, text);
+    await messages(this.ann).filter({ hasText: text }).getByRole("img", { name: TICK }).waitFor();
+    await until(this.toAnn.messages, (all) => all.some(({ body }) => body === text));
+    await this.toAnn.send(this.nextText(subject));
     const shown = async () =>
-      (await messages(page).allInnerTexts()).flatMap((text) => /Wolpertinger.*\.|ot readable/.exec(text) ?? []);
-    await eventually(async () => (await shown()).length >= this.texts.length);
-    assert.deepEqual(await shown(), this.texts);
+      (await messages(this.ann).allInnerTexts()).flatMap((row) => /Wolpertinger.*\.|ot readable/.exec(row) ?? []);
+    await becomes(shown, this.texts);
+    await becomes(() => this.toAnn.messages.value.map(({ body }) => body), this.texts);
   }
 
-  /** Signs in after a logout, and opens the conversation. @param {Page} page */
-  async signInAgain(page) {
-    const [user, other] = page === this.ann ? [this.user, "Bob"] : [this.visit.user("bob"), "Ann"];
-    await page.getByRole("status").filter({ hasText: "You were logged out" }).waitFor();
-    await enterPassword(page, user);
-    await page.getByRole("link", { name: other }).click();
+  /** Signs Ann in after a logout, and opens the conversation. */
+  async signInAgain() {
+    await this.ann.getByRole("status").filter({ hasText: "You were logged out" }).waitFor();
+    await enterPassword(this.ann, this.user);
+    await this.ann.getByRole("link", { name: "Bob" }).click();
   }
 
   /** @param {string} path @param {object} body */
@@ -114,17 +109,24 @@ class Year {
       .click();
   }
 
-  /** Sets the clock of a device, for its next page. @param {Page} page @param {number} ahead In milliseconds. */
-  async setClock(page, ahead) {
-    await page.evaluate((text) => localStorage.setItem("clock", text), `${ahead}`);
+  /** Sets the clock of Ann's device, for its next page. @param {number} ahead In milliseconds. */
+  async setClock(ahead) {
+    await this.ann.evaluate((text) => localStorage.setItem("clock", text), `${ahead}`);
   }
 
-  /** Closes the pages during a task. @param {Page[]} pages @param {() => Promise<unknown>} task */
-  async closed(pages, task) {
-    const urls = pages.map((page) => page.url());
-    for (const page of pages) await page.goto("about:blank");
+  /** Closes Ann's page during a task. @param {() => Promise<unknown>} task */
+  async withoutAnn(task) {
+    const url = this.ann.url();
+    await this.ann.goto("about:blank");
     await task();
-    for (const [i, page] of pages.entries()) await page.goto(urls[i]);
+    await this.ann.goto(url);
+  }
+
+  /** Stops Bob's device during a task. @param {() => Promise<unknown>} task */
+  async withoutBob(task) {
+    await this.bob.close();
+    await task();
+    await this.startBob();
   }
 }
 
@@ -136,15 +138,15 @@ async function revocations(year) {
     visit: { cluster },
   } = year;
   await year.elsewhere("/v1/password", { old: "correct horse", new: "correct horse" });
-  await year.signInAgain(ann);
+  await year.signInAgain();
   await year.goesOn("new password");
 
   for (const change of ["lock", "unlock"]) await cluster.command("user", change, user);
-  await year.signInAgain(ann);
+  await year.signInAgain();
   await year.goesOn("unlocked");
 
   await year.elsewhere("/v1/logout/others");
-  await year.signInAgain(ann);
+  await year.signInAgain();
   await year.logOut("Log out all other devices", "Log out others");
   await ann.getByText("All other devices are logged out.").waitFor();
   for (const name of ["Back", "Close"]) await ann.getByRole("dialog").getByRole("button", { name }).click();
@@ -153,7 +155,7 @@ async function revocations(year) {
   await year.logOut("Log out on all devices", "Log out everywhere");
   await ann.getByLabel("User name").waitFor();
   await ann.reload();
-  await year.signInAgain(ann);
+  await year.signInAgain();
   await year.goesOn("logged out everywhere");
 }
 
@@ -161,10 +163,9 @@ async function revocations(year) {
 async function restore(year, archive) {
   const {
     ann,
-    bob,
     visit: { cluster },
   } = year;
-  await year.closed([bob], () => cluster.restore(archive));
+  await year.withoutBob(() => cluster.restore(archive));
   await eventually(() =>
     ann.evaluate(() => {
       const { chat } = /** @type {any} */ (document.querySelector("talk-list"));
@@ -192,35 +193,33 @@ async function upgrade(year) {
       );
     });
   await Promise.all([ann.waitForEvent("load"), activate()]);
-  assert.match(await ann.evaluate(() => navigator.serviceWorker.controller?.scriptURL ?? ""), /\?next$/);
+  await becomes(() => ann.evaluate(() => navigator.serviceWorker.controller?.scriptURL), /\?next$/);
   await ready(ann);
   await year.goesOn("upgraded");
 }
 
 /** Bob writes at the end of Ann's absence. Both tokens have ended by then. @param {Year} year @param {number} time */
 async function absence(year, time) {
-  const {
-    ann,
-    bob,
-    visit: { cluster },
-  } = year;
-  for (const page of [ann, bob]) await year.setClock(page, time);
-  await year.closed([ann], async () => {
-    await year.closed([bob], async () => {
+  const { cluster } = year.visit;
+  await year.setClock(time);
+  await year.withoutAnn(async () => {
+    await year.withoutBob(async () => {
       await cluster.down();
       await writeFile(offsetFile, `${time}`);
+      // Bob's device has the clock of this process.
+      const { now } = Date;
+      Date.now = () => now() + time;
       await cluster.up();
     });
-    await year.signInAgain(bob);
-    await year.write(bob, "while Ann is away");
+    await year.toAnn.send(year.nextText("while Ann is away"));
   });
-  await year.signInAgain(ann);
+  await year.signInAgain();
   await year.goesOn("back again");
 }
 
 /** @param {Year} year @param {number} ahead */
 async function wrongClock(year, ahead) {
-  await year.setClock(year.ann, ahead);
+  await year.setClock(ahead);
   await year.ann.reload();
   await year.goesOn("wrong clock");
 }
@@ -228,26 +227,20 @@ async function wrongClock(year, ahead) {
 browserTest(
   "a year of ordinary acts costs no message and no key",
   async (visit) => {
-    const [ann, bob] = await Promise.all([
-      visit.join("Ann", { options: { bypassCSP: true } }),
-      visit.join("Bob", { options: { serviceWorkers: "block" } }),
-    ]);
-    await installed(ann);
-    for (const page of [ann, bob]) await page.addInitScript(shiftClock);
-    const year = new Year(visit, ann, bob);
+    const ann = await visit.join("Ann", { options: { bypassCSP: true } });
+    await ann.addInitScript(shiftClock);
+    const year = new Year(visit, ann);
+    await year.startBob();
+    await year.bob.profile({ name: "Bob" });
     await talkTo(ann, visit.user("bob"));
-    await talkTo(bob, visit.user("ann"));
     await year.goesOn("in the backup");
     let archive = "";
-    await year.closed([ann, bob], async () => {
-      archive = await visit.cluster.backup();
-    });
+    await year.withoutAnn(() => year.withoutBob(async () => (archive = await visit.cluster.backup())));
     await revocations(year);
     await restore(year, archive);
     await upgrade(year);
     await absence(year, 100 * DAY);
     for (const days of [103, 97]) await wrongClock(year, days * DAY);
-    await year.hasAll(bob);
     assert.equal(await filesWith(visit.cluster.data, "Wolpertinger"), 0);
   },
   { allowed: UNREACHABLE, hasServiceWorker: true },

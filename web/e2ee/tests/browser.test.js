@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { isLive, open, until } from "../../client/tests/cluster.js";
 import { memoryStore } from "../../client/rookery.js";
 import { browserTest, keeps } from "../../tests/support/browser.js";
-import { eventually } from "../../tests/support/eventually.js";
+import { becomes, eventually } from "../../tests/support/eventually.js";
 import { openSeal } from "../seal.js";
 
 /** @import { BrowserContext, Page } from "playwright-core" */
@@ -82,7 +82,7 @@ browserTest(
 
       const third = await tab(context, visit.url);
       const databases = () => third.evaluate(async () => (await indexedDB.databases()).length);
-      assert.equal(await databases(), 2);
+      await becomes(databases, 2);
       await third.evaluate(() => /** @type {any} */ (window).chat.signOut());
       await eventually(async () => !(await databases()));
 

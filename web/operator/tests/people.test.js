@@ -5,7 +5,7 @@ import decodeQR from "qr/decode.js";
 import { until } from "../../client/tests/cluster.js";
 import { AXE, checkAccessibility } from "../../tests/support/axe.js";
 import { browserTest, UNREACHABLE } from "../../tests/support/browser.js";
-import { eventually } from "../../tests/support/eventually.js";
+import { becomes, eventually } from "../../tests/support/eventually.js";
 
 const TOKEN = "admin-token-of-the-test";
 const ADMIN = { authorization: `Bearer ${TOKEN}` };
@@ -47,7 +47,7 @@ async function openPeople(visit, token = TOKEN) {
 
 /** Returns the secret of the shown link. Its field, its QR code and its copy must agree. */
 async function shownSecret(page) {
-  const link = await page.getByRole("textbox", { name: "Link" }).inputValue();
+  const link = await becomes(() => page.getByRole("textbox", { name: "Link" }).inputValue(), /^http/);
   const pixels = await page.getByRole("img", { name: "QR code" }).evaluate(async (picture) => {
     await picture.decode();
     const context = new OffscreenCanvas(240, 240).getContext("2d");
@@ -57,7 +57,7 @@ async function shownSecret(page) {
   assert.equal(decodeQR({ width: 240, height: 240, data: pixels }, { timeLimit: Infinity }), link);
   await press(page, "Copy");
   await page.getByText("Copied.").waitFor();
-  assert.equal(await page.evaluate(() => navigator.clipboard.readText()), link);
+  await becomes(() => page.evaluate(() => navigator.clipboard.readText()), link);
   return link.split("/").at(-1);
 }
 
@@ -74,16 +74,16 @@ browserTest(
     await checkAccessibility(page, "token");
     await enterToken(page, TOKEN);
     await page.getByText("Page 1").waitFor();
-    assert.deepEqual(await rows(page, "Accounts").locator("bdi").allTextContents(), users);
+    await becomes(() => rows(page, "Accounts").locator("bdi").allTextContents(), users);
     await press(page, "Next");
     await page.getByText("Page 2").waitFor();
-    assert.deepEqual(await rows(page, "Accounts").locator("bdi").allTextContents(), ["Zoë <b>Müller</b>"]);
+    await becomes(() => rows(page, "Accounts").locator("bdi").allTextContents(), ["Zoë <b>Müller</b>"]);
     await press(page, "Previous");
     await page.getByText("@aa").waitFor();
 
     await page.getByLabel("Find an account").fill(" MULL ");
     await page.getByText("1 account", { exact: true }).waitFor();
-    assert.match(await rows(page, "Accounts").textContent(), /Müller.*Online/);
+    await becomes(() => rows(page, "Accounts").textContent(), /Müller.*Online/);
     await page.getByLabel("Find an account").fill("nobody & co");
     await page.getByText("No account matches “nobody & co”.").waitFor();
 
@@ -140,12 +140,10 @@ browserTest(
       await press(page, "Done");
       return false;
     });
-    assert.deepEqual(await changes.allTextContents(), [
-      `logout @${user}`,
-      `unlock @${user}`,
-      `lock @${user}`,
-      `remove device @${user}`,
-    ]);
+    await becomes(
+      () => changes.allTextContents(),
+      [`logout @${user}`, `unlock @${user}`, `lock @${user}`, `remove device @${user}`],
+    );
     await checkAccessibility(page, "audit log");
   },
   OPTIONS,
@@ -166,10 +164,10 @@ browserTest(
     const register = (user) => post(`${visit.url}/v1/register`, { user, password: PASSWORD, invitation });
     assert.equal(await register("cem"), 201);
     await page.reload();
-    assert.match(await rows(page, "Invitations").textContent(), /Tenors.*Choir.*1 of 3 used.*@cem/);
+    await becomes(() => rows(page, "Invitations").textContent(), /Tenors.*Choir.*1 of 3 used.*@cem/);
     await checkAccessibility(page, "people");
     await press(page, "Invite people");
-    assert.equal(await page.getByLabel("Group to join").inputValue(), "Choir");
+    await becomes(() => page.getByLabel("Group to join").inputValue(), "Choir");
     await press(page, "Cancel");
     await press(page, "Revoke Tenors");
     await press(page, "Revoke");

@@ -65,8 +65,10 @@ test("messages and updates arrive once and in order across kill -9 and an outage
   const traffic = async () => {
     for (let i = 0; i < 4; i++) await Promise.all([alert(), command()]);
   };
-  for (const delay of [20, 90, 200]) {
-    await Promise.all([traffic(), new Promise((resolve) => setTimeout(resolve, delay)).then(crash)]);
+  // The bot is killed while the first, the second and the third of further alerts is on its way.
+  for (const step of [1, 2, 3]) {
+    const count = alerts.length + step;
+    await Promise.all([traffic(), eventually(() => alerts.length >= count).then(crash)]);
   }
   await Promise.all([traffic(), cluster.kill(cluster.urls[0])]);
 

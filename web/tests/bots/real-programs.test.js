@@ -9,9 +9,9 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { BotProcess, skip as noBot } from "../support/bot-process.js";
-import { browserTest, messages, ready, say } from "../support/browser.js";
+import { assertAbsent, browserTest, messages, ready, say } from "../support/browser.js";
 import { filesWith } from "../support/disk-search.js";
-import { eventually } from "../support/eventually.js";
+import { becomes, eventually } from "../support/eventually.js";
 import { joinByLink } from "../support/invitations.js";
 import { lacking, startServer } from "../support/programs.js";
 
@@ -34,7 +34,7 @@ async function addBot(page, user) {
   await button(page, "Add a bot").click();
   await page.getByLabel("User name").fill(user);
   await button(page, "Create bot").click();
-  const command = await page.locator("bots-sheet output").textContent();
+  const command = await becomes(() => page.locator("bots-sheet output").textContent(), /#bot\//);
   await page.reload();
   await ready(page);
   return command.split("'")[1];
@@ -62,7 +62,7 @@ async function fireAlert(bot) {
 async function sendAlerts(page, bot, cleanups) {
   await bot.succeed(["send", "Family"], `${TABLE}\n`);
   const table = row(page, "Filesystem").locator("pre");
-  assert.equal(await table.innerText(), TABLE);
+  await becomes(() => table.innerText(), TABLE);
   const size = page.viewportSize();
   await page.setViewportSize({ width: 320, height: 640 });
   // Wrapped lines would mix the columns.
@@ -85,7 +85,7 @@ async function sendAlerts(page, bot, cleanups) {
     "wolpertinger *saved*",
     ...urls,
   ]);
-  await eventually(async () => (await messages(page).filter({ hasText: "wolpertinger *saved*" }).count()) === 2);
+  await becomes(() => messages(page).filter({ hasText: "wolpertinger *saved*" }).count(), 2);
 }
 
 /** Uses a bot of a library in the open direct chat. */
@@ -95,7 +95,7 @@ async function useLibrary(page, name, photo) {
   await button(page, `Open ${name}`).click();
   await page.locator(".toast").getByText(`${name} has opened`).waitFor();
   await row(page, `${name}: open by Ann`).waitFor();
-  assert.equal(await button(page, `Open ${name}`).count(), 0);
+  await assertAbsent(button(page, `Open ${name}`));
 
   const sent = await page.locator("talk-list").evaluate(
     async ({ chat }, bytes) => {

@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { buffer as readAll } from "node:stream/consumers";
 import { attach } from "../support/attachments.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
-import { browserTest, makeContacts, messages, talkTo } from "../support/browser.js";
+import { assertAbsent, browserTest, makeContacts, messages, talkTo } from "../support/browser.js";
+import { becomes } from "../support/eventually.js";
 
 /** The shadow becomes a soft mask in the PDF file. */
 const MENU = '<b style="font-size: 200px; color: red; box-shadow: 0 8px 30px navy">MENU</b>';
@@ -50,8 +51,11 @@ browserTest("a PDF file arrives unchanged, with its first page if the sender can
     await rowOf(name).getByRole("button", { name: "Save", exact: true }).click();
     assert.deepEqual(await readAll(await (await download).createReadStream()), buffer, name);
   }
-  assert.ok((await rowOf("Menu.PDF").locator(".file-page").evaluate(countRedPixels)) > 1_000);
-  assert.equal(await bob.locator(".file-page").count(), 1);
+  await becomes(
+    () => rowOf("Menu.PDF").locator(".file-page").evaluate(countRedPixels),
+    (count) => count > 1_000,
+  );
+  await assertAbsent(bob.locator(".file-page").nth(1));
   assert.doesNotMatch(workersOfBob.join(), /pdf/);
   await checkAccessibility(bob, "first page of a PDF file");
 });

@@ -6,6 +6,7 @@ import * as bunny from "mediabunny";
 import { attach, photo } from "../support/attachments.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
 import { browserTest, makeContacts, messages, talkTo } from "../support/browser.js";
+import { becomes } from "../support/eventually.js";
 import { asMotionPhoto, AVI, CLIP, HEIC, PLACE } from "./samples.js";
 
 const press = (scope, name) => scope.getByRole("button", { name, exact: true }).click();
@@ -94,7 +95,7 @@ async function importFiles(page) {
   await page.getByText("1 file could not be imported").waitFor();
   await press(page, "Open the chat");
   await messages(page).getByText("old.avi was not imported").waitFor();
-  assert.equal(await page.locator("media-picture.loaded .full").evaluate((picture) => picture.naturalHeight), 2_000);
+  await becomes(() => page.locator("media-picture.loaded .full").evaluate((picture) => picture.naturalHeight), 2_000);
   const viewer = page.getByRole("dialog", { name: "Photos and videos" });
   for (const name of ["Open photo", "Open video"]) {
     await messages(page).getByRole("button", { name }).click();
@@ -120,7 +121,7 @@ browserTest("files of phones arrive readable and without their location, or the 
   const viewer = bob.getByRole("dialog", { name: "Photos and videos" });
 
   await send(await photo(ann, "red", 400, 4_000));
-  assert.equal(await bob.locator("media-picture.loaded .full").evaluate((picture) => picture.naturalWidth), 400);
+  await becomes(() => bob.locator("media-picture.loaded .full").evaluate((picture) => picture.naturalWidth), 400);
 
   await send({ ...HEIC, name: "photo.jpg", mimeType: "image/jpeg" });
   const tile = messages(bob).filter({ hasText: "This photo cannot be shown here." });

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { attach } from "../support/attachments.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
 import { browserTest } from "../support/browser.js";
-import { eventually } from "../support/eventually.js";
+import { becomes, eventually } from "../support/eventually.js";
 import { cutVideo, frameCount } from "./cut-video.js";
 import { asMotionPhoto, PLACE } from "./samples.js";
 
@@ -37,8 +37,7 @@ async function sent(page, number) {
       const bytes = [...new Uint8Array(await (await chat.openFile(message)).arrayBuffer())];
       return { about: JSON.parse(message.body), bytes };
     }, number);
-  await eventually(read);
-  const { about, bytes } = await read();
+  const { about, bytes } = await eventually(read);
   return { about, buffer: Buffer.from(bytes) };
 }
 
@@ -101,7 +100,7 @@ browserTest("a photo arrives cropped and turned, and a video without its cut par
   const page = await openNotes(visit);
   const chooser = page.waitForEvent("filechooser");
   await press(page, "Take a photo");
-  assert.equal(await (await chooser).element().getAttribute("capture"), "environment");
+  await becomes(async () => (await chooser).element().getAttribute("capture"), "environment");
   await (await chooser).setFiles(await quarters(page));
   const dialog = page.getByRole("dialog", { name: "Send files" });
   await dialog.waitFor();

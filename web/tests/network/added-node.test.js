@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { program } from "../../client/tests/cluster.js";
-import { browserTest, installed, isStored, ready } from "../support/browser.js";
+import { browserTest, isStored, ready } from "../support/browser.js";
 import { eventually } from "../support/eventually.js";
 
 /** Returns whether a page may open a socket to a node. */
@@ -24,7 +24,6 @@ browserTest(
   async (visit) => {
     const { cluster } = visit;
     const ann = await visit.join("Ann");
-    await installed(ann);
     await ann.reload();
     await ready(ann);
 

@@ -12,7 +12,7 @@ import { connect } from "node:tls";
 import { chromium } from "playwright-core";
 import { skip } from "../../client/tests/cluster.js";
 import { enterPassword, skip as noBrowser, program, QUIET, ready } from "../support/browser.js";
-import { DEADLINE, eventually } from "../support/eventually.js";
+import { becomes, DEADLINE, eventually } from "../support/eventually.js";
 import { builtPages } from "../support/built-bundle.js";
 import { lacking, writeCertificate } from "../support/programs.js";
 import { assertServed, logInBySocket, openSession, register, request, upload } from "./https-client.js";
@@ -142,8 +142,8 @@ test(
     const frame = new Promise((resolve) => page.once("websocket", (socket) => socket.once("framereceived", resolve)));
     await enterPassword(page, "ann");
     await Promise.all([frame, ready(page)]);
-    assert.equal(
-      await page.evaluate(() => performance.getEntriesByType("navigation")[0]?.toJSON().nextHopProtocol),
+    await becomes(
+      () => page.evaluate(() => performance.getEntriesByType("navigation")[0]?.toJSON().nextHopProtocol),
       "h2",
     );
   },

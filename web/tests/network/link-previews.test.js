@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { AXE, checkAccessibility } from "../support/axe.js";
-import { browserTest, isStored, makeContacts, messages, talkTo } from "../support/browser.js";
-import { eventually } from "../support/eventually.js";
+import { assertAbsent, browserTest, isStored, makeContacts, messages, talkTo } from "../support/browser.js";
+import { becomes, eventually } from "../support/eventually.js";
 
 const picture = readFileSync(new URL("../../chat/icon-192.png", import.meta.url), "base64");
 const PAGE = {
@@ -44,14 +44,16 @@ browserTest(
     await consent.waitFor();
     await checkAccessibility(ann, "question about link previews");
     await ann.locator("talk-list").evaluate((/** @type {any} */ { chat }) => chat.talk(`u:${chat.user}`).send("Note"));
-    assert.equal(await ann.locator("compose-box textarea").inputValue(), `Look: ${LINK}`, "after a change of the list");
+    // A draft that vanishes and returns would also be a fault, so it is read once.
+    const draft = await ann.locator("compose-box textarea").inputValue();
+    assert.equal(draft, `Look: ${LINK}`, "after a change of the list");
     assert.equal(asked.length, 0);
     await consent.click();
     await ann.getByRole("button", { name: "Remove preview" }).waitFor();
     await ann.keyboard.press("Enter");
     const card = messages(bob).getByRole("link", { name: PAGE.title });
     await card.getByText("birds.example").waitFor();
-    assert.equal(await card.locator("img").count(), 1);
+    await becomes(() => card.locator("img").count(), 1);
     assert.deepEqual(asked, ["https://birds.example/rooks"]);
     await ann.getByRole("textbox", { name: "Message" }).fill(LINK);
     await ann.getByRole("button", { name: "Add preview" }).click();
@@ -68,14 +70,14 @@ browserTest(
       [`u:${visit.user("bob")}`, `u:${visit.user("eve")}`, LINK],
     );
     await messages(bob).getByText("bank.example").waitFor();
-    assert.equal(await bob.locator(".preview-card").count(), 0);
+    await assertAbsent(bob.locator(".preview-card"));
     assert.doesNotMatch(frames, /Rooks |"preview"/);
     await eventually(async () => !(await isStored(bob, PAGE.title)) && !(await isStored(ann, PAGE.title)));
 
     await ann.goto(`${visit.url}/chat/#u:${visit.user("eve")}`);
     await ann.getByRole("button", { name: "Messages are not end-to-end encrypted" }).waitFor();
     await ann.getByRole("textbox", { name: "Message" }).fill(LINK);
-    assert.equal(await ann.getByRole("button", { name: "Add preview" }).count(), 0, "clear text has no preview");
+    await assertAbsent(ann.getByRole("button", { name: "Add preview" }), "clear text has no preview");
   },
   { settings: "previews = true" },
 );

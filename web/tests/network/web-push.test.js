@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { after } from "node:test";
 import { AXE, checkAccessibility } from "../support/axe.js";
-import { browserTest, installed } from "../support/browser.js";
+import { browserTest } from "../support/browser.js";
 import { eventually } from "../support/eventually.js";
 
 /** Paths of the pushes. @type {(string | undefined)[]} */
@@ -53,7 +53,7 @@ browserTest(
     await context.addInitScript(playBrowser, { endpoint: `${address}/first`, keys });
     const bob = await context.newPage();
     await bob.goto(visit.url);
-    await installed(await visit.register(bob, "Bob"));
+    await visit.register(bob, "Bob");
     await openSettings(bob);
     await bob.getByRole("checkbox", { name: /^Notifications/ }).click();
     await eventually(() => bob.evaluate(() => "isSubscribed" in globalThis));

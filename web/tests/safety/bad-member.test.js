@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Nodes } from "../../client/http.js";
+import { until } from "../../client/tests/cluster.js";
 import { createKeys, nextEntry, sign } from "../../e2ee/device-chain.js";
 import { FLAWS, packageWith } from "../../e2ee/tests/bad-packages.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
@@ -12,7 +13,7 @@ browserTest("a group names a member with bad key packages, and goes on encrypted
   await context.addInitScript({ path: AXE });
   const page = await context.newPage();
   await page.goto(visit.url);
-  const [ann, bob] = await Promise.all([visit.register(page, "Ann"), visit.join("Bob")]);
+  const [ann, bob] = await Promise.all([visit.register(page, "Ann"), visit.encryptedClient("Bob")]);
 
   const [nodes, user, keys] = [new Nodes(visit.url), visit.user("eve"), await createKeys()];
   const { token } = await nodes.call("POST /v1/register", { user, password: "correct horse" });
@@ -29,7 +30,7 @@ browserTest("a group names a member with bad key packages, and goes on encrypted
 
   await ann.getByRole("link", { name: /Choir/ }).click();
   await say(ann, "We sing on Friday");
-  await bob.getByRole("link", { name: /Choir.*We sing on Friday/ }).waitFor();
+  await until(bob.talk(`g:${group}`).messages, (all) => all.some(({ body }) => body === "We sing on Friday"));
   const notice = ann.getByRole("status").filter({ hasText: `@${user} has no valid keys` });
   await notice.waitFor();
   await checkAccessibility(ann, "left-out member");

@@ -1,10 +1,11 @@
 // Test of deletion for oneself in the browser. `e2ee/tests/deletion.test.js` has the rules for several devices.
 
 import assert from "node:assert/strict";
-import { attach, photo } from "../support/attachments.js";
+import { until } from "../../client/tests/cluster.js";
+import { photo } from "../support/attachments.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
-import { browserTest, isStored, keeps, messages, ready, say, talkTo } from "../support/browser.js";
-import { eventually } from "../support/eventually.js";
+import { assertAbsent, browserTest, isStored, keeps, messages, ready, say, talkTo } from "../support/browser.js";
+import { becomes, eventually } from "../support/eventually.js";
 
 const row = (page, text) => messages(page).filter({ hasText: text });
 const choose = (page, name) => page.getByRole("menuitem", { name, exact: true }).click();
@@ -19,13 +20,13 @@ async function chooseAction(page, name) {
 browserTest(
   "deleted messages and chats leave all tabs and the storage, and the other side keeps them",
   async (visit) => {
-    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.encryptedClient("Bob")]);
     await talkTo(ann, visit.user("bob"));
     await say(ann, "Good morning");
-    await bob.getByRole("link", { name: /Ann/ }).click();
-    await say(bob, "An insult");
-    const files = await attach(bob, "Photos and videos", [await photo(bob, "red")]);
-    await files.getByRole("button", { name: "Send", exact: true }).click();
+    const toAnn = bob.talk(`u:${visit.user("ann")}`);
+    await until(toAnn.messages, ({ length }) => length);
+    await toAnn.send("An insult");
+    await toAnn.sendFile(new Blob([(await photo(ann, "red")).buffer], { type: "image/jpeg" }));
     await keeps(ann, "opened", 1);
     await row(ann, "An insult").click({ button: "right" });
     await choose(ann, "Reply");
@@ -42,7 +43,7 @@ browserTest(
     await answer(tab, "Delete");
     for (const page of [tab, ann]) {
       await row(page, "The original message is not available").waitFor();
-      assert.equal(await row(page, "An insult").count(), 0);
+      await assertAbsent(row(page, "An insult"));
     }
     await forgets(ann, "An insult");
 
@@ -54,7 +55,7 @@ browserTest(
     await ann.getByRole("link", { name: /Bob.*No messages yet/ }).waitFor();
     await keeps(ann, "opened", 0);
     for (const text of ["Good morning", "Stop that", "image/"]) await forgets(ann, text);
-    assert.deepEqual([await messages(ann).count(), await messages(tab).count()], [0, 0]);
+    for (const page of [ann, tab]) await becomes(() => messages(page).count(), 0);
 
     await tab.getByRole("textbox", { name: "Message" }).fill("A draft");
     await keeps(ann, "drafts", 1);
@@ -64,9 +65,13 @@ browserTest(
     await ann.getByRole("link", { name: /Bob/ }).waitFor({ state: "detached" });
     await keeps(ann, "drafts", 0);
 
-    await say(bob, "Sorry");
+    await toAnn.send("Sorry");
     await tab.getByRole("link", { name: /Bob.*Sorry/ }).click();
     await row(tab, "Sorry").waitFor();
-    assert.deepEqual([await messages(tab).count(), await messages(bob).count()], [1, 5]);
+    await assertAbsent(messages(tab).nth(1));
+    assert.deepEqual(
+      toAnn.messages.value.map(({ kind, body }) => (kind === "media" ? kind : body)),
+      ["Good morning", "An insult", "media", "Stop that", "Sorry"],
+    );
   },
 );

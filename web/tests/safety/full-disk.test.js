@@ -1,10 +1,10 @@
 // Browser test of a server with a nearly full disk: the user learns why messages and files are not sent.
 
-import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { attach, photo } from "../support/attachments.js";
 import { browserTest, enterPassword, messages, say, talkTo } from "../support/browser.js";
+import { becomes } from "../support/eventually.js";
 
 const REASON = "The disk of the server is full. Tell its operator.";
 const ROOM = "free_min_mib = 77";
@@ -12,7 +12,7 @@ const ROOM = "free_min_mib = 77";
 browserTest(
   "a message waits for disk space, a file can be sent again, and the chat says why",
   async (visit) => {
-    const [ann] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+    const [ann] = await Promise.all([visit.join("Ann"), visit.encryptedClient("Bob")]);
     await talkTo(ann, visit.user("bob"));
     await visit.cluster.down();
     const config = join(visit.cluster.data, "cluster.toml");
@@ -24,7 +24,7 @@ browserTest(
     const dialog = await attach(ann, "Photos and videos", [await photo(ann, "red")]);
     await dialog.getByRole("button", { name: /^Send/ }).click();
     await messages(ann).getByText(REASON).waitFor();
-    assert.equal(await messages(ann).getByRole("button", { name: "Try again" }).count(), 1);
+    await becomes(() => messages(ann).getByRole("button", { name: "Try again" }).count(), 1);
 
     const guest = await (await visit.profile()).newPage();
     await guest.goto(visit.url);

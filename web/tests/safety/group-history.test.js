@@ -1,8 +1,8 @@
 // Browser test of the history for new members, with an imported chat.
 
-import assert from "node:assert/strict";
 import { AXE, checkAccessibility } from "../support/axe.js";
 import { browserTest, messages } from "../support/browser.js";
+import { becomes } from "../support/eventually.js";
 
 browserTest("people who are invited to an imported chat see it as the admin's word", async (visit) => {
   const [ann, bob] = await Promise.all(
@@ -29,7 +29,7 @@ browserTest("people who are invited to an imported chat see it as the admin's wo
   await checkAccessibility(ann, "history setting");
   await click(/Invite link/);
   await click("Create invite link");
-  await bob.goto(await ann.locator("output.address").textContent());
+  await bob.goto(await becomes(() => ann.locator("output.address").textContent(), /^http/));
   await bob.getByRole("button", { name: "Join", exact: true }).click();
   await bob.getByText("New members get all earlier messages").waitFor();
 
@@ -47,7 +47,7 @@ browserTest("people who are invited to an imported chat see it as the admin's wo
   await checkAccessibility(bob, "shared history");
 
   for (const page of [ann, bob]) await page.locator("talk-view .identity").click();
-  assert.ok(await setting(bob, true).isDisabled());
+  await becomes(() => setting(bob, true).isDisabled(), true);
   await setting(ann, true).click();
   await setting(bob, false).waitFor();
   await bob.getByText("Ann turned off history for new members").waitFor();

@@ -1,11 +1,11 @@
 // Tests that a report travels from the chat to the operator's page, with only the chosen messages.
 
-import assert from "node:assert/strict";
 import { sendReport } from "../../client/rookery.js";
 import { until } from "../../client/tests/cluster.js";
-import { attach, photo } from "../support/attachments.js";
+import { photo } from "../support/attachments.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
-import { browserTest, messages, say, talkTo } from "../support/browser.js";
+import { assertAbsent, browserTest, messages, say, talkTo } from "../support/browser.js";
+import { becomes } from "../support/eventually.js";
 
 const TOKEN = "admin-token-of-the-test";
 const OPTIONS = { settings: `[admin]\ntoken = "${TOKEN}"\n` };
@@ -36,18 +36,23 @@ async function openReports(visit) {
 browserTest(
   "the operator reads only the chosen messages of an encrypted chat, as text and as the reporter's word",
   async (visit) => {
-    const [joe, eve] = await Promise.all([visit.register(await openPhone(visit, visit.url), "Joe"), visit.join("Eve")]);
+    const [joe, eve] = await Promise.all([
+      visit.register(await openPhone(visit, visit.url), "Joe"),
+      visit.encryptedClient("Eve"),
+    ]);
     await talkTo(joe, visit.user("eve"));
     await say(joe, "my secret");
-    await eve.getByRole("link", { name: /Joe/ }).click();
-    await say(eve, INSULT);
-    await press(await attach(eve, "Photos and videos", [await photo(eve, "red")]), "Send");
+    const toJoe = eve.talk(`u:${visit.user("joe")}`);
+    await until(toJoe.messages, ({ length }) => length);
+    await toJoe.send(INSULT);
+    await toJoe.sendFile(new Blob([(await photo(joe, "red")).buffer], { type: "image/jpeg" }));
     await joe.getByRole("button", { name: /Open photo/ }).waitFor();
 
     await messages(joe).getByText(INSULT).click({ button: "right" });
     await joe.getByRole("menuitem", { name: "Report" }).click();
     await joe.getByText("The operator of this server can read the messages that you choose").waitFor();
-    assert.equal(await joe.getByRole("checkbox", { name: "my secret" }).isChecked(), false);
+    await joe.getByRole("checkbox", { name: "my secret" }).waitFor();
+    await assertAbsent(joe.getByRole("checkbox", { name: "my secret", checked: true }));
     await joe.getByRole("checkbox", { name: "Photo" }).check();
     await joe.getByRole("checkbox", { name: "Also block" }).check();
     await joe.getByLabel("Comment").fill("<b>every day</b>");
@@ -60,18 +65,19 @@ browserTest(
     await press(joe, "Report person");
     await joe.getByRole("button", { name: "Report without messages" }).waitFor();
     await press(dialog(joe), "Close");
-    await (await visit.plainClient("Sam")).createGroup("Club", [visit.user("eve")]);
-    await eve.getByRole("link", { name: /Club/ }).click();
-    await eve.locator("talk-view header").getByRole("button", { name: /Club/ }).click();
-    await press(eve, "Report group");
-    await eve.getByRole("heading", { name: "Report group" }).waitFor();
+    await joe.keyboard.press("Escape");
+    const club = await (await visit.plainClient("Sam")).createGroup("Club", [visit.user("joe")]);
+    await joe.goto(`${visit.url}/chat/#${club.conv}`);
+    await joe.locator("talk-view header").getByRole("button", { name: /Club/ }).click();
+    await press(joe, "Report group");
+    await joe.getByRole("heading", { name: "Report group" }).waitFor();
 
     const page = await openReports(visit);
     await page.getByText("1 open report").waitFor();
     await checkAccessibility(page, "reports");
     await page.getByRole("button", { name: /reports @eve.*2 messages · 1 file/ }).click();
     await dialog(page).getByText("the reporter’s word").waitFor();
-    assert.deepEqual(await dialog(page).locator("blockquote").allTextContents(), ["<b>every day</b>", INSULT, ""]);
+    await becomes(() => dialog(page).locator("blockquote").allTextContents(), ["<b>every day</b>", INSULT, ""]);
     await dialog(page)
       .getByText(/^rookery files block [a-z2-7]{32}$/)
       .waitFor();

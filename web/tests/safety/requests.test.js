@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { until } from "../../client/tests/cluster.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
-import { browserTest, messages, ready, say } from "../support/browser.js";
+import { assertAbsent, browserTest, messages, ready, say } from "../support/browser.js";
+import { becomes } from "../support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Visit } from "../support/browser.js" */
@@ -51,7 +52,7 @@ browserTest("a stranger gets no receipt, ring, link, file or story until the req
   await requests(ann).getByText("My new number").waitFor();
   await eve.signal(toAnn, ring("2", true));
   for (const name of ["mum", "eve"]) await ann.getByRole("link", { name: `Mum @${visit.user(name)}` }).waitFor();
-  assert.equal(await ann.getByRole("list", { name: "Stories" }).count(), 0);
+  await assertAbsent(ann.getByRole("list", { name: "Stories" }));
   await checkAccessibility(ann, "list with a request");
 
   await requests(ann).click();
@@ -60,11 +61,12 @@ browserTest("a stranger gets no receipt, ring, link, file or story until the req
   await messages(ann).getByText("Shown after you accept").waitFor();
   await ann.waitForFunction(() => document.title === "Rookery");
   await checkAccessibility(ann, "request");
-  assert.equal(await ann.getByRole("dialog").count(), 0);
+  await assertAbsent(ann.getByRole("dialog"));
   await ann.reload();
   await ready(ann);
   await messages(ann).getByText("example.org").waitFor();
-  assert.deepEqual([await messages(ann).getByRole("link").count(), downloads], [0, 0]);
+  await assertAbsent(messages(ann).getByRole("link"));
+  assert.equal(downloads, 0);
   await until(talk.messages, (all) => all.at(-1)?.state === "delivered");
 
   await press(card(ann), "Accept");
@@ -103,7 +105,7 @@ browserTest("a request is blocked and deleted, and the privacy settings hold", a
   await ann.getByRole("link", { name: /Choir.*Message from a blocked person/ }).click();
   await messages(ann).getByText("Message from a blocked person").waitFor();
   await messages(ann).getByText("1 unread message").waitFor();
-  assert.equal(await ann.getByText("Still here").count(), 0);
+  await assertAbsent(ann.getByText("Still here"));
   await ann
     .locator(".identity")
     .getByText(`Mum (@${visit.user("mum")})`)
@@ -129,7 +131,7 @@ browserTest("a request is blocked and deleted, and the privacy settings hold", a
   await ann.reload();
   for (const name of ["Bob", "Cem", "Dora", "Finn"]) await (await visit.plainClient(name)).talk(toAnn).send("Hello");
   await ann.getByRole("button", { name: "Show all 4" }).waitFor();
-  assert.equal(await requests(ann).count(), 3);
+  await becomes(() => requests(ann).count(), 3);
   await press(ann, "Show all 4");
-  assert.equal(await requests(ann).count(), 4);
+  await becomes(() => requests(ann).count(), 4);
 });
