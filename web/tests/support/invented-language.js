@@ -1,6 +1,6 @@
 // Invented language: longer than English and right to left. Each phrase is in brackets, so any other text stands out.
 
-import { collectPhrases } from "../../tools/phrases.js";
+import { readFile } from "node:fs/promises";
 import { builtPages } from "./built-bundle.js";
 
 /** Tag that browsers and Android use for such a language. */
@@ -10,7 +10,10 @@ const TAIL = " ·· ···· ··⟧";
 
 /** Returns pages that have the language. */
 export async function pagesWithLanguage() {
-  const phrases = Object.entries(await collectPhrases());
+  // `i18n.test.js` compares this catalogue with the sources, which takes seconds.
+  const phrases = Object.entries(
+    JSON.parse(await readFile(new URL("../../chat/i18n/en.json", import.meta.url), "utf8")),
+  );
   return builtPages({ [LANGUAGE]: Object.fromEntries(phrases.map(([key, text]) => [key, `⟦${text}${TAIL}`])) });
 }
 
