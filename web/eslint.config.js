@@ -53,6 +53,22 @@ const TRAPS = [
   },
 ];
 
+/** Methods of Playwright that read a page once. */
+const READS = [
+  "all(InnerTexts|TextContents)|ariaSnapshot|boundingBox|count|getAttribute|inner(HTML|Text)|inputValue|textContent",
+  "is(Checked|Disabled|Editable|Enabled|Hidden|Visible)|title",
+].join("|");
+const ASSERTION = "CallExpression:matches([callee.name='assert'], [callee.object.name='assert'])";
+const READ_ONCE = {
+  selector: `${ASSERTION} AwaitExpression > CallExpression[callee.property.name=/^(${READS})$/]`,
+  message: "The page can still change or be drawn again. Use `becomes`, or `assertAbsent` after waiting for a marker.",
+};
+
+const FIXED_WAIT = {
+  selector: "CallExpression[callee.property.name='waitForTimeout']",
+  message: "A fixed time is too short on a busy machine. Wait for an event, or use `hold` or the clock of the page.",
+};
+
 /** Places where a string becomes a text on the screen. The test in an invented language finds the indirect ways. */
 const TEXT_PLACES = [
   "CallExpression[callee.name='toast'] > Literal",
@@ -96,6 +112,7 @@ export default [
       "no-unused-vars": ["error", { ignoreRestSiblings: true }],
     },
   },
+  { files: ["**/tests/**"], rules: { "no-restricted-syntax": ["error", ...TRAPS, READ_ONCE, FIXED_WAIT] } },
   { ignores: ["**/tests/**"], plugins: { errors }, rules: { "errors/explained": "error" } },
   {
     files: ["chat/**"],

@@ -6,9 +6,11 @@ import { chromium } from "playwright-core";
 import { isLive, open, skip as noCluster, start } from "../../client/tests/cluster.js";
 import { memoryStore } from "../../client/rookery.js";
 import { program, QUIET, shell } from "./chromium.js";
-import { DEADLINE, eventually } from "./eventually.js";
+import { becomes, DEADLINE, eventually } from "./eventually.js";
+import { delayRequests } from "./request-delays.js";
 
-/** @import { Browser, BrowserContext, BrowserContextOptions, Page } from "playwright-core" */
+/** @import { Browser, BrowserContext, BrowserContextOptions, Locator, Page } from "playwright-core" */
+/** @import { Chat } from "../../client/rookery.js" */
 
 export { program, QUIET };
 
@@ -36,11 +38,18 @@ export const UNREACHABLE = new RegExp(
 /** Names of the check marks of a message that a node has stored. */
 export const TICK = /^(Sent|Delivered|Read)$/;
 
+/** Size of a window, unless the test chooses another. */
+const DESKTOP = { width: 1280, height: 720 };
+
 /** @type {Browser | undefined} */
 let browser;
 /** @type {Awaited<ReturnType<typeof start>> | undefined} */
 let cluster;
 let count = 0;
+/** People whom the tests of this file share. Their own visit collects the faults. @type {Map<string, { visit: Visit, page?: Page }>} */
+const people = new Map();
+/** Profiles that install the service worker. @type {WeakSet<BrowserContext>} */
+const withServiceWorker = new WeakSet();
 
 after(async () => {
   await browser?.close();
@@ -53,12 +62,14 @@ export class Visit {
   faults = [];
   /** @type {BrowserContext[]} */
   contexts = [];
-  /** Clients of the library. @type {import("../../client/rookery.js").Chat[]} */
+  /** Clients of the library. @type {Chat[]} */
   clients = [];
   /** Servers of the test that pages may open, besides the nodes. @type {Set<string>} */
   otherHosts = new Set();
   /** Open sockets of each page. @type {Map<Page, Set<object>>} */
   sockets = new Map();
+  /** Shared people that this test uses, by their names in lower case. @type {Map<string, Visit>} */
+  shared = new Map();
   #run = `${(++count).toString(36)}${Date.now().toString(36).slice(-5)}`;
 
   /**
@@ -72,22 +83,25 @@ export class Visit {
     this.url = /** @type {string} */ (nodes.urls[0]);
   }
 
-  /** Returns a user name that no other test uses. @param {string} name */
+  /** Returns the user name of a shared person, or one that no other test uses. @param {string} name */
   user(name) {
-    return `${name}-${this.#run}`;
+    return this.shared.get(name)?.user(name) ?? `${name}-${this.#run}`;
   }
 
   /** Opens a browser profile of its own. @param {BrowserContextOptions} [options] */
   async profile(options) {
-    const serviceWorkers = this.hasServiceWorker ? "allow" : "block";
+    const serviceWorkers = options?.serviceWorkers ?? (this.hasServiceWorker ? "allow" : "block");
     const context = await /** @type {Browser} */ (browser).newContext({
       locale: "en-GB",
       reducedMotion: "reduce",
       serviceWorkers,
+      viewport: DESKTOP,
       ...options,
     });
     context.setDefaultTimeout(DEADLINE);
     this.contexts.push(context);
+    if (serviceWorkers === "allow") withServiceWorker.add(context);
+    await delayRequests(context);
     // Passkeys need a name. The operator's page and the files have ports of their own.
     const hosts = new Set(
       this.cluster.urls.flatMap((url) => {
@@ -127,6 +141,39 @@ export class Visit {
     return chat;
   }
 
+  /** Creates an account with a client of the library that encrypts, as the web chat does. @param {string} name */
+  async encryptedClient(name) {
+    // Only the files that need the encryption load it.
+    const { enter } = await import("./encrypted-clients.js");
+    const { chat } = await enter(this.url, this.user(name.toLowerCase()));
+    this.clients.push(chat);
+    await chat.profile({ name });
+    return chat;
+  }
+
+  /**
+   * Returns the page of a person whom the tests of this file share. It shows the list, with the conversations of earlier
+   * tests. A test needs `join` if it stops nodes, or changes the account, the settings or the page for good.
+   *
+   * @param {string} name
+   */
+  async person(name) {
+    const key = `${name} ${this.hasServiceWorker}`;
+    const person = people.get(key) ?? { visit: new Visit(this.cluster, this.allowed, this.hasServiceWorker) };
+    people.set(key, person);
+    person.visit.otherHosts = this.otherHosts;
+    this.shared.set(name.toLowerCase(), person.visit);
+    if (person.page) await showList(person.page);
+    else person.page = await person.visit.join(name);
+    return person.page;
+  }
+
+  /** Closes all profiles and clients. */
+  async close() {
+    for (const context of this.contexts) await context.close();
+    for (const client of this.clients) await client.close();
+  }
+
   /**
    * Opens the chat in a new profile and creates an account.
    *
@@ -145,13 +192,33 @@ export class Visit {
     await page.getByLabel("Your name").fill(name);
     await enterPassword(page, this.user(name.toLowerCase()));
     await page.getByRole("heading", { name: "Chats" }).waitFor();
-    await ready(page);
+    await settled(page);
     return page;
   }
 }
 
 /** Waits until the page has all modules, and the account its name and keys. The list is there before that. @param {Page} page */
 export const ready = (page) => page.locator("html[data-ready]").waitFor({ state: "attached" });
+
+/** Waits until the page is ready, and has its service worker if the profile allows one. @param {Page} page */
+async function settled(page) {
+  await ready(page);
+  if (withServiceWorker.has(page.context())) await installed(page);
+}
+
+/** Closes menus, dialogs and the conversation, and resets the routes, the colours and the window. @param {Page} page */
+async function showList(page) {
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+  if (await page.locator(".menu:popover-open").count()) await page.keyboard.press("Escape");
+  await page.evaluate(() => {
+    for (const element of document.querySelectorAll(".toast")) element.remove();
+    for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+    location.hash = "";
+  });
+  await page.locator("talk-view, dialog.sheet, dialog[open]").first().waitFor({ state: "detached" });
+  await page.emulateMedia({ colorScheme: "light" });
+  await page.setViewportSize(DESKTOP);
+}
 
 /**
  * Defines a test with a cluster. All tests of a file share the cluster and the browser.
@@ -175,20 +242,26 @@ export function browserTest(name, run, options = {}) {
       args: [...QUIET, ...MICROPHONE],
     });
     const visit = new Visit(cluster, allowed, hasServiceWorker);
+    // A shared page stays open during tests that do not use it. Its faults belong to the running test.
+    for (const person of people.values()) person.visit.allowed = allowed;
+    const visits = () => [visit, ...[...people.values()].map((person) => person.visit)];
+    const takeFaults = () => visits().flatMap(({ faults }) => faults.splice(0));
     try {
       await run(visit);
     } catch (error) {
       // The content of the pages usually shows the reason.
-      for (const page of visit.contexts.flatMap((context) => context.pages())) {
+      for (const page of visits().flatMap(({ contexts }) => contexts.flatMap((context) => context.pages()))) {
         console.error(`${page.url()}\n${await page.locator("body").ariaSnapshot({ timeout: 1_000 }).catch(String)}`);
       }
-      console.error(visit.faults.join("\n"));
+      console.error(takeFaults().join("\n"));
+      // The next test must not begin in the state of a failure.
+      for (const person of people.values()) await person.visit.close();
+      people.clear();
       throw error;
     } finally {
-      for (const context of visit.contexts) await context.close();
-      for (const client of visit.clients) await client.close();
+      await visit.close();
     }
-    assert.deepEqual(visit.faults, []);
+    assert.deepEqual(takeFaults(), []);
   });
 }
 
@@ -207,15 +280,19 @@ export async function signIn(page, user) {
   await page.addLocatorHandler(approval(page), (dialog) => dialog.getByRole("button", { name: "Later" }).click());
   await enterPassword(page, user);
   await page.getByRole("heading", { name: "Chats" }).waitFor();
-  await ready(page);
+  await settled(page);
 }
 
-/** Makes two users contacts of each other, so that a first message is no request. @param {Page} one @param {Page} other */
+/** Makes two users contacts of each other, so that a first message is no request. @param {Page | Chat} one @param {Page | Chat} other */
 export async function makeContacts(one, other) {
-  const lists = [one, other].map((page) => page.locator("talk-list"));
-  for (const [index, list] of lists.entries()) {
-    const user = await lists[1 - index].evaluate((/** @type {any} */ { chat }) => chat.user);
-    await list.evaluate((/** @type {any} */ { chat }, name) => chat.talk(`u:${name}`).accept(), user);
+  const withChat = (side, run, value) =>
+    side.locator ? side.locator("talk-list").evaluate(run, value) : run({ chat: side }, value);
+  for (const [side, contact] of [
+    [one, other],
+    [other, one],
+  ]) {
+    const user = await withChat(contact, ({ chat }) => chat.user);
+    await withChat(side, ({ chat }, name) => chat.talk(`u:${name}`).accept(), user);
   }
 }
 
@@ -235,11 +312,25 @@ export async function hold(from, pattern) {
   return release;
 }
 
-/** Waits until the service worker has stored the app. It serves all pages from then on. @param {Page} page */
-export const installed = (page) =>
-  eventually(() =>
-    page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"),
-  );
+/**
+ * Waits until the service worker has stored the app, and no other version is on its way. It serves all pages from then on.
+ * `join`, `register` and `signIn` wait for this by themselves.
+ *
+ * @param {Page} page
+ * @param {{ isUpdate?: boolean }} [how] `isUpdate`: the node has another version than the active worker.
+ */
+export async function installed(page, { isUpdate = false } = {}) {
+  // The page reloads when a worker replaces another, which interrupts the question.
+  await becomes(() => page.evaluate(serviceWorkerState, isUpdate).catch(String), "activated", "the service worker");
+}
+
+/** Runs in a page. A worker has deleted the app of its predecessor when it is `activated`. @param {boolean} isUpdate */
+async function serviceWorkerState(isUpdate) {
+  const registration = await navigator.serviceWorker.getRegistration();
+  if (isUpdate) await registration.update();
+  const state = (registration?.installing ?? registration?.waiting ?? registration?.active)?.state;
+  return isUpdate && (await caches.keys()).length > 1 ? `${state}, with the app of another version` : state;
+}
 
 /** Returns the rows of one table, or of all, in the databases of a page, each as JSON. @param {Page} page @param {string} [table] */
 const stored = (page, table) =>
@@ -266,6 +357,20 @@ export const isStored = async (page, text, table) => (await stored(page, table))
 
 /** Waits until a table has this number of rows. @param {Page} page @param {string} table @param {number} rows */
 export const keeps = (page, table, rows) => eventually(async () => (await stored(page, table)).length === rows);
+
+/**
+ * Asserts that an element is missing at this moment. Wait first for something that the page shows later than it would
+ * show the element. `becomes` would also accept an element that appears wrongly and goes by itself.
+ *
+ * @param {Locator} locator @param {string} [message]
+ */
+export async function assertAbsent(locator, message) {
+  const found = await locator.count();
+  assert.equal(found, 0, message ?? `${locator} is on the page`);
+}
+
+/** Returns the place and size of an element. An element that is being drawn again has none. @param {Locator} locator */
+export const boxOf = (locator) => eventually(() => locator.boundingBox());
 
 /** Rows of the open conversation. @param {Page} page */
 export const messages = (page) => page.getByRole("log").getByRole("listitem");

@@ -1,6 +1,7 @@
 // Invitations and passkeys: steps for tests. Passkeys need an address with a name, such as `localhost`.
 
 import { ready } from "./browser.js";
+import { becomes } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -58,5 +59,5 @@ export async function createInvitation(page, { uses = 1, group } = {}) {
   await page.getByLabel("Usable by").selectOption(`${uses}`);
   if (group) await page.getByRole("checkbox", { name: group }).check();
   await page.getByRole("button", { name: "Create invitation" }).click();
-  return page.locator("invitations-sheet output").innerText();
+  return becomes(() => page.locator("invitations-sheet output").innerText(), /^http/);
 }
