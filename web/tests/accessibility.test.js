@@ -1,23 +1,20 @@
 // Tests that the chat can be used without a mouse and without seeing it.
 
 import assert from "node:assert/strict";
-import { AXE, checkAccessibility } from "./support/axe.js";
-import { browserTest, messages, say, talkTo } from "./support/browser.js";
+import { until } from "../client/tests/cluster.js";
+import { checkAccessibility } from "./support/axe.js";
+import { browserTest, messages, say } from "./support/browser.js";
 
 /** @import { Locator, Page } from "playwright-core" */
 
 browserTest("axe finds no barrier in the views of the chat", async (visit) => {
-  const context = await visit.profile({ reducedMotion: "no-preference" });
-  // As part of the browser's start of a page, the checker needs no exception from the policy.
-  await context.addInitScript({ path: AXE });
-  const page = await context.newPage();
+  const page = await (await visit.profile({ reducedMotion: "no-preference" })).newPage();
   await page.goto(visit.url);
   await page.getByLabel("User name").waitFor();
   await checkAccessibility(page, "sign-in");
   const ann = await visit.register(page, "Ann");
-  const bob = await visit.join("Bob");
-  await talkTo(bob, visit.user("ann"));
-  await say(bob, "Hello Ann", "See https://example.com/");
+  const bob = await visit.encryptedClient("Bob");
+  for (const text of ["Hello Ann", "See https://example.com/"]) await bob.talk(`u:${visit.user("ann")}`).send(text);
   await ann.getByRole("link", { name: /Bob/ }).waitFor();
   await checkAccessibility(page, "list");
   await ann.getByRole("link", { name: /Bob/ }).click();
@@ -52,7 +49,7 @@ browserTest("two people find each other and chat with the keyboard alone", async
     }
     assert.fail(`not reached with ${key}: ${wanted}`);
   };
-  const bob = await visit.join("Bob");
+  const bob = await visit.encryptedClient("Bob");
   await page.goto(visit.url);
   await page.getByLabel("User name").waitFor();
   await tabTo(page.getByRole("button", { name: "Create account" }), "Shift+Tab");
@@ -79,16 +76,17 @@ browserTest("two people find each other and chat with the keyboard alone", async
   await keyboard.press("Enter");
   await messages(page).filter({ hasText: "Hello Bob" }).getByRole("img", { name: "Delivered" }).waitFor();
 
-  await bob.getByRole("link", { name: /Ann/ }).click();
-  await say(bob, "Hello Ann");
+  const talk = bob.talk(`u:${visit.user("ann")}`);
+  const { mid } = await talk.send("Hello Ann");
   await messages(page).filter({ hasText: "Hello Ann" }).waitFor();
   // An arrow key in the empty input replies to the last message.
   await keyboard.press("ArrowUp");
   await page.getByText("Reply to Bob").waitFor();
   await keyboard.type("How are you?");
   await keyboard.press("Enter");
-  await messages(bob)
+  await messages(page)
     .filter({ hasText: "How are you?" })
     .getByRole("button", { name: /Hello Ann/ })
     .waitFor();
+  await until(talk.messages, (all) => all.some(({ body, replyTo }) => body === "How are you?" && replyTo === mid));
 });

@@ -3,75 +3,71 @@
 import assert from "node:assert/strict";
 import { attach, photo } from "./support/attachments.js";
 import { browserTest, keeps, makeContacts, messages, say, talkTo, TICK } from "./support/browser.js";
+import { becomes } from "./support/eventually.js";
 
-browserTest(
-  "photos that are sent together arrive as one album, and open in the whole window",
-  async (visit) => {
-    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-    await makeContacts(ann, bob);
-    await talkTo(ann, visit.user("bob"));
-    const dialog = await attach(ann, "Photos and videos", [
-      await photo(ann, "red"),
-      await photo(ann, "green"),
-      await photo(ann, "blue", 300, 400),
-    ]);
-    await dialog.getByRole("button", { name: "Remove green.jpg" }).click();
-    await dialog.getByLabel("Caption").fill("At the lake");
-    await dialog.getByRole("button", { name: "Send", exact: true }).click();
+browserTest("photos that are sent together arrive as one album, and open in the whole window", async (visit) => {
+  const options = { serviceWorkers: "allow" };
+  const [ann, dora] = await Promise.all([visit.person("Ann"), visit.join("Dora", { options })]);
+  await makeContacts(ann, dora);
+  await talkTo(ann, visit.user("dora"));
+  const dialog = await attach(ann, "Photos and videos", [
+    await photo(ann, "red"),
+    await photo(ann, "green"),
+    await photo(ann, "blue", 300, 400),
+  ]);
+  await dialog.getByRole("button", { name: "Remove green.jpg" }).click();
+  await dialog.getByLabel("Caption").fill("At the lake");
+  await dialog.getByRole("button", { name: "Send", exact: true }).click();
 
-    await bob
-      .getByRole("link", { name: /Ann/ })
-      .filter({ hasText: /Photo|At the lake/ })
-      .click();
-    const album = messages(bob).filter({ hasText: "At the lake" });
-    await album.locator("media-picture.loaded").nth(1).waitFor();
-    assert.equal(await album.locator("media-picture").count(), 2);
-    await album.getByRole("button", { name: "Open photo" }).first().click();
-    const viewer = bob.getByRole("dialog", { name: "Photos and videos" });
-    await viewer.getByRole("img", { name: "At the lake" }).waitFor();
-    await bob.keyboard.press("ArrowRight");
-    await viewer.getByRole("img", { name: "Photo" }).waitFor();
-    const size = await viewer
-      .getByRole("img", { name: "Photo" })
-      .evaluate((/** @type {HTMLImageElement} */ { naturalWidth, naturalHeight }) => [naturalWidth, naturalHeight]);
-    assert.deepEqual(size, [300, 400]);
-    const saved = bob.waitForEvent("download");
-    await viewer.getByRole("button", { name: "Save" }).click();
-    assert.match((await saved).suggestedFilename(), /^blue\./);
-    await bob.keyboard.press("Escape");
+  await dora
+    .getByRole("link", { name: /Ann/ })
+    .filter({ hasText: /Photo|At the lake/ })
+    .click();
+  const album = messages(dora).filter({ hasText: "At the lake" });
+  await album.locator("media-picture.loaded").nth(1).waitFor();
+  await becomes(() => album.locator("media-picture").count(), 2);
+  await album.getByRole("button", { name: "Open photo" }).first().click();
+  const viewer = dora.getByRole("dialog", { name: "Photos and videos" });
+  await viewer.getByRole("img", { name: "At the lake" }).waitFor();
+  await dora.keyboard.press("ArrowRight");
+  await viewer.getByRole("img", { name: "Photo" }).waitFor();
+  const shown = viewer.getByRole("img", { name: "Photo" });
+  await becomes(() => shown.evaluate(({ naturalWidth, naturalHeight }) => [naturalWidth, naturalHeight]), [300, 400]);
+  const saved = dora.waitForEvent("download");
+  await viewer.getByRole("button", { name: "Save" }).click();
+  assert.match((await saved).suggestedFilename(), /^blue\./);
+  await dora.keyboard.press("Escape");
 
-    // Pictures that were seen come from this device.
-    await keeps(bob, "opened", 2);
-    let loaded = 0;
-    bob.on("request", (request) => {
-      if (/\/v1\/media\/\w{32}/.test(request.url())) loaded += 1;
-    });
-    await bob.reload();
-    await album.locator("media-picture.loaded").nth(1).waitFor();
-    assert.equal(loaded, 0);
-  },
-  { hasServiceWorker: true },
-);
+  // Pictures that were seen come from this device.
+  await keeps(dora, "opened", 2);
+  let loaded = 0;
+  dora.on("request", (request) => {
+    if (/\/v1\/media\/\w{32}/.test(request.url())) loaded += 1;
+  });
+  await dora.reload();
+  await album.locator("media-picture.loaded").nth(1).waitFor();
+  assert.equal(loaded, 0);
+});
 
 browserTest("a photo that is deleted for everyone leaves the device of its reader", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-  await makeContacts(ann, bob);
-  await talkTo(ann, visit.user("bob"));
+  const [ann, emil] = await Promise.all([visit.person("Ann"), visit.join("Emil")]);
+  await makeContacts(ann, emil);
+  await talkTo(ann, visit.user("emil"));
   const dialog = await attach(ann, "Photos and videos", [await photo(ann, "red")]);
   await dialog.getByRole("button", { name: "Send", exact: true }).click();
-  await bob.getByRole("link", { name: /Ann/ }).filter({ hasText: "Photo" }).click();
-  await messages(bob).locator("media-picture.loaded").waitFor();
-  await keeps(bob, "opened", 1);
+  await emil.getByRole("link", { name: /Ann/ }).filter({ hasText: "Photo" }).click();
+  await messages(emil).locator("media-picture.loaded").waitFor();
+  await keeps(emil, "opened", 1);
   await messages(ann).getByRole("img", { name: TICK }).waitFor();
   await messages(ann).last().click({ button: "right" });
   await ann.getByRole("menuitem", { name: "Delete for everyone" }).click();
   await ann.getByRole("button", { name: "Delete", exact: true }).click();
-  await messages(bob).getByText("This message was deleted").waitFor();
-  await keeps(bob, "opened", 0);
+  await messages(emil).getByText("This message was deleted").waitFor();
+  await keeps(emil, "opened", 0);
 });
 
 browserTest("a voice message is recorded and played", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+  const [ann, bob] = await Promise.all([visit.person("Ann"), visit.person("Bob")]);
   await makeContacts(ann, bob);
   await talkTo(ann, visit.user("bob"));
   await ann.getByRole("button", { name: "Record a voice message" }).click();
@@ -91,21 +87,25 @@ browserTest("a voice message is recorded and played", async (visit) => {
     .click();
   await messages(bob).getByRole("button", { name: "Pause" }).waitFor();
   const position = messages(bob).getByRole("slider", { name: "Position" });
-  await bob.waitForFunction(
-    (slider) => /** @type {HTMLInputElement} */ (slider).valueAsNumber > 300,
-    await position.elementHandle(),
+  await becomes(
+    () => position.inputValue().then(Number),
+    (ms) => ms > 300,
   );
 
   await ann.evaluate(() => {
-    navigator.mediaDevices.getUserMedia = () => Promise.reject(new DOMException("", "NotAllowedError"));
+    navigator.mediaDevices.getUserMedia = () => {
+      delete navigator.mediaDevices.getUserMedia;
+      return Promise.reject(new DOMException("", "NotAllowedError"));
+    };
   });
   await ann.getByRole("button", { name: "Record a voice message" }).click();
   await ann.getByText("Allow it in the browser's settings").waitFor();
   await say(ann, "Then I write");
+  await messages(bob).getByText("Then I write").waitFor();
 });
 
 browserTest("files are pasted and dropped, and a refused one tells the reason and is sent again", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+  const [ann, bob] = await Promise.all([visit.person("Ann"), visit.person("Bob")]);
   await makeContacts(ann, bob);
   await talkTo(ann, visit.user("bob"));
   const give = (/** @type {string} */ event, /** @type {string} */ selector) =>
@@ -143,22 +143,22 @@ browserTest("files are pasted and dropped, and a refused one tells the reason an
 });
 
 browserTest("others see a new profile picture", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-  await ann.getByRole("button", { name: "Settings" }).click();
-  await ann.getByRole("button", { name: /@ann/ }).click();
-  const chooser = ann.waitForEvent("filechooser");
-  await ann.getByRole("button", { name: "Add a photo" }).click();
-  await (await chooser).setFiles([await photo(ann, "red")]);
-  await ann.getByRole("dialog", { name: "Move and scale" }).getByRole("button", { name: "Use photo" }).click();
-  await ann.getByText("Photo changed").waitFor();
-  await talkTo(bob, visit.user("ann"));
+  const [cleo, bob] = await Promise.all([visit.join("Cleo"), visit.person("Bob")]);
+  await cleo.getByRole("button", { name: "Settings" }).click();
+  await cleo.getByRole("button", { name: /@cleo/ }).click();
+  const chooser = cleo.waitForEvent("filechooser");
+  await cleo.getByRole("button", { name: "Add a photo" }).click();
+  await (await chooser).setFiles([await photo(cleo, "red")]);
+  await cleo.getByRole("dialog", { name: "Move and scale" }).getByRole("button", { name: "Use photo" }).click();
+  await cleo.getByText("Photo changed").waitFor();
+  await talkTo(bob, visit.user("cleo"));
   const face = bob.locator("talk-view .face img");
-  await face.waitFor();
-  const color = await face.evaluate(async (/** @type {HTMLImageElement} */ image) => {
-    await image.decode();
-    const context = /** @type {CanvasRenderingContext2D} */ (document.createElement("canvas").getContext("2d"));
-    context.drawImage(image, 0, 0, 9, 9);
-    return [...context.getImageData(4, 4, 1, 1).data];
-  });
-  assert((color[0] ?? 0) > 200 && (color[1] ?? 255) < 60, `not red: ${color}`);
+  const color = () =>
+    face.evaluate(async (/** @type {HTMLImageElement} */ image) => {
+      await image.decode();
+      const context = /** @type {CanvasRenderingContext2D} */ (document.createElement("canvas").getContext("2d"));
+      context.drawImage(image, 0, 0, 9, 9);
+      return [...context.getImageData(4, 4, 1, 1).data];
+    });
+  await becomes(color, ([red, green]) => red > 200 && green < 60, "the colour of the picture");
 });

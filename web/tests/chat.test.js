@@ -1,11 +1,10 @@
 // Tests of the chat as two people use it.
 
-import assert from "node:assert/strict";
-import { browserTest, keeps, makeContacts, messages, say, talkTo, TICK } from "./support/browser.js";
-import { eventually } from "./support/eventually.js";
+import { assertAbsent, browserTest, keeps, makeContacts, messages, say, talkTo, TICK } from "./support/browser.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 browserTest("two people chat, with check marks, typing and last seen", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+  const [ann, bob] = await Promise.all([visit.person("Ann"), visit.join("Bob")]);
   await makeContacts(ann, bob);
   await talkTo(ann, visit.user("bob"));
   const status = ann.getByRole("main").getByRole("button", { name: "Bob" });
@@ -29,29 +28,29 @@ browserTest("two people chat, with check marks, typing and last seen", async (vi
 });
 
 browserTest("a text with HTML stays text", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+  const [ann, eve] = await Promise.all([visit.person("Ann"), visit.encryptedClient("Eve")]);
   const text = `<img src="/none" onerror="document.title = 'broken'"> & <b>bold</b>`;
-  await talkTo(ann, visit.user("bob"));
+  await eve.talk(`u:${visit.user("ann")}`).send(text);
+  await ann.getByRole("link", { name: /Eve/ }).click();
+  await messages(ann).getByText(text).waitFor();
   await say(ann, text);
-  await bob.getByRole("link", { name: /Ann/ }).click();
-  await messages(bob).getByText(text).waitFor();
-  assert.notEqual(await bob.title(), "broken");
+  await messages(ann).getByText(text).nth(1).waitFor();
+  await assertAbsent(ann.locator("img[onerror]"));
 });
 
 browserTest("marks make a text bold, and a link keeps its characters", async (visit) => {
-  const ann = await visit.join("Ann");
-  await visit.join("Bob");
+  const [ann] = await Promise.all([visit.person("Ann"), visit.encryptedClient("Bob")]);
   await talkTo(ann, visit.user("bob"));
   await say(ann, "*Dinner at _eight_*, see https://example.org/_a_/b and `*x*`");
   const message = messages(ann).filter({ hasText: "Dinner at eight, see" });
-  assert.equal(await message.locator("strong").textContent(), "Dinner at eight");
-  assert.equal(await message.locator("strong em").textContent(), "eight");
-  assert.equal(await message.getByRole("link").getAttribute("href"), "https://example.org/_a_/b");
-  assert.equal(await message.locator("code").textContent(), "*x*");
+  await becomes(() => message.locator("strong").textContent(), "Dinner at eight");
+  await becomes(() => message.locator("strong em").textContent(), "eight");
+  await becomes(() => message.getByRole("link").getAttribute("href"), "https://example.org/_a_/b");
+  await becomes(() => message.locator("code").textContent(), "*x*");
 });
 
 browserTest("a mention finds names with accents, and inside Chinese text", async (visit) => {
-  const [page, bob] = await Promise.all([visit.join("Ann"), visit.plainClient("Bob")]);
+  const [page, bob] = await Promise.all([visit.person("Ann"), visit.plainClient("Bob")]);
   await bob.profile({ name: "王小明 Álvarez" });
   await page
     .locator("talk-list")
@@ -66,7 +65,7 @@ browserTest("a mention finds names with accents, and inside Chinese text", async
     // The profiles of the members can arrive after the first letters.
     await eventually(() => input.fill(before + typed).then(() => option.isVisible()));
     await option.click();
-    assert.equal(await input.inputValue(), `${before}@${bob.user} `);
+    await becomes(() => input.inputValue(), `${before}@${bob.user} `);
   }
 });
 
@@ -79,9 +78,12 @@ browserTest(
     await messages(page).getByRole("img", { name: TICK }).first().waitFor();
     const log = page.getByRole("log");
     await log.locator("blockquote", { hasText: "Buy?" }).waitFor();
-    assert.equal(await log.locator("ul a").getAttribute("href"), "https://www.example.org");
-    const [first, last] = await log.evaluate((all) => ["strong", "em"].map((tag) => all.querySelector(tag).offsetLeft));
-    assert.ok(first > last, "the Persian line runs from right to left");
+    await becomes(() => log.locator("ul a").getAttribute("href"), "https://www.example.org");
+    await becomes(
+      () => log.evaluate((all) => ["strong", "em"].map((tag) => all.querySelector(tag)?.offsetLeft)),
+      ([first, last]) => first > last,
+      "the Persian line runs from right to left",
+    );
 
     const talk = bob.talk(`u:${visit.user("ann")}`);
     const sent = await talk.send("去北京");
@@ -95,7 +97,7 @@ browserTest(
     await page.reload();
     const banner = page.locator("compose-box .banner", { hasText: "Reply to" });
     await banner.getByText("去北京").waitFor();
-    assert.equal(await input.inputValue(), "好");
+    await becomes(() => input.inputValue(), "好");
 
     await page.getByRole("button", { name: "Search in this conversation" }).click();
     await page.locator("search-sheet input").fill("京");
