@@ -70,10 +70,9 @@ pub(crate) async fn only_node(
     config: &Path,
     without_damaged_files: bool,
 ) -> Result<Vec<String>, Failure> {
-    let options =
-        Options { config: config.to_owned(), without_damaged_files, ..Options::default() };
-    let mut targets = Vec::new();
-    let config = reserve(from, &options, &mut targets)?;
+    let options = Options { without_damaged_files, ..Options::default() };
+    let (config, mut targets) = (check::load(config)?, Vec::new());
+    reserve(from, &config, &options, &mut targets)?;
     write(source, from, &config, targets, &options).await?;
     Ok([consequences(&from.contents, false), write_audit_logs(from, &config)].concat())
 }
@@ -81,24 +80,27 @@ pub(crate) async fn only_node(
 async fn restore(source: &Source, options: &Options) -> Outcome {
     let from = source.newest().await?;
     let has_written_config = write_config(&from, &options.config)?;
+    let remove_written_config = || {
+        if has_written_config {
+            // The failure says more than a file that stays.
+            let _ = std::fs::remove_file(&options.config);
+        }
+    };
+    let config = check::load(&options.config).inspect_err(|_| remove_written_config())?;
+    // A written file stays after this refusal, because one remedy is to edit it.
+    refuse_split(&from, &config, &options.config)?;
 
     let mut targets = Vec::new();
     // The reservation comes first. After an interrupted check, no node may start as a new cluster.
     let prepared = async {
-        let config = reserve(&from, options, &mut targets)?;
-        source.verify(&from, options.without_damaged_files).await.map(|()| config)
+        reserve(&from, &config, options, &mut targets)?;
+        source.verify(&from, options.without_damaged_files).await
     };
-    let config = match prepared.await {
-        Ok(config) => config,
-        Err(failure) => {
-            targets.into_iter().rev().try_for_each(Target::release)?;
-            if has_written_config {
-                // The failure says more than a file that stays.
-                let _ = std::fs::remove_file(&options.config);
-            }
-            return Err(failure);
-        }
-    };
+    if let Err(failure) = prepared.await {
+        targets.into_iter().rev().try_for_each(Target::release)?;
+        remove_written_config();
+        return Err(failure);
+    }
     warn_of_other_secrets(&from, &config)?;
     let (saved, wanted) = (from.contents.shards, config.cluster.shards);
     if saved != wanted {
@@ -153,6 +155,30 @@ fn write_config(from: &Snapshot, file: &Path) -> Result<bool, Failure> {
     Ok(true)
 }
 
+/// Refuses the file of one machine among several. The restored cluster consists of the `[[node]]`
+/// sections, so each machine would become a cluster of its own behind the same domain.
+fn refuse_split(from: &Snapshot, config: &Config, file: &Path) -> Outcome {
+    if config.cluster.peers.is_empty() || config.nodes.len() > 1 {
+        return Ok(());
+    }
+    // `setup --restore` needs the saved configuration, which an archive lacks.
+    let first = if from.contents.kind == Kind::Backup {
+        "On one machine, move this file away, and run `rookery setup --restore`"
+    } else {
+        "On one machine, repeat the command with a copy of this file that lacks `cluster.peers`, and \
+         start the node"
+    };
+    Err(Failure::configuration(format!(
+        "{} has one [[node]] section and names the other machines in `cluster.peers`, so each \
+         restored machine would become a separate cluster\n  to do: stop all nodes, and move their \
+         data away. {first}. On each other machine, move this file away, and join with `rookery nodes \
+         invite` and `rookery setup --join`\n  for a cluster without `rookery setup`: remove \
+         `cluster.peers`, give the file a [[node]] section for each node, and repeat the command on \
+         each machine. See docs/operate/backup.md",
+        file.display()
+    )))
+}
+
 /// Warns if the configuration has other secrets than the saved one, as after a new installation.
 fn warn_of_other_secrets(from: &Snapshot, config: &Config) -> Outcome {
     let text = from.config()?.and_then(|text| String::from_utf8(text).ok());
@@ -175,15 +201,15 @@ fn warn_of_other_secrets(from: &Snapshot, config: &Config) -> Outcome {
 /// Reserves the data directories.
 fn reserve(
     from: &Snapshot,
+    config: &Config,
     options: &Options,
     targets: &mut Vec<Target>,
-) -> Result<Config, Failure> {
+) -> Outcome {
     // Without it, opening the store names the remedy.
     let _without_effect = install_real_fsync();
-    let config = check::load(&options.config)?;
-    let names = names(options, &config)?;
+    let names = names(options, config)?;
     let seed = (names.len() == config.nodes.len()).then(|| StoreId::draw().0);
-    let replicas = replicas(&config);
+    let replicas = replicas(config);
     let disk = if config.storage.unsafe_disk { DiskTrust::Unsafe } else { DiskTrust::Proven };
     for name in names {
         let (node_id, own) =
@@ -204,7 +230,7 @@ fn reserve(
         let to = Restore { node, replicas, seed, keeps_epochs: options.keep_epochs, disk };
         targets.push(Target::reserve(&own.data, to, from)?);
     }
-    Ok(config)
+    Ok(())
 }
 
 async fn write(

@@ -7,7 +7,7 @@ use testkit::client::files::{serves_files, uploads};
 use testkit::client::socket::Socket;
 use testkit::client::traffic::Traffic;
 use testkit::cluster::Cluster;
-use testkit::cluster::config_edit::edited;
+use testkit::cluster::config_edit::{edited, edited_copy};
 use testkit::cluster::disks::copy_directory;
 use testkit::cluster::offline_fixture::Chat;
 
@@ -69,6 +69,26 @@ async fn an_archive_moves_a_cluster_to_another_number_of_nodes_and_shards() {
         chat.store(5, 10).await;
         chat.serves_all().await;
     }
+}
+
+#[tokio::test]
+async fn one_machine_of_several_restores_an_archive_with_a_file_without_peers() {
+    let (dir, cluster) = (ROOKERY.scratch(), Cluster::start(ROOKERY, 1).await);
+    stop_all(&cluster).await;
+    let saved = dir.path().join("saved");
+    assert_eq!(archive(&[&cluster.data("a")], &saved).0, Some(0));
+
+    let next = Cluster::prepared(ROOKERY, 1, "");
+    let copy = edited_copy(&next, "");
+    std::fs::write(next.config_file(), edited(&next, r#"cluster.peers = ["127.0.0.1:9"]"#))
+        .unwrap();
+    let (code, text) = next.run(&["restore", saved.to_str().unwrap()]);
+    let names_remedy = text.contains("a copy of this file") && !text.contains("setup --restore");
+    assert!(code == Some(2) && names_remedy, "{text}");
+    let (code, text) = run(ROOKERY.command().arg("restore").arg(&saved).arg("--config").arg(copy));
+    assert_eq!(code, Some(0), "{text}");
+    next.start_all();
+    next.ready().await;
 }
 
 #[tokio::test]

@@ -12,6 +12,7 @@ use testkit::client::socket::Socket;
 use testkit::client::traffic::Traffic;
 use testkit::client::web;
 use testkit::cluster::commands::{done, run};
+use testkit::cluster::config_edit::edited;
 use testkit::cluster::offline_fixture::Chat;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::eventually;
@@ -148,13 +149,38 @@ async fn a_damaged_backup_is_refused_and_nothing_is_written() {
 }
 
 #[tokio::test]
+async fn a_restore_refuses_the_file_of_one_machine_among_several() {
+    const PEERS: &str = r#"cluster.peers = ["127.0.0.1:9"]"#;
+    let (dir, cluster) = (ROOKERY.scratch(), Cluster::start(ROOKERY, 1).await);
+    let to = dir.path().to_str().unwrap();
+    done(&cluster, &["backup", "--to", to]).await;
+
+    let one = Cluster::prepared(ROOKERY, 1, "");
+    let without_peers = fs::read(one.config_file()).unwrap();
+    fs::write(one.config_file(), edited(&one, PEERS)).unwrap();
+    for arguments in [&["restore", to][..], &["restore", to, "--name", "a"]] {
+        let (code, _, text) = run(&one, arguments).await;
+        let names_remedy = text.contains("setup --restore") && text.contains("setup --join");
+        assert!(code == Some(2) && text.contains("cluster.peers") && names_remedy, "{text}");
+        assert!(!one.data("a").exists());
+    }
+    fs::write(one.config_file(), without_peers).unwrap();
+    done(&one, &["restore", to]).await;
+
+    // The sections of a shared file make one cluster.
+    let three = Cluster::prepared(ROOKERY, 3, "");
+    fs::write(three.config_file(), edited(&three, PEERS)).unwrap();
+    assert_eq!(done(&three, &["restore", to]).await["restored"], json!(["a", "b", "c"]));
+}
+
+#[tokio::test]
 async fn an_interrupted_restore_starts_no_node_and_can_be_repeated() {
     let (dir, mut chat) = (ROOKERY.scratch(), Chat::start(Cluster::start(ROOKERY, 1).await).await);
     let to = dir.path().to_str().unwrap();
     let backup = done(&chat.cluster, &["backup", "--to", to]).await;
     let next = Cluster::prepared(ROOKERY, 1, "");
     // The command waits at a named pipe: first during its check, then after it has written shards.
-    let part = Path::new(backup["path"].as_str().unwrap()).join("log-9");
+    let part = Path::new(backup["path"].as_str().unwrap()).join("log-3");
     let content = fs::read(&part).unwrap();
     fs::remove_file(&part).unwrap();
     assert!(std::process::Command::new("mkfifo").arg(&part).status().unwrap().success());
