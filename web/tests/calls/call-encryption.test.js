@@ -2,14 +2,14 @@
 
 import assert from "node:assert/strict";
 import { browserTest, messages, say } from "../support/browser.js";
-import { call, flows, pair, press } from "./call-pages.js";
+import { call, ended, flows, newPerson, pair, press, sharedPerson } from "./call-pages.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Visit } from "../support/browser.js" */
 
-/** Two users whose messages are encrypted. @param {Visit} visit */
+/** Two users whose messages are encrypted. Bob is new, because `intercept` lasts. @param {Visit} visit */
 async function encryptedPair(visit) {
-  const { ann, bob } = await pair(visit);
+  const [ann, bob] = await pair(sharedPerson(visit, "Ann"), newPerson(visit, "Bob"));
   await ann.getByRole("button", { name: "Messages are end-to-end encrypted" }).waitFor();
   await say(ann, "Do you have time?");
   await bob.getByRole("link", { name: /Ann.*Do you have time/ }).click();
@@ -54,6 +54,8 @@ browserTest("a call is encrypted from device to device", async (visit) => {
   await Promise.all([flows(ann), flows(bob)]);
   for (const page of [ann, bob]) await call(page).getByText("End-to-end encrypted").waitFor();
   assert.ok(seen.length && seen.every((setup) => typeof setup === "string"), JSON.stringify(seen));
+  await press(bob, "Hang up");
+  await ended(ann);
 });
 
 browserTest(

@@ -1,9 +1,9 @@
 // Browser test of a call through the relay of a node, with its default settings.
 
-import { browserTest, makeContacts, talkTo } from "../support/browser.js";
-import { flows, open, press } from "./call-pages.js";
+import { browserTest } from "../support/browser.js";
+import { flows, open, pair, press } from "./call-pages.js";
 
-/** @import { makeContacts, Visit } from "../support/browser.js" */
+/** @import { Visit } from "../support/browser.js" */
 
 /** Creates a user who reaches nothing but the relay. @param {Visit} visit @param {string} name @param {"udp" | "tcp"} transport */
 async function behindFirewall(visit, name, transport) {
@@ -19,9 +19,7 @@ async function behindFirewall(visit, name, transport) {
 browserTest(
   "a node relays sound and picture between a device with UDP and one with only TCP",
   async (visit) => {
-    const [ann, bob] = await Promise.all([behindFirewall(visit, "Ann", "udp"), behindFirewall(visit, "Bob", "tcp")]);
-    await makeContacts(ann, bob);
-    await talkTo(ann, visit.user("bob"));
+    const [ann, bob] = await pair(behindFirewall(visit, "Ann", "udp"), behindFirewall(visit, "Bob", "tcp"));
     await ann.getByRole("button", { name: "Video call" }).click();
     await press(bob, "Accept");
     await Promise.all([flows(ann), flows(bob)]);

@@ -12,14 +12,14 @@ browserTest(
     await bob.getByRole("button", { name: "Accept" }).click();
     await bob
       .getByRole("dialog")
-      .getByText(/^0:\d\d$/)
+      .getByText(/^\d+:\d\d$/)
       .waitFor();
     await visit.cluster.kill(visit.url);
     await bob.getByRole("button", { name: "Mute" }).click();
     await ann.getByText("Microphone off").waitFor();
     await bob.getByRole("button", { name: "Hang up" }).click();
     await messages(ann)
-      .getByText(/^Voice call, 0:\d\d$/)
+      .getByText(/^Voice call, \d+:\d\d$/)
       .waitFor();
   },
   { nodes: 3, allowed: UNREACHABLE },

@@ -1,27 +1,28 @@
 // Pages for tests of calls: they keep their connections, so that tests can see whether sound and pictures arrive.
 
-import assert from "node:assert/strict";
 import { makeContacts, talkTo } from "../support/browser.js";
+import { becomes } from "../support/eventually.js";
 
 /** @import { BrowserContext, Page } from "playwright-core" */
-/** @import { makeContacts, Visit } from "../support/browser.js" */
+/** @import { Visit } from "../support/browser.js" */
 
-/** Makes the pages of a profile keep their connections as `connections`. @param {BrowserContext} context @param {RTCConfiguration} [more] */
-export async function keepConnections(context, more) {
-  await context.addInitScript((/** @type {RTCConfiguration | undefined} */ added) => {
-    const { RTCPeerConnection: Original } = window;
-    /** @type {RTCPeerConnection[]} */
-    const connections = [];
-    Object.assign(window, { connections });
-    window.RTCPeerConnection = class extends Original {
-      /** @param {RTCConfiguration} [configuration] */
-      constructor(configuration) {
-        super({ ...configuration, ...added });
-        connections.push(this);
-      }
-    };
-  }, more);
+/** Runs in a page, which then keeps its connections as `connections`. @param {RTCConfiguration} [more] */
+function recordConnections(more) {
+  const { RTCPeerConnection: Original } = window;
+  /** @type {RTCPeerConnection[]} */
+  const connections = [];
+  Object.assign(window, { connections });
+  window.RTCPeerConnection = class extends Original {
+    /** @param {RTCConfiguration} [configuration] */
+    constructor(configuration) {
+      super({ ...configuration, ...more });
+      connections.push(this);
+    }
+  };
 }
+
+/** Makes the later pages of a profile keep their connections. @param {BrowserContext} context @param {RTCConfiguration} [more] */
+export const keepConnections = (context, more) => context.addInitScript(recordConnections, more);
 
 /** Opens a page that keeps its connections. @param {Visit} visit @param {RTCConfiguration} [more] */
 export async function open(visit, more) {
@@ -32,13 +33,27 @@ export async function open(visit, more) {
   return page;
 }
 
-/** Two users: Ann has the conversation with Bob open. @param {Visit} visit @param {RTCConfiguration} [more] */
-export async function pair(visit, more) {
-  const [ann, bob] = await Promise.all([open(visit, more), open(visit, more)]);
-  await Promise.all([visit.register(ann, "Ann"), visit.register(bob, "Bob")]);
-  await makeContacts(ann, bob);
-  await talkTo(ann, visit.user("bob"));
-  return { ann, bob };
+/** Creates an account on a page that keeps its connections. @param {Visit} visit @param {string} name @param {RTCConfiguration} [more] */
+export const newPerson = async (visit, name, more) => visit.register(await open(visit, more), name);
+
+/** Returns the page of a person whom the tests of a file share. A test must end its calls. @param {Visit} visit @param {string} name */
+export async function sharedPerson(visit, name) {
+  const page = await visit.person(name);
+  if (await page.evaluate(() => "connections" in window)) return page;
+  await keepConnections(page.context());
+  await page.evaluate(recordConnections);
+  return page;
+}
+
+/** @param {Page} page @returns {Promise<string>} */
+const userOf = (page) => page.locator("talk-list").evaluate(({ chat }) => chat.user);
+
+/** Makes two people contacts, and opens their conversation on the first page. @param {...(Page | Promise<Page>)} people */
+export async function pair(...people) {
+  const [caller, other] = await Promise.all(people);
+  await makeContacts(caller, other);
+  await talkTo(caller, await userOf(other));
+  return [caller, other];
 }
 
 /** @param {Page} page */
@@ -47,24 +62,23 @@ export const call = (page) => page.getByRole("dialog", { name: /call/ });
 /** @param {Page} page @param {string} name */
 export const press = (page, name) => call(page).getByRole("button", { name, exact: true }).click();
 
+/** Waits until the pages show no call. @param {...Page} pages */
+export async function ended(...pages) {
+  for (const page of pages) await call(page).waitFor({ state: "detached" });
+}
+
 /**
- * Creates a group with the members, and opens it on all pages.
+ * Creates a group, and opens it on all pages.
  *
- * @param {Visit} visit @param {string[]} names The first one creates it. @param {Record<string, RTCConfiguration>} [more] By name.
+ * @param {string} title @param {Promise<Page>[]} people The first one creates it. @param {string[]} [others] Members without a page.
  */
-export async function group(visit, names, more = {}) {
-  const pages = await Promise.all(names.map((name) => open(visit, more[name])));
-  await Promise.all(pages.map((page, index) => visit.register(page, names[index] ?? "")));
-  const [first, ...others] = /** @type {[Page, ...Page[]]} */ (pages);
-  await first.getByRole("button", { name: "New conversation" }).click();
-  await first.getByRole("button", { name: "New group" }).click();
-  await first.getByLabel("Group name").fill("Lake");
-  for (const name of names.slice(1)) {
-    await first.getByRole("searchbox", { name: "Find people" }).fill(visit.user(name.toLowerCase()));
-    await first.getByRole("checkbox", { name }).check();
-  }
-  await first.getByRole("button", { name: "Create group" }).click();
-  for (const page of others) await page.getByRole("link", { name: "Lake" }).click();
+export async function group(title, people, others = []) {
+  const pages = await Promise.all(people);
+  const members = [...(await Promise.all(pages.slice(1).map(userOf))), ...others];
+  await pages[0]
+    .locator("talk-list")
+    .evaluate(async ({ chat }, given) => void (await chat.createGroup(...given)), [title, members]);
+  for (const page of pages) await page.getByRole("link", { name: title }).click();
   return pages;
 }
 
@@ -94,14 +108,10 @@ const received = (page) =>
 export async function flows(page, people = 1) {
   /** @type {{ audio: number, video: number }[]} */
   let before = [];
-  for (const end = Date.now() + 60_000; Date.now() < end; await page.waitForTimeout(200)) {
-    const now = await received(page);
-    if (now.length !== people) continue;
+  const hasGrown = (/** @type {typeof before} */ now) => {
+    if (now.length !== people) return false;
     if (before.length !== people) before = now;
-    if (
-      now.every(({ audio, video }, index) => audio > (before[index]?.audio ?? 0) && video > (before[index]?.video ?? 0))
-    )
-      return;
-  }
-  assert.fail(`sound or pictures do not arrive from ${people}: ${JSON.stringify(await received(page))}`);
+    return now.every(({ audio, video }, index) => audio > before[index].audio && video > before[index].video);
+  };
+  await becomes(() => received(page), hasGrown, `sound and pictures from ${people}`);
 }

@@ -9,9 +9,9 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { reservePorts } from "../../client/tests/ports.js";
 import { browserTest } from "../support/browser.js";
-import { call, flows, group, pair, press, tile } from "./call-pages.js";
+import { call, flows, group, newPerson, pair, press, tile } from "./call-pages.js";
 
-/** @import { Page } from "playwright-core" */
+const RELAY_ONLY = { iceTransportPolicy: "relay" };
 
 /** Starts a relay. Returns nothing if none is installed. */
 async function startRelay() {
@@ -77,16 +77,15 @@ function relayTest(name, run) {
 
 relayTest("a call through a relay alone has sound and picture", async (visit, { relay, log }) => {
   assert.equal(relay.exitCode, null, log());
-  const { ann, bob } = await pair(visit, { iceTransportPolicy: "relay" });
+  const [ann, bob] = await pair(newPerson(visit, "Ann", RELAY_ONLY), newPerson(visit, "Bob", RELAY_ONLY));
   await ann.getByRole("button", { name: "Video call" }).click();
   await press(bob, "Accept");
   await Promise.all([flows(ann), flows(bob)]);
 });
 
 relayTest("the lost network of one person concerns only this person, and heals", async (visit, { relay }) => {
-  const [ann, bob, cem] = /** @type {[Page, Page, Page]} */ (
-    await group(visit, ["Ann", "Bob", "Cem"], { Bob: { iceTransportPolicy: "relay" } })
-  );
+  const people = [newPerson(visit, "Ann"), newPerson(visit, "Bob", RELAY_ONLY), newPerson(visit, "Cem")];
+  const [ann, bob, cem] = await group("Lake", people);
   await ann.getByRole("button", { name: "Video call" }).click();
   await press(bob, "Accept");
   await press(cem, "Accept");

@@ -1,124 +1,35 @@
 // Browser tests of calls, with the microphone and the camera that Chromium simulates.
 
-import assert from "node:assert/strict";
-import { browserTest, isStored, makeContacts, messages, ready, say, signIn, talkTo } from "../support/browser.js";
-import { eventually } from "../support/eventually.js";
-import { call, flows, open, pair, press } from "./call-pages.js";
+import { assertAbsent, browserTest, isStored, messages, ready, say, signIn, talkTo } from "../support/browser.js";
+import { becomes, eventually } from "../support/eventually.js";
+import { call, ended, flows, open, pair, press, sharedPerson } from "./call-pages.js";
 
-browserTest("in a video call, sound and picture flow both ways, also after the network changes", async (visit) => {
-  const { ann, bob } = await pair(visit);
-  await ann.getByRole("button", { name: "Video call" }).click();
-  await bob.getByText("Incoming video call").waitFor();
-  await press(bob, "Accept");
-  await Promise.all([flows(ann), flows(bob)]);
-  const before = await ann.evaluate(() => {
-    const {
-      connections: [connection],
-    } = /** @type {{ connections: RTCPeerConnection[] }} */ (/** @type {unknown} */ (window));
-    connection?.restartIce();
-    return connection?.remoteDescription?.sdp.match(/ice-ufrag:\S+/)?.[0];
-  });
-  await ann.waitForFunction((old) => {
-    const {
-      connections: [connection],
-    } = /** @type {{ connections: RTCPeerConnection[] }} */ (/** @type {unknown} */ (window));
-    return (
-      connection?.remoteDescription?.sdp.match(/ice-ufrag:\S+/)?.[0] !== old &&
-      connection?.connectionState === "connected"
-    );
-  }, before);
-  await Promise.all([flows(ann), flows(bob)]);
-  await press(bob, "Hang up");
-  await messages(ann)
-    .getByText(/^Video call, 0:\d\d$/)
-    .waitFor();
-  // Bob has nothing to read.
-  await bob.getByRole("link", { name: /Ann.*Video call/ }).waitFor();
-  await bob.waitForFunction(() => document.title === "Rookery");
-  await ann.getByRole("dialog").waitFor({ state: "detached" });
-});
+/** @import { Page } from "playwright-core" */
 
-browserTest("one device answers, and the others stop ringing", async (visit) => {
-  const { ann, bob } = await pair(visit);
-  const second = await open(visit);
-  await signIn(second, visit.user("bob"));
-  const tab = await second.context().newPage();
-  await tab.goto(visit.url);
-  await tab.getByRole("heading", { name: "Chats" }).waitFor();
-  await ann.getByRole("button", { name: "Voice call" }).click();
-  const others = [second, tab].map((page) => page.getByRole("dialog", { name: "Voice call" }));
-  for (const ring of others) await ring.waitFor();
-  await press(bob, "Accept");
-  for (const ring of others) await ring.waitFor({ state: "detached" });
-  await bob.getByRole("button", { name: "Mute" }).click();
-  await ann.getByText("Microphone off").waitFor();
-  await press(ann, "Hang up");
-  await bob.getByRole("dialog").waitFor({ state: "detached" });
-});
+/** Time without a ring after which the caller counts as gone, in milliseconds. */
+const RING_LOST = 12_000;
 
-browserTest("declined and missed calls are told apart, and can be answered later", async (visit) => {
-  const { ann, bob } = await pair(visit);
-  await ann.getByRole("button", { name: "Voice call" }).click();
-  await press(bob, "Decline");
-  await messages(ann).getByText("Voice call, declined").waitFor();
-  await ann.getByRole("button", { name: "Voice call", exact: true }).click();
-  await bob.getByText("Incoming voice call").waitFor();
-  await press(ann, "Hang up");
-  await messages(ann).getByText("Voice call, no answer").waitFor();
-  await bob.getByRole("link", { name: /Ann/ }).click();
-  await messages(bob)
-    .getByRole("button", { name: /Missed voice call/ })
-    .click();
-  await ann.getByText("Incoming voice call").waitFor();
+/** Ann has the conversation with Bob open. It can have the lines of earlier calls. */
+const annAndBob = (visit) => pair(sharedPerson(visit, "Ann"), sharedPerson(visit, "Bob"));
+const voiceCall = (page) => page.getByRole("button", { name: "Voice call", exact: true });
 
-  // The caller vanishes without a last signal or line.
-  await bob.evaluate(() => void (WebSocket.prototype.send = window.fetch = () => new Promise(() => {})));
-  await bob.close();
-  await ann.getByRole("status").getByText("Bob: Missed voice call").waitFor();
-});
-
-browserTest("a caller who closes the tab leaves one line on both sides", async (visit) => {
-  const { ann, bob } = await pair(visit);
-  await ann.getByRole("button", { name: "Voice call" }).click();
-  await bob.getByText("Incoming voice call").waitFor();
-  await eventually(() => isStored(ann, "missed", "contents"));
-  assert.equal(await ann.evaluate(() => dispatchEvent(new Event("beforeunload", { cancelable: true }))), false);
-  const address = ann.url();
-  await ann.close();
-  await call(bob).waitFor({ state: "detached" });
-  await bob.getByRole("link", { name: /Ann.*Missed voice call/ }).click();
-  const again = await ann.context().newPage();
-  await again.goto(address);
-  await say(again, "Sorry");
-  await messages(again).getByText("Voice call, no answer").waitFor();
-  await messages(bob).getByText("Sorry").waitFor();
-  assert.equal(await messages(bob).getByText("Missed voice call").count(), 1);
-});
-
-browserTest("two people who call each other are connected, and a third one hears that they are busy", async (visit) => {
-  const { ann, bob } = await pair(visit);
-  const cem = await visit.join("Cem");
-  await makeContacts(ann, cem);
-  await Promise.all([talkTo(bob, visit.user("ann")), talkTo(cem, visit.user("ann"))]);
-  // The ring of the faster one can cover the button of the other.
-  const buttons = await Promise.all(
-    [ann, bob].map((page) => page.getByRole("button", { name: "Voice call" }).elementHandle()),
+/** Renews the addresses of the newest connection, as a change of the network does. @param {Page} page */
+async function changeNetwork(page) {
+  const state = () =>
+    page.evaluate(() => {
+      const { connectionState, remoteDescription } = window.connections.at(-1);
+      return { connectionState, fragment: remoteDescription.sdp.match(/ice-ufrag:\S+/)[0] };
+    });
+  const before = await state();
+  await page.evaluate(() => window.connections.at(-1).restartIce());
+  await becomes(
+    state,
+    ({ connectionState, fragment }) => connectionState === "connected" && fragment !== before.fragment,
   );
-  await Promise.all(buttons.map((button) => button?.dispatchEvent("click")));
-  for (const page of [ann, bob])
-    await page
-      .getByRole("dialog")
-      .getByText(/^0:\d\d$/)
-      .waitFor();
-  await cem.getByRole("button", { name: "Voice call" }).click();
-  await messages(cem).getByText("Voice call, busy").waitFor();
-});
+}
 
-browserTest("microphone, loudspeaker, camera and screen change during a call", async (visit) => {
-  const { ann, bob } = await pair(visit);
-  await ann.getByRole("button", { name: "Video call" }).click();
-  await press(bob, "Accept");
-  await Promise.all([flows(ann), flows(bob)]);
+/** Changes Ann's microphone, loudspeaker and source of pictures. @param {Page} ann @param {Page} bob */
+async function changeDevices(ann, bob) {
   for (const device of ["Fake Audio Input 2", "Fake Audio Output 2"]) {
     await press(ann, "Microphone, camera and speaker");
     await ann.getByRole("menuitemradio", { name: device }).click();
@@ -136,10 +47,121 @@ browserTest("microphone, loudspeaker, camera and screen change during a call", a
   await press(ann, "Turn on camera");
   await picture(".with-picture:not(.with-screen)");
   await flows(bob);
+}
+
+browserTest(
+  "in a video call, sound and picture flow both ways, also after network and devices change",
+  async (visit) => {
+    const [ann, bob] = await annAndBob(visit);
+    await ann.getByRole("button", { name: "Video call" }).click();
+    await bob.getByText("Incoming video call").waitFor();
+    await press(bob, "Accept");
+    await Promise.all([flows(ann), flows(bob)]);
+    await changeNetwork(ann);
+    await Promise.all([flows(ann), flows(bob)]);
+    await changeDevices(ann, bob);
+    await press(bob, "Hang up");
+    await messages(ann)
+      .getByText(/^Video call, \d+:\d\d$/)
+      .waitFor();
+    // Bob has nothing to read.
+    await bob.getByRole("link", { name: /Ann.*Video call/ }).waitFor();
+    await bob.waitForFunction(() => document.title === "Rookery");
+    await ended(ann, bob);
+  },
+);
+
+browserTest("one device answers, and the others stop ringing", async (visit) => {
+  const [ann, cem] = await pair(sharedPerson(visit, "Ann"), visit.join("Cem"));
+  const second = await open(visit);
+  await signIn(second, visit.user("cem"));
+  const tab = await second.context().newPage();
+  await tab.goto(visit.url);
+  await tab.getByRole("heading", { name: "Chats" }).waitFor();
+  await voiceCall(ann).click();
+  const others = [second, tab].map((page) => page.getByRole("dialog", { name: "Voice call" }));
+  for (const ring of others) await ring.waitFor();
+  await press(cem, "Accept");
+  for (const ring of others) await ring.waitFor({ state: "detached" });
+  await cem.getByRole("button", { name: "Mute" }).click();
+  await ann.getByText("Microphone off").waitFor();
+  await press(ann, "Hang up");
+  await ended(ann, cem);
+});
+
+browserTest("declined and missed calls are told apart, and can be answered later", async (visit) => {
+  const context = await visit.profile();
+  await context.clock.install();
+  const page = await context.newPage();
+  await page.goto(visit.url);
+  const [ann, dora] = await pair(sharedPerson(visit, "Ann"), visit.register(page, "Dora"));
+  await voiceCall(ann).click();
+  await press(dora, "Decline");
+  await messages(ann).getByText("Voice call, declined").waitFor();
+  await voiceCall(ann).click();
+  await dora.getByText("Incoming voice call").waitFor();
+  await press(ann, "Hang up");
+  await messages(ann).getByText("Voice call, no answer").waitFor();
+  await dora.getByRole("link", { name: /Ann/ }).click();
+  await messages(dora)
+    .getByRole("button", { name: /Missed voice call/ })
+    .click();
+  await ann.getByText("Incoming voice call").waitFor();
+  await press(ann, "Decline");
+  await ended(ann, dora);
+
+  // The caller vanishes after one ring, without a last signal or line.
+  await ann
+    .locator("talk-list")
+    .evaluate(
+      ({ chat }, user) => chat.signal(`u:${user}`, JSON.stringify({ call: "lost", leg: "a", n: 1, type: "ring" })),
+      visit.user("dora"),
+    );
+  await dora.getByText("Incoming voice call").waitFor();
+  await context.clock.fastForward(RING_LOST);
+  await dora.getByRole("status").getByText("Ann: Missed voice call").waitFor();
+});
+
+browserTest("a caller who closes the tab leaves one line on both sides", async (visit) => {
+  const [eve, ann] = await pair(visit.join("Eve"), sharedPerson(visit, "Ann"));
+  await voiceCall(eve).click();
+  await ann.getByText("Incoming voice call").waitFor();
+  await eventually(() => isStored(eve, "missed", "contents"));
+  await becomes(() => eve.evaluate(() => dispatchEvent(new Event("beforeunload", { cancelable: true }))), false);
+  const address = eve.url();
+  await eve.close();
+  await ended(ann);
+  await ann.getByRole("link", { name: /Eve.*Missed voice call/ }).click();
+  const again = await eve.context().newPage();
+  await again.goto(address);
+  await say(again, "Sorry");
+  await messages(again).getByText("Voice call, no answer").waitFor();
+  await messages(ann).getByText("Sorry").waitFor();
+  const lines = messages(ann).getByText("Missed voice call");
+  await lines.first().waitFor();
+  await assertAbsent(lines.nth(1));
+});
+
+browserTest("two people who call each other are connected, and a third one hears that they are busy", async (visit) => {
+  const [ann, bob] = await annAndBob(visit);
+  const [finn] = await pair(visit.join("Finn"), ann);
+  await talkTo(bob, visit.user("ann"));
+  // The ring of the faster one can cover the button of the other.
+  const buttons = await Promise.all([ann, bob].map((page) => voiceCall(page).elementHandle()));
+  await Promise.all(buttons.map((button) => button?.dispatchEvent("click")));
+  for (const page of [ann, bob])
+    await page
+      .getByRole("dialog")
+      .getByText(/^\d+:\d\d$/)
+      .waitFor();
+  await voiceCall(finn).click();
+  await messages(finn).getByText("Voice call, busy").waitFor();
+  await press(ann, "Hang up");
+  await ended(ann, bob);
 });
 
 browserTest("a call that one tab has declined or answered rings in no other", async (visit) => {
-  const { ann, bob } = await pair(visit);
+  const [ann, bob] = await annAndBob(visit);
   const other = await bob.context().newPage();
   await other.goto(bob.url());
   await ready(other);
@@ -157,12 +179,15 @@ browserTest("a call that one tab has declined or answered rings in no other", as
   await bob.locator("talk-list").evaluate(async ({ chat }) => {
     for (let count = 0; count < 3; count++) await new Promise((resolve) => chat.on("signal", resolve));
   });
-  assert.equal(await ringing(bob).count(), 0);
+  await assertAbsent(ringing(bob));
 
   await ann.evaluate(() => clearInterval(window.ringing));
-  await ann.getByRole("button", { name: "Voice call" }).click();
+  await voiceCall(ann).click();
   await Promise.all([ringing(bob).waitFor(), ringing(other).waitFor()]);
   await press(other, "Accept");
   await ringing(bob).waitFor({ state: "hidden" });
   await other.waitForFunction(() => window.connections.some(({ connectionState }) => connectionState === "connected"));
+  await press(ann, "Hang up");
+  await ended(ann, other);
+  await other.close();
 });

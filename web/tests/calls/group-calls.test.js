@@ -1,12 +1,8 @@
 // Browser tests of calls in groups, with the microphones and cameras that Chromium simulates.
 
-import assert from "node:assert/strict";
-import { open as openChat } from "../../client/tests/cluster.js";
-import { browserTest, messages, ready } from "../support/browser.js";
-import { call, flows, group, press, tile } from "./call-pages.js";
+import { assertAbsent, browserTest, messages, ready } from "../support/browser.js";
 import { eventually } from "../support/eventually.js";
-
-/** @import { Page } from "playwright-core" */
+import { call, ended, flows, group, press, sharedPerson, tile } from "./call-pages.js";
 
 /** Rings until a page shows a call. Callers repeat their rings, because only connected pages get them. */
 function ring(caller, conv, page, ...calls) {
@@ -23,9 +19,8 @@ function ring(caller, conv, page, ...calls) {
 }
 
 browserTest("three people talk in a group, one leaves, and another one joins", async (visit) => {
-  const [ann, bob, cem, dora] = /** @type {[Page, Page, Page, Page]} */ (
-    await group(visit, ["Ann", "Bob", "Cem", "Dora"])
-  );
+  const people = ["Ann", "Bob", "Cem", "Dora"].map((name) => sharedPerson(visit, name));
+  const [ann, bob, cem, dora] = await group("Lake", people);
   await ann.getByRole("button", { name: "Video call" }).click();
   for (const page of [bob, cem, dora]) await page.getByText("Incoming video call from Ann").waitFor();
   await press(bob, "Accept");
@@ -46,7 +41,7 @@ browserTest("three people talk in a group, one leaves, and another one joins", a
   await press(ann, "Hang up");
   await Promise.all([cem, dora].map((page) => flows(page)));
   await press(dora, "Hang up");
-  await call(cem).waitFor({ state: "detached" });
+  await ended(ann, bob, cem, dora);
   for (const page of [ann, bob, cem, dora]) {
     await messages(page).getByText("Video call", { exact: true }).waitFor();
     await page.getByRole("button", { name: "Video call", exact: true }).first().waitFor();
@@ -54,45 +49,43 @@ browserTest("three people talk in a group, one leaves, and another one joins", a
 });
 
 browserTest("nobody answers the call of a group", async (visit) => {
-  const [ann, bob] = /** @type {[Page, Page]} */ (await group(visit, ["Ann", "Bob", "Cem"]));
+  const { user } = await visit.encryptedClient("Eve");
+  const [ann, bob] = await group("Choir", [sharedPerson(visit, "Ann"), sharedPerson(visit, "Bob")], [user]);
   await ann.getByRole("button", { name: "Voice call" }).click();
   await bob.getByText("Incoming voice call from Ann").waitFor();
   await press(ann, "Hang up");
-  await call(bob).waitFor({ state: "detached" });
+  await ended(ann, bob);
   await messages(ann).getByText("Voice call, no answer").waitFor();
   await messages(bob).getByText("Missed voice call").waitFor();
 });
 
 browserTest("the seventh person cannot join", async (visit) => {
-  const bob = await visit.join("Bob");
-  const ann = openChat(visit.url, visit.user("ann"));
-  try {
-    await ann.profile({ name: "Ann Lind" });
-    const { conv } = await ann.createGroup("Lake", [visit.user("bob")]);
-    await bob.getByRole("link", { name: "Lake" }).waitFor();
-    // A call with six people, as one of their devices announces it.
-    const people = Object.fromEntries(["a", "b", "c", "d", "e", "f"].map((leg) => [leg, visit.user("ann")]));
-    await ring(ann, conv, bob, { call: "1", video: false, people });
-    // Bob's page has not needed the caller's profile before.
-    await bob.getByText("Incoming voice call from Ann Lind").waitFor();
-    await press(bob, "Accept");
-    await bob.getByText("This call is full. At most 6 people can take part.").waitFor();
-    await call(bob).waitFor({ state: "detached" });
-  } finally {
-    await ann.close();
-  }
+  const [bob, finn] = [await sharedPerson(visit, "Bob"), await visit.plainClient("Finn")];
+  const { conv } = await finn.createGroup("Team", [visit.user("bob")]);
+  await bob.getByRole("link", { name: "Team" }).waitFor();
+  // A call with six people, as one of their devices announces it.
+  const people = Object.fromEntries(["a", "b", "c", "d", "e", "f"].map((leg) => [leg, finn.user]));
+  await ring(finn, conv, bob, { call: "full", video: false, people });
+  // Bob's page has not needed the caller's profile before.
+  await bob.getByText("Incoming voice call from Finn").waitFor();
+  await press(bob, "Accept");
+  await bob.getByText("This call is full. At most 6 people can take part.").waitFor();
+  await ended(bob);
 });
 
 browserTest("a declined call does not ring again after a reload", async (visit) => {
-  const [bob, ann] = [await visit.join("Bob"), await visit.plainClient("Ann")];
-  const { conv } = await ann.createGroup("Lake", [visit.user("bob")]);
-  await bob.getByRole("link", { name: "Lake" }).waitFor();
-  const declined = { call: "1", video: false, people: { a: visit.user("ann") } };
-  await ring(ann, conv, bob, declined);
+  const [bob, gus] = [await sharedPerson(visit, "Bob"), await visit.plainClient("Gus")];
+  const { conv } = await gus.createGroup("Club", [visit.user("bob")]);
+  await bob.getByRole("link", { name: "Club" }).waitFor();
+  const declined = { call: "declined", video: false, people: { a: gus.user } };
+  await ring(gus, conv, bob, declined);
   await press(bob, "Decline");
   await bob.reload();
   await ready(bob);
   // A page rings for one call at a time, so the second call is a marker.
-  await ring(ann, conv, bob, declined, { ...declined, call: "2", video: true });
-  assert.match(await call(bob).textContent(), /Incoming video call/);
+  await ring(gus, conv, bob, declined, { ...declined, call: "marker", video: true });
+  await assertAbsent(call(bob).getByText("Incoming voice call"));
+  await call(bob).getByText("Incoming video call").waitFor();
+  await press(bob, "Decline");
+  await ended(bob);
 });
