@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { listZip, unzip } from "../chat/archive/zip-reader.js";
 import { exportChat, importChat, startImport } from "./support/archives.js";
-import { AXE, checkAccessibility } from "./support/axe.js";
-import { browserTest, messages, say } from "./support/browser.js";
-import { eventually } from "./support/eventually.js";
+import { checkAccessibility } from "./support/axe.js";
+import { assertAbsent, browserTest, messages, say } from "./support/browser.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -43,19 +43,24 @@ browserTest("a chat from WhatsApp is imported, exported, and imported by another
   await writeFile(/** @type {string} */ (files[1]), chat);
   await importChat(ann, files, /Ann/);
   await messages(ann).filter({ hasText: "Merry Christmas" }).waitFor();
-  const imported = await contentOf(ann);
-  assert.equal(imported.length, 3);
+  const imported = await becomes(
+    () => contentOf(ann),
+    ({ length }) => length === 3,
+  );
 
   // The second import finds everything.
   await importChat(ann, files, /Ann/);
   await messages(ann).filter({ hasText: "Merry Christmas" }).waitFor();
-  assert.deepEqual(await contentOf(ann), imported);
+  await becomes(() => contentOf(ann), imported);
 
   await messages(ann).filter({ hasText: "Merry Christmas" }).click({ button: "right" });
   await ann.getByRole("menuitemradio", { name: "❤️" }).click();
   await say(ann, "Thank you");
   await messages(ann).filter({ hasText: "Thank you" }).getByRole("img", { name: "Sent" }).waitFor();
-  const before = await contentOf(ann);
+  const before = await becomes(
+    () => contentOf(ann),
+    (rows) => rows.length === 4 && rows[2].includes("❤️"),
+  );
   const downloading = ann.waitForEvent("download");
   await exportChat(ann);
   const file = join(folder, "export.zip");
@@ -66,20 +71,19 @@ browserTest("a chat from WhatsApp is imported, exported, and imported by another
   await ann.keyboard.press("Escape");
   await importChat(ann, file, /Ann/);
   await messages(ann).filter({ hasText: "Merry Christmas" }).waitFor();
-  assert.deepEqual(await contentOf(ann), before);
+  await becomes(() => contentOf(ann), before);
 
   // Tom has the same messages on the other side.
   const tom = await visit.join("Tom");
   await importChat(tom, file, /Tom/);
   await messages(tom).filter({ hasText: "Thank you" }).waitFor();
-  const after = await contentOf(tom);
   const sides = (/** @type {string[]} */ list) => list.map((text) => text.split("|")[0]);
-  assert.deepEqual(
-    sides(after),
+  await becomes(
+    () => contentOf(tom).then(sides),
     sides(before).map((side) => (side === "own" ? "other" : "own")),
   );
   const rest = (/** @type {string[]} */ list) => list.map((text) => text.split("|").slice(2));
-  assert.deepEqual(rest(after), rest(before));
+  await becomes(() => contentOf(tom).then(rest), rest(before));
 
   // His export goes directly into a file.
   await tom.evaluate(() => {
@@ -106,9 +110,18 @@ browserTest("an import of a closed tab goes on without doubling a message", asyn
   );
   const file = { name: "WhatsApp Chat with Tom.txt", mimeType: "text/plain", buffer };
   const first = await visit.join("Ann");
+  // The socket loses the second half of the messages, so the import cannot end before the tab closes.
+  await first.evaluate((half) => {
+    const { send } = WebSocket.prototype;
+    let count = 0;
+    WebSocket.prototype.send = function (frame) {
+      if (`${frame}`.includes('"cid":"im-') && ++count > half) globalThis.isStalled = true;
+      else send.call(this, frame);
+    };
+  }, texts.length / 2);
   await startImport(first, file, "None of them");
-  const bar = first.getByRole("progressbar", { name: "Imported messages" });
-  await eventually(() => bar.evaluate((/** @type {HTMLProgressElement} */ { value }) => value > 40));
+  await first.getByRole("progressbar", { name: "Imported messages" }).waitFor();
+  await eventually(() => first.evaluate(() => globalThis.isStalled));
   const page = await first.context().newPage();
   await first.close();
   await page.addInitScript(() => {
@@ -131,12 +144,7 @@ browserTest("an import of a closed tab goes on without doubling a message", asyn
 });
 
 browserTest("the preview shows warnings, asks about dates, and opens a folder of Telegram", async (visit) => {
-  const context = await visit.profile({ viewport: { width: 390, height: 800 } });
-  await context.addInitScript({ path: AXE });
-  const page = await context.newPage();
-  await page.goto(visit.url);
-  await page.getByLabel("User name").waitFor();
-  await visit.register(page, "Ann");
+  const page = await visit.join("Ann", { options: { viewport: { width: 390, height: 800 } } });
   const button = (name) => page.getByRole("button", { name, exact: true });
   const openSheet = async () => {
     await button("New conversation").click();
@@ -158,14 +166,14 @@ browserTest("the preview shows warnings, asks about dates, and opens a folder of
   await page.getByLabel("Chat name").fill("Old times");
   await button(/4 March 2024.*19:05/).click();
   await page.getByText("4 March 2024", { exact: true }).waitFor();
-  assert.equal(await page.getByLabel("Chat name").inputValue(), "Old times");
-  assert.ok(await button("Import").isEnabled());
+  await becomes(() => page.getByLabel("Chat name").inputValue(), "Old times");
+  await becomes(() => button("Import").isEnabled(), true);
   await checkAccessibility(page, "preview with a warning");
 
   await page.reload();
   await preview("9:07 PM, May 28 - Ann: Hello");
   await page.getByLabel("Day of the first message").fill("2014-05-28");
-  assert.ok(await button("Import").isDisabled());
+  await becomes(() => button("Import").isDisabled(), true);
   await button("Use this date").click();
   await page.getByText("28 May 2014").waitFor();
   await checkAccessibility(page, "preview with an unknown date");
@@ -185,7 +193,7 @@ browserTest("the preview shows warnings, asks about dates, and opens a folder of
   const [chooser] = await Promise.all([page.waitForEvent("filechooser"), button("Choose a folder").click()]);
   await chooser.setFiles(folder);
   await page.getByLabel("Chat to import").selectOption("Work");
-  await eventually(async () => (await page.getByLabel("Chat name").inputValue()) === "Work");
+  await becomes(() => page.getByLabel("Chat name").inputValue(), "Work");
   await checkAccessibility(page, "preview with several chats");
   await button("Import").click();
   await button("Open the chat").click();
@@ -193,7 +201,7 @@ browserTest("the preview shows warnings, asks about dates, and opens a folder of
     .filter({ hasText: "At Work" })
     .getByRole("button", { name: /Open photo/ })
     .waitFor();
-  assert.equal(await page.getByRole("link", { name: "Call this number" }).getAttribute("href"), "tel:+15550100");
+  await becomes(() => page.getByRole("link", { name: "Call this number" }).getAttribute("href"), "tel:+15550100");
   await rm(folder, { recursive: true });
 });
 
@@ -207,11 +215,8 @@ function tone() {
 browserTest(
   "a fuller export puts its files in the place of their placeholders, also for other members",
   async (visit) => {
-    const context = await visit.profile({ viewport: { width: 390, height: 844 } });
-    await context.addInitScript({ path: AXE });
-    const ann = await context.newPage();
-    await ann.goto(visit.url);
-    const [, bob] = await Promise.all([visit.register(ann, "Ann"), visit.join("Bob")]);
+    const options = { viewport: { width: 390, height: 844 } };
+    const [ann, bob] = await Promise.all([visit.join("Ann", { options }), visit.join("Bob")]);
     const file = (name, buffer) => ({ name, mimeType: "application/octet-stream", buffer });
     const attached = [
       file("IMG-20201224-WA0001.jpg", await readFile(PHOTO)),
@@ -241,7 +246,7 @@ browserTest(
 
     await importChat(ann, exportOf("+49 170 123", 0, 6, false), "None of them");
     await rows(ann).getByText("7 votes").waitFor();
-    assert.equal(await rows(ann).getByText("File was not in the export").count(), 3);
+    await becomes(() => rows(ann).getByText("File was not in the export").count(), 3);
     const conv = new URL(ann.url()).hash.slice(1);
     await ann
       .locator("talk-list")
@@ -252,7 +257,7 @@ browserTest(
     await preview(exportOf("Tom", 1, 7, true));
     const target = ann.getByRole("group", { name: "Chat for the import" });
     await target.getByRole("button", { name: "Add to “+49 170 123”", pressed: true }).waitFor();
-    assert.match(await target.innerText(), /New messages: 1\s+New files: 3[^]*can read this chat: 1\s+Bob/);
+    await becomes(() => target.innerText(), /New messages: 1\s+New files: 3[^]*can read this chat: 1\s+Bob/);
     await checkAccessibility(ann, "preview of a repeated import");
     await finish();
     const expected = ["text", "text", "with-photo", "with-voice", "sticker", "text", "text"];
@@ -261,8 +266,8 @@ browserTest(
       await page.reload();
       await rows(page).getByRole("button", { name: "Play, 0:01" }).waitFor();
       await rows(page).locator("media-picture.loaded").first().waitFor();
-      assert.deepEqual(await formsIn(page), expected);
-      assert.equal(await rows(page).getByText("edited").count(), 0);
+      await becomes(() => formsIn(page), expected);
+      await assertAbsent(rows(page).getByText("edited"));
     }
 
     await preview(exportOf("Tom", 0, 7, false));
@@ -270,6 +275,6 @@ browserTest(
     await target.getByRole("button", { name: "Make a new chat instead" }).click();
     await finish();
     await rows(ann).getByText("Last").waitFor();
-    assert.notEqual(new URL(ann.url()).hash.slice(1), conv);
+    await ann.waitForURL(({ hash }) => hash.startsWith("#g:") && hash !== `#${conv}`);
   },
 );

@@ -1,8 +1,9 @@
 // Browser tests of clear text: marks, the question before it is sent, and the notice of a browser that cannot encrypt.
 
 import assert from "node:assert/strict";
-import { browserTest, keeps, messages, ready, say, talkTo, TICK } from "./support/browser.js";
-import { eventually } from "./support/eventually.js";
+import { until } from "../client/tests/cluster.js";
+import { assertAbsent, browserTest, keeps, messages, ready, say, talkTo, TICK } from "./support/browser.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -40,12 +41,10 @@ async function openSlowly(page, url, text) {
   await page.goto(url);
 }
 
-const options = /** @type {const} */ ({ serviceWorkers: "block" });
-
 browserTest(
   "clear text in an encrypted conversation has a mark, and leaves only if the user agrees",
   async (visit) => {
-    const [ann, bob] = await Promise.all([visit.join("Ann", { options }), visit.join("Bob", { options })]);
+    const [ann, bob] = await Promise.all([visit.person("Ann"), visit.join("Bob")]);
     const [annId, bobId] = [visit.user("ann"), visit.user("bob")];
     const sendClear = (/** @type {object} */ fields) =>
       call(ann, "POST /v1/messages", { to: `u:${bobId}`, kind: "text", cid: crypto.randomUUID(), ...fields });
@@ -60,7 +59,7 @@ browserTest(
     await markOf(bob, "In between").waitFor();
     await bob.getByRole("button", { name: "👍 Ann (not encrypted)" }).waitFor();
     await bob.getByRole("link", { name: /Ann.*Not encrypted: In between/ }).waitFor();
-    for (const text of ["From before", "A secret"]) assert.equal(await markOf(bob, text).count(), 0, text);
+    for (const text of ["From before", "A secret"]) await assertAbsent(markOf(bob, text), text);
 
     // The browser loses the keys of bob, and the node hides those of ann.
     await bob.goto(`${visit.url}/client/kinds.js`);
@@ -92,7 +91,7 @@ browserTest(
 browserTest(
   "clear text in the outbox is encrypted at the next start, if the contact has keys by then",
   async (visit) => {
-    const [ann, bob] = await Promise.all([visit.join("Ann", { options }), visit.join("Bob", { options })]);
+    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.encryptedClient("Bob")]);
     const bobId = visit.user("bob");
     await hideKeys(ann, bobId);
     let isLost = true;
@@ -118,7 +117,7 @@ browserTest(
     await ann.unrouteAll();
     isLost = false;
     await ann.goto(`${visit.url}/chat/#u:${bobId}`);
-    await bob.getByRole("link", { name: /Ann.*Still here/ }).waitFor();
+    await until(bob.talk(`u:${visit.user("ann")}`).messages, (all) => all.at(-1)?.body === "Still here");
     await messages(ann).getByRole("img", { name: TICK }).waitFor();
     assert.deepEqual(await kindsWith(ann, bobId), ["mls"]);
   },
@@ -128,11 +127,11 @@ browserTest(
 browserTest("a browser that cannot encrypt shows one notice before the sign-in", async (visit) => {
   /** Opens the chat, and checks its notice. @param {string} url @param {RegExp} notice @param {(page: Page) => Promise<unknown>} prepare */
   const open = async (url, notice, prepare) => {
-    const page = await (await visit.profile(options)).newPage();
+    const page = await (await visit.profile()).newPage();
     await prepare(page);
     await page.goto(`${url}/chat/`);
-    assert.match(await page.getByRole("alert").innerText(), notice);
-    assert.equal(await page.getByLabel("User name").count(), 0);
+    await becomes(() => page.getByRole("alert").innerText(), notice);
+    await assertAbsent(page.getByLabel("User name"));
     return page;
   };
   const goOn = (/** @type {Page} */ page) => page.getByRole("button", { name: "Continue without encryption" });
@@ -144,7 +143,7 @@ browserTest("a browser that cannot encrypt shows one notice before the sign-in",
     );
     await page.addInitScript(() => Reflect.deleteProperty(AbortSignal, "any"));
   });
-  assert.equal(await goOn(old).count(), 0);
+  await assertAbsent(goOn(old));
 
   await open(visit.url, /cannot encrypt[^]*Chrome or Edge 137/, (page) =>
     page.addInitScript(() => {
@@ -173,7 +172,7 @@ browserTest("a browser that cannot encrypt shows one notice before the sign-in",
 browserTest(
   "the creator of a group decides whether it is encrypted without members who have no keys",
   async (visit) => {
-    const [ann, script] = await Promise.all([visit.join("Ann"), visit.plainClient("Script")]);
+    const [ann, script] = await Promise.all([visit.person("Ann"), visit.plainClient("Script")]);
     for (const [answer, kind] of [
       ["Do not encrypt", "text"],
       ["Encrypt", "mls"],

@@ -1,8 +1,11 @@
 // Tests that people find each other by name, and can leave the directory.
 
 import assert from "node:assert/strict";
-import { AXE, checkAccessibility } from "./support/axe.js";
-import { browserTest, messages, ready, say } from "./support/browser.js";
+import { until } from "../client/tests/cluster.js";
+import { checkAccessibility } from "./support/axe.js";
+import { browserTest, ready, say } from "./support/browser.js";
+import { enter } from "./support/encrypted-clients.js";
+import { becomes } from "./support/eventually.js";
 import { LANGUAGE, pagesWithLanguage, phrase, watchTexts } from "./support/invented-language.js";
 
 const PHONE = { width: 390, height: 800 };
@@ -42,8 +45,7 @@ async function writeToSuggestedPerson(ann, zoe) {
   await checkAccessibility(ann, "suggested people");
   await suggested.click();
   await say(ann, "Hello");
-  await zoe.getByRole("link", { name: "Ann" }).click();
-  await messages(zoe).getByText("Hello").waitFor();
+  await until(zoe.conversations, (all) => all.some(({ last }) => last?.body === "Hello"));
   await ann.goBack();
 }
 
@@ -51,17 +53,17 @@ async function readPages(ann) {
   await ann.getByRole("searchbox", { name: "Search" }).fill("μελοσ");
   await button(ann, "Find people called").click();
   await button(ann, "Show more people").waitFor();
-  assert.equal(await people(ann).count(), 30);
+  await becomes(() => people(ann).count(), 30);
   await checkAccessibility(ann, "directory");
   await button(ann, "Show more people").click();
   await people(ann).nth(30).locator(":focus").waitFor();
-  assert.ok(await button(ann, "Show more people").isHidden());
+  await becomes(() => button(ann, "Show more people").isHidden(), true);
 }
 
 async function seeContactBeforeNamesake(ann) {
   await searchField(ann).fill("zoe");
   await people(ann).getByText("@zoe").waitFor();
-  assert.deepEqual(await people(ann).locator("small").allTextContents(), ["@b1", "@zoe"]);
+  await becomes(() => people(ann).locator("small").allTextContents(), ["@b1", "@zoe"]);
 }
 
 async function chooseMembers(ann) {
@@ -97,7 +99,8 @@ async function leaveDirectory(ann, visit, other) {
   await (await openSwitch()).uncheck();
   await stored;
   assert.ok(!(await finds()));
-  assert.ok(!(await (await openSwitch()).isChecked()));
+  const listed = await openSwitch();
+  await becomes(() => listed.isChecked(), false);
   await checkAccessibility(ann, "privacy");
 }
 
@@ -110,12 +113,10 @@ browserTest(
       const call = await addPerson(visit, name.toLowerCase().replace(" ", "."), name);
       await call("PUT", "settings/directory", { listed: false });
     }
-    const [zoe, ann] = [
-      await (await visit.profile()).newPage(),
-      await (await visit.profile({ viewport: PHONE })).newPage(),
-    ];
-    await register(zoe, visit, "b1", "Zoë Müller");
-    await ann.addInitScript({ path: AXE });
+    const { chat: zoe } = await enter(visit.url, "b1");
+    visit.clients.push(zoe);
+    await zoe.profile({ name: "Zoë Müller" });
+    const ann = await (await visit.profile({ viewport: PHONE })).newPage();
     await register(ann, visit, visit.user("ann"), "Ann");
 
     await writeToSuggestedPerson(ann, zoe);

@@ -1,10 +1,12 @@
 // Browser tests of details that people meet every day.
 
 import assert from "node:assert/strict";
-import { browserTest, messages, say, signIn, talkTo, TICK } from "./support/browser.js";
+import { until } from "../client/tests/cluster.js";
+import { assertAbsent, boxOf, browserTest, messages, say, signIn, talkTo, TICK } from "./support/browser.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 browserTest("a link to a person leads to the conversation, also after creating an account", async (visit) => {
-  await visit.join("Ann");
+  await visit.encryptedClient("Ann");
   const page = await (await visit.profile()).newPage();
   await page.goto(`${visit.url}/chat/#u:${visit.user("ann")}`);
   await page.getByRole("group", { name: "Account" }).getByRole("button", { name: "Create account" }).click();
@@ -18,34 +20,42 @@ browserTest("a link to a person leads to the conversation, also after creating a
 });
 
 browserTest("the accounts of a demonstration do not move the sign-in form", async (visit) => {
-  const context = await visit.profile();
-  await context.route("**/demo.json", async (route) => {
-    await new Promise((resolve) => setTimeout(resolve, 500));
-    await route.fulfill({ json: { accounts: [{ user: "mia", name: "Mia Lund", password: "correct horse" }] } });
-  });
-  const page = await context.newPage();
-  await page.goto(`${visit.url}/chat/`);
-  await page.getByRole("button", { name: "Create account" }).waitFor();
-  assert.equal(await page.getByRole("button", { name: "Look around as Mia" }).count(), 1);
+  const page = await (await visit.profile()).newPage();
+  // The page gives up on the accounts after some seconds.
+  await page.clock.install({ time: 0 });
+  await page.clock.pauseAt(60_000);
+  let request;
+  await page.route("**/demo.json", (route) => void (request = route));
+  const [options] = await Promise.all([page.waitForResponse("**/v1/sign-in"), page.goto(`${visit.url}/chat/`)]);
+  await options.finished();
+  await eventually(() => request);
+  await page.clock.runFor(500);
+  const create = page.getByRole("button", { name: "Create account" });
+  await assertAbsent(create, "the form waits for the accounts");
+  await request.fulfill({ json: { accounts: [{ user: "mia", name: "Mia Lund", password: "correct horse" }] } });
+  await create.waitFor();
+  await page.getByRole("button", { name: "Look around as Mia" }).waitFor();
 });
 
 browserTest("messages keep their shape below the mouse", async (visit) => {
-  const page = await visit.join("Ann", { options: { viewport: { width: 820, height: 700 } } });
+  const page = await visit.person("Ann");
+  await page.setViewportSize({ width: 820, height: 700 });
   await page.getByRole("button", { name: "New conversation" }).click();
   await page.getByRole("button", { name: "Notes to yourself" }).click();
   await say(page, "This message has several lines in a window of this width. ".repeat(3), "Another one");
   // Each new check mark replaces the bubble.
-  await messages(page).last().getByRole("img", { name: "Read" }).waitFor();
-  const bubble = messages(page).first().locator(".bubble");
+  await messages(page).filter({ hasText: "Another one" }).getByRole("img", { name: "Read" }).waitFor();
+  const message = messages(page).filter({ hasText: "several lines" });
+  const bubble = message.locator(".bubble");
   await page.getByRole("textbox", { name: "Message" }).hover();
-  const before = await bubble.boundingBox();
+  const before = await boxOf(bubble);
   await bubble.hover();
-  await messages(page).first().getByRole("button", { name: "Reply" }).waitFor();
-  assert.deepEqual(await bubble.boundingBox(), before);
+  await message.getByRole("button", { name: "Reply" }).waitFor();
+  assert.deepEqual(await boxOf(bubble), before);
 });
 
 browserTest("the list names the author of a group's last message", async (visit) => {
-  const [ann] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+  const [ann] = await Promise.all([visit.person("Ann"), visit.encryptedClient("Bob")]);
   await ann.getByRole("button", { name: "New conversation" }).click();
   await ann.getByRole("button", { name: "New group" }).click();
   await ann.getByLabel("Group name").fill("Lake");
@@ -66,10 +76,10 @@ browserTest("the list names the author of a group's last message", async (visit)
 });
 
 browserTest("a message is forwarded to another conversation", async (visit) => {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-  await talkTo(bob, visit.user("ann"));
-  await say(bob, "Good morning");
-  await ann.getByRole("link", { name: /Bob/ }).click();
+  const [ann, finn] = await Promise.all([visit.person("Ann"), visit.encryptedClient("Finn")]);
+  const talk = finn.talk(`u:${visit.user("ann")}`);
+  await talk.send("Good morning");
+  await ann.getByRole("link", { name: /Finn/ }).click();
   const choices = ann.getByRole("list", { name: "Forward to" });
   const forward = async () => {
     await messages(ann).filter({ hasText: "Good morning" }).click({ button: "right" });
@@ -77,21 +87,22 @@ browserTest("a message is forwarded to another conversation", async (visit) => {
     await choices.getByRole("checkbox", { name: "Notes to yourself" }).waitFor();
   };
   await forward();
-  assert.equal(await choices.getByRole("checkbox").count(), 1, "the sender of a request is not offered");
+  await assertAbsent(choices.getByRole("checkbox", { name: /finn/i }), "the sender of a request is not offered");
   await ann.getByRole("dialog").getByRole("button", { name: "Close" }).click();
   await ann.locator("forward-sheet").waitFor({ state: "detached" });
   await ann.getByRole("button", { name: "Accept" }).click();
   await ann.getByRole("textbox", { name: "Message" }).waitFor();
   await forward();
-  await choices.getByRole("checkbox", { name: "Bob" }).check();
+  await choices.getByRole("checkbox", { name: "Finn" }).check();
   await ann.getByRole("dialog").getByRole("button", { name: "Send", exact: true }).click();
-  await messages(bob)
+  await messages(ann)
     .filter({ hasText: /Forwarded.*Good morning/ })
     .waitFor();
+  await until(talk.messages, (all) => all.some(({ body, client }) => body === "Good morning" && client?.forwarded));
 });
 
 browserTest("an archived conversation comes back with one click", async (visit) => {
-  const page = await visit.join("Ann");
+  const page = await visit.person("Ann");
   await page.getByRole("button", { name: "New conversation" }).click();
   await page.getByRole("button", { name: "Notes to yourself" }).click();
   await say(page, "Milk and bread");
@@ -136,20 +147,16 @@ browserTest("the last list is visible before any data is read, but not after log
   await page.route("**/assets/app-*.js", (route) => route.fulfill({ contentType: "text/javascript", body: "" }));
   await page.goto(`${visit.url}/chat/`);
   await row.waitFor();
-  assert.equal(
-    await page.getByRole("heading", { name: "Chats" }).count(),
-    0,
-    "a screen reader waits for the real list",
-  );
+  await assertAbsent(page.getByRole("heading", { name: "Chats" }), "a screen reader waits for the real list");
   await page.unrouteAll();
   await page.reload();
   await page.getByRole("button", { name: "Settings" }).click();
-  assert.equal(await row.count(), 1);
+  await becomes(() => row.count(), 1);
   await page.getByRole("button", { name: "Log out", exact: true }).click();
   await page.getByRole("dialog", { name: "Log out?" }).getByRole("button", { name: "Log out" }).click();
   await page.getByLabel("User name").waitFor();
   await page.reload();
   await page.getByLabel("User name").waitFor();
-  assert.equal(await row.count(), 0);
+  await assertAbsent(row);
   assert.doesNotMatch(await page.evaluate(() => JSON.stringify(localStorage)), /milk/);
 });

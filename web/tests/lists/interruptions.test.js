@@ -1,13 +1,12 @@
 // Browser tests of actions that a reload, the Back key or a narrower window interrupts.
 
-import assert from "node:assert/strict";
 import { browserTest, isStored, messages, ready, say, talkTo, TICK } from "../support/browser.js";
-import { eventually } from "../support/eventually.js";
+import { becomes, eventually } from "../support/eventually.js";
 
 const input = (page) => page.getByRole("textbox", { name: "Message" });
 
 async function openEmptyChat(visit) {
-  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.plainClient("Bob")]);
+  const [ann, bob] = await Promise.all([visit.person("Ann"), visit.plainClient("Bob")]);
   await talkTo(ann, bob.user);
   return ann;
 }
@@ -29,17 +28,19 @@ browserTest("the draft of a chat without messages is shown after a reload", asyn
   await eventually(() => isStored(ann, "Dear Bob", "drafts"));
   await ann.reload();
   await ready(ann);
-  assert.equal(await input(ann).inputValue(), "Dear Bob");
+  await becomes(() => input(ann).inputValue(), "Dear Bob");
 });
 
 browserTest("the Back key ends a selection, and the chat stays open", async (visit) => {
   const ann = await openEmptyChat(visit);
   await sendAndChoose(ann, "Select");
   // Escape is the same close request as Android's Back, if no handler of the page takes it.
-  await ann.evaluate(() => addEventListener("keydown", (event) => event.stopPropagation(), { capture: true }));
+  await ann.evaluate(() =>
+    addEventListener("keydown", (event) => event.stopPropagation(), { capture: true, once: true }),
+  );
   await ann.keyboard.press("Escape");
   await ann.locator("selection-bar").waitFor({ state: "detached" });
-  assert.ok(await input(ann).isVisible());
+  await becomes(() => input(ann).isVisible(), true);
 });
 
 browserTest("a column that lost its room below a dialog becomes modal after that dialog", async (visit) => {
