@@ -15,6 +15,15 @@ pub(crate) fn stream(conv: &str, from: &str, me: &str) -> String {
     }
 }
 
+/// Returns whether a user can be the sender of a message in a conversation. In `u:X`, only X and
+/// this user can.
+pub(crate) fn can_send_in(conv: &str, from: &str, me: &str) -> bool {
+    match conv.strip_prefix("u:") {
+        Some(peer) => from == peer || from == me,
+        None => conv.starts_with("g:"),
+    }
+}
+
 /// Returns the stream in which a writer sends to a group.
 pub(crate) fn writer_stream(conv: &str, writer: &str) -> String {
     format!("{conv}>{writer}")

@@ -12,6 +12,7 @@ import { isInternal } from "./earlier-messages/rules.js";
 import { hashOf } from "./encoding.js";
 import { decrypt, hasKey, joinGroup, readBody, readSenderData, refsOf } from "./mls.js";
 import {
+  canBeSender,
   commonStreamOf,
   groupRows,
   memberRows,
@@ -76,7 +77,8 @@ export class Inbound {
 
   /** Decrypts and stores messages together, for the following calls of `open`. @param {readonly Message[]} messages */
   async prepare(messages) {
-    for (const [i, outcome] of (await this.#decryptAll(messages)).entries()) this.#prepared.set(messages[i], outcome);
+    const valid = messages.filter((message) => canBeSender(this.#device.user, message));
+    for (const [i, outcome] of (await this.#decryptAll(valid)).entries()) this.#prepared.set(valid[i], outcome);
   }
 
   /**
@@ -85,6 +87,8 @@ export class Inbound {
    * @param {Message} message @returns {Promise<Content | undefined>}
    */
   async open(message) {
+    if (!canBeSender(this.#device.user, message))
+      throw new Error(`${message.from} has no part in the conversation ${message.conv}`);
     const outcome = this.#prepared.get(message) ?? (await this.#openAlone(message));
     this.#prepared.delete(message);
     if ("error" in outcome) throw outcome.error;

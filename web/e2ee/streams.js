@@ -42,6 +42,14 @@ export const isEncrypted = ({ kind }) => kind === "mls" || kind === ".mls";
 /** Returns the stream of a message. @param {string} me @param {Conv} conv @param {string} from */
 export const streamOf = (me, conv, from) => (conv[0] === "g" ? conv : `${from}>${from === me ? conv.slice(2) : me}`);
 
+/**
+ * Whether a user can be the sender of a message in a conversation. In `u:X`, only X and the own user can. The keys prove only
+ * the sender, and a node chooses the conversation.
+ *
+ * @param {string} me @param {{ conv: string, from: string }} message
+ */
+export const canBeSender = (me, { conv, from }) => conv.startsWith("g:") || from === me || conv === `u:${from}`;
+
 /** Returns the stream in which a bot that only writes sends to a group. @param {string} conv @param {string} bot */
 export const writerStreamOf = (conv, bot) => `${conv}>${bot}`;
 

@@ -213,13 +213,14 @@ impl Rules {
         if request.user == self.user {
             return true;
         }
+        let direct = format!("u:{}", request.user);
+        let is_direct = request.conv == direct;
         if !kept.stream.starts_with("g:") {
-            return kept.stream == stream(&request.conv, &self.user, &self.user);
+            return is_direct && kept.stream == stream(&direct, &self.user, &self.user);
         }
-        // After one of both has left the group, the request comes directly.
-        let is_direct = request.conv.strip_prefix("u:") == Some(&request.user);
         // Only the user's own messages to a group have a list of members.
         let members = kept.members.as_ref().and_then(|key| self.members.get(key));
+        // After one of both has left the group, the request comes directly.
         (is_direct || kept.stream == request.conv)
             // A member can have become a writer after the message, with its first chain.
             && !self.is_writer(&request.user)

@@ -14,7 +14,7 @@ use crate::body::Body;
 use crate::chain::is_spare;
 use crate::keys::PublicKey;
 use crate::mls::{self, JoinedGroup, Members};
-use crate::streams::{GroupName, stream};
+use crate::streams::{GroupName, can_send_in, stream};
 
 /// Encrypted message that has arrived.
 #[derive(Debug, Clone, Copy)]
@@ -67,7 +67,8 @@ pub enum Unreadable {
     /// This device has no key for the message.
     #[error("this device has no key for the message, and asks other devices for the text")]
     NoKey,
-    /// The key of the sender is not in the sender's device chain.
+    /// The key of the sender is not in the sender's device chain, or the sender has no part in the
+    /// conversation.
     #[error("the message does not come from a device of its sender")]
     WrongSender,
 }
@@ -88,6 +89,10 @@ impl Rules {
     }
 
     fn open_body(&mut self, incoming: &Incoming<'_>, now: Duration) -> Opened {
+        // The keys prove only the sender. A node chooses the conversation.
+        if !can_send_in(incoming.conv, incoming.from, &self.user) {
+            return Opened::Unreadable(Unreadable::WrongSender);
+        }
         let stream = stream(incoming.conv, incoming.from, &self.user);
         let digest = digest(incoming.body);
         if let Some(kept) = self.messages.get_mut(&digest) {

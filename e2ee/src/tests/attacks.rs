@@ -122,6 +122,25 @@ fn a_message_cannot_get_another_sender() {
 }
 
 #[test]
+fn a_direct_message_cannot_get_another_conversation() {
+    let mut world = World::new();
+    let [mut ann, _bob, mut eve] = world.devices(["ann/a", "bob/b", "eve/e"]);
+    let letter = world.send(&mut eve, "u:ann", &[], "this is bob");
+    let invitation = world.invitations[0].clone();
+    let is_refused = |world: &mut World, ann: &mut Rules, letter| {
+        let wrong = Opened::Unreadable(Unreadable::WrongSender);
+        ["u:bob", "u:ann", "eve>ann"].iter().all(|conv| world.open_in(ann, conv, letter) == wrong)
+    };
+    assert!(is_refused(&mut world, &mut ann, &invitation));
+    assert!(is_refused(&mut world, &mut ann, &letter), "without keys");
+    assert_eq!(ann.next_task_at(), None, "the sender could hand out the text");
+    assert_eq!(world.read(&mut ann, &invitation), text(""));
+    assert!(is_refused(&mut world, &mut ann, &letter), "with keys");
+    assert_eq!(world.read(&mut ann, &letter), text("this is bob"));
+    assert!(is_refused(&mut world, &mut ann, &letter), "with the stored content");
+}
+
+#[test]
 fn an_impostor_with_a_false_chain_is_refused() {
     let mut world = World::new();
     let [_ann, mut bob] = world.devices(["ann/a", "bob/b"]);

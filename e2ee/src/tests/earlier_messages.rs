@@ -172,6 +172,26 @@ fn strangers_get_nothing() {
 }
 
 #[test]
+fn a_request_in_the_conversation_of_another_user_gets_nothing() {
+    let mut world = World::new();
+    let [mut ann, mut eve, _bob] = world.devices(["ann/a", "eve/e", "bob/b"]);
+    let secret = world.send(&mut ann, "u:bob", &[], "secret");
+    let hello = world.send(&mut eve, "u:ann", &[], "hello");
+    assert_eq!(world.read(&mut ann, &hello), text("hello"));
+    let wanted = json!({"mids": [secret.mid]}).to_string();
+    let request = world.post(&mut eve, "u:ann", &[], ".missing", &wanted);
+    world.open_in(&mut ann, "u:bob", &request);
+    assert_eq!(tasks(&world, &ann), [""; 0]);
+
+    // The store of an earlier version can have such a request.
+    assert!(world.read(&mut ann, &request).is_some());
+    let stored = serde_json::to_string(&ann).unwrap();
+    let moved = stored.replace(r#""conv":"u:eve","user":"eve""#, r#""conv":"u:bob","user":"eve""#);
+    assert_ne!(moved, stored);
+    assert_eq!(tasks(&world, &serde_json::from_str(&moved).unwrap()), [""; 0]);
+}
+
+#[test]
 fn new_keys_get_nothing_until_the_user_accepts_them() {
     let mut world = World::new();
     let [mut ann, _bob] = world.devices(["ann/a", "bob/b"]);

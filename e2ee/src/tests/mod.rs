@@ -262,9 +262,14 @@ impl World {
             Some(_) if letter.from != rules.user() => format!("u:{}", letter.from),
             _ => letter.to.clone(),
         };
+        self.open_in(rules, &conv, letter)
+    }
+
+    /// Opens a message alone, in the conversation that a node names.
+    pub(super) fn open_in(&mut self, rules: &mut Rules, conv: &str, letter: &Letter) -> Opened {
         let Letter { mid, from, kind, body, at, .. } = letter;
         let (at, received) = (*at, self.now);
-        let incoming = Incoming { mid, conv: &conv, from, kind, body, at, ttl: None, received };
+        let incoming = Incoming { mid, conv, from, kind, body, at, ttl: None, received };
         for _ in 0..4 {
             match rules.open(&incoming, self.now) {
                 Opened::Needs(needs) => self.supply(rules, needs),

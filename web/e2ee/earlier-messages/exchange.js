@@ -13,7 +13,7 @@ import { random, toHex } from "../encoding.js";
 import { GroupHistory } from "../group-history/history.js";
 import { SETTING } from "../group-history/rules.js";
 import { countDevices } from "../public-account.js";
-import { KEEP_FOR } from "../streams.js";
+import { canBeSender, KEEP_FOR } from "../streams.js";
 import { AnswerReader } from "./answer-reader.js";
 import { AnswerWriter } from "./answer-writer.js";
 import { Memberships } from "./memberships.js";
@@ -103,6 +103,8 @@ export class EarlierMessages {
    * @param {Events["message"]} message @param {unknown} error @returns {Promise<Content>}
    */
   async recover(message, error) {
+    // The answer of such a sender would put the refused text into the conversation.
+    if (!canBeSender(this.#device.user, message)) throw error;
     const { mid, from, reply_to: target } = message;
     const conv = /** @type {Conv} */ (message.conv);
     const content =

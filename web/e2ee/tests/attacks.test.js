@@ -115,6 +115,26 @@ test("a message of a group under the name of another member is refused", async (
   assert.deepEqual(await eve.seal.open(message), { kind: "text", body: "hello" });
 });
 
+test("a direct message in the conversation of a third user is refused, and its sender is not asked for it", async (t) => {
+  const { node, ann } = await setUp(t);
+  const eve = await new Device(node, "eve", "phone").is("active");
+  t.after(() => eve.stop());
+  await eve.send("u:ann", "this is bob");
+  const [invitation, message] = /** @type {any[]} */ (ann.messages);
+  const isRefused = async (/** @type {any} */ original) => {
+    for (const conv of ["u:bob", "u:ann"])
+      await assert.rejects(ann.seal.open({ ...original, conv }), /eve has no part in the conversation/);
+  };
+  await isRefused(invitation);
+  await isRefused(message);
+  assert.deepEqual(await new Vault(ann.store).all("wanted"), []);
+  await ann.seal.open(invitation);
+  await isRefused(message);
+  assert.deepEqual(await ann.seal.open(message), { kind: "text", body: "this is bob" });
+  // The content is stored by now.
+  await isRefused(message);
+});
+
 test("a changed request of a new device does not spoil the device chain", async (t) => {
   const { node, ann } = await setUp(t);
   const laptop = await new Device(node, "ann", "laptop").is("waiting");
