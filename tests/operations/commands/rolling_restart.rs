@@ -16,7 +16,7 @@ use serde_json::json;
 use testkit::client::socket::{Over, Socket};
 use testkit::client::traffic::{Traffic, enter};
 use testkit::client::web;
-use testkit::cluster::{Cluster, SHARDS, User};
+use testkit::cluster::{Cluster, User};
 use testkit::deadline::{PATIENCE, eventually};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -229,6 +229,8 @@ async fn lost_shards_do_not_make_the_other_nodes_unready() {
     std::fs::write(&file, text.replace("[cluster]", "[cluster]\nreplicas = 1")).unwrap();
     cluster.start_all();
     cluster.ready().await;
+    let of_c = cluster.view("a").await["nodes"][2]["leads"].take();
+    assert_ne!(of_c, 0, "node c must have shards to lose");
     cluster.kill9("c");
     let end = Instant::now() + Duration::from_secs(12);
     while Instant::now() < end {
@@ -240,7 +242,7 @@ async fn lost_shards_do_not_make_the_other_nodes_unready() {
     }
     let view = cluster.view("a").await;
     let lost = view["shards"].as_array().unwrap().iter().filter(|shard| shard["leader"].is_null());
-    assert_eq!(lost.count() as u64, SHARDS / 3, "{view}");
+    assert_eq!(of_c, lost.count(), "{view}");
     cluster.kill9("b");
     eventually("node a should report the lost majority", || async {
         let answer = web::get(&format!("{}/readyz", cluster.url("a"))).await.unwrap();
