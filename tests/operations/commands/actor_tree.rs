@@ -20,8 +20,7 @@ async fn crashed_actors_return_and_lose_no_message() {
     let cluster = Cluster::prepared(ROOKERY, 3, "");
     for name in cluster.names() {
         let mut command = ROOKERY.command();
-        // On a busy machine, a backtrace stops the worker for longer than a message may wait.
-        command.env(rookery::node::CRASH_ON_SIGNAL, "1").env("RUST_BACKTRACE", "0");
+        command.env(rookery::node::CRASH_ON_SIGNAL, "1");
         cluster.start_node_by(command, &name);
     }
     cluster.ready().await;
