@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { costTable, dearestTests } from "./cost-table.js";
-import { recordTimes, runJobs, skippedIn } from "./job-queue.js";
+import { recordTimes, runJobs, skippedIn, SLOTS } from "./job-queue.js";
 import { findFiles, jobOf, WEB } from "./test-files.js";
 
 /** @import { Job, Result } from "./job-queue.js" */
@@ -37,6 +37,13 @@ const step = (name, line) => ({ name, command: ["bash", "-c", line], folder: ROO
 /** Two slots keep the jobs of cargo apart, which would wait for each other's lock. @type {typeof step} */
 const cargoStep = (name, line) => ({ ...step(name, line), slots: 2 });
 
+/** Returns the job for a target of the second tier. Chaos loads the machine by itself. @param {string} target */
+function longTests(target) {
+  const name = target.split(" ")[1];
+  const job = cargoStep(`Rust tests: ${name}`, `cargo test --workspace --locked ${target} -- --skip ${NIGHTLY_NAMES}`);
+  return name === "chaos" ? { ...job, slots: SLOTS } : job;
+}
+
 const BUILDS = [
   step("install tools", ".ci/install tools"),
   // The walks of devices use the terminal chat.
@@ -54,12 +61,7 @@ const CLIPPY = ["--all-targets", LONG_TARGETS.filter((target) => target.startsWi
 
 const CHECKS = [
   cargoStep("Rust tests", "cargo test --workspace --locked --no-fail-fast"),
-  ...LONG_TARGETS.map((target) =>
-    cargoStep(
-      `Rust tests: ${target.split(" ")[1]}`,
-      `cargo test --workspace --locked ${target} -- --skip ${NIGHTLY_NAMES}`,
-    ),
-  ),
+  ...LONG_TARGETS.map(longTests),
   cargoStep("clippy", CLIPPY.join(" && ")),
   step("rustfmt", "cargo fmt --all --check"),
   step("Prettier", "npm --prefix web run format:check"),
