@@ -1,6 +1,8 @@
 //! Released encodings: each question, answer, refusal, command and stored part keeps its bytes.
 
 use std::fmt::Debug;
+use std::fs::OpenOptions;
+use std::io::Write as _;
 
 use actors::codec;
 use actors::ids::UserId;
@@ -11,7 +13,7 @@ use actors::shard::state::Command;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::{bytes, without_version};
+use super::{bytes, hex, variants, without_version};
 
 /// Returns bytes and description of the samples of one kind.
 fn samples(kind: &str) -> Vec<(Vec<u8>, &'static str)> {
@@ -22,7 +24,28 @@ fn samples(kind: &str) -> Vec<(Vec<u8>, &'static str)> {
     samples
 }
 
+/// Returns whether a description names these variants, in their order.
+fn has_variants(description: &str, variants: &[&str]) -> bool {
+    let mut words = description.split(|letter: char| !letter.is_alphanumeric());
+    variants.iter().all(|variant| words.any(|word| word.eq_ignore_ascii_case(variant)))
+}
+
+/// Appends a sample of each variant that has none.
+fn record<T: Serialize + DeserializeOwned + Debug>(kind: &str) {
+    let (known, mut lines) = (samples(kind), Vec::new());
+    for (value, path) in variants::all::<T>() {
+        if !known.iter().any(|(_, description)| has_variants(description, &path)) {
+            writeln!(lines, "{kind} {} {value:?}", hex(&codec::encode(&value))).unwrap();
+        }
+    }
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/levels/encodings.txt");
+    OpenOptions::new().append(true).open(file).unwrap().write_all(&lines).unwrap();
+}
+
 fn check<T: Serialize + DeserializeOwned + Debug>(kind: &str) {
+    if std::env::var_os("ROOKERY_RECORD").is_some() {
+        record::<T>(kind);
+    }
     for (released, description) in samples(kind) {
         let value: T =
             codec::decode(&released).unwrap_or_else(|bad| panic!("{description}: {bad}"));

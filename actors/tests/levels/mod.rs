@@ -1,14 +1,17 @@
 //! Frozen levels: the rules and formats of each released level never change.
 //!
-//! The samples of a level are written once, at its release. Each later program must read them. The
-//! newest level is recorded anew in each run, and `ROOKERY_RECORD=1` writes its samples to files:
+//! The samples of a level are written once, at its release. Each later program must read them. An
+//! unreleased level is recorded anew in each run. This command writes its samples to files, and adds
+//! its variants to `encodings.txt`:
 //!
 //! ```text
 //! ROOKERY_RECORD=1 cargo test --workspace --test actors levels
 //! ```
 
+mod accounts;
 mod encodings;
 mod recording;
+mod variants;
 
 use std::collections::BTreeMap;
 
@@ -37,10 +40,11 @@ type Log = (Vec<Vec<u8>>, Vec<u64>);
 type Disk = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// Logs and samples of each released level, from level 1 on.
-const RELEASED: [(&[u8], &str); 3] = [
+const RELEASED: [(&[u8], &str); 4] = [
     (include_bytes!("level-1.log"), include_str!("level-1.txt")),
     (include_bytes!("level-2.log"), include_str!("level-2.txt")),
     (include_bytes!("level-3.log"), include_str!("level-3.txt")),
+    (include_bytes!("level-4.log"), include_str!("level-4.txt")),
 ];
 
 /// Returns each level with its logs and samples: those of the releases, and the newest one.
@@ -161,6 +165,10 @@ fn a_replay_from_any_checkpoint_leads_to_the_same_state() {
             }
         }
     }
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn bytes(hex: &str) -> Vec<u8> {

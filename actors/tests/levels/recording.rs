@@ -12,7 +12,7 @@ use actors::ids::{
     Cid, Conversation, DeviceId, Epoch, GroupId, Kind, MessageId, Number, ReplicaId, Seq, ShardId,
     Timestamp, UserId, shard_of,
 };
-use actors::mailbox::change::Change;
+use actors::mailbox::change::{Change, Outcome};
 use actors::mailbox::rules::Policy;
 use actors::message::group::{Call, LinkHash, Posters};
 use actors::message::{Content, Extra, Send, keys, people};
@@ -20,10 +20,10 @@ use actors::packet::{Envelope, EnvelopeKind, Packet};
 use actors::shard::replica::members;
 use actors::shard::state::{Batch, Command, State};
 
-use super::{DIGEST_EVERY, Log, SHARDS, new_state};
+use super::{DIGEST_EVERY, Log, SHARDS, accounts, hex, new_state};
 
-const BEGIN: Timestamp = Timestamp(1_767_225_600_000);
-const DAY: Duration = Duration::from_secs(86_400);
+pub(super) const BEGIN: Timestamp = Timestamp(1_767_225_600_000);
+pub(super) const DAY: Duration = Duration::from_secs(86_400);
 const NAMES: [&str; 7] = ["ann", "bob", "cat", "dan", "eve", "fay", "gus"];
 
 /// SplitMix64 generator (Steele, Lea and Flood, 2014).
@@ -74,11 +74,11 @@ impl SplitMix64 {
     }
 }
 
-fn user(name: &str) -> UserId {
+pub(super) fn user(name: &str) -> UserId {
     UserId::parse(name).unwrap()
 }
 
-fn groups() -> [GroupId; 2] {
+pub(super) fn groups() -> [GroupId; 2] {
     ["club", "team"].map(|name| GroupId::parse(name).unwrap())
 }
 
@@ -213,22 +213,28 @@ struct Shard {
 }
 
 impl Shard {
-    fn apply(&mut self, wall: Timestamp, elapsed: Duration, commands: Vec<Command>) {
+    fn apply(
+        &mut self,
+        wall: Timestamp,
+        elapsed: Duration,
+        commands: Vec<Command>,
+    ) -> Vec<Outcome> {
         let bytes = Batch { wall, elapsed, commands }.encode(self.state.level());
         let batch = Batch::decode(&bytes).unwrap();
         let (entries, digests) = &mut self.log;
         entries.push(bytes);
-        self.state.apply(entries.len() as u64, 1, batch, &mut Vec::new());
+        let outcomes = self.state.apply(entries.len() as u64, 1, batch, &mut Vec::new());
         self.state.check();
         if entries.len().is_multiple_of(DIGEST_EVERY) {
             digests.push(self.state.digest());
         }
+        outcomes
     }
 }
 
-/// Runs two shards that send each other envelopes, with this number of entries each.
-fn run(level: u8, entries: usize) -> Vec<Shard> {
-    let (mut chance, mut wall, mut sent) = (SplitMix64(7, Vec::new()), BEGIN, 0);
+/// Returns two shards with the groups, and with the accounts that get no random commands.
+fn prepared(chance: &mut SplitMix64, level: u8) -> Vec<Shard> {
+    let wall = BEGIN;
     let shards = (0..SHARDS).map(|shard| Shard { state: new_state(shard), log: Log::default() });
     let mut shards: Vec<Shard> = shards.collect();
     let policy = Policy { expiry: 3 * DAY, history: 2 * DAY };
@@ -256,6 +262,19 @@ fn run(level: u8, entries: usize) -> Vec<Shard> {
         let commands = vec![Command::Mailbox(hidden.clone(), change)];
         shards[usize::from(shard_of(&hidden, SHARDS).0)].apply(wall, Duration::ZERO, commands);
     }
+    for (owner, change) in accounts::changes(level) {
+        let shard = &mut shards[usize::from(shard_of(&owner, SHARDS).0)];
+        let command = Command::Mailbox(owner, change);
+        let outcomes = shard.apply(wall, Duration::ZERO, vec![command.clone()]);
+        assert!(!matches!(outcomes[0], Outcome::Refused(_)), "{command:?}: {outcomes:?}");
+    }
+    shards
+}
+
+/// Runs two shards that send each other envelopes, with this number of entries each.
+fn run(level: u8, entries: usize) -> Vec<Shard> {
+    let (mut chance, mut wall, mut sent) = (SplitMix64(7, Vec::new()), BEGIN, 0);
+    let mut shards = prepared(&mut chance, level);
     while shards.iter().any(|shard| shard.log.0.len() < entries) {
         let step = if chance.one_in(300) { 40 * 3_600_000 } else { chance.below(1_800_000) };
         let step = Duration::from_millis(step);
@@ -351,6 +370,7 @@ fn all_commands(level: u8, shards: &[Shard]) -> Batch {
     changes.extend(people.map(Change::People));
     changes.extend(key_changes(level));
     changes.extend(directory_changes(level));
+    changes.extend(accounts::changes(level).into_iter().map(|(_, change)| change));
     let changes = changes.into_iter().map(|change| Command::Mailbox(bob.clone(), change));
     let mut commands: Vec<Command> = changes.collect();
     commands.push(Command::Taken { by: ShardId(1), upto: 70_000 });
@@ -379,10 +399,7 @@ fn kind_of(envelope: &Envelope) -> String {
 /// hexadecimal.
 pub(crate) fn samples(level: u8) -> String {
     let mut lines = String::new();
-    let mut line = |kind: &str, bytes: &[u8]| {
-        let hex = bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-        writeln!(lines, "{kind} {hex}").unwrap();
-    };
+    let mut line = |kind: &str, bytes: &[u8]| writeln!(lines, "{kind} {}", hex(bytes)).unwrap();
     line("batch", &all_commands(level, &run(level, 400)).encode(level));
     let replica = ReplicaId(65_538);
     for change in [
@@ -392,7 +409,7 @@ pub(crate) fn samples(level: u8) -> String {
     ] {
         line("members", &codec::encode(&change));
     }
-    for shard in &mut run(level, 60) {
+    for shard in &mut run(level, 80) {
         let (head, changes, _) = shard.state.checkpoint();
         line("head", &head);
         for (key, value) in changes.puts {
