@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after } from "node:test";
 import { until } from "../client/tests/cluster.js";
 import { approval, browserTest, enterPassword, messages, say, signIn, talkTo } from "./support/browser.js";
-import { eventually } from "./support/eventually.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Visit } from "./support/browser.js" */
@@ -44,7 +44,7 @@ async function filesWith(text) {
 browserTest(
   "two people chat encrypted, and no node has stored a word",
   async (visit) => {
-    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+    const [ann, bob] = await Promise.all([visit.person("Ann"), visit.join("Bob")]);
     const note = await encryptedTalk(ann, visit.user("bob"));
     await say(ann, "The word is wolpertinger");
     await bob.getByRole("link", { name: /Ann.*wolpertinger/ }).click();
@@ -54,11 +54,9 @@ browserTest(
     // Both see the same safety number.
     await note.click();
     await bob.getByRole("button", { name: "Messages are end-to-end encrypted" }).click();
-    const [mine, theirs] = await Promise.all(
-      [ann, bob].map((page) => page.getByRole("group", { name: "Safety number" }).innerText()),
-    );
-    assert.match(mine?.replace(/\s/g, "") ?? "", /^\d{60}$/);
-    assert.equal(mine, theirs);
+    const numberOf = (page) => page.getByRole("group", { name: "Safety number" }).innerText();
+    const number = await becomes(() => numberOf(ann), /^\s*(\d\s*){60}$/);
+    await becomes(() => numberOf(bob), number);
     const compared = ann.getByRole("checkbox", { name: "I have compared it" });
     await compared.check();
     await eventually(async () => {
@@ -78,7 +76,10 @@ async function newDevice(visit, user) {
   await page.goto(visit.url);
   await enterPassword(page, user);
   const explanation = approval(page);
-  const digits = await explanation.getByRole("group", { name: "Digits of this device" }).innerText();
+  const digits = await becomes(
+    () => explanation.getByRole("group", { name: "Digits of this device" }).innerText(),
+    /\d/,
+  );
   await explanation.getByRole("button", { name: "Later" }).click();
   return { page, digits };
 }
@@ -122,13 +123,13 @@ const remember = (page, user, other, count) =>
 browserTest(
   "a new device gets the earlier messages after its approval",
   async (visit) => {
-    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-    await encryptedTalk(ann, visit.user("bob"));
-    await say(ann, "Before the approval", "A second one");
+    const [ann, bob] = await Promise.all([visit.encryptedClient("Ann"), visit.join("Bob")]);
+    const talk = ann.talk(`u:${visit.user("bob")}`);
+    for (const text of ["Before the approval", "A second one"]) await talk.send(text);
     await bob.getByRole("link", { name: /Ann.*A second one/ }).click();
     await messages(bob).filter({ hasText: "Before the approval" }).click({ button: "right" });
     await bob.getByRole("menuitemradio", { name: "👍" }).click();
-    await messages(ann).filter({ hasText: "👍" }).waitFor();
+    await until(talk.messages, (all) => all.some(({ reactions }) => reactions[0]?.emoji === "👍"));
 
     await remember(bob, visit.user("bob"), visit.user("ann"), 2_000);
 
@@ -166,8 +167,8 @@ browserTest(
     await messages(phone).filter({ hasText: "Before the approval" }).filter({ hasText: "👍" }).waitFor();
     await messages(phone).filter({ hasText: "A second one" }).waitFor();
     await phone.getByRole("button", { name: "Try again" }).click();
-    await messages(ann).filter({ hasText: "Too early" }).waitFor();
-    await say(ann, "After the approval");
+    await until(talk.messages, (all) => all.some(({ body }) => body === "Too early"));
+    await talk.send("After the approval");
     await messages(phone).filter({ hasText: "After the approval" }).waitFor();
     await phone.getByRole("searchbox", { name: "Search" }).fill("Postcard 1999");
     await phone.getByRole("button", { name: /^Search messages for/ }).click();
@@ -180,22 +181,22 @@ browserTest(
 browserTest(
   "a message from a time without any device comes again, once the sender agrees with the new keys",
   async (visit) => {
-    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-    await encryptedTalk(ann, visit.user("bob"));
-    await say(ann, "Hello Bob");
-    await bob.getByRole("link", { name: /Ann.*Hello Bob/ }).waitFor();
-    await bob.getByRole("button", { name: "Settings" }).click();
-    await bob.getByRole("button", { name: "Log out", exact: true }).click();
-    await bob.getByRole("dialog", { name: "Log out?" }).getByRole("button", { name: "Log out" }).click();
-    await bob.getByLabel("User name").waitFor();
+    const [ann, cleo] = await Promise.all([visit.person("Ann"), visit.join("Cleo")]);
+    await encryptedTalk(ann, visit.user("cleo"));
+    await say(ann, "Hello Cleo");
+    await cleo.getByRole("link", { name: /Ann.*Hello Cleo/ }).waitFor();
+    await cleo.getByRole("button", { name: "Settings" }).click();
+    await cleo.getByRole("button", { name: "Log out", exact: true }).click();
+    await cleo.getByRole("dialog", { name: "Log out?" }).getByRole("button", { name: "Log out" }).click();
+    await cleo.getByLabel("User name").waitFor();
     await say(ann, "While you were away");
 
     const phone = await (await visit.profile()).newPage();
     await phone.goto(visit.url);
-    await signIn(phone, visit.user("bob"));
+    await signIn(phone, visit.user("cleo"));
     await phone.getByRole("link", { name: /Ann/ }).click();
     await messages(phone).filter({ hasText: "not readable on this device" }).waitFor();
-    await ann.getByRole("status").filter({ hasText: "Bob has new keys" }).getByRole("button", { name: "OK" }).click();
+    await ann.getByRole("status").filter({ hasText: "Cleo has new keys" }).getByRole("button", { name: "OK" }).click();
     await ann
       .getByRole("dialog", { name: "Send your messages of the last 30 days again?" })
       .getByRole("button", { name: "Send again" })
@@ -208,15 +209,15 @@ browserTest(
 browserTest(
   "a user who has lost all devices begins anew, and contacts are told",
   async (visit) => {
-    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
-    await encryptedTalk(ann, visit.user("bob"));
-    await say(ann, "Hello Bob");
-    await bob.getByRole("link", { name: /Ann.*Hello Bob/ }).waitFor();
-    await bob.context().close();
+    const [ann, dan] = await Promise.all([visit.person("Ann"), visit.encryptedClient("Dan")]);
+    await encryptedTalk(ann, visit.user("dan"));
+    await say(ann, "Hello Dan");
+    await until(dan.talk(`u:${visit.user("ann")}`).messages, (all) => all.at(-1)?.body === "Hello Dan");
+    await dan.close();
 
     const phone = await (await visit.profile()).newPage();
     await phone.goto(visit.url);
-    await signIn(phone, visit.user("bob"));
+    await signIn(phone, visit.user("dan"));
     await phone.getByRole("button", { name: "Show code" }).click();
     await phone.getByRole("button", { name: "I have no other device" }).click();
     await phone
@@ -230,7 +231,7 @@ browserTest(
     await say(phone, "I have a new phone");
     await messages(ann).filter({ hasText: "I have a new phone" }).waitFor();
 
-    const notice = ann.getByRole("status").filter({ hasText: "Bob has new keys" });
+    const notice = ann.getByRole("status").filter({ hasText: "Dan has new keys" });
     await notice.getByRole("button", { name: "OK" }).click();
     await ann.getByRole("button", { name: "Do not send" }).click();
     await notice.waitFor({ state: "detached" });
@@ -243,7 +244,7 @@ browserTest(
 browserTest(
   "a conversation with a client without encryption says so, and has messages",
   async (visit) => {
-    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.plainClient("Bob")]);
+    const [ann, bob] = await Promise.all([visit.person("Ann"), visit.plainClient("Bob")]);
     await talkTo(ann, visit.user("bob"));
     await say(ann, "Hello basilisk");
     await until(bob.talk(`u:${visit.user("ann")}`).messages, (all) => all.at(-1)?.body === "Hello basilisk");

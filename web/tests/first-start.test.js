@@ -7,7 +7,8 @@ import { filesWith } from "./support/disk-search.js";
 browserTest(
   "two new accounts write encrypted, and no disk has a word of it",
   async (visit) => {
-    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
+    const options = { serviceWorkers: "allow" };
+    const [ann, bob] = await Promise.all([visit.join("Ann", { options }), visit.join("Bob")]);
     await talkTo(ann, visit.user("bob"));
     await say(ann, "The word is wolpertinger");
     await bob.getByRole("link", { name: /Ann.*wolpertinger/ }).click();
@@ -18,5 +19,5 @@ browserTest(
     assert.notEqual(await filesWith(visit.cluster.data, "basilisk"), 0);
     assert.equal(await filesWith(visit.cluster.data, "wolpertinger"), 0);
   },
-  { nodes: 3, isDefault: true, hasServiceWorker: true },
+  { nodes: 3, isDefault: true },
 );

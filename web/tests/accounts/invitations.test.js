@@ -1,8 +1,11 @@
 // Tests of invitations on a server with closed registration.
 
 import assert from "node:assert/strict";
+import { Nodes } from "../../client/http.js";
 import { isLive, open } from "../../client/tests/cluster.js";
 import { browserTest, messages, ready } from "../support/browser.js";
+import { enter } from "../support/encrypted-clients.js";
+import { becomes } from "../support/eventually.js";
 import { pagesWithLanguage } from "../support/invented-language.js";
 import {
   addAuthenticator,
@@ -35,10 +38,10 @@ async function reopensChoir(page, link) {
   await page.locator("talk-view header").getByText("Choir").waitFor();
 }
 
-async function isCompared(page, name) {
+async function seeCompared(page, name) {
   await page.locator("talk-view header").getByRole("button", { name }).click();
   await page.getByRole("dialog").getByRole("button", { name: "Encryption" }).click();
-  return page.getByLabel("I have compared it").isChecked();
+  await becomes(() => page.getByLabel("I have compared it").isChecked(), true);
 }
 
 browserTest(
@@ -62,7 +65,7 @@ browserTest(
     await ben.getByLabel("Your name").waitFor();
     await ben.reload();
     await see(ben, "Anna invites you to chat");
-    assert.equal(await ben.locator("input:visible").count(), 1);
+    await becomes(() => ben.locator("input:visible").count(), 1);
     // Both fields have the focus without a tap.
     await ben.keyboard.insertText("Ben");
     await press(ben, "Join with a passkey");
@@ -71,14 +74,15 @@ browserTest(
     await ben.keyboard.insertText("Hello Anna");
     await press(ben, "Send");
     await ben.getByText("Messages are end-to-end encrypted").waitFor();
-    assert.equal(new URL(ben.url()).hash, "#u:anna");
+    await ben.waitForURL(({ hash }) => hash === "#u:anna");
 
     await press(anna, "Back");
     await anna.getByRole("button", { name: "Used" }).waitFor();
     await press(anna, "Close");
     await anna.getByRole("link", { name: "Ben" }).click();
     await messages(anna).filter({ hasText: "Hello Anna" }).waitFor();
-    assert.deepEqual([await isCompared(anna, "Ben"), await isCompared(ben, "Anna")], [true, true]);
+    await seeCompared(anna, "Ben");
+    await seeCompared(ben, "Anna");
     const [secret, proof] = link.split("/").slice(-2);
     assert.deepEqual(
       [secret, proof, "Hello"].map((text) => sent.join().includes(text)),
@@ -120,7 +124,7 @@ browserTest(
     await press(other, "Join");
     await press(other, "I am somebody else");
     await see(other, "Your user name");
-    assert.match(await other.locator("dialog output").innerText(), /^cleo\d\d$/);
+    await becomes(() => other.locator("dialog output").innerText(), /^cleo\d\d$/);
     // A node that has replaced the keys would also hide the inviter.
     await other.route("**/v1/invitations/accept", (route) => route.fulfill({ json: { by: null, groups: [] } }), {
       times: 1,
@@ -140,7 +144,7 @@ browserTest(
     await press(cleo, "Back");
     await see(cleo, "4 people can join");
     await cleo.getByRole("button", { name: "4 people can join" }).click();
-    assert.equal(await cleo.locator("dialog output").innerText(), link);
+    await becomes(() => cleo.locator("dialog output").innerText(), link);
     await press(cleo, "Revoke invitation");
     await press(cleo, "Revoke");
     await cleo.getByRole("heading", { name: "Invite people" }).waitFor();
@@ -225,7 +229,12 @@ browserTest(
   "a member who opens the invitation on a second device signs in, and gets no second account",
   async (visit) => {
     const link = await operatorLink(visit, "--uses", "5", "--group", "Choir");
-    await joinByLink(await openPhone(visit), link, "Finn", { password });
+    const [login, secret] = [{ user: "finn", password }, link.split("/").at(-1)];
+    await new Nodes(visit.url).call("POST /v1/register", { ...login, invitation: secret });
+    const { chat } = await enter(visit.url, "finn", { login });
+    visit.clients.push(chat);
+    await chat.profile({ name: "Finn" });
+    await chat.call("POST /v1/invitations/accept", { secret });
     const tablet = await openPhone(visit);
     const authenticator = await addAuthenticator(tablet);
     await tablet.goto(link);
@@ -235,7 +244,7 @@ browserTest(
     await press(tablet, "Join with a passkey");
     await see(tablet, "Finn is already here. Is that you?");
     await press(tablet, "Sign in");
-    assert.equal(await tablet.getByLabel("User name").inputValue(), "finn");
+    await becomes(() => tablet.getByLabel("User name").inputValue(), "finn");
     await tablet.locator("#password").fill(password);
     await press(tablet, "Sign in");
     await tablet.waitForURL(/#g:/);

@@ -154,6 +154,7 @@ export class Visit {
   /**
    * Returns the page of a person whom the tests of this file share. It shows the list, with the conversations of earlier
    * tests. A test needs `join` if it stops nodes, or changes the account, the settings or the page for good.
+   * The page adds the user name to contacts with equal names, so a test that checks a name needs one of its own.
    *
    * @param {string} name
    */
