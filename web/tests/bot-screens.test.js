@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { until } from "../client/tests/cluster.js";
-import { AXE, checkAccessibility } from "./support/axe.js";
-import { browserTest, messages, say } from "./support/browser.js";
+import { checkAccessibility } from "./support/axe.js";
+import { assertAbsent, boxOf, browserTest, messages, say } from "./support/browser.js";
 import { enter, joinAsBot } from "./support/encrypted-clients.js";
-import { eventually } from "./support/eventually.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 const PHONE = { width: 390, height: 800 };
 const TABLE =
@@ -46,16 +46,21 @@ function answerPresses({ chat }) {
   return presses;
 }
 
+const shownCommand = (page) =>
+  becomes(
+    () => page.locator("bots-sheet output").textContent(),
+    /^rookery-bot join 'http\S+#bot\/[\w.-]+\/write\/[\w-]{43}'$/,
+  );
+
 async function addBot(ann, user) {
   await ann.locator("talk-view .identity").click();
   await button(ann, "Add a bot").click();
   await ann.getByLabel("User name").fill(user);
   await ann.getByLabel("Display name (optional)").fill("Alerts");
-  assert.ok(await ann.getByRole("radio", { name: /^Only writes/ }).isChecked());
+  await becomes(() => ann.getByRole("radio", { name: /^Only writes/ }).isChecked(), true);
   await checkAccessibility(ann, "form");
   await button(ann, "Create bot").click();
-  const command = await ann.locator("bots-sheet output").textContent();
-  assert.match(command, /^rookery-bot join 'http\S+#bot\/[\w.-]+\/write\/[\w-]{43}'$/);
+  const command = await shownCommand(ann);
   await checkAccessibility(ann, "command");
   await button(ann, "Back").click();
   await button(ann, /Alerts.*Not started yet/).waitFor();
@@ -63,13 +68,9 @@ async function addBot(ann, user) {
 }
 
 browserTest("an admin adds a bot, reads its alert, presses its buttons, and deletes it", async (visit) => {
-  const context = await visit.profile({ viewport: PHONE });
-  await context.addInitScript({ path: AXE });
-  const ann = await context.newPage();
-  await ann.goto(visit.url);
-  const [bob] = await Promise.all([
+  const [bob, ann] = await Promise.all([
     enter(visit.url, visit.user("bob"), { prepare: withoutFormat }),
-    visit.register(ann, "Ann"),
+    visit.join("Ann", { options: { viewport: PHONE } }),
   ]);
   visit.clients.push(bob.chat);
   const createGroup = async ({ chat }, user) => (location.hash = (await chat.createGroup("Family", [user])).conv);
@@ -80,7 +81,7 @@ browserTest("an admin adds a bot, reads its alert, presses its buttons, and dele
   await ann.goto(link);
   await ann.getByRole("dialog", { name: "This link is for a bot" }).getByText(link).waitFor();
   await checkAccessibility(ann, "link");
-  assert.doesNotMatch(ann.url(), /#bot/);
+  await ann.waitForURL(({ hash }) => !hash.startsWith("#bot"));
   await button(ann, "OK").click();
   const bot = await joinAsBot(visit.url, link);
   visit.clients.push(bot.chat);
@@ -92,14 +93,17 @@ browserTest("an admin adds a bot, reads its alert, presses its buttons, and dele
   await ann.getByRole("link", { name: /Family/ }).click();
   const row = messages(ann).filter({ hasText: "Disk *full*" });
   await row.locator(".sender .bot-mark").waitFor();
-  assert.equal(await row.locator("pre").innerText(), TABLE);
-  assert.ok(await row.locator(".bubble").evaluate((bubble) => bubble.getBoundingClientRect().right <= innerWidth));
-  assert.equal(
-    await row.getByRole("link", { name: "Graph", exact: true }).getAttribute("href"),
+  await becomes(() => row.locator("pre").innerText(), TABLE);
+  await becomes(
+    () => boxOf(row.locator(".bubble")),
+    ({ x, width }) => x + width <= PHONE.width,
+  );
+  await becomes(
+    () => row.getByRole("link", { name: "Graph", exact: true }).getAttribute("href"),
     ALERT.buttons[1][0].url,
   );
   await messages(ann).getByText("I am no bot").waitFor();
-  assert.equal(await button(ann, "Forged").count(), 0);
+  await assertAbsent(button(ann, "Forged"));
   await checkAccessibility(ann, "message");
 
   await button(ann, "Silence").click();
@@ -110,7 +114,7 @@ browserTest("an admin adds a bot, reads its alert, presses its buttons, and dele
   await button(ann, "OK").click();
   await bot.chat.talk(conv).edit(alert, ALERT.body, { spans: ALERT.spans });
   await button(ann, "Silence").waitFor({ state: "detached" });
-  assert.doesNotMatch(await row.textContent(), /edited/);
+  await assertAbsent(row.filter({ hasText: /edited/ }));
 
   await ann.locator("talk-view .identity").click();
   await button(ann, /Alerts.*Only writes.*Bot/).waitFor();
@@ -124,8 +128,8 @@ browserTest("an admin adds a bot, reads its alert, presses its buttons, and dele
   await checkAccessibility(ann, "commands");
   await option.click();
   await ann.locator("talk-view .identity .bot-mark").waitFor();
-  assert.equal(await ann.getByRole("textbox", { name: "Message" }).inputValue(), "/status ");
-  assert.equal(await ann.locator("call-buttons").count(), 0);
+  await becomes(() => ann.getByRole("textbox", { name: "Message" }).inputValue(), "/status ");
+  await assertAbsent(ann.locator("call-buttons"));
   await say(ann, "/status");
   await until(bot.chat.talk(`u:${visit.user("ann")}`).messages, (all) => all.at(-1)?.body === "/status");
   await ann.locator("talk-view .identity").click();
@@ -142,7 +146,7 @@ browserTest("an admin adds a bot, reads its alert, presses its buttons, and dele
   await button(ann, /^Bots/).click();
   await button(ann, /Alerts.*Only writes/).click();
   await button(ann, "New link").click();
-  assert.ok(!(await ann.locator("bots-sheet output").textContent()).includes(link));
+  assert.ok(!(await shownCommand(ann)).includes(link));
   await button(ann, "Back").click();
   await button(ann, /Alerts.*Only writes/).click();
   await button(ann, "Delete").click();

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Nodes } from "../client/http.js";
 import { skip, start } from "../client/tests/cluster.js";
-import { approval, browserTest, messages, ready, say, TICK } from "./support/browser.js";
-import { eventually } from "./support/eventually.js";
+import { approval, assertAbsent, browserTest, messages, ready, say, TICK } from "./support/browser.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Visit } from "./support/browser.js" */
@@ -31,9 +31,8 @@ async function lookAround(visit, name, accounts) {
   return page;
 }
 
-/** Waits until the browser has decoded a picture, and returns its width. @param {import("playwright-core").Locator} picture */
-const widthOf = (picture) =>
-  eventually(() => picture.evaluate((/** @type {HTMLImageElement} */ { naturalWidth }) => naturalWidth));
+/** Waits until the browser has decoded a picture of this width. @param {import("playwright-core").Locator} picture @param {number} width */
+const hasWidth = (picture, width) => becomes(() => picture.evaluate(({ naturalWidth }) => naturalWidth), width);
 
 /** @param {Page} page */
 const storyOfAna = (page) =>
@@ -44,22 +43,19 @@ browserTest(
   async (visit) => {
     const mia = await lookAround(visit, "Mia");
     await mia.getByRole("link", { name: /^Ana Ruiz/ }).waitFor();
-    assert.equal(await mia.getByRole("heading", { name: "Message requests" }).count(), 0);
+    await assertAbsent(mia.getByRole("heading", { name: "Message requests" }));
     await mia.getByRole("link", { name: /Lake weekend/ }).click();
     const photo = messages(mia).filter({ hasText: "Our hut" });
     await photo.scrollIntoViewIfNeeded();
     await photo.locator(".sender", { hasText: "Ana Ruiz" }).waitFor();
-    assert.equal(await widthOf(photo.locator("media-picture.loaded img").last()), 960);
+    await hasWidth(photo.locator("media-picture.loaded img").last(), 960);
     await messages(mia)
       .getByRole("button", { name: /^Play, 0:0[89]/ })
       .click();
     const position = messages(mia).getByRole("slider", { name: "Position" });
     await eventually(() => position.evaluate((/** @type {HTMLInputElement} */ slider) => slider.valueAsNumber > 100));
     await storyOfAna(mia).click();
-    assert.equal(
-      await widthOf(mia.getByRole("dialog", { name: /^Ana/ }).getByRole("img", { name: /Six in the morning/ })),
-      540,
-    );
+    await hasWidth(mia.getByRole("dialog", { name: /^Ana/ }).getByRole("img", { name: /Six in the morning/ }), 540);
     await mia.keyboard.press("Escape");
     await say(mia, "Who brings the boat?");
     const { token } = await new Nodes(visit.url).call("POST /v1/login", { user: "mia-keller", password: PASSWORD });
@@ -87,9 +83,9 @@ browserTest(
     await messages(second).filter({ hasText: "Welcome back" }).waitFor();
     await say(second, "From the second visitor");
     await messages(leo).filter({ hasText: "From the second visitor" }).waitFor();
-    assert.equal(await approval(second).count(), 0);
+    await assertAbsent(approval(second));
     for (const page of [second, leo])
-      assert.equal(await page.getByText(/new keys|not approved|new device|Open Rookery/i).count(), 0);
+      await assertAbsent(page.getByText(/new keys|not approved|new device|Open Rookery/i));
 
     const nodes = new Nodes(visit.url);
     const { token } = await nodes.call("POST /v1/login", { user: "mia-keller", password: PASSWORD });

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { renderSVG } from "uqr";
-import { AXE, checkAccessibility } from "./support/axe.js";
+import { checkAccessibility } from "./support/axe.js";
 import { approval, browserTest, enterPassword, ready } from "./support/browser.js";
 import { dataUrl, holdUp, installCamera } from "./support/camera.js";
-import { eventually } from "./support/eventually.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 const PHONE = { width: 390, height: 800 };
 
@@ -18,7 +18,6 @@ const alert = (page, hasText) => page.getByRole("alert").filter({ hasText }).wai
 
 async function openPage(visit) {
   const context = await visit.profile({ viewport: PHONE });
-  await context.addInitScript({ path: AXE });
   await context.addInitScript(installCamera);
   const page = await context.newPage();
   await page.goto(visit.url);
@@ -35,7 +34,7 @@ async function newDevice(visit) {
     page,
     screen: dataUrl("image/png", await approval(page).screenshot()),
     device: /^add (\S+)/m.exec((await request).postDataJSON().body)[1],
-    digits: await page.getByRole("group", { name: "Digits of this device" }).textContent(),
+    digits: await becomes(() => page.getByRole("group", { name: "Digits of this device" }).textContent(), /\d/),
   };
 }
 
@@ -64,7 +63,7 @@ browserTest("only its own QR code approves a device, and the digits replace a mi
   await checkAccessibility(ann, "scanner");
   await holdUp(ann, pictureOf(code.slice(0, -1) + ((Number(code.at(-1)) + 1) % 10)));
   await alert(ann, "does not match the keys");
-  assert.ok(await approval(laptop.page).isVisible());
+  await becomes(() => approval(laptop.page).isVisible(), true);
 
   await holdUp(ann, laptop.screen);
   await press(ann, "Scan QR code");
@@ -87,7 +86,7 @@ browserTest("only its own QR code approves a device, and the digits replace a mi
     await press(ann, "Scan QR code");
     await alert(ann, reason);
   }
-  assert.ok(await approval(tablet.page).isVisible());
+  await becomes(() => approval(tablet.page).isVisible(), true);
   // The field has the focus.
   await ann.keyboard.type(`${tablet.digits}\n`);
   await approval(tablet.page).waitFor({ state: "detached" });
@@ -108,7 +107,7 @@ browserTest("typed digits stay while the list of waiting devices fails to load o
   });
   await newDevice(visit);
   await fields.nth(1).waitFor();
-  assert.equal(await ann.evaluate(() => document.activeElement.value), laptop.digits.slice(0, 4));
+  await becomes(() => ann.evaluate(() => document.activeElement.value), laptop.digits.slice(0, 4));
   await ann.keyboard.type(`${laptop.digits.slice(4)}\n`);
   await approval(laptop.page).waitFor({ state: "detached" });
 });

@@ -1,8 +1,7 @@
 // Test of disappearing messages in encrypted conversations. `client/tests/timer.test.js` has the rules.
 
-import assert from "node:assert/strict";
 import { browserTest, messages, ready, say, talkTo } from "./support/browser.js";
-import { eventually } from "./support/eventually.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -42,17 +41,17 @@ browserTest(
     await startWithChoice(ann, visit.user("bob"), { seconds: 3_600, at: 1 });
     await startWithChoice(ann, visit.user("bob"), { seconds: 300, at: Date.now() });
     await row(bob, "messages disappear after 5 minutes").waitFor();
-    assert.equal(await row(bob, "messages disappear after").count(), 1);
+    await becomes(() => row(bob, "messages disappear after").count(), 1);
     await say(bob, "A secret");
     await ann.getByRole("link", { name: /Bob/ }).click();
-    assert.deepEqual([await disappears(ann, "Earlier"), await disappears(ann, "A secret")], [false, true]);
+    await becomes(async () => [await disappears(ann, "Earlier"), await disappears(ann, "A secret")], [false, true]);
 
     await timer(bob, "5 minutes").click();
     await choose(bob, "Never");
     await row(ann, "Bob turned off disappearing messages").waitFor();
     await timer(ann, "5 minutes").waitFor({ state: "detached" });
     await say(ann, "For ever");
-    assert.equal(await disappears(bob, "For ever"), false);
+    await becomes(() => disappears(bob, "For ever"), false);
 
     await ann.evaluate(async () => {
       location.hash = (
@@ -71,6 +70,6 @@ browserTest(
     await bob.getByRole("link", { name: /Lake/ }).click();
     await timer(bob, "1 day").waitFor();
     await say(bob, "Of a new member");
-    assert.equal(await disappears(ann, "Of a new member"), true);
+    await becomes(() => disappears(ann, "Of a new member"), true);
   },
 );

@@ -1,9 +1,9 @@
 // Browser test of emoji, stickers, locations and contacts. As in all tests, a request to another host is a failure.
 
-import assert from "node:assert/strict";
 import { photo } from "./support/attachments.js";
-import { AXE, checkAccessibility } from "./support/axe.js";
-import { browserTest, makeContacts, messages, ready, talkTo } from "./support/browser.js";
+import { checkAccessibility } from "./support/axe.js";
+import { boxOf, browserTest, makeContacts, messages, ready, talkTo } from "./support/browser.js";
+import { becomes } from "./support/eventually.js";
 
 const PHONE = {
   viewport: { width: 390, height: 800 },
@@ -20,11 +20,15 @@ const input = (page) => page.getByRole("textbox", { name: "Message" });
 async function sendEmoji(ann, bob) {
   await button(ann, "Emoji").click();
   await button(ann, "grinning face").waitFor();
-  assert.ok((await panel(ann).boundingBox()).y > (await input(ann).boundingBox()).y, "in place of the keyboard");
+  await becomes(
+    async () => (await boxOf(panel(ann))).y > (await boxOf(input(ann))).y,
+    true,
+    "in place of the keyboard",
+  );
   await ann.getByLabel("Skin tone").selectOption({ index: 3 });
   await ann.getByLabel("Search emoji").fill("thumbs");
   for (const name of ["thumbs up", "thumbs down", "Backspace"]) await button(ann, name).click();
-  assert.equal(await input(ann).inputValue(), "👍🏽");
+  await becomes(() => input(ann).inputValue(), "👍🏽");
   await checkAccessibility(ann, "emoji");
   await button(ann, "Send").click();
 
@@ -72,7 +76,7 @@ async function pressBack(ann) {
   );
   await ann.keyboard.press("Escape");
   await panel(ann).waitFor({ state: "detached" });
-  assert.ok(await input(ann).isVisible());
+  await becomes(() => input(ann).isVisible(), true);
 }
 
 async function findNoSticker(bob) {
@@ -102,7 +106,7 @@ async function sendCards(ann, bob) {
   await checkAccessibility(ann, "location");
   await button(ann.getByRole("dialog"), "Send").click();
   const map = messages(bob).getByRole("link", { name: "Open in OpenStreetMap" });
-  assert.match(await map.getAttribute("href"), /mlat=48.85840&mlon=2.29450/);
+  await becomes(() => map.getAttribute("href"), /mlat=48.85840&mlon=2.29450/);
 
   await button(ann, "Add").click();
   await ann.getByRole("menuitem", { name: "Contact" }).click();
@@ -115,11 +119,7 @@ async function sendCards(ann, bob) {
 }
 
 browserTest("a phone sends emoji, a sticker, a location and a contact", async (visit) => {
-  const context = await visit.profile(PHONE);
-  await context.addInitScript({ path: AXE });
-  const ann = await context.newPage();
-  await ann.goto(visit.url);
-  const [bob] = await Promise.all([visit.join("Bob"), visit.register(ann, "Ann")]);
+  const [ann, bob] = await Promise.all([visit.join("Ann", { options: PHONE }), visit.join("Bob")]);
   await makeContacts(ann, bob);
   await Promise.all([talkTo(ann, visit.user("bob")), talkTo(bob, visit.user("ann"))]);
   await sendEmoji(ann, bob);

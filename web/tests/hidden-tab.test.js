@@ -10,6 +10,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import WebSocket from "ws";
 import { start } from "../client/tests/cluster.js";
 import { program, QUIET, skip } from "./support/browser.js";
+import { becomes } from "./support/eventually.js";
 
 /** Time after which the browser slows down the timers of a hidden tab. Five minutes without this switch. In seconds. */
 const GRACE = 10;
@@ -82,24 +83,18 @@ test("a hidden tab stays connected", { skip, timeout: 400_000 }, async () => {
   try {
     const [url] = cluster.urls;
     const evaluate = await browser.tab(`${url}/chat/`);
-    while (!(await evaluate("location.pathname === '/chat/' && document.readyState === 'complete'").catch(() => false)))
-      await pause(50);
+    await becomes(() => evaluate("location.pathname === '/chat/' && document.readyState").catch(String), "complete");
     // The library of the page, with a record of the states of its connection.
-    await evaluate(`new Promise((resolve, reject) => {
-      setTimeout(() => reject(new Error('not connected')), 60_000);
-      import("/client/rookery.js").then(({ openChat }) => {
-        globalThis.states = [];
-        const chat = openChat({ url: location.origin, login: { user: "ann", password: "correct horse", register: true } });
-        chat.link.subscribe(({ state }) => {
-          states.push(state);
-          if (state === "live") resolve();
-        });
-      });
+    await evaluate(`import("/client/rookery.js").then(({ openChat }) => {
+      globalThis.states = [];
+      const chat = openChat({ url: location.origin, login: { user: "ann", password: "correct horse", register: true } });
+      chat.link.subscribe(({ state }) => states.push(state));
     })`);
-    assert.equal(await evaluate("states.at(-1)"), "live");
+    await becomes(() => evaluate("states.at(-1)"), "live");
     await browser.tab("about:blank");
-    assert.equal(await evaluate("document.visibilityState"), "hidden");
+    await becomes(() => evaluate("document.visibilityState"), "hidden");
     const before = await evaluate("states.length");
+    // The time is the promise, and no clock of a test drives the browser's throttling.
     await pause(HIDDEN_FOR * 1_000);
     assert.deepEqual(await evaluate(`states.slice(${before})`), [], "the connection was interrupted");
     assert.equal(await evaluate("document.visibilityState"), "hidden");

@@ -5,8 +5,8 @@ import { readFile } from "node:fs/promises";
 import { KINDS } from "../chat/messages/kinds/table.js";
 import { Device } from "../e2ee/tests/backup/devices.js";
 import { exportChat, importChat } from "./support/archives.js";
-import { browserTest, messages, talkTo } from "./support/browser.js";
-import { eventually } from "./support/eventually.js";
+import { assertAbsent, browserTest, messages, talkTo } from "./support/browser.js";
+import { becomes, eventually } from "./support/eventually.js";
 
 const json = (kind, fields) => (talk) => talk.send({ kind, body: JSON.stringify(fields) });
 
@@ -61,8 +61,8 @@ async function forward(page) {
     await rowOf(page, shown).first().click({ button: "right" });
     await page.getByRole("menuitem", { name: "Reply" }).waitFor();
     const item = page.getByRole("menuitem", { name: "Forward" });
-    assert.equal(await item.count(), Number(isForwarded), kind);
     if (!isForwarded) {
+      await assertAbsent(item, kind);
       await page.keyboard.press("Escape");
       continue;
     }
@@ -84,7 +84,7 @@ async function exportAndImport(page) {
   await rowOf(page, "Voice call").waitFor({ state: "detached" });
   for (const [kind, { shown, isForwarded, imported = true }] of ALL) {
     const count = imported ? 1 + Number(!!isForwarded) : 0;
-    await eventually(async () => (await rowOf(page, shown).count()) === count).catch(() => assert.fail(kind));
+    await becomes(() => rowOf(page, shown).count(), count, kind);
   }
 }
 

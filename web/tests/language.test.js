@@ -4,7 +4,8 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { Nodes } from "../client/http.js";
-import { browserTest, messages, ready, say, talkTo } from "./support/browser.js";
+import { boxOf, browserTest, messages, ready, say, talkTo } from "./support/browser.js";
+import { becomes } from "./support/eventually.js";
 import { LANGUAGE, pagesWithLanguage, phrase, watchTexts } from "./support/invented-language.js";
 
 const PHOTO = fileURLToPath(new URL("../chat/icon-192.png", import.meta.url));
@@ -39,12 +40,13 @@ async function see(page, title) {
     .getByRole("heading", { name: phrase(title) })
     .last()
     .waitFor();
-  const tooWide = await page.evaluate(() =>
-    [document.documentElement, ...document.querySelectorAll("dialog[open], .sheet-body")]
-      .filter((box) => box.scrollWidth > box.clientWidth + 1)
-      .map((box) => box.className || box.tagName),
-  );
-  assert.deepEqual(tooWide, [], title);
+  const tooWide = () =>
+    page.evaluate(() =>
+      [document.documentElement, ...document.querySelectorAll("dialog[open], .sheet-body")]
+        .filter((box) => box.scrollWidth > box.clientWidth + 1)
+        .map((box) => box.className || box.tagName),
+    );
+  await becomes(tooWide, [], title);
 }
 
 async function register(ann, visit) {
@@ -121,7 +123,7 @@ async function visitMessages(ann, bob) {
   await say(bob, "καλημέρα");
   const [own, other] = ["שלום", "καλημέρα"].map((hasText) => messages(ann).getByText(hasText));
   await other.waitFor();
-  assert.ok((await own.boundingBox()).x < (await other.boundingBox()).x, "own messages are on the left");
+  await becomes(async () => (await boxOf(own)).x < (await boxOf(other)).x, true, "own messages are on the left");
 
   await other.click({ button: "right" });
   await click(ann, "Report", "menuitem");
@@ -342,7 +344,7 @@ browserTest(
     };
     const ann = await openDevice();
     await register(ann, visit);
-    assert.deepEqual(await ann.locator("html").evaluate(({ lang, dir }) => [lang, dir]), [LANGUAGE, "rtl"]);
+    await becomes(() => ann.locator("html").evaluate(({ lang, dir }) => [lang, dir]), [LANGUAGE, "rtl"]);
     await visitSettings(ann);
 
     const bob = await visit.join("Bob");

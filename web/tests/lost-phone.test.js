@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { createCode, seedOf } from "../e2ee/recovery/spare-code.js";
-import { openPhone, press, see } from "./accounts/phones.js";
+import { openPhone, press, recoveryCode, see } from "./accounts/phones.js";
 import { photo } from "./support/attachments.js";
-import { browserTest, isStored, makeContacts, messages, ready, say, talkTo } from "./support/browser.js";
-import { eventually } from "./support/eventually.js";
+import { assertAbsent, browserTest, isStored, makeContacts, messages, ready, say, talkTo } from "./support/browser.js";
+import { becomes, eventually } from "./support/eventually.js";
 import { dataUrl, holdUp, installCamera } from "./support/camera.js";
 import { filesWith } from "./support/disk-search.js";
 import { pagesWithLanguage } from "./support/invented-language.js";
@@ -46,6 +46,7 @@ async function signUp(page, name) {
 /** Waits for a text on a screen without technical words. */
 async function read(page, text) {
   await page.getByText(text).last().waitFor();
+  // A word that goes by itself is a fault, too, so this check does not repeat.
   const shown = await page.locator("sign-in, dialog[open], backup-offer, .link-place").allInnerTexts();
   assert.doesNotMatch(shown.join(" "), /\bkeys?\b|chain|crypt/i);
 }
@@ -92,7 +93,7 @@ async function seeHistory(page, user) {
 
 async function shownCode(page) {
   await read(page, "Save your recovery code");
-  return (await page.locator("code-card .digits span").allInnerTexts()).join(" ");
+  return recoveryCode(page);
 }
 
 /** Checks the requests, the nodes' files and output, and the browser's databases. */
@@ -109,7 +110,7 @@ async function isNowhere({ cluster }, { page, sent }, seed, ...texts) {
 
 async function safetyNumber(page) {
   await page.getByRole("button", { name: "Messages are end-to-end encrypted" }).click();
-  const number = await page.getByRole("group", { name: "Safety number" }).innerText();
+  const number = await becomes(() => page.getByRole("group", { name: "Safety number" }).innerText(), /\d/);
   await press(page, "Back");
   await press(page, "Close");
   return number;
@@ -165,7 +166,7 @@ browserTest(
     await press(page, "Send");
     await messages(ben).filter({ hasText: "Hello Ben" }).waitFor();
     assert.equal(await safetyNumber(ben), number);
-    assert.equal(await ben.locator("key-notice").innerText(), "");
+    await assertAbsent(ben.locator("key-notice:not(:empty)"));
     await isNowhere(visit, phone, await seedOf(code), code, code.replaceAll(" ", ""));
   },
   OPEN,

@@ -1,7 +1,7 @@
 // Tests of passkeys with Chromium's virtual authenticator, and of reset links.
 
 import assert from "node:assert/strict";
-import { browserTest, messages, ready, say } from "../support/browser.js";
+import { assertAbsent, browserTest, messages, ready, say } from "../support/browser.js";
 import { pagesWithLanguage } from "../support/invented-language.js";
 import { addAuthenticator, onLocalhost } from "../support/invitations.js";
 import { openPhone, press, see } from "./phones.js";
@@ -65,7 +65,7 @@ browserTest(
     await press(page, "Settings");
     await press(page, "Account");
     await see(page, "your only way to sign in");
-    assert.equal(await page.getByRole("button", { name: "Remove" }).count(), 0);
+    await assertAbsent(page.getByRole("button", { name: "Remove" }));
     await press(page, "Add a passkey");
     await press(page, "Continue");
     await page.getByText("already has a passkey").waitFor();
@@ -123,7 +123,7 @@ browserTest(
     await see(page, "Choose how you sign in as finn");
     await press(page, "Create a passkey");
     await hasItsNote(page);
-    assert.equal(new URL(page.url()).hash, "");
+    await page.waitForURL(({ hash }) => !hash);
   },
   OPEN,
 );

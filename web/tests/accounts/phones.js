@@ -1,7 +1,7 @@
 // Phones: narrow browser profiles in the invented language, so that each test also finds untranslated and too wide texts.
 
-import assert from "node:assert/strict";
-import { AXE, checkAccessibility } from "../support/axe.js";
+import { checkAccessibility } from "../support/axe.js";
+import { becomes } from "../support/eventually.js";
 import { LANGUAGE, phrase, watchTexts } from "../support/invented-language.js";
 
 /** Latin letters in the names, initials, addresses and messages of these tests. */
@@ -17,7 +17,6 @@ export async function openPhone(visit, options, content = CONTENT) {
     if (/[a-z]{2}/i.test(text.replace(content, "").replace(CONTENT, ""))) visit.faults.push(`not translated: ${text}`);
   });
   await context.addInitScript(watchTexts);
-  await context.addInitScript({ path: AXE });
   return context.newPage();
 }
 
@@ -28,12 +27,17 @@ export const press = (page, name) =>
     .last()
     .click();
 
+/** Returns the recovery code that the page shows. */
+export const recoveryCode = (page) =>
+  becomes(async () => (await page.locator("code-card .digits span").allInnerTexts()).join(" "), /^(\w{4} ){6}\w{4}$/);
+
 /** Waits for a text, and checks the screen for barriers and for its width. */
 export async function see(page, text) {
   await page.getByText(text).last().waitFor();
-  const isTooWide = await page
-    .locator("sign-in, dialog[open], .sheet-body")
-    .evaluateAll((boxes) => boxes.some((box) => box.scrollWidth > box.clientWidth + 1));
-  assert.equal(isTooWide, false, text);
+  const isTooWide = () =>
+    page
+      .locator("sign-in, dialog[open], .sheet-body")
+      .evaluateAll((boxes) => boxes.some((box) => box.scrollWidth > box.clientWidth + 1));
+  await becomes(isTooWide, false, text);
   await checkAccessibility(page, text);
 }

@@ -10,7 +10,7 @@ import { browserTest, isStored, messages, ready } from "../support/browser.js";
 import { eventually } from "../support/eventually.js";
 import { pagesWithLanguage } from "../support/invented-language.js";
 import { addAuthenticator, onLocalhost } from "../support/invitations.js";
-import { openPhone, press, see } from "./phones.js";
+import { openPhone, press, recoveryCode, see } from "./phones.js";
 
 const OPEN = {
   auth: 'open_registration = true\npasskey_domain = "localhost"',
@@ -72,7 +72,7 @@ async function signUp(visit, user) {
 async function createCodeCard(page) {
   await press(page, "Create a recovery code");
   await page.getByText("Save your recovery code").waitFor();
-  const code = (await page.locator("code-card .digits span").allInnerTexts()).join(" ");
+  const code = await recoveryCode(page);
   await press(page, "I have saved it");
   await page.getByText("Last backup:").waitFor();
   return code;

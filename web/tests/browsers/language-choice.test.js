@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { readCatalogues } from "../../bundler/catalogues.js";
-import { AXE, checkAccessibility } from "../support/axe.js";
+import { checkAccessibility } from "../support/axe.js";
 import { browserTest, ready, UNREACHABLE } from "../support/browser.js";
-import { eventually } from "../support/eventually.js";
+import { becomes, eventually } from "../support/eventually.js";
 
 const { ar, de } = await readCatalogues();
 const MACHINE_MADE = "All languages except English are machine translations. They can have mistakes.";
@@ -26,7 +26,6 @@ browserTest(
   "a user chooses Arabic at the sign-in and German in the settings, and the chat starts offline in that language",
   async (visit) => {
     const context = await visit.profile({ viewport: { width: 390, height: 800 } });
-    await context.addInitScript({ path: AXE });
     await context.addInitScript(() => Object.defineProperty(navigator, "languages", { value: ["en-GB", "ar-EG"] }));
     const page = await context.newPage();
     await page.goto(visit.url);
@@ -36,13 +35,13 @@ browserTest(
     await click(page, "العربية");
 
     await click(page, ar["Create account"]);
-    assert.deepEqual(await page.locator("html").evaluate(({ lang, dir }) => [lang, dir]), ["ar", "rtl"]);
+    await becomes(() => page.locator("html").evaluate(({ lang, dir }) => [lang, dir]), ["ar", "rtl"]);
     for (const [name, user] of [
       ["李娜", /^user\d{4}$/],
       ["ياسمين", /^yasmin$/],
     ]) {
       await page.getByLabel(ar["Your name"], { exact: true }).fill(name);
-      assert.match(await page.getByLabel(ar["User name"]).inputValue(), user);
+      await becomes(() => page.getByLabel(ar["User name"]).inputValue(), user);
     }
     await page.getByLabel(ar.Password, { exact: true }).fill("correct horse");
     await page.keyboard.press("Enter");

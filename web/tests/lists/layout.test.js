@@ -2,36 +2,46 @@
 
 import assert from "node:assert/strict";
 import { photo } from "../support/attachments.js";
-import { AXE, checkAccessibility } from "../support/axe.js";
-import { browserTest, enterPassword, hold, messages, ready, say, UNREACHABLE } from "../support/browser.js";
-import { eventually } from "../support/eventually.js";
+import { checkAccessibility } from "../support/axe.js";
+import {
+  assertAbsent,
+  boxOf,
+  browserTest,
+  enterPassword,
+  hold,
+  messages,
+  ready,
+  say,
+  UNREACHABLE,
+} from "../support/browser.js";
+import { becomes, eventually } from "../support/eventually.js";
 
 const PHONE = { width: 390, height: 800 };
 
 const button = (within, name) => within.getByRole("button", { name, exact: true });
 
 async function openPage(visit) {
-  const context = await visit.profile();
-  await context.addInitScript({ path: AXE });
-  const page = await context.newPage();
+  const page = await (await visit.profile()).newPage();
   await page.goto(visit.url);
   return page;
 }
 
 browserTest("info and search stay beside a usable chat, until the window is too narrow", async (visit) => {
-  const ann = await visit.register(await openPage(visit), "Ann");
+  const ann = await visit.join("Ann");
   const bob = await visit.plainClient("Bob");
   const group = await bob.createGroup("Choir 🎵", [visit.user("ann")]);
   const lines = [];
   for (let line = 0; line < 30; line++) lines.push(await group.send(line % 10 ? "La" : `Verse ${line}`));
   await ann.getByRole("link", { name: /Choir/ }).click();
   await messages(ann).getByText("Verse 20").waitFor();
-  assert.equal(await ann.locator(".identity .avatar").innerText(), "🎵");
+  await becomes(() => ann.locator(".identity .avatar").innerText(), "🎵");
 
   await ann.locator(".identity").click();
   const info = ann.getByRole("dialog", { name: "Group info" });
-  const [column, chat] = [await info.boundingBox(), await ann.getByRole("main").boundingBox()];
-  assert.equal(chat.x + chat.width, column.x);
+  await becomes(
+    () => Promise.all([ann.getByRole("main"), info].map(boxOf)),
+    ([chat, column]) => chat.x + chat.width === column.x,
+  );
   await say(ann, "Bravo");
   await messages(ann).getByText("Bravo").waitFor();
   await checkAccessibility(ann, "info column");
@@ -81,7 +91,7 @@ const isInView = (locator) =>
   });
 
 browserTest("a new user gets first steps, and gives a new group its picture", async (visit) => {
-  const ann = await visit.register(await openPage(visit), "Ann");
+  const ann = await visit.join("Ann");
   const steps = ann.getByRole("group", { name: "Get started" });
   const choosePicture = async () => {
     const [chooser] = await Promise.all([ann.waitForEvent("filechooser"), button(ann, "Add a photo").click()]);
@@ -100,7 +110,7 @@ browserTest("a new user gets first steps, and gives a new group its picture", as
   await ann.reload();
   await ready(ann);
   await button(ann, "New chat").click();
-  assert.equal(await steps.count(), 0);
+  await assertAbsent(steps);
 
   await button(ann, "New group").click();
   await choosePicture();
@@ -131,16 +141,16 @@ browserTest(
     await state.getByText(/Connecting|No connection/).waitFor();
     await page.locator("talk-list .skeleton").waitFor();
     await page.locator("message-list .skeleton").waitFor();
-    const { height } = await page.getByRole("banner").boundingBox();
-    assert.equal(await page.locator("link-line.shown").count(), 0);
+    const { height } = await boxOf(page.getByRole("banner"));
+    await assertAbsent(page.locator("link-line.shown"));
     await checkAccessibility(page, "skeletons");
 
     isHeld = false;
     release();
     await page.locator("talk-list").evaluate(({ chat }) => chat.reconnect());
     await messages(page).getByText("Hello Bob").waitFor();
-    await eventually(async () => (await page.locator(".skeleton:visible, link-state > *").count()) === 0);
-    assert.equal((await page.getByRole("banner").boundingBox()).height, height);
+    await becomes(() => page.locator(".skeleton:visible, link-state > *").count(), 0);
+    assert.equal((await boxOf(page.getByRole("banner"))).height, height);
   },
   { allowed: UNREACHABLE },
 );
@@ -156,12 +166,12 @@ browserTest(
     await page.goto(`${visit.url}/chat/#u:${ann.user}`);
     const notice = page.getByText("This needs a connection. Try again later.");
     await notice.waitFor();
-    assert.equal(await page.locator("message-list .skeleton").count(), 0);
+    await assertAbsent(page.locator("message-list .skeleton"));
     await checkAccessibility(page, "chat without a connection");
 
     await page.unrouteAll();
     await page.locator(".beginning").waitFor();
-    assert.equal(await notice.isVisible(), false);
+    await assertAbsent(notice.filter({ visible: true }));
   },
   { allowed: UNREACHABLE },
 );

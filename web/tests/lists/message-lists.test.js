@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { fileOf } from "../../client/rookery.js";
 import { until } from "../../client/tests/cluster.js";
-import { AXE, checkAccessibility } from "../support/axe.js";
-import { browserTest, messages, say, talkTo } from "../support/browser.js";
-import { eventually } from "../support/eventually.js";
+import { checkAccessibility } from "../support/axe.js";
+import { boxOf, browserTest, messages, say, talkTo } from "../support/browser.js";
+import { becomes } from "../support/eventually.js";
 
 const click = (scope, name, role = "button") => scope.getByRole(role, { name, exact: true }).click();
 const row = (page, hasText) => messages(page).filter({ hasText }).first();
@@ -69,11 +69,7 @@ async function markUnread(ann) {
 }
 
 browserTest("messages are examined, pinned, forwarded together, and found again in lists", async (visit) => {
-  const context = await visit.profile();
-  await context.addInitScript({ path: AXE });
-  const ann = await context.newPage();
-  await ann.goto(visit.url);
-  const [bob] = await Promise.all([visit.plainClient("Bob"), visit.register(ann, "Ann")]);
+  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.plainClient("Bob")]);
   const talk = bob.talk(`u:${visit.user("ann")}`);
   talk.messages.subscribe(() => talk.read());
   await talkTo(ann, visit.user("bob"));
@@ -98,7 +94,7 @@ browserTest("messages are examined, pinned, forwarded together, and found again 
 async function press(page, text) {
   const bubble = row(page, text).locator(".bubble");
   await bubble.tap({ trial: true });
-  const { x, y, height } = await bubble.boundingBox();
+  const { x, y, height } = await boxOf(bubble);
   const session = await page.context().newCDPSession(page);
   await session.send("Input.dispatchTouchEvent", {
     type: "touchStart",
@@ -138,14 +134,11 @@ async function forwardInOrder(ann, group, inbox) {
 
 browserTest("a finger lifts a message, sees who has read and reacted, and acts on a selection", async (visit) => {
   const phone = { viewport: { width: 390, height: 780 }, hasTouch: true, isMobile: true };
-  const context = await visit.profile({ ...phone, permissions: ["clipboard-read", "clipboard-write"] });
-  await context.addInitScript({ path: AXE });
-  const ann = await context.newPage();
-  await ann.goto(visit.url);
-  const [bob, eve] = await Promise.all([
+  const options = { ...phone, permissions: ["clipboard-read", "clipboard-write"] };
+  const [bob, eve, ann] = await Promise.all([
     visit.plainClient("Bob"),
     visit.plainClient("Eve"),
-    visit.register(ann, "Ann"),
+    visit.join("Ann", { options }),
   ]);
   await eve.settings({ readReceipts: false });
   const group = await bob.createGroup("Lake", [visit.user("ann"), eve.user]);
@@ -157,8 +150,11 @@ browserTest("a finger lifts a message, sees who has read and reacted, and acts o
 
   const bubble = await press(ann, "Milk");
   await checkAccessibility(ann, "lifted message");
-  const [message, menu] = [await bubble.boundingBox(), await ann.getByRole("menu").boundingBox()];
-  assert.ok(message.y > 0 && message.y + message.height <= menu.y && menu.y + menu.height <= phone.viewport.height);
+  await becomes(
+    () => Promise.all([bubble, ann.getByRole("menu")].map(boxOf)),
+    ([message, menu]) =>
+      message.y > 0 && message.y + message.height <= menu.y && menu.y + menu.height <= phone.viewport.height,
+  );
   await tap(ann, "👍", "menuitemradio");
   await tap(ann, "👍 You");
   await list(ann, "Read by").getByText("Bob").waitFor();
@@ -175,7 +171,7 @@ browserTest("a finger lifts a message, sees who has read and reacted, and acts o
   await ann.getByRole("menu").waitFor({ state: "detached" });
   await select(ann, "Bread", row(ann, "Milk"));
   await tap(ann, "Copy");
-  assert.equal(await eventually(() => ann.evaluate(() => navigator.clipboard.readText())), "Ann: Milk\nBob: Bread");
+  await becomes(() => ann.evaluate(() => navigator.clipboard.readText()), "Ann: Milk\nBob: Bread");
   await select(ann, "Bread", row(ann, "Milk"));
   await tap(ann, "Delete for me");
   await tap(ann.getByRole("dialog"), "Delete");
