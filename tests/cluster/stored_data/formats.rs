@@ -16,7 +16,9 @@ use testkit::cluster::Cluster;
 use testkit::cluster::disks::copy_directory;
 
 use super::ROOKERY;
-use super::recording::{login, record, register};
+use testkit::cluster::versions::recorded::{login, register};
+
+use super::recording::record;
 
 const OLDEST: u32 = 3;
 

@@ -1,27 +1,9 @@
-//! Recording: the accounts in recorded data, and its copy in the source tree.
+//! Recording: the copy of a data directory in the source tree.
 
 use std::fs;
 use std::path::Path;
 
-use serde_json::json;
-use testkit::client::web;
 use testkit::cluster::disks::copy_directory;
-
-const PASSWORD: &str = "correct horse";
-
-pub(super) async fn register(url: &str, users: &[&str]) {
-    for user in users {
-        let account = json!({"user": user, "password": PASSWORD});
-        assert_eq!(web::post(&format!("{url}/v1/register"), &account).await.unwrap().status, 201);
-    }
-}
-
-pub(super) async fn login(url: &str, user: &str) -> String {
-    let account = json!({"user": user, "password": PASSWORD});
-    let login = web::post(&format!("{url}/v1/login"), &account).await.unwrap();
-    assert_eq!(login.status, 200, "{}", login.body);
-    login.body["token"].as_str().unwrap().to_owned()
-}
 
 /// Copies the data directory of a stopped node into the source tree.
 pub(super) fn record(data: &Path, recorded: &Path) {
@@ -31,7 +13,6 @@ pub(super) fn record(data: &Path, recorded: &Path) {
     let mut bytes = fs::read(&journal).unwrap();
     bytes.truncate(bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1);
     fs::write(journal, bytes).unwrap();
-    for lock in ["LOCK", "journal/LOCK"] {
-        fs::remove_file(recorded.join(lock)).unwrap();
-    }
+    let unneeded = ["LOCK", "journal/LOCK", "ballast"].map(|name| recorded.join(name));
+    unneeded.iter().filter(|file| file.exists()).for_each(|file| fs::remove_file(file).unwrap());
 }

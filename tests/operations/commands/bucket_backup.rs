@@ -1,6 +1,7 @@
 //! Promise: a bucket keeps backups that only their key opens, whatever the runs do to each other.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::process::Stdio;
 
 use bytes::Bytes;
@@ -11,6 +12,8 @@ use testkit::client::files::{MIB, serves_files, uploads};
 use testkit::client::web;
 use testkit::cluster::Cluster;
 use testkit::cluster::offline_fixture::Chat;
+use testkit::cluster::versions::recorded::{RELEASES, Recorded};
+use testkit::cluster::versions::start_all;
 use testkit::deadline::eventually;
 use tokio::process::Command;
 
@@ -19,14 +22,25 @@ use crate::files::bucket::Storage;
 
 const KEY: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 const AUDITED: &str = "[admin]\naudit_log = \"audit.jsonl\"";
+/// Level of the first release with backups in buckets.
+const BUCKET_LEVEL: u8 = 4;
 
 struct Bucket(Storage);
 
 impl Bucket {
     /// Returns a command in which `URL` stands for the bucket.
     fn command(&self, cluster: &Cluster, key: &str, words: &str) -> Command {
+        self.command_of(ROOKERY.command().into(), cluster, key, words)
+    }
+
+    fn command_of(
+        &self,
+        mut command: Command,
+        cluster: &Cluster,
+        key: &str,
+        words: &str,
+    ) -> Command {
         let url = format!("s3://files/chat?endpoint=http://{}", self.0.address);
-        let mut command = Command::from(ROOKERY.command());
         command.args(words.split(' ').map(|word| word.replace("URL", &url)));
         command.args(["--json", "--config"]).arg(cluster.config_file()).kill_on_drop(true);
         command.envs([("ROOKERY_BUCKET_KEY_ID", "id"), ("ROOKERY_BUCKET_SECRET", "secret")]);
@@ -110,8 +124,8 @@ async fn a_bucket_reveals_nothing_and_a_wrong_key_or_bit_writes_nothing() {
     let (repaired, _) = bucket.run(&chat.cluster, KEY, "backup --to URL --verify", 0).await;
     assert_eq!(repaired["new_files"], 1);
     bucket.run(&next, KEY, "restore URL", 0).await;
-    let log = std::fs::read_to_string(next.config_file().with_file_name("restored-audit-a.jsonl"))
-        .unwrap();
+    let log =
+        fs::read_to_string(next.config_file().with_file_name("restored-audit-a.jsonl")).unwrap();
     assert!(log.contains("\"event\":\"backup\""), "{log}");
     next.start_all();
     chat = chat.moved_to(next);
@@ -156,4 +170,47 @@ async fn overlapping_and_interrupted_runs_delete_nothing_that_is_needed() {
         (1, 3, 0)
     );
     bucket.run(&cluster, KEY, "backup --verify URL", 0).await;
+}
+
+/// The folder `bucket` of a release has a file for each object, with `+` for each `/` of its name.
+#[tokio::test]
+async fn a_bucket_of_each_release_is_restored_and_takes_further_backups() {
+    for release in RELEASES.iter().filter(|release| release.level >= BUCKET_LEVEL) {
+        let Some(bucket) = Storage::start().await.map(Bucket) else { return };
+        for file in fs::read_dir(release.path("bucket")).unwrap().map(Result::unwrap) {
+            let name = format!("/chat/{}", file.file_name().to_str().unwrap().replace('+', "/"));
+            bucket.ask(Method::PUT, &name, fs::read(file.path()).unwrap().into()).await;
+        }
+        let cluster = Cluster::prepared(ROOKERY, 1, AUDITED);
+        bucket.run(&cluster, KEY, "restore --keep-epochs URL", 0).await;
+        let log = cluster.config_file().with_file_name("restored-audit-a.jsonl");
+        let log = fs::read_to_string(log).unwrap();
+        assert!(log.contains("\"user\":\"dora\""), "{release:?}: {log}");
+        cluster.start_all();
+        cluster.ready().await;
+        release.assert_whole(&cluster).await;
+        let (next, _) = bucket.run(&cluster, KEY, "backup --to URL --verify", 0).await;
+        assert_eq!((&next["files"], &next["new_files"]), (&2.into(), &0.into()), "{release:?}");
+    }
+}
+
+/// Records the bucket of the release whose program `ROOKERY_PREVIOUS` names.
+#[tokio::test]
+#[ignore = "writes to the source tree"]
+async fn record_a_bucket() {
+    let (program, release) = Recorded::of_previous();
+    let folder = release.path("bucket");
+    assert!(!folder.exists(), "{release:?} is recorded");
+    let bucket = Storage::start().await.map(Bucket).expect("a mock of a bucket");
+    let cluster = release.cluster(ROOKERY, AUDITED);
+    start_all(&cluster, || program.command()).await;
+    release.fill(&program, &cluster).await;
+    let mut backup = bucket.command_of(program.command().into(), &cluster, KEY, "backup --to URL");
+    let output = backup.output().await.unwrap();
+    assert!(output.status.success(), "{output:?}");
+    fs::create_dir(&folder).unwrap();
+    for name in bucket.names("").await {
+        let file = folder.join(name.trim_start_matches("/chat/").replace('/', "+"));
+        fs::write(file, bucket.ask(Method::GET, &name, Bytes::new()).await).unwrap();
+    }
 }

@@ -1,5 +1,7 @@
 //! Versions: nodes of other releases, their replacement by the program under test, and levels.
 
+pub mod recorded;
+
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -13,6 +15,11 @@ impl Release {
     /// Returns the last release, or skips the test.
     pub fn previous() -> Option<Self> {
         Self::named_by("ROOKERY_PREVIOUS", ".ci/build-previous")
+    }
+
+    /// Returns release 0.3.0, or skips the test.
+    pub fn v0_3() -> Option<Self> {
+        Self::named_by("ROOKERY_0_3", ".ci/build-previous 26a0a579")
     }
 
     /// Returns release 0.2.0, or skips the test.
@@ -30,6 +37,14 @@ impl Release {
 
     pub fn command(&self) -> Command {
         Command::new(&self.0)
+    }
+
+    /// Runs a command that must succeed, with the configuration of a cluster.
+    pub fn run(&self, cluster: &Cluster, arguments: &[&str]) {
+        let mut command = self.command();
+        let output = command.args(arguments).arg("--config").arg(cluster.config_file()).output();
+        let output = output.unwrap();
+        assert!(output.status.success(), "{output:?}");
     }
 
     /// Archives the data of a stopped cluster.
