@@ -13,7 +13,9 @@
 mod previous_release;
 mod procedures;
 mod release_0_2;
+mod release_0_3;
 #[cfg(debug_assertions)]
 mod side_by_side;
 
-testkit::program_under_test!(ProductDefaults);
+// With long timers, the first election of a release takes long.
+testkit::program_under_test!(ProductTimers);

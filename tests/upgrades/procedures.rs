@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use actors::level::NEWEST;
+use testkit::client::files::{serves_files, uploads};
 use testkit::client::issuer::Issuer;
 use testkit::client::traffic::Traffic;
 use testkit::cluster::Cluster;
@@ -75,4 +76,28 @@ pub(crate) async fn upgrade_with_an_issuer(release: &Release) {
     stop_all(&cluster).await;
     start_all(&cluster, || ROOKERY.rising_after(500)).await;
     issuer.assert_note_is_kept(&cluster).await;
+}
+
+/// Restores a backup of the release, and one of a cluster with both versions. Needs 0.3.0 or newer.
+pub(crate) async fn back_up_before_and_during_an_upgrade(release: &Release) {
+    let cluster = Cluster::prepared(ROOKERY, 3, NO_NOTICE);
+    start_all(&cluster, || release.command()).await;
+    let ann = cluster.user("ann").await;
+    let files = uploads(&cluster, &ann, &[100, 200, 300]).await;
+    let mut chat = Chat::start(cluster).await;
+    let (before, during) = (ROOKERY.scratch(), ROOKERY.scratch());
+
+    release.run(&chat.cluster, &["backup", "--to", before.path().to_str().unwrap()]);
+    replace(&chat.cluster, "a", ROOKERY.command()).await;
+    serves_files(&chat.cluster, &ann, &files).await;
+    done(&chat.cluster, &["backup", "--to", during.path().to_str().unwrap()]).await;
+
+    for saved in [before, during] {
+        let next = Cluster::prepared(ROOKERY, 1, "");
+        done(&next, &["restore", saved.path().to_str().unwrap()]).await;
+        next.start_all();
+        chat = chat.moved_to(next);
+        chat.serves_all().await;
+        serves_files(&chat.cluster, &ann, &files).await;
+    }
 }
