@@ -1,55 +1,14 @@
 // Tests of spare keys in the library, with a real node.
 
 import assert from "node:assert/strict";
-import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
-import { after, afterEach, before, test } from "node:test";
-import { isLive, open, skip, start, until } from "../../client/tests/cluster.js";
-import { memoryStore } from "../../client/rookery.js";
-import { eventually } from "../../tests/support/eventually.js";
+import { test } from "node:test";
+import { skip, until } from "../../client/tests/cluster.js";
 import { createKeys, nextEntry, sign } from "../device-chain.js";
 import { seedOf } from "../recovery/spare-code.js";
 import { deriveSpare, recordOf } from "../recovery/spare-key.js";
-import { codeLogin, createCode, openSeal } from "../seal.js";
+import { codeLogin, createCode } from "../seal.js";
 import { enrol } from "./simulated-devices.js";
-
-const previous = process.env.ROOKERY_0_2;
-let cluster;
-const ends = [];
-
-before(async () => {
-  if (!skip) cluster = await start(1);
-});
-afterEach(() => Promise.all(ends.splice(0).map((end) => end())));
-after(() => cluster?.stop());
-
-/** Opens a new device. `lie` changes the answers of the node. */
-async function enter(user, { code, lie = (_, answer) => answer, library = openSeal } = {}) {
-  const [url] = cluster.urls;
-  const seal = { close: (...given) => encryption.close(...given), open: (message) => encryption.open(message) };
-  const chat = open(url, user, {
-    store: memoryStore(),
-    seal,
-    ...(code && { login: await codeLogin(url, user, code) }),
-  });
-  const call = chat.call.bind(chat);
-  chat.call = async (name, given) => lie(name, await call(name, given));
-  const encryption = library(chat, memoryStore());
-  ends.push(() => {
-    encryption.stop();
-    return chat.close();
-  });
-  await isLive(chat);
-  await until(encryption.device, ({ state }) => state !== "starting");
-  const chain = async () => (await call("GET /v1/users/{user}/devices", { user })).entries;
-  return { chat, encryption, chain, device: chat.me.value.device };
-}
-
-async function enterWithCode(user) {
-  const device = await enter(user);
-  const code = await createCode();
-  return { ...device, code, name: await device.encryption.addSpare({ code }) };
-}
+import { cluster, enter, enterWithCode } from "./spare-devices.js";
 
 const signInByCode = async (user, code) => (await codeLogin(cluster.urls, user, code)).issue({ device: "guest" });
 
@@ -146,32 +105,3 @@ test("a code makes room in a chain with eight lost devices", { skip }, async () 
   assert.equal(encryption.device.value.state, "active");
   assert.match((await chain())[9], /remove lost-0/);
 });
-
-test(
-  "version 0.2.0 neither removes a spare key nor begins anew",
-  { skip: skip || (!previous && "ROOKERY_0_2 is not set; `.ci/build-previous aa3ab08` prints its value") },
-  async () => {
-    const released = await start(1, "", { isDefault: true, previous });
-    const source = await fetch(`${released.urls[0]}/chat/parts/seal.js`)
-      .then((answer) => answer.text())
-      .finally(released.stop);
-    const file = join(cluster.data, "previous-seal.mjs");
-    await writeFile(file, source);
-    const { openSeal: library } = await import(file);
-    const first = await enterWithCode("gina");
-    const old = await enter("gina", { library });
-    await eventually(() => first.encryption.requests.value.length);
-    await first.encryption.approve(old.device, old.encryption.device.value.digits);
-    await until(old.encryption.device, ({ state }) => state === "active");
-    const chain = await first.chain();
-    // It still writes, although it takes the spare key for a reader.
-    await old.chat.talk("u:gina").send("Old");
-    await until(first.chat.talk("u:gina").messages, (messages) => messages.at(-1)?.body === "Old");
-    await old.encryption.remove(first.name);
-    await assert.rejects(old.encryption.beginAnew(), { code: "forbidden" });
-    for (const { chat } of [old, first]) await chat.signOut({ evenUnsent: true });
-    const alone = await enter("gina", { library });
-    assert.equal(alone.encryption.device.value.state, "failed");
-    assert.deepEqual(await alone.chain(), chain);
-  },
-);

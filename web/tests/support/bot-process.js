@@ -25,11 +25,17 @@ export class BotProcess {
   port = 0;
   #release = async () => {};
 
-  /** Joins by a link in a new folder. @param {string} link */
-  static async join(link) {
+  /** Returns a bot with an empty folder. */
+  static async create() {
     const bot = new BotProcess();
     bot.folder = await mkdtemp(join(tmpdir(), "rookery-bot-"));
     ({ first: bot.port, release: bot.#release } = await reservePorts());
+    return bot;
+  }
+
+  /** Joins by a link in a new folder. @param {string} link */
+  static async join(link) {
+    const bot = await BotProcess.create();
     await bot.succeed(["join", link]);
     return bot;
   }

@@ -1,40 +1,12 @@
-// Growth after an upgrade: a server that `setup` of the previous release has made gets further machines and a bucket.
+// Test of an upgrade: a server of the previous release gets further machines and a bucket.
 
-import assert from "node:assert/strict";
-import { join } from "node:path";
-import { program, skip } from "../../client/tests/cluster.js";
 import { namespaceTest } from "../servers/internet.js";
-import { DOMAIN, Machine } from "../servers/machine.js";
-
-const previous = process.env.ROOKERY_PREVIOUS;
-const reason = skip || (!previous && "set ROOKERY_PREVIOUS to the program of the previous release");
+import { growAfterUpgrade } from "./growth.js";
+import { PREVIOUS } from "./programs.js";
 
 namespaceTest(
   "a server of the previous release grows, and its backups open",
   import.meta.url,
-  reason,
-  async (internet) => {
-    const [a, b, c, other] = await Machine.create(internet, 4);
-    await internet.setRecords(DOMAIN, [a.address]);
-    a.program = previous ?? "";
-    await a.rookery(0, "setup", DOMAIN, ...internet.authority);
-    await a.rookery(0, "user", "add", "ann", "--generate", "--config", a.config);
-    assert.equal((await a.run("systemctl", "start", "rookery-backup")).code, 0);
-
-    a.program = program;
-    assert.match(await a.rookery(1, "nodes", "invite"), /runs an earlier version/);
-    assert.equal((await a.run("install", program, join(a.root, "usr/local/bin/rookery"))).code, 0);
-    await a.run("systemctl", "restart", "rookery@a");
-    await a.status(0, (text) => text.includes("last backup: just now"));
-    await b.rookery(0, ...(await a.invite()));
-    await internet.copyRecords(await c.rookery(0, ...(await b.invite())));
-    await c.isSafe();
-    Object.assign(a.env, { ROOKERY_BUCKET_KEY_ID: "key", ROOKERY_BUCKET_SECRET: "secret" });
-    await a.rookery(0, "setup", "--backup-to", internet.bucket);
-    assert.match((await a.run("systemctl", "start", "rookery-backup")).text, /to s3:.*the backup is complete/s);
-    assert.match((await b.run("systemctl", "start", "rookery-backup")).text, /node a has made this night's backup/);
-
-    await other.rookery(0, "setup", "--restore", join(a.root, "var/backups/rookery"), ...internet.authority);
-    await other.rookery(0, "user", "show", "ann");
-  },
+  PREVIOUS.skip,
+  (internet) => growAfterUpgrade(internet, PREVIOUS.previous),
 );

@@ -1,45 +1,53 @@
-// Recorder: writes `release-aa3ab08` for `recorded-storage.test.js`, with a node and two profiles of version 0.2.0.
+// Recorder: writes a node and two browser profiles of a release, for `recorded-storage.test.js`.
 //
-//   ROOKERY_0_2=$(../.ci/build-previous aa3ab08) node tests/upgrades/record.js
+//   ROOKERY_PREVIOUS=$(../.ci/build-previous) node tests/upgrades/record.js
 
-import assert from "node:assert/strict";
-import { cp, readFile, rm, writeFile } from "node:fs/promises";
-import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { browserTest } from "../support/browser.js";
+import { browserTest, makeContacts, messages } from "../support/browser.js";
 import { readStorage } from "./browser-storage.js";
+import { recordNode, releaseOf, replaceNode } from "./recordings.js";
 import { joinUnbundled, writeHistory } from "./scene.js";
 
-const RECORDED = fileURLToPath(new URL("release-aa3ab08", import.meta.url));
-const previous = process.env.ROOKERY_0_2;
-assert.ok(previous, "ROOKERY_0_2 is not set");
+const previous = process.env.ROOKERY_PREVIOUS;
+const { version, folder, shards, has } = releaseOf(previous);
 
-/** Copies the data of a stopped node, without its locks and the space that its journal reserves. */
-async function recordNode(data, recorded) {
-  await cp(data, recorded, { recursive: true, filter: (path) => !path.endsWith("LOCK") });
-  const journal = join(recorded, "journal/0000000000000001.raftlog");
-  const bytes = await readFile(journal);
-  await writeFile(journal, bytes.subarray(0, bytes.findLastIndex(Boolean) + 1));
+/** Lets Ann write to a group with Bob. Returns the address of the group. */
+async function writeGroup(visit, ann, bob) {
+  await makeContacts(ann, bob);
+  await ann.locator("talk-list").evaluate(async ({ chat }, member) => {
+    await (await chat.createGroup("Garden", [member])).send("A wolpertinger in the garden");
+  }, visit.user("bob"));
+  await bob.getByRole("link", { name: /Garden.*in the garden/ }).click();
+  await messages(bob).filter({ hasText: "in the garden" }).waitFor();
+  return bob.url();
+}
+
+/** Writes the encrypted backup of a page's user. Returns its recovery code. */
+async function writeBackup(page) {
+  const press = (name) => page.getByRole("button", { name }).click();
+  await press("Keep them");
+  await press("Create a recovery code");
+  const code = await page.locator("code-card .digits").innerText();
+  await press("I have saved it");
+  await page.getByText("Last backup:").waitFor();
+  return code;
 }
 
 browserTest(
-  "records two profiles and their node",
+  `records two profiles of version ${version} and their node`,
   async (visit) => {
-    const [ann, bob] = await Promise.all([joinUnbundled(visit, "Ann"), joinUnbundled(visit, "Bob")]);
+    await replaceNode(visit.cluster, { shards });
+    const join = (name) => (version === "0.2.0" ? joinUnbundled(visit, name) : visit.join(name));
+    const [ann, bob] = await Promise.all([join("Ann"), join("Bob")]);
+    const group = has.includes("group") ? await writeGroup(visit, ann, bob) : undefined;
     const history = await writeHistory(visit, ann, bob);
+    const code = has.includes("backup") ? await writeBackup(ann) : undefined;
     const profiles = {};
     for (const [name, page] of Object.entries({ ann, bob })) {
       await page.goto(`${visit.url}/healthz`);
       profiles[name] = await readStorage(page);
     }
     await visit.cluster.down();
-    await rm(RECORDED, { recursive: true, force: true });
-    await recordNode(join(visit.cluster.data, "a"), join(RECORDED, "nodes/a"));
-    const settings = await readFile(join(visit.cluster.data, "cluster.toml"), "utf8");
-    const [cookie, token] = ["cookie", "token_secret"].map((key) => settings.match(`${key} = "(.*)"`)[1]);
-    const { host } = new URL(visit.url);
-    const scene = { at: Date.now(), host, secrets: { cookie, token }, user: visit.user("ann"), ...history, profiles };
-    await writeFile(join(RECORDED, "scene.json"), `${JSON.stringify(scene)}\n`);
+    await recordNode(visit.cluster, folder, { user: visit.user("ann"), ...history, group, code, profiles });
   },
   { isDefault: true, previous, hasServiceWorker: true, allowed: /favicon/ },
 );

@@ -1,7 +1,8 @@
 // Scene of an upgrade: two people chat with the pages of a release, and go on with the pages of this version.
 
 import assert from "node:assert/strict";
-import { enterPassword, installed, keeps, messages, ready, say, talkTo } from "../support/browser.js";
+import { until } from "../../client/tests/cluster.js";
+import { assertAbsent, enterPassword, installed, keeps, messages, say, talkTo } from "../support/browser.js";
 import { filesWith } from "../support/disk-search.js";
 import { eventually } from "../support/eventually.js";
 
@@ -23,14 +24,6 @@ export async function joinUnbundled(visit, name) {
   );
   await installed(page);
   return page;
-}
-
-/** Opens the chat, which the worker of the release serves, and waits for its change to this one. @param {Page} page @param {string} url */
-export async function changeVersion(page, url) {
-  // A page that has been open for some seconds asks first.
-  await page.addLocatorHandler(page.getByRole("button", { name: "Reload" }), (button) => button.click());
-  await page.goto(url);
-  await ready(page);
 }
 
 /** Returns the safety number of the open conversation. @param {Page} page */
@@ -96,17 +89,17 @@ export async function assertHistory(bob, number) {
   await findMissedCall(bob);
 }
 
-/** Checks that Ann writes encrypted with Bob and with a new account. @param {Visit} visit @param {Page} ann @param {Page} bob @param {string} annsUser @param {Page} cleo */
-export async function assertChatGoesOn(visit, ann, bob, annsUser, cleo) {
+/** Checks that Ann writes encrypted with Bob and with a new account. @param {Visit} visit @param {Page} ann @param {Page} bob @param {string} annsUser */
+export async function assertChatGoesOn(visit, ann, bob, annsUser) {
   await say(bob, "A new wolpertinger");
   for (const text of ["An old", "plan.txt", "A new"]) await messages(ann).filter({ hasText: text }).waitFor();
-  for (const page of [ann, bob]) assert.equal(await page.getByRole("img", { name: "Not encrypted" }).count(), 0);
+  for (const page of [ann, bob]) await assertAbsent(page.getByRole("img", { name: "Not encrypted" }));
 
-  await talkTo(cleo, annsUser);
-  await say(cleo, "Is that a wolpertinger?");
+  const cleo = (await visit.encryptedClient("Cleo")).talk(`u:${annsUser}`);
+  await cleo.send("Is that a wolpertinger?");
   await ann.getByRole("link", { name: /Cleo.*Is that/ }).click();
   await say(ann, "Yes, a wolpertinger");
-  await messages(cleo).filter({ hasText: "Yes, a" }).waitFor();
+  await until(cleo.messages, (all) => all.at(-1)?.body === "Yes, a wolpertinger");
   assert.notEqual(await filesWith(visit.cluster.data, visit.user("cleo")), 0);
   assert.equal(await filesWith(visit.cluster.data, "wolpertinger"), 0);
 }

@@ -38,9 +38,9 @@ export async function libraryOf(folder = WEB, bug = undefined) {
   return new Function("globalThis", `const { ${GLOBALS} } = globalThis;\n${outputFiles[0].text}\nreturn library;`);
 }
 
-/** Returns the library of the last release. Undefined in a clone without that commit. */
-export async function releasedLibrary() {
-  const commit = (await readFile(join(WEB, "../.ci/previous"), "utf8")).trim();
+/** Returns the library of a release, by default of the last one. Undefined in a clone without that commit. */
+export async function releasedLibrary(older = undefined) {
+  const commit = older ?? (await readFile(join(WEB, "../.ci/previous"), "utf8")).trim();
   let archive;
   try {
     const options = { cwd: WEB, maxBuffer: 2 ** 26, stdio: ["ignore", "pipe", "ignore"] };

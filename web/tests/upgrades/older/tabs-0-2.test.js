@@ -1,11 +1,17 @@
-// Test of an upgrade: open tabs and profiles of version 0.2.0 go on with this version. ROOKERY_0_2 names its program.
+// Test of an upgrade: open tabs and profiles of version 0.2.0 go on with this version.
 
-import assert from "node:assert/strict";
-import { browserTest, messages, say, UNREACHABLE } from "../support/browser.js";
-import { eventually } from "../support/eventually.js";
-import { assertChatGoesOn, assertHistory, changeVersion, joinUnbundled, writeHistory } from "./scene.js";
+import { browserTest, messages, ready, say, UNREACHABLE } from "../../support/browser.js";
+import { becomes, eventually } from "../../support/eventually.js";
+import { VERSION_0_2 } from "../programs.js";
+import { assertChatGoesOn, assertHistory, joinUnbundled, writeHistory } from "../scene.js";
 
-const previous = process.env.ROOKERY_0_2;
+/** Opens the chat, which the worker of the release serves, and waits for its change to this one. */
+async function changeVersion(page, url) {
+  // A page that has been open for some seconds asks first.
+  await page.addLocatorHandler(page.getByRole("button", { name: "Reload" }), (button) => button.click());
+  await page.goto(url);
+  await ready(page);
+}
 
 /** Returns the token of a connected page. Ends the pause of another one. */
 const liveToken = (page) =>
@@ -29,20 +35,14 @@ browserTest(
     await changeVersion(bob, ofBob);
     await messages(bob).filter({ hasText: "of the old tab" }).waitFor();
     await assertHistory(bob, number);
-    assert.equal(await bob.evaluate(async () => (await caches.keys()).length), 1);
+    await becomes(() => bob.evaluate(async () => (await caches.keys()).length), 1);
 
     // No service worker serves the tab of a first visit, and the nodes no longer have its modules.
     await ann.getByRole("button", { name: "Settings" }).click();
     await ann.getByText("Rookery was updated.").waitFor();
     await ann.goto("about:blank");
     await changeVersion(ann, ofAnn);
-    await assertChatGoesOn(visit, ann, bob, visit.user("ann"), await visit.join("Cleo"));
+    await assertChatGoesOn(visit, ann, bob, visit.user("ann"));
   },
-  {
-    isDefault: true,
-    previous,
-    allowed: UNREACHABLE,
-    skip: !previous && "ROOKERY_0_2 is not set; `.ci/build-previous aa3ab08` prints its value",
-    hasServiceWorker: true,
-  },
+  { isDefault: true, allowed: UNREACHABLE, hasServiceWorker: true, ...VERSION_0_2 },
 );
