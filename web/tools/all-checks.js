@@ -16,6 +16,9 @@ const LOGS = join(TARGET, "ci");
 /** File in which the test kit notes the processor time of each Rust test. */
 const RUST_COSTS = join(LOGS, "rust-costs");
 
+/** Slots of a job of cargo. Two such jobs never run together, because they would wait for each other's lock. */
+const CARGO_SLOTS = 2;
+
 /** Web tests that `.ci/nightly` runs: the judge of the walks, and releases before the last one. */
 const NIGHTLY_FILES = /^tests\/(walk\/judge\.test\.js$|upgrades\/older\/)/;
 /** Part of the names of the Rust tests that run releases before the last one. */
@@ -34,14 +37,22 @@ function read(path) {
 /** Returns a job that runs a line of the shell. @param {string} name @param {string} line @returns {Job} */
 const step = (name, line) => ({ name, command: ["bash", "-c", line], folder: ROOT, slots: 1 });
 
-/** Two slots keep the jobs of cargo apart, which would wait for each other's lock. @type {typeof step} */
-const cargoStep = (name, line) => ({ ...step(name, line), slots: 2 });
+/** @type {typeof step} */
+const cargoStep = (name, line) => ({ ...step(name, line), slots: CARGO_SLOTS });
 
-/** Returns the job for a target of the second tier. Chaos loads the machine by itself. @param {string} target */
+/**
+ * Returns the job for one program of the second tier. Cargo compiles some libraries and `actors` again for another
+ * choice of targets. So each job names the whole tier, and its runner starts only one program.
+ *
+ * @param {string} target
+ */
 function longTests(target) {
   const name = target.split(" ")[1];
-  const job = cargoStep(`Rust tests: ${name}`, `cargo test --workspace --locked ${target} -- --skip ${NIGHTLY_NAMES}`);
-  return name === "chaos" ? { ...job, slots: SLOTS } : job;
+  const runner = ["sh", "-c", `case "$0" in */deps/${name}-*) exec "$0" "$@" ;; esac`];
+  const setting = `target.'cfg(all())'.runner = ${JSON.stringify(runner)}`;
+  const command = ["cargo", "long-tests", "--locked", "--config", setting, "--", "--skip", NIGHTLY_NAMES];
+  // Chaos loads the machine by itself.
+  return { name: `Rust tests: ${name}`, command, folder: ROOT, slots: name === "chaos" ? SLOTS : CARGO_SLOTS };
 }
 
 const BUILDS = [
