@@ -37,7 +37,7 @@ use anyhow::Context;
 use clap::Parser;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use testkit::build_directory::build;
-use testkit::cluster::{Program, Tuning};
+use testkit::cluster::{Preset, Program};
 
 use self::load::Load;
 use self::nodes::Nodes;
@@ -139,7 +139,7 @@ impl Stage {
     pub(crate) fn program(&self) -> anyhow::Result<Program> {
         let leak = |path: &PathBuf| anyhow::Ok(&*path.canonicalize()?.display().to_string().leak());
         let (path, scratch) = (leak(&self.rookery)?, leak(&self.out)?);
-        Ok(Program { path, scratch, tuning: Tuning::ProductDefaults })
+        Ok(Program { path, scratch, preset: Preset::ProductDefaults })
     }
 
     /// Returns how many of the wanted users can connect. Each user needs an open file in the load

@@ -102,7 +102,7 @@ ${settings}`,
 export async function start(
   nodes,
   settings = "",
-  { isDefault, previous, pages, auth, hasRelay, recorded, url: known = process.env.ROOKERY_URL, ...tuning } = {},
+  { isDefault, previous, pages, auth, hasRelay, recorded, url: known = process.env.ROOKERY_URL, ...preset } = {},
 ) {
   const nothing = async () => {};
   if (known) {
@@ -165,7 +165,7 @@ export async function start(
 
   if (recorded) await cp(recorded.data, data, { recursive: true });
   const usual = previous || recorded ? { hasProductTimers: true } : { shards: SHARDS };
-  const how = { pages, auth, hasRelay, secrets: recorded?.secrets, ...usual, ...tuning };
+  const how = { pages, auth, hasRelay, secrets: recorded?.secrets, ...usual, ...preset };
   if (!isDefault) await configure(data, nodes, port, settings, how);
   await run();
   /** Returns the process ids of the nodes, in the order of `urls`. `asked` is the index of the node that answers. @returns {Promise<number[]>} */

@@ -9,13 +9,13 @@ pub mod disks;
 pub mod faulty_cluster;
 pub mod faulty_disk;
 pub mod offline_fixture;
+mod preset;
 pub mod probe;
 pub mod process;
 mod program;
 pub mod proxy;
 pub mod resource_limits;
 mod shared_cluster;
-mod tuning;
 pub mod versions;
 
 use std::collections::BTreeMap;
@@ -36,11 +36,11 @@ use crate::capacity::{self, Load, Share};
 use crate::client::web;
 use crate::deadline::eventually;
 use ports::Block;
+pub use preset::{Preset, SHARDS};
 pub use process::NodeProcess;
 pub use program::Program;
 pub use shared_cluster::{ClusterLease, SharedCluster};
 pub use testbase::ports;
-pub use tuning::{SHARDS, Tuning};
 
 /// Secret that signs the tokens of the test clusters.
 pub const SECRET: &str = "tests-only-tests-only-tests-only-tests-only";
@@ -105,7 +105,7 @@ impl Cluster {
         let (dir, ports) = (program.scratch(), Block::reserve_for(nodes));
         let text = Config::dev(nodes, ports[0].port(), dir.path(), SECRET, COOKIE);
         let file = dir.path().join("cluster.toml");
-        fs::write(&file, program.tuning.configuration(&text, settings)).unwrap();
+        fs::write(&file, program.preset.configuration(&text, settings)).unwrap();
         let config = Config::load(&file).unwrap_or_else(|error| panic!("{error}"));
         let (running, is_fresh) = (Mutex::default(), AtomicBool::new(true));
         Self { running, is_fresh, program, config, dir, _ports: ports, share }

@@ -6,20 +6,20 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use super::Tuning;
+use super::Preset;
 
 /// Defines `ROOKERY`, the program that cargo has built for the calling tests. Its clusters are
-/// calm, unless the argument names another [`Tuning`].
+/// calm, unless the argument names another [`Preset`].
 #[macro_export]
 macro_rules! program_under_test {
     () => {
         $crate::program_under_test!(Calm);
     };
-    ($tuning:ident) => {
+    ($preset:ident) => {
         const ROOKERY: $crate::cluster::Program = $crate::cluster::Program {
             path: env!("CARGO_BIN_EXE_rookery"),
             scratch: env!("CARGO_TARGET_TMPDIR"),
-            tuning: $crate::cluster::Tuning::$tuning,
+            preset: $crate::cluster::Preset::$preset,
         };
     };
 }
@@ -32,7 +32,7 @@ pub struct Program {
     /// Directory for the directories of tests, on the same disk as the build.
     pub scratch: &'static str,
     /// Shards and timers of its clusters.
-    pub tuning: Tuning,
+    pub preset: Preset,
 }
 
 impl Program {
@@ -40,13 +40,13 @@ impl Program {
     /// during an election.
     #[must_use]
     pub fn with_product_timers(self) -> Self {
-        Self { tuning: self.tuning.max(Tuning::ProductTimers), ..self }
+        Self { preset: self.preset.max(Preset::ProductTimers), ..self }
     }
 
     /// Keeps the product's timers and its number of shards, which recorded data has, too.
     #[must_use]
     pub const fn with_product_defaults(self) -> Self {
-        Self { tuning: Tuning::ProductDefaults, ..self }
+        Self { preset: Preset::ProductDefaults, ..self }
     }
 
     /// Returns the command that starts the program.

@@ -1,4 +1,4 @@
-//! Tuning: the number of shards and the timers of a test cluster.
+//! Preset: the number of shards and the timers of a test cluster.
 //!
 //! On a busy machine, a node can stand still for seconds. With the product's timers, it then loses
 //! its links and its shards, which is a fault that the test has not planned.
@@ -15,7 +15,7 @@ const LONG_TIMERS: [(&str, &str); 2] =
 
 /// Settings in which a cluster differs from the product's defaults, the most different first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Tuning {
+pub enum Preset {
     /// Few shards and long timers.
     Calm,
     /// Few shards.
@@ -24,8 +24,8 @@ pub enum Tuning {
     ProductDefaults,
 }
 
-impl Tuning {
-    /// Returns the configuration of `rookery dev` with this tuning and the settings of a test. A
+impl Preset {
+    /// Returns the configuration of `rookery dev` with this preset and the settings of a test. A
     /// table in these settings replaces the one with long timers.
     pub(super) fn configuration(self, dev: &str, settings: &str) -> String {
         let own: Table = settings.parse().unwrap_or_else(|error| panic!("{error}"));
@@ -47,22 +47,22 @@ mod tests {
     use crate::cluster::{COOKIE, SECRET};
 
     /// Returns the shards, the election ticks and the seconds of silence that end a link.
-    fn values(tuning: Tuning, settings: &str) -> (u64, u32, f64) {
+    fn values(preset: Preset, settings: &str) -> (u64, u32, f64) {
         let dev = Config::dev(3, 8080, "data".as_ref(), SECRET, COOKIE);
-        let config = Config::parse("cluster.toml", &tuning.configuration(&dev, settings));
+        let config = Config::parse("cluster.toml", &preset.configuration(&dev, settings));
         let Config { cluster, raft, link, .. } = config.unwrap_or_else(|error| panic!("{error}"));
         (cluster.shards.into(), raft.election_ticks, link.suspect.as_secs_f64())
     }
 
     #[test]
     fn a_test_can_keep_the_timers_or_all_defaults_of_the_product() {
-        assert_eq!(values(Tuning::Calm, ""), (SHARDS, 40, 10.0));
-        assert_eq!(values(Tuning::ProductTimers, ""), (SHARDS, 15, 0.6));
-        assert_eq!(values(Tuning::ProductDefaults, ""), (64, 15, 0.6));
+        assert_eq!(values(Preset::Calm, ""), (SHARDS, 40, 10.0));
+        assert_eq!(values(Preset::ProductTimers, ""), (SHARDS, 15, 0.6));
+        assert_eq!(values(Preset::ProductDefaults, ""), (64, 15, 0.6));
     }
 
     #[test]
     fn the_timers_of_a_test_replace_the_long_ones() {
-        assert_eq!(values(Tuning::Calm, "[raft]\nelection_ticks = 20"), (SHARDS, 20, 10.0));
+        assert_eq!(values(Preset::Calm, "[raft]\nelection_ticks = 20"), (SHARDS, 20, 10.0));
     }
 }
