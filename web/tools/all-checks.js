@@ -134,4 +134,4 @@ const failed = results.filter(({ isPassed }) => !isPassed);
 failed.forEach(printFailure);
 for (const line of forbidden) console.log(`\nFAILED, because .ci/skips does not permit it: ${line}`);
 console.log(`\njobs: ${results.length - failed.length} passed, ${failed.length} failed`);
-process.exitCode = failed.length + forbidden.length === 0 ? 0 : 1;
+if (failed.length + forbidden.length > 0) process.exitCode = 1;
