@@ -180,6 +180,7 @@ fn play(arguments: &Arguments) -> Result<Judgement, String> {
         group_size: few(*group_size),
         lasts: Duration::from_secs_f64(minutes * 60.0),
         faults_min: 0,
+        volume_min: progress::Volume::default(),
         faults: arguments.faults(),
         encrypted: *encrypted,
     };

@@ -21,6 +21,32 @@ pub(crate) struct Progress {
     /// Users who have learned that they are members, by group.
     members: BTreeMap<String, BTreeSet<String>>,
     away: BTreeSet<String>,
+    /// Numbers of accepted messages, and of those to groups among them.
+    acknowledged: (u64, u64),
+    /// Changes of groups that have reached a device, by group and sequence number.
+    changes: BTreeSet<(String, u64)>,
+}
+
+/// Amount of traffic in a history.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Volume {
+    /// Accepted messages.
+    pub(crate) messages: u64,
+    /// Accepted messages to groups.
+    pub(crate) posts: u64,
+    /// Changes of groups.
+    pub(crate) changes: u64,
+}
+
+impl Volume {
+    /// Returns the traffic that is still missing from a goal.
+    pub(crate) const fn short_of(self, goal: Self) -> Self {
+        Self {
+            messages: goal.messages.saturating_sub(self.messages),
+            posts: goal.posts.saturating_sub(self.posts),
+            changes: goal.changes.saturating_sub(self.changes),
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -39,6 +65,8 @@ impl Progress {
             }
             Occurrence::Ok { user, cid, seq, .. } => {
                 if let Some((number, to)) = self.unanswered.remove(&(user.clone(), cid.clone())) {
+                    self.acknowledged.0 += 1;
+                    self.acknowledged.1 += u64::from(to.starts_with("g:"));
                     let message = AcceptedMessage { from: user.clone(), to, seq: *seq };
                     self.accepted.insert(number, message);
                 }
@@ -60,6 +88,12 @@ impl Progress {
     /// Returns the number of messages so far.
     pub(crate) const fn count(&self) -> u64 {
         self.count
+    }
+
+    /// Returns the traffic so far.
+    pub(crate) fn volume(&self) -> Volume {
+        let (messages, posts) = self.acknowledged;
+        Volume { messages, posts, changes: self.changes.len() as u64 }
     }
 
     /// Describes one of the first `count` messages that lacks its reply or one of its readers.
@@ -101,6 +135,7 @@ impl Progress {
             return;
         }
         if let Event::Group { by, change, users, .. } = event {
+            self.changes.insert((conv.clone(), seq));
             let (members, is_named) =
                 (self.members.entry(conv).or_default(), users.iter().any(|it| it == user));
             match change.as_str() {
@@ -156,6 +191,17 @@ mod tests {
         receive(&mut progress, "bob", &message(None, 1));
         assert_eq!(progress.missing(1), None, "later messages do not count");
         assert!(progress.missing(2).is_some());
+    }
+
+    #[test]
+    fn the_volume_counts_a_change_of_a_group_once() {
+        let mut progress = Progress::default();
+        for user in ["bob", "cat"] {
+            receive(&mut progress, user, &change(1, "created", &["bob", "cat"]));
+        }
+        send(&mut progress, "g:club", 2);
+        send(&mut progress, "u:bob", 1);
+        assert_eq!(progress.volume(), Volume { messages: 2, posts: 1, changes: 1 });
     }
 
     #[test]

@@ -17,6 +17,7 @@ use crate::cluster::{Cluster, Version};
 use crate::encrypted_client::{self, Book, GUEST};
 use crate::history::Occurrence;
 use crate::nemesis::{Fault, Nemesis};
+use crate::progress::Volume;
 use crate::recorder::Recorder;
 
 /// Configuration of a run.
@@ -37,6 +38,8 @@ pub(crate) struct Plan {
     pub(crate) lasts: Duration,
     /// Minimum number of faults. A slow machine goes on after `lasts` until it has injected them.
     pub(crate) faults_min: u32,
+    /// Minimum traffic. The clients of a slow machine go on after the faults until they have made it.
+    pub(crate) volume_min: Volume,
     /// Kinds of fault. With an upgrade among them, the nodes begin with the older version.
     pub(crate) faults: Vec<Fault>,
     /// Whether the clients encrypt their messages. New devices then join during the run.
@@ -180,10 +183,26 @@ async fn conduct(
         }
     };
     let faults = injected?;
+    reach(plan.volume_min, &shared.recorder).await?;
     enter(phase, Phase::Finish, done);
     all(done, shared, "lack events or replies").await?;
     tell(format!("{faults} faults, {} messages acknowledged", acknowledged()));
     Ok(faults)
+}
+
+/// Waits until the history has this much traffic. Each step towards it restarts the timeout.
+async fn reach(goal: Volume, recorder: &Recorder) -> Result<(), String> {
+    let (mut missing, mut until) = (goal, Instant::now() + DRAINED_WITHIN);
+    while missing != Volume::default() {
+        sleep(Duration::from_millis(100)).await;
+        let left = recorder.progress().volume().short_of(goal);
+        if left != missing {
+            (missing, until) = (left, Instant::now() + DRAINED_WITHIN);
+        } else if Instant::now() > until {
+            return Err(format!("the traffic has stopped, and still lacks {missing:?}"));
+        }
+    }
+    Ok(())
 }
 
 /// Starts a phase and marks all devices as unfinished.

@@ -10,6 +10,7 @@ use testkit::capacity::{self, Load};
 
 use super::{FAULTS, Fault, KILLS, Plan, judge, run};
 use crate::checker::Counts;
+use crate::progress::Volume;
 
 /// Duration of the fault injection.
 const LASTS: Duration = Duration::from_secs(100);
@@ -37,6 +38,7 @@ fn plan(name: &str) -> (TempDir, Plan) {
         group_size: 110,
         lasts: LASTS,
         faults_min: 8,
+        volume_min: Volume { messages: 5_000, posts: 1_000, changes: 50 },
         faults: FAULTS.into_iter().filter(|fault| !fault.is_long()).collect(),
         encrypted: false,
     };
@@ -77,6 +79,7 @@ async fn a_backup_under_traffic_has_each_confirmed_message_and_file() {
     let (dir, plan) = plan("a_backup");
     let (lasts, faults) = (Duration::from_secs(1), vec![Fault::Greed, Fault::Backup]);
     let plan = Plan { users: 30, rate: 100, group_size: 10, lasts, faults_min: 2, faults, ..plan };
+    let plan = Plan { volume_min: Volume { messages: 200, ..Volume::default() }, ..plan };
     let (faults, counts) = clean(dir, plan).await;
     assert!(faults == 2 && counts.acknowledged >= 200, "too few messages: {counts:?}");
 }
@@ -90,6 +93,7 @@ async fn each_device_reads_each_encrypted_message_once_under_faults() {
         group_size: 4,
         lasts: Duration::from_secs(40),
         faults_min: 3,
+        volume_min: Volume { messages: 100, posts: 20, changes: 0 },
         faults: KILLS.to_vec(),
         encrypted: true,
         ..plan
