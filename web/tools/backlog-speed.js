@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { chromium } from "playwright-core";
-import { isLive, open, start, until } from "../client/tests/cluster.js";
+import { isLive, open, PRODUCT, start, until } from "../client/tests/cluster.js";
 import { memoryStore } from "../client/rookery.js";
 import { openSeal } from "../e2ee/seal.js";
 import { program, QUIET } from "../tests/support/chromium.js";
@@ -31,7 +31,7 @@ const TURN = 10;
 const TEXT = "The lake at seven? ".repeat(8);
 const CHAT = `document.querySelector("talk-list").chat`;
 
-const cluster = await start(1);
+const cluster = await start(1, "", PRODUCT);
 // Other profiles keep IndexedDB in memory.
 const profile = await mkdtemp(join(tmpdir(), "rookery-profile-"));
 const browser = await chromium.launchPersistentContext(profile, {

@@ -4,7 +4,7 @@
 import { readFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { chromium } from "playwright-core";
-import { isLive, open, start } from "../client/tests/cluster.js";
+import { isLive, open, PRODUCT, start } from "../client/tests/cluster.js";
 import { createCode } from "../e2ee/recovery/spare-code.js";
 import { oldMessages, randomText } from "../e2ee/tests/backup/history.js";
 import { program, QUIET } from "../tests/support/chromium.js";
@@ -18,7 +18,7 @@ const BATCH = 500;
 const DAY = 50;
 const NEWEST = "the newest message";
 
-const cluster = await start(1);
+const cluster = await start(1, "", PRODUCT);
 const browser = await chromium.launch({ executablePath: program, args: QUIET });
 const system = await browser.newBrowserCDPSession();
 

@@ -1,7 +1,7 @@
 // Measures `rookery-bot` against one node: `node tools/bot-speed.js [messages]`. `ROOKERY` and `ROOKERY_BOT` name the programs.
 
 import { readFile } from "node:fs/promises";
-import { start } from "../client/tests/cluster.js";
+import { PRODUCT, start } from "../client/tests/cluster.js";
 import { BotProcess } from "../tests/support/bot-process.js";
 import { enter } from "../tests/support/encrypted-clients.js";
 
@@ -32,7 +32,7 @@ async function post(bot) {
 const processorTime = async (bot) => parseInt(await readFile(`/proc/${bot.server?.child.pid}/schedstat`, "utf8")) / 1e6;
 
 const total = Number(process.argv[2] ?? 100_000);
-const cluster = await start(1);
+const cluster = await start(1, "", PRODUCT);
 const url = /** @type {string} */ (cluster.urls[0]);
 const { chat } = await enter(url, "ann");
 const { conv } = await chat.createGroup("Family", []);

@@ -3,7 +3,7 @@
 
 import { join } from "node:path";
 import { chromium } from "playwright-core";
-import { start } from "../client/tests/cluster.js";
+import { PRODUCT, start } from "../client/tests/cluster.js";
 import { program, QUIET } from "../tests/support/chromium.js";
 
 /** 400 kbit/s in bytes per second, and the latency in milliseconds. */
@@ -37,7 +37,7 @@ function figures() {
 }
 
 const [screenshots] = process.argv.slice(2);
-const cluster = await start(1);
+const cluster = await start(1, "", PRODUCT);
 const browser = await chromium.launch({ executablePath: program, args: QUIET });
 try {
   const runs = [];

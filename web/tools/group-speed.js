@@ -9,7 +9,7 @@ import { setTimeout } from "node:timers/promises";
 import { chromium } from "playwright-core";
 import { Nodes } from "../client/http.js";
 import { memoryStore } from "../client/rookery.js";
-import { open, program, start, until } from "../client/tests/cluster.js";
+import { open, program, PRODUCT, start, until } from "../client/tests/cluster.js";
 import { limiter } from "../e2ee/concurrency-limit.js";
 import { openSeal } from "../e2ee/seal.js";
 import { enrol } from "../e2ee/tests/simulated-devices.js";
@@ -24,7 +24,7 @@ const PATIENCE = 600_000;
 const CHAINS_RECENT = 10_000;
 const TERMINAL = process.env.ROOKERY_CHAT ?? join(dirname(program), "examples/chat");
 
-const cluster = await start(1);
+const cluster = await start(1, "", PRODUCT);
 const [url] = cluster.urls;
 const nodes = new Nodes(url);
 

@@ -3,7 +3,7 @@
 
 import { setTimeout } from "node:timers/promises";
 import { chromium } from "playwright-core";
-import { isLive, open, start } from "../client/tests/cluster.js";
+import { isLive, open, PRODUCT, start } from "../client/tests/cluster.js";
 import { oldMessages, randomText } from "../e2ee/tests/backup/history.js";
 import { program, QUIET } from "../tests/support/chromium.js";
 
@@ -19,7 +19,7 @@ const PAUSE = 500;
 const CONV = "u:friend";
 const CHAT = `document.querySelector("talk-list").chat`;
 
-const cluster = await start(1);
+const cluster = await start(1, "", PRODUCT);
 const browser = await chromium.launch({ executablePath: program, args: QUIET });
 
 /** @param {Page} page */

@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
-import { start } from "../client/tests/cluster.js";
+import { PRODUCT, start } from "../client/tests/cluster.js";
 import { QUIET, shell } from "../tests/support/chromium.js";
 
 /** @import { Page } from "playwright-core" */
@@ -40,7 +40,7 @@ async function say(page, text) {
 
 /** Returns the seconds until a page on the silent node has sent, and until another one there has read. @param {number} delay */
 async function measure(delay) {
-  const cluster = await start(3);
+  const cluster = await start(3, "", PRODUCT);
   const [first = "", , last = ""] = cluster.urls;
   const silent = /** @type {number} */ ((await cluster.processes())[2]);
   try {

@@ -31,6 +31,9 @@ const SHARDS = 6;
 /** Timers with which a node that stands still for seconds on a busy machine keeps its links and its shards. */
 const LONG_TIMERS = { raft: "election_ticks = 40", link: "suspect_ms = 10000" };
 
+/** Options of `start` for measurements: the shards and the timers of the product. */
+export const PRODUCT = { shards: undefined, hasProductTimers: true };
+
 /** Returns the tables with long timers, without those that a test gives itself. @param {string} settings */
 const longTimers = (settings) =>
   Object.entries(LONG_TIMERS)
