@@ -16,6 +16,7 @@ use tempfile::TempDir;
 use testkit::cluster::NodeProcess;
 use testkit::cluster::ports::{Addresses, Block, NODES_MAX};
 use testkit::cluster::probe::get;
+use testkit::costs::processor_seconds;
 use testkit::deadline::PATIENCE;
 
 use crate::Stage;
@@ -26,8 +27,6 @@ const CONFIG: &str = "cluster.toml";
 /// Maximum wait for an even distribution of leaders. After it, the measurement starts anyway.
 const SPREAD_WITHIN: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(50);
-/// Unit of CPU times in `/proc`. The value is the same on all Linux systems.
-const TICKS_PER_SECOND: f64 = 100.0;
 
 /// Cluster of one measurement.
 pub(crate) struct Nodes {
@@ -322,7 +321,7 @@ impl Nodes {
 
     /// Returns the CPU time of all nodes so far, in seconds.
     pub(crate) fn cpu(&self) -> anyhow::Result<f64> {
-        self.pids().map(cpu_seconds).sum()
+        self.pids().map(|pid| Ok(processor_seconds(pid)?)).sum()
     }
 
     /// Returns the highest resident memory that a node has had since its start, in bytes.
@@ -345,16 +344,6 @@ pub(crate) fn token(user: &str) -> anyhow::Result<String> {
     let (tokens, user) =
         (rookery::auth::Tokens::new(SECRET, NAME), actors::ids::UserId::parse(user)?);
     Ok(tokens.issue(&user, Duration::from_secs(86_400))?.token)
-}
-
-/// Returns the CPU time of a process so far.
-pub(crate) fn cpu_seconds(pid: u32) -> anyhow::Result<f64> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    // The name is in brackets and can contain any text. User and system time are fields 12 and 13
-    // after it.
-    let behind = stat.rsplit_once(')').map_or("", |(_, behind)| behind);
-    let times = behind.split_whitespace().skip(11).take(2);
-    Ok(times.filter_map(|time| time.parse::<f64>().ok()).sum::<f64>() / TICKS_PER_SECOND)
 }
 
 /// Returns the value of a metric without labels, from the text format of Prometheus.

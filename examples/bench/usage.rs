@@ -8,6 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context;
+use testkit::costs::processor_seconds;
 
 use crate::nodes::Nodes;
 
@@ -39,7 +40,7 @@ impl Usage {
             journal: 0.0,
             // The counter of the process includes threads that have ended.
             checkpoints: written(Path::new(&format!("/proc/{pid}")))?,
-            cpu_seconds: crate::nodes::cpu_seconds(pid)?,
+            cpu_seconds: processor_seconds(pid)?,
         };
         for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
             let thread = thread?.path();
