@@ -6,6 +6,7 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { ZipWriter as LibraryWriter } from "@zip.js/zip.js/lib/zip-core-custom.js";
 import { ArchiveError, listZip, unzip } from "../archive/zip-reader.js";
 import { ZipWriter } from "../archive/zip-writer.js";
 
@@ -34,21 +35,6 @@ async function changed(blob, change) {
   return new Blob([buffer]);
 }
 
-/** Returns the end of an archive with ZIP64. @param {number} count @param {number} offset @param {number} size Both of the central directory. */
-function zip64End(count, offset, size) {
-  const [record, locator, end] = [Buffer.alloc(56), Buffer.alloc(20), Buffer.alloc(22)];
-  record.write("PK\x06\x06");
-  record.writeUInt32LE(record.length - 12, 4);
-  for (const [index, value] of [count, count, size, offset].entries()) record.writeUInt32LE(value, 24 + 8 * index);
-  locator.write("PK\x06\x07");
-  locator.writeUInt32LE(offset + size, 8);
-  locator.writeUInt32LE(1, 16);
-  end.write("PK\x05\x06");
-  // These values refer to the record of ZIP64.
-  end.fill(0xff, 8, 20);
-  return Buffer.concat([record, locator, end]);
-}
-
 const FILES = { "chat.html": "<p>hello</p>".repeat(1_000), "files/größe 🎂.txt": "ü", empty: "" };
 
 test("the checksum is the one of ZIP", async () => {
@@ -66,11 +52,17 @@ test("an archive is still found behind other bytes and before a comment", async 
   assert.deepEqual(await contentOf(new Blob(["#!/bin/sh\n", blob, "hello"])), FILES);
 });
 
-test("more files than an old archive can count", async () => {
-  const two = Buffer.from(await (await zip({ empty: "", last: "last" }, false)).arrayBuffer());
-  const [first, last, end] = [two.indexOf("PK\x01\x02"), two.lastIndexOf("PK\x01\x02"), two.indexOf("PK\x05\x06")];
-  const records = Buffer.concat([...Array(65_535).fill(two.subarray(first, last)), two.subarray(last, end)]);
-  const blob = new Blob([two.subarray(0, first), records, zip64End(65_536, first, records.length)]);
+test("more files than an old archive can count", async (t) => {
+  // Adding so many files takes half a minute, so the list of zip.js gets copies of the first one before it is written.
+  const { close } = LibraryWriter.prototype;
+  t.mock.method(LibraryWriter.prototype, "close", function (...given) {
+    const [empty, last] = this.fileEntries.values();
+    this.fileEntries = new Map([...Array(65_535).fill(empty), last].entries());
+    return close.apply(this, given);
+  });
+  const blob = await zip({ empty: "", last: "last" }, false);
+  const bytes = Buffer.from(await blob.arrayBuffer());
+  assert.equal(bytes.readBigUInt64LE(bytes.lastIndexOf("PK\x06\x06") + 32), 65_536n, "the count of ZIP64");
   const entries = await listZip(blob);
   assert.equal(entries.length, 65_536);
   assert.equal(await (await unzip(blob, entries[65_535])).text(), "last");
