@@ -34,7 +34,9 @@ browserTest("the accounts of a demonstration do not move the sign-in form", asyn
   await assertAbsent(create, "the form waits for the accounts");
   await request.fulfill({ json: { accounts: [{ user: "mia", name: "Mia Lund", password: "correct horse" }] } });
   await create.waitFor();
-  await page.getByRole("button", { name: "Look around as Mia" }).waitFor();
+  const account = page.getByRole("button", { name: "Look around as Mia" });
+  await assertAbsent(page.locator("sign-in").filter({ hasNot: account }), "the accounts appear with the form");
+  await account.waitFor();
 });
 
 browserTest("messages keep their shape below the mouse", async (visit) => {

@@ -5,7 +5,7 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { browserTest, enterPassword, hold, messages, ready, say, signIn } from "./support/browser.js";
+import { assertAbsent, browserTest, enterPassword, hold, messages, ready, say, signIn } from "./support/browser.js";
 import { becomes } from "./support/eventually.js";
 
 const web = fileURLToPath(new URL("../", import.meta.url));
@@ -107,7 +107,7 @@ browserTest("a page whose files arrive late shows each step, sends no clear text
 
   releaseApp();
   await page.getByRole("group", { name: "Account" }).getByRole("button", { name: "Create account" }).click();
-  await loading.waitFor({ state: "hidden" });
+  await assertAbsent(loading.filter({ visible: true }));
   await page.getByLabel("Your name").fill("Ann");
   await enterPassword(page, visit.user("ann"));
   await page.getByRole("heading", { name: "Chats" }).waitFor();

@@ -15,6 +15,12 @@ async function numbered(page) {
   return (await messages(page).allTextContents()).flatMap((text) => text.match(/\b(Ann|Bob) writes \d+\./g) ?? []);
 }
 
+/** Waits for all texts. A double or a wrong order fails, also if it would go by itself. @param {Page} page @param {string[]} texts */
+async function showsOnce(page, texts) {
+  const hasAll = (/** @type {string[]} */ shown) => texts.every((text) => shown.includes(text));
+  assert.deepEqual(await becomes(() => numbered(page), hasAll), texts);
+}
+
 /** Returns the texts of a conversation of the library in their order. @param {import("../client/rookery.js").Talk} talk */
 const textsOf = (talk) => talk.messages.value.map(({ body }) => body);
 
@@ -61,7 +67,7 @@ browserTest(
     await messages(last).filter({ hasText: "writes 1." }).waitFor();
     const expected = [1, 2, 3, 4].map((number) => `Ann writes ${number}.`);
     assert.deepEqual(textsOf(toAnn), expected);
-    await becomes(() => numbered(last), expected);
+    await showsOnce(last, expected);
   },
   { ...OPTIONS, hasServiceWorker: true },
 );
@@ -117,7 +123,7 @@ browserTest(
     await Promise.all([isSent(count), ...sending]);
     await until(toAnn.messages, (all) => all.some(({ body }) => body === `Ann writes ${count}.`));
     const seen = textsOf(toAnn);
-    await becomes(() => numbered(ann), seen);
+    await showsOnce(ann, seen);
     for (const name of ["Ann", "Bob"]) {
       assert.deepEqual(
         seen.filter((text) => text.startsWith(name)),

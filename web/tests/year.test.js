@@ -74,7 +74,9 @@ class Year {
     await this.toAnn.send(this.nextText(subject));
     const shown = async () =>
       (await messages(this.ann).allInnerTexts()).flatMap((row) => /Wolpertinger.*\.|ot readable/.exec(row) ?? []);
-    await becomes(shown, this.texts);
+    // An unreadable message means a lost key, also if its sender repeats it later.
+    const isComplete = (texts) => texts.includes(this.texts.at(-1)) && texts.length >= this.texts.length;
+    assert.deepEqual(await becomes(shown, isComplete), this.texts);
     await becomes(() => this.toAnn.messages.value.map(({ body }) => body), this.texts);
   }
 

@@ -61,13 +61,15 @@ browserTest("nobody answers the call of a group", async (visit) => {
 
 browserTest("the seventh person cannot join", async (visit) => {
   const [bob, finn] = [await sharedPerson(visit, "Bob"), await visit.plainClient("Finn")];
+  // The first name alone would also match the user name.
+  await finn.profile({ name: "Finn Lind" });
   const { conv } = await finn.createGroup("Team", [visit.user("bob")]);
   await bob.getByRole("link", { name: "Team" }).waitFor();
   // A call with six people, as one of their devices announces it.
   const people = Object.fromEntries(["a", "b", "c", "d", "e", "f"].map((leg) => [leg, finn.user]));
   await ring(finn, conv, bob, { call: "full", video: false, people });
   // Bob's page has not needed the caller's profile before.
-  await bob.getByText("Incoming voice call from Finn").waitFor();
+  await bob.getByText("Incoming voice call from Finn Lind").waitFor();
   await press(bob, "Accept");
   await bob.getByText("This call is full. At most 6 people can take part.").waitFor();
   await ended(bob);
