@@ -43,15 +43,6 @@ browserTest("a chat from WhatsApp is imported, exported, and imported by another
   await writeFile(/** @type {string} */ (files[1]), chat);
   await importChat(ann, files, /Ann/);
   await messages(ann).filter({ hasText: "Merry Christmas" }).waitFor();
-  const imported = await becomes(
-    () => contentOf(ann),
-    ({ length }) => length === 3,
-  );
-
-  // The second import finds everything.
-  await importChat(ann, files, /Ann/);
-  await messages(ann).filter({ hasText: "Merry Christmas" }).waitFor();
-  await becomes(() => contentOf(ann), imported);
 
   await messages(ann).filter({ hasText: "Merry Christmas" }).click({ button: "right" });
   await ann.getByRole("menuitemradio", { name: "❤️" }).click();
@@ -71,7 +62,8 @@ browserTest("a chat from WhatsApp is imported, exported, and imported by another
   await ann.keyboard.press("Escape");
   await importChat(ann, file, /Ann/);
   await messages(ann).filter({ hasText: "Merry Christmas" }).waitFor();
-  await becomes(() => contentOf(ann), before);
+  const isComplete = (/** @type {string[]} */ rows) => rows.length >= before.length && rows[2].includes("❤️");
+  assert.deepEqual(await becomes(() => contentOf(ann), isComplete), before);
 
   // Tom has the same messages on the other side.
   const tom = await visit.join("Tom");

@@ -1,8 +1,7 @@
 // Browser tests of clear text: marks, the question before it is sent, and the notice of a browser that cannot encrypt.
 
 import assert from "node:assert/strict";
-import { until } from "../client/tests/cluster.js";
-import { assertAbsent, browserTest, keeps, messages, ready, say, talkTo, TICK } from "./support/browser.js";
+import { assertAbsent, browserTest, messages, say, talkTo } from "./support/browser.js";
 import { becomes, eventually } from "./support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
@@ -84,42 +83,6 @@ browserTest(
     for (const page of [ann, bob]) await markOf(page, "My answer").waitFor();
     await say(bob, "The next one");
     await messages(bob).filter({ hasText: "The next one" }).getByRole("button", { name: "Send unencrypted" }).waitFor();
-  },
-  { allowed: /favicon/ },
-);
-
-browserTest(
-  "clear text in the outbox is encrypted at the next start, if the contact has keys by then",
-  async (visit) => {
-    const [ann, bob] = await Promise.all([visit.join("Ann"), visit.encryptedClient("Bob")]);
-    const bobId = visit.user("bob");
-    await hideKeys(ann, bobId);
-    let isLost = true;
-    await ann.routeWebSocket(/./, (socket) => {
-      const server = socket.connectToServer();
-      socket.onMessage((frame) => {
-        if (!isLost || !frame.includes("Still here")) server.send(frame);
-      });
-    });
-    await ann.reload();
-    await ready(ann);
-    await talkTo(ann, bobId);
-    await say(ann, "Still here");
-    await eventually(() =>
-      ann.evaluate(() =>
-        [.../** @type {any} */ (document.querySelector("talk-list")).chat.tables.outbox.values()].some(
-          ({ sealed }) => sealed?.kind === "text",
-        ),
-      ),
-    );
-    await ann.goto(`${visit.url}/client/kinds.js`);
-    await keeps(ann, "outbox", 1);
-    await ann.unrouteAll();
-    isLost = false;
-    await ann.goto(`${visit.url}/chat/#u:${bobId}`);
-    await until(bob.talk(`u:${visit.user("ann")}`).messages, (all) => all.at(-1)?.body === "Still here");
-    await messages(ann).getByRole("img", { name: TICK }).waitFor();
-    assert.deepEqual(await kindsWith(ann, bobId), ["mls"]);
   },
   { allowed: /favicon/ },
 );

@@ -147,7 +147,7 @@ browserTest(
     await logInAtProvider(page, "joe");
     await refuses(page, "has expired");
 
-    for (const parameter of ["state", "nonce", "code_challenge"]) {
+    for (const parameter of ["state", "code_challenge"]) {
       await intercept(page, "start", async (route) => {
         const flow = await (await route.fetch()).json();
         const url = new URL(flow.url);

@@ -169,27 +169,6 @@ browserTest(
   { allowed: UNREACHABLE, hasServiceWorker: true },
 );
 
-browserTest("a story that ended while its reader was away leaves no trace", async (visit) => {
-  const { ann, bob, toBob } = await acquaintances(visit);
-  await until(toBob.messages, ([hello]) => hello.state === "read");
-  await keeps(bob, "outbox", 0);
-  const context = bob.context();
-  await bob.close();
-  // Another program sends stories that end at once.
-  const { mid } = await toBob.send({ kind: ".story", body: "Too late", ttl: 5 });
-  await becomes(
-    () => ann.call("GET /v1/messages/{mid}", { mid }),
-    ({ erased }) => erased,
-  );
-  const later = await context.newPage();
-  await later.clock.install({ time: Date.now() + 25 * 3_600_000 });
-  await later.goto(`${visit.url}/chat/#u:${visit.user("ann")}`);
-  for (const text of ["Hello", "Hi"]) await messages(later).getByText(text).waitFor();
-  await toBob.send("Good morning");
-  await messages(later).filter({ hasText: "Good morning" }).waitFor();
-  await assertAbsent(messages(later).nth(3));
-});
-
 browserTest("a second device gets the running stories and the lines of groups", async (visit) => {
   const { ann, bob, toBob } = await acquaintances(visit);
   await toBob.send({ kind: ".story", body: "At the lake", ttl: 86_400 });

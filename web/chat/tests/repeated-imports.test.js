@@ -155,6 +155,16 @@ test("placeholders and polls that earlier releases have stored are recognised, a
   assert.deepEqual(group.shown, ["Hello", ...names, stored[6], "Bye"]);
 });
 
+test("the same export adds nothing the second time", () => {
+  const text = android("Ann: Hello <b>Tom</b>", "Tom: a.png (file attached)", "Tom: Merry Christmas");
+  const read = () => readWhatsApp(text, { files: filesNamed(["a.png"]) });
+  const group = new Group();
+  group.add(read());
+  const { news, isSameChat } = group.add(read());
+  assert.deepEqual([isSameChat, news], [true, { messages: 0, files: 0, older: 0 }]);
+  assert.deepEqual(group.shown, ["Hello <b>Tom</b>", "a.png", "Merry Christmas"]);
+});
+
 test("an edited text and a mention that has got a name come once", () => {
   const group = new Group();
   group.add(readWhatsApp(android("Ann: Hello", "Bob: At 5", "Ann: Hi @49170", "Bob: Good")));

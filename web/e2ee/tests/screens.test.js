@@ -5,7 +5,7 @@ import { after, afterEach, before, test } from "node:test";
 import { Data } from "../../client/data.js";
 import { History } from "../../client/history.js";
 import { placeOf } from "../../client/kinds.js";
-import { skip, start, until } from "../../client/tests/cluster.js";
+import { isLive, open, skip, start, until } from "../../client/tests/cluster.js";
 import { eventually } from "../../tests/support/eventually.js";
 import { show } from "../chat-rows.js";
 import { Device } from "./backup/devices.js";
@@ -252,6 +252,52 @@ test("a refused edit is undone, and the user is told also after a restart", { sk
   await group.add(ann.user);
   await talkOf(ann, group).edit(sent, "at eight");
   await shows(ann, group, "at eight");
+});
+
+test("clear text in the outbox is encrypted at the next start, if the contact has keys by then", { skip }, async () => {
+  const [url] = cluster.urls;
+  const ann = await new Device(url, `ann-${crypto.randomUUID()}`).start();
+  const bob = new Device(url, `bob-${crypto.randomUUID()}`);
+  bob.chat = open(url, bob.user, { store: bob.store });
+  await isLive(bob.chat).finally(() => bob.chat.close());
+
+  // The connection loses the message after the encryption has left it as it is.
+  const { leader } = ann.chat;
+  const submit = leader.submit.bind(leader);
+  const lost = new Promise((resolve) => (leader.submit = (row) => (row.sealed ? resolve(row) : submit(row))));
+  talkOf(ann, bob)
+    .send("Still here")
+    .catch(() => {
+      // The end of the chat rejects the call.
+    });
+  assert.deepEqual((await lost).sealed, { kind: "text", body: "Still here" });
+  await ann.stop();
+
+  await bob.start();
+  await ann.start();
+  await bob.sees(ann, "Still here");
+  const { messages } = await ann.chat.call("GET /v1/conversations/{conv}/messages", { conv: bob.conv });
+  assert.deepEqual(
+    messages.map(({ kind }) => kind).filter((kind) => kind[0] !== "."),
+    ["mls"],
+  );
+});
+
+test("a story that ended while its reader was away leaves no trace", { skip }, async (t) => {
+  const [ann, bob] = await pair();
+  await talkOf(ann, bob).send("Hello");
+  await bob.sees(ann, "Hello");
+  await bob.stop();
+  const { mid } = await talkOf(ann, bob).send({ kind: ".story", body: "Too late", ttl: 5 });
+  await eventually(async () => (await ann.chat.call("GET /v1/messages/{mid}", { mid })).erased);
+  await talkOf(ann, bob).send("Good morning");
+  await ann.stop();
+
+  const { now } = Date;
+  t.mock.method(Date, "now", () => now() + 25 * 3_600_000);
+  await bob.start();
+  await bob.sees(ann, "Good morning");
+  assert.deepEqual(textsOf(await bob.messages(ann)), ["Hello", "Good morning"]);
 });
 
 test("a setting that was changed without a connection leaves the other settings alone", { skip }, async () => {

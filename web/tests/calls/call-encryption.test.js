@@ -1,4 +1,5 @@
 // Browser tests of encrypted calls: a node changes the session descriptions on their way.
+// `chat/tests/call-keys.test.js` has the changes of an encrypted description.
 
 import assert from "node:assert/strict";
 import { browserTest, messages, say } from "../support/browser.js";
@@ -70,22 +71,16 @@ browserTest(
       connection.close();
       return text;
     });
-    const replaced = () => ({ setup: { description: { type: "offer", sdp } }, key: undefined });
-    const damaged = (/** @type {string} */ setup) => ({
-      setup: `${setup.slice(0, 99)}${setup[99] === "A" ? "B" : "A"}${setup.slice(100)}`,
-    });
-    for (const change of [replaced, damaged]) {
-      await intercept(bob, change);
-      await ann.getByRole("button", { name: "Voice call", exact: true }).click();
-      await press(bob, "Accept");
-      // Each notice closes by itself after a few seconds, so neither page waits for the other.
-      await Promise.all(
-        [ann, bob].map(async (page) => {
-          await call(page).getByText("The call was not secure and has ended").waitFor();
-          await press(page, "Close");
-        }),
-      );
-      await messages(ann).getByText("Voice call, not connected").first().waitFor();
-    }
+    await intercept(bob, () => ({ setup: { description: { type: "offer", sdp } }, key: undefined }));
+    await ann.getByRole("button", { name: "Voice call", exact: true }).click();
+    await press(bob, "Accept");
+    // Each notice closes by itself after a few seconds, so neither page waits for the other.
+    await Promise.all(
+      [ann, bob].map(async (page) => {
+        await call(page).getByText("The call was not secure and has ended").waitFor();
+        await press(page, "Close");
+      }),
+    );
+    await messages(ann).getByText("Voice call, not connected").waitFor();
   },
 );

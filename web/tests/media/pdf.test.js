@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { buffer as readAll } from "node:stream/consumers";
 import { attach } from "../support/attachments.js";
-import { AXE, checkAccessibility } from "../support/axe.js";
+import { checkAccessibility } from "../support/axe.js";
 import { assertAbsent, browserTest, makeContacts, messages, talkTo } from "../support/browser.js";
 import { becomes } from "../support/eventually.js";
 
@@ -29,8 +29,6 @@ async function countRedPixels(image) {
 browserTest("a PDF file arrives unchanged, with its first page if the sender can draw one", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.join("Bob")]);
   await makeContacts(ann, bob);
-  await bob.addInitScript({ path: AXE });
-  await bob.reload();
   await Promise.all([talkTo(ann, visit.user("bob")), talkTo(bob, visit.user("ann"))]);
   const workersOfBob = [];
   bob.on("worker", (worker) => workersOfBob.push(worker.url()));
