@@ -50,13 +50,20 @@ test("no command runs in a checkout that differs from the working tree", async (
   await assert.rejects(shell(".ci/in-checkout echo ran"), { code: 1, stdout: "", stderr: /has the tree .* delete/ });
 });
 
-test("a second run waits for the first", async (t) => {
+test("a second run waits for the command of the first, also if its script is killed", async (t) => {
   const shell = await repository(t);
   const order = await shell(`export LOG="$HOME/log"; touch "$LOG"
-    .ci/in-checkout sh -c 'echo first >> $LOG; until grep -q waiting $LOG; do sleep 0.05; done; echo end >> $LOG' &
-    until grep -q first "$LOG"; do sleep 0.05; done
+    .ci/in-checkout sh -c 'echo first >> $LOG; until grep -qE "waiting|second" $LOG; do sleep 0.05; done; echo end >> $LOG' &
+    until grep -q first "$LOG"; do sleep 0.05; done; kill -9 $!
     .ci/in-checkout echo second >> "$LOG" 2>&1; cut -d ' ' -f 1 "$LOG"`);
   assert.deepEqual(order.split("\n"), ["first", "waiting", "end", "running", "second"]);
+});
+
+test("the checkout gets the whole history after a call from a shallow clone", async (t) => {
+  const shell = await repository(t);
+  await shell(`git commit --quiet --allow-empty -m Second; git clone --quiet --depth 1 "file://$PWD" ../shallow
+    ../shallow/.ci/in-checkout true`);
+  assert.match(await shell(".ci/in-checkout git log --format=%s"), /First$/);
 });
 
 test("builds above the limit are deleted", async (t) => {
