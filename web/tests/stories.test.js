@@ -20,7 +20,7 @@ import { becomes, eventually } from "./support/eventually.js";
 /** Writes a story, and waits until it is sent. @param {Page} page @param {string} text @param {string} [only] The only contact who gets it. */
 async function tell(page, text, only) {
   await page.getByRole("button", { name: "New conversation" }).click();
-  await page.getByRole("button", { name: "New story" }).last().click();
+  await page.getByRole("dialog").getByRole("button", { name: "New story" }).click();
   const editor = page.getByRole("dialog", { name: "New story" });
   if (only) {
     await editor.getByRole("button", { name: /contact/ }).click();

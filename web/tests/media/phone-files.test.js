@@ -62,7 +62,7 @@ async function largeVideo(page) {
 
 async function sendStory(ann, bob, { hasH264, ...video }) {
   await press(ann, "New conversation");
-  await ann.getByRole("button", { name: "New story" }).last().click();
+  await ann.getByRole("dialog").getByRole("button", { name: "New story" }).click();
   const chooser = ann.waitForEvent("filechooser");
   await press(ann, "Photo or video");
   // Unknown bytes after the end could be anything.
