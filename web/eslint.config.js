@@ -1,6 +1,7 @@
-// Linter: the recommended rules of ESLint, and the order of the chat's folders. Types are checked by `tsc`.
+// Linter: the recommended rules of ESLint, the globals of the oldest browsers, and the order of the chat's folders. Types are checked by `tsc`.
 
 import js from "@eslint/js";
+import compat from "eslint-plugin-compat";
 import globals from "globals";
 
 /** Folders of `chat/`, from top to bottom. A module imports only those of its own folder and of lower rows. */
@@ -101,6 +102,9 @@ const errors = {
   },
 };
 
+/** Features that some browsers lack, and that are used only after a test. */
+const OPTIONAL = ["navigator.connection", "navigator.setAppBadge", "navigator.vibrate", "trustedTypes"];
+
 export default [
   { ignores: ["dist/", "npm/parts/seal.js"] },
   js.configs.recommended,
@@ -121,6 +125,13 @@ export default [
       "no-restricted-syntax": ["error", ...TRAPS, ...UNTRANSLATED, LAZY_INSIDE],
       "no-restricted-imports": ["error", { patterns: [INSIDE] }],
     },
+  },
+  {
+    files: ["{chat,client,e2ee,operator}/**"],
+    ignores: ["**/tests/**"],
+    plugins: { compat },
+    settings: { polyfills: OPTIONAL },
+    rules: { "compat/compat": "error" },
   },
   ...folderOrder,
   { files: ["chat/sw.js"], languageOptions: { globals: globals.serviceworker } },

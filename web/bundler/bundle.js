@@ -7,6 +7,7 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promise
 import { dirname, extname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { FOR_OLDEST, refuseNewerSyntax } from "./browser-versions.js";
 import { catalogueFiles, readCatalogues } from "./catalogues.js";
 import { APP, Groups } from "./chunk-groups.js";
 import { EMOJI_SOURCES, emojiFiles } from "./emoji-lists.js";
@@ -48,7 +49,7 @@ const OPTIONS = {
   bundle: true,
   minify: true,
   format: "esm",
-  target: "es2022",
+  ...FOR_OLDEST,
   charset: "utf8",
   sourcemap: true,
   logLevel: "silent",
@@ -58,7 +59,7 @@ const OPTIONS = {
   // `licences.txt` has the notices of all libraries.
   legalComments: "none",
   // ts-mls loads these only for ciphersuites that are not used.
-  external: ["@noble/*"],
+  external: ["ciphers", "curves", "hashes", "post-quantum"].map((name) => `@noble/${name}/*`),
 };
 
 /** Classic scripts of the page run in browsers that cannot parse the modules. @type {BuildOptions} */
@@ -162,7 +163,7 @@ async function addApp(bundle) {
     define,
     splitting: true,
     plugins: [plugin],
-    logOverride: { "ignored-bare-import": "silent" },
+    logOverride: { ...OPTIONS.logOverride, "ignored-bare-import": "silent" },
   });
 }
 
@@ -233,7 +234,11 @@ async function addCopies(bundle, folder, wanted) {
     const path = `${folder}/${entry.name}`;
     if (entry.name.startsWith(".") || entry.name === "tests") continue;
     if (entry.isDirectory()) await addCopies(bundle, path, wanted);
-    else if (wanted.test(path)) bundle.files.set(path, await readFile(join(WEB, path)));
+    else if (wanted.test(path)) {
+      const content = await readFile(join(WEB, path));
+      if (path.endsWith(".js")) await refuseNewerSyntax(path, content);
+      bundle.files.set(path, content);
+    }
   }
 }
 

@@ -73,6 +73,18 @@ test("each asset has a hash in its name, and a source map", async () => {
   }
 });
 
+test("the styles have the prefixes that Safari needs", async () => {
+  const styles = (
+    await Promise.all(assets.filter((name) => name.endsWith(".css")).map((name) => read(`chat/assets/${name}`)))
+  ).join();
+  for (const property of ["backdrop-filter", "user-select"])
+    assert.equal(
+      styles.split(`${property}:`).length - 1,
+      2 * (styles.split(`-webkit-${property}:`).length - 1),
+      property,
+    );
+});
+
 test("each library has its licence in the bundle", async () => {
   const { dependencies } = JSON.parse(await readFile(join(WEB, "chat/package.json"), "utf8"));
   const listed = [...(await read("chat/licences.txt")).matchAll(/^(\S+) \d+\.\d+\.\d+\n\n\S/gm)].map(

@@ -78,6 +78,7 @@ const CHECKS = [
   step("Prettier", "npm --prefix web run format:check"),
   step("tsc", "npm --prefix web run types"),
   step("ESLint", "npm --prefix web run lint"),
+  step("oldest browsers", "npm --prefix web run browsers"),
 ];
 
 /** Runs jobs, each with a log file. @param {Job[]} jobs */
