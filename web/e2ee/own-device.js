@@ -229,8 +229,8 @@ export class OwnDevice {
     if (this.#requested !== signed) {
       const body = await sign(signed, device, keys);
       const offer = await offerOf(this);
-      // One message a day at most, also after restarts.
-      const cid = `device-${new Date().toISOString().slice(0, 10)}-${(await hashOf(body + offer)).slice(0, 32)}`;
+      // One message a day at most, also after restarts. Safari's signatures are random, so the id covers none.
+      const cid = `device-${new Date().toISOString().slice(0, 10)}-${(await hashOf(signed)).slice(0, 32)}`;
       await this.#directory.call("POST /v1/messages", { to: `u:${user}`, kind: REQUEST, body, cid, client: { offer } });
       this.#requested = signed;
     }

@@ -9,6 +9,7 @@
 //     open x25519:BASE64
 //     sign .spare-5f0c21aa BASE64
 
+import { getPublicKeyAsync } from "@noble/ed25519";
 import { isSigned, isSpare, sign } from "../device-chain.js";
 import { fromBase64, hash, toBase64, toHex, utf8 } from "../encoding.js";
 
@@ -25,6 +26,8 @@ const RECORD =
   /^(rookery spare 1\nuser (\S+)\nname (\S+)\nkind ([a-z]{1,16})\nopen x25519:(\S{44})\n)sign \3 (\S{88})\n$/;
 /** PKCS #8 up to the 32 private bytes (RFC 8410). */
 const PKCS8 = { Ed25519: "MC4CAQAwBQYDK2VwBCIEIA==", X25519: "MC4CAQAwBQYDK2VuBCIEIA==" };
+/** An agreement with this point gives the public key of X25519 (RFC 7748). */
+const BASE_POINT = Uint8Array.from({ length: 32 }, (_, index) => (index ? 0 : 9));
 
 /** @param {string} user @param {Uint8Array} seed @param {string} info @param {keyof PKCS8} curve */
 async function derivePair(user, seed, info, curve) {
@@ -36,9 +39,20 @@ async function derivePair(user, seed, info, curve) {
   );
   const pkcs8 = new Uint8Array([...fromBase64(PKCS8[curve]), ...raw]);
   const key = await subtle.importKey("pkcs8", pkcs8, curve, true, [curve === "X25519" ? "deriveBits" : "sign"]);
-  // Web Crypto tells the public half of a private key only in this format.
-  const { x = "" } = await subtle.exportKey("jwk", key);
-  return { raw, pkcs8, publicKey: fromBase64(`${x.replaceAll("-", "+").replaceAll("_", "/")}=`) };
+  return { raw, pkcs8, publicKey: await exportPublicKey(key).catch(() => computePublicKey(key, raw)) };
+}
+
+/** Web Crypto tells the public half of a private key only in this format. @param {CryptoKey} key */
+async function exportPublicKey(key) {
+  const { x = "" } = await crypto.subtle.exportKey("jwk", key);
+  return fromBase64(`${x.replaceAll("-", "+").replaceAll("_", "/")}=`);
+}
+
+/** Firefox 130 cannot export an imported key (Mozilla bug 1932396). @param {CryptoKey} key @param {Bytes} raw */
+async function computePublicKey(key, raw) {
+  if (key.algorithm.name === "Ed25519") return new Uint8Array(await getPublicKeyAsync(raw));
+  const base = await crypto.subtle.importKey("raw", BASE_POINT, "X25519", true, []);
+  return new Uint8Array(await crypto.subtle.deriveBits({ name: "X25519", public: base }, key, 256));
 }
 
 /** @param {string} user @param {Uint8Array} seed @returns {Promise<SpareSecret>} */

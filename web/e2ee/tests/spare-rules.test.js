@@ -52,3 +52,10 @@ test("only a record of an active spare key of this user is accepted", async () =
   ])
     assert.equal(await checkRecord(wrong, chain), undefined, wrong);
 });
+
+test("a browser that cannot export an imported key derives the same spare key", async ({ mock }) => {
+  const seed = Uint8Array.from({ length: 16 }, (_, index) => index * 7);
+  const expected = await deriveSpare("bob", seed);
+  mock.method(crypto.subtle, "exportKey", () => Promise.reject(new DOMException("", "OperationError")));
+  assert.deepEqual(await deriveSpare("bob", seed), expected);
+});
