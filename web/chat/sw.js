@@ -34,6 +34,9 @@ const CACHE = `files ${checksum(JSON.stringify(FILES))}`;
 const worker = /** @type {{ addEventListener(name: string, listener: (event: any) => void): void, clients: any,
   registration: any, skipWaiting(): Promise<void> }} */ (/** @type {unknown} */ (self));
 
+/** Last click on a notification. iOS first starts a closed app, whose page then listens too late. @type {{ tab: string, conv?: string } | undefined} */
+let clicked;
+
 worker.addEventListener("install", (event) => {
   // Browsers that can do this read the files from the cache without starting the worker.
   event
@@ -66,6 +69,7 @@ worker.addEventListener("message", (event) => {
         // The device is offline, or the node has another version. The next visit tries again.
       }),
     );
+  if (data.isStarted && clicked?.tab === event.source.id) event.source.postMessage({ open: clicked?.conv });
   if (data === "films") event.ports[0].postMessage(VIDEOS);
   if (data.shared) event.ports[0].postMessage(takeShared(data.shared));
 });
@@ -227,8 +231,10 @@ async function showConversation(conv) {
   const address = `/chat/#${conv ?? ""}`;
   const chat = await chatWindow();
   if (!chat) return void (await worker.clients.openWindow(address));
-  await chat.focus();
+  clicked = { tab: chat.id, conv };
   chat.postMessage({ open: conv });
+  // iOS refuses this for an app that it has just started.
+  await chat.focus().catch(console.warn);
 }
 
 /** Returns an open window of the chat. */

@@ -21,9 +21,11 @@ const pause = () => new Promise((resolve) => setTimeout(resolve, LOOK_EVERY));
 
 /** Without a service worker (plain `http` under a name), the page works, but not offline. @param {Chat} chat */
 export async function registerServiceWorker(chat) {
+  watchUnsent(/** @type {Client} */ (chat));
+  // Safari keeps a page that was left in memory. It has lost its locks, and has missed the notices of other tabs.
+  addEventListener("pageshow", ({ persisted }) => persisted && void reloadWhenIdle(/** @type {Client} */ (chat)));
   const { serviceWorker } = navigator;
   if (!serviceWorker) return;
-  watchUnsent(/** @type {Client} */ (chat));
   followAddedNodes(/** @type {Client} */ (chat));
   // The policy of the page allows the address of this one script.
   const { trustedTypes } = /** @type {any} */ (window);
@@ -35,6 +37,7 @@ export async function registerServiceWorker(chat) {
     if (controller) void reloadWhenIdle(/** @type {Client} */ (chat));
     ({ controller } = serviceWorker);
   });
+  controller?.postMessage({ isStarted: true });
   const registration = await serviceWorker.register(policy ? policy.createScriptURL("") : SCRIPT);
   // A worker cannot read the setting.
   void serviceWorker.ready.then(({ active, waiting }) => {

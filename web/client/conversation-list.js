@@ -66,12 +66,13 @@ export class List {
     const at = (/** @type {Conversation} */ { conv, last }) => Math.max(talks.get(conv)?.at ?? 0, last?.at ?? 0);
     items.sort((a, b) => +b.pinned - +a.pinned || at(b) - at(a));
     this.conversations.set(items);
-    const countOf = (/** @type {Conversation} */ { unread, markedUnread }) => unread || (markedUnread ? 1 : 0);
-    this.unread.set(items.reduce((sum, item) => sum + (this.isQuiet(item) ? 0 : countOf(item)), 0));
-  }
-
-  /** Whether messages of a conversation are no reason to disturb the user. @param {Conversation} item */
-  isQuiet({ archived, mutedUntil }) {
-    return archived || mutedUntil > Date.now();
+    this.unread.set(totalUnread(items));
   }
 }
+
+/** Whether messages of a conversation are no reason to disturb the user. @param {Partial<Conversation>} item */
+export const isQuiet = ({ archived, mutedUntil = 0 }) => !!archived || mutedUntil > Date.now();
+
+/** Returns the number for the title and the icon of an app. @param {readonly Partial<Conversation>[]} items */
+export const totalUnread = (items) =>
+  items.reduce((sum, item) => sum + (isQuiet(item) ? 0 : item.unread || (item.markedUnread ? 1 : 0)), 0);

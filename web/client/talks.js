@@ -1,5 +1,6 @@
 // Talks: the conversations that the application has used. Passes changed rows on to them and to the conversation list.
 
+import { isQuiet } from "./conversation-list.js";
 import { Deletions } from "./deletion/rules.js";
 import { GroupTalk } from "./groups.js";
 import { Refusal } from "./http.js";
@@ -79,7 +80,7 @@ export class Talks {
       const talk = this.get(row.conv);
       const message = talk.project(row);
       const isRead = row.seq <= chat.data.talk(row.conv).readUpTo;
-      const isWanted = item && (!chat.list.isQuiet(item) || message.mentions.includes(chat.user));
+      const isWanted = item && (!isQuiet(item) || message.mentions.includes(chat.user));
       if (!isRead && isWanted) chat.emit("message", message, talk);
     }, NOTICE_AFTER);
   }

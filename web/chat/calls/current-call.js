@@ -6,6 +6,7 @@ import { HandledCalls } from "./handled-calls.js";
 import { forget, running } from "./running-calls.js";
 import { CallSession } from "./direct-call.js";
 import { ring } from "./sounds.js";
+import { isInFront } from "../ui/platform.js";
 import { CallView } from "./view.js";
 import { soundIsOn } from "../notifications/notifications.js";
 import { callTag, ICONS, showInTray } from "../notifications/tray.js";
@@ -99,7 +100,7 @@ export class CallControl {
     const run = () => void this.start(conv, video).catch(toastError);
     toast(tNodes("{name}: {text}", { name: bdi(name), text: body }), { label: t("Call back"), run });
     const registration = await trayIfAway();
-    if (registration) await showInTray(registration, name, { body, tag: conv, silent: true, data: { conv } });
+    if (registration) await showInTray(registration, name, { body, tag: conv, silent: !soundIsOn(), data: { conv } });
   }
 
   /** @param {Conv} conv @param {string} from @param {CallSignal} signal */
@@ -134,7 +135,8 @@ export class CallControl {
   /** Rings, and shows a notification if the user does not look. Returns a function that ends both. @param {CallSession | GroupCall} call */
   #announce({ conv, video, isGroup }) {
     const isMuted = (this.#chat.conversations.value.find((each) => each.conv === conv)?.mutedUntil ?? 0) > Date.now();
-    const quiet = soundIsOn() && !(isGroup && isMuted) ? ring() : () => {};
+    const end = new AbortController();
+    const isSilent = !soundIsOn() || (isGroup && isMuted) || ring(end.signal);
     const title = isGroup
       ? this.#chat.talk(/** @type {`g:${string}`} */ (conv)).group.value.title
       : fullName(this.#chat, conv.slice(2));
@@ -143,7 +145,7 @@ export class CallControl {
         await registration?.showNotification(title, {
           body: video ? t("Incoming video call") : t("Incoming voice call"),
           tag: callTag(conv),
-          silent: true,
+          silent: await isSilent,
           requireInteraction: true,
           data: { conv },
           ...ICONS,
@@ -151,11 +153,9 @@ export class CallControl {
         return registration;
       })
       .catch(console.warn);
-    let isOver = false;
     return () => {
-      if (isOver) return;
-      isOver = true;
-      quiet();
+      if (end.signal.aborted) return;
+      end.abort();
       void showing?.then(async (registration) => {
         for (const shown of (await registration?.getNotifications({ tag: callTag(conv) })) ?? []) shown.close();
       });
@@ -165,6 +165,6 @@ export class CallControl {
 
 /** Returns the registration for notifications, if they are allowed and the user does not look at the page. */
 function trayIfAway() {
-  const isWanted = !document.hasFocus() && "Notification" in window && Notification.permission === "granted";
+  const isWanted = !isInFront() && "Notification" in window && Notification.permission === "granted";
   return isWanted ? navigator.serviceWorker?.getRegistration() : undefined;
 }

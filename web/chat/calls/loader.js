@@ -1,7 +1,9 @@
 // Loader of calls: imports the other modules with the first call or ring.
 
 import { follow } from "./running-calls.js";
-import { toastError } from "../ui/toast.js";
+import { t } from "../i18n/translation.js";
+import { canCall } from "../ui/platform.js";
+import { toast, toastError } from "../ui/toast.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
@@ -10,8 +12,8 @@ import { toastError } from "../ui/toast.js";
 
 /** Handles calls of the user, and rings of others. @param {Chat} chat */
 export function receiveCalls(chat) {
-  // Browsers give no microphone to pages without encryption.
-  if (!navigator.mediaDevices || !("RTCPeerConnection" in window)) return;
+  // The line of a missed call still has its button.
+  if (!canCall()) return document.addEventListener("start-call", () => toast(t("This browser cannot make calls.")));
   /** @type {Promise<CallControl> | undefined} */
   let loading;
   const load = () => {

@@ -1,12 +1,8 @@
 // Sounds of calls: ringing, the ringing tone for the caller, and the end of a call.
 
-/**
- * Notes with pitch in Hz, start and length in seconds.
- *
- * @typedef {{ every: number, volume: number, notes: [pitch: number, start: number, length: number][] }} Melody
- */
+import { playMelody, startSpeaker } from "../ui/speaker.js";
 
-/** @type {Record<"ring" | "calling" | "end", Melody>} */
+/** `every`: seconds between two starts, or 0 for a single one. @type {Record<"ring" | "calling" | "end", import("../ui/speaker.js").Melody & { every: number }>} */
 const MELODIES = {
   ring: {
     every: 3,
@@ -38,56 +34,30 @@ const MELODIES = {
   },
 };
 
-/**
- * Repeats a melody until the returned function is called. Browsers allow sounds once the user has clicked or typed on the
- * page.
- *
- * @param {keyof typeof MELODIES} name
- * @returns {() => void}
- */
+/** Repeats a melody until the returned function is called. @param {keyof typeof MELODIES} name @returns {() => void} */
 export function play(name) {
-  if (!navigator.userActivation?.hasBeenActive) return () => {};
-  const { every, volume, notes } = MELODIES[name];
-  const audio = new AudioContext();
-  const once = () => {
-    for (const [pitch, start, length] of notes) {
-      const at = audio.currentTime + 0.03 + start;
-      const gain = new GainNode(audio, { gain: 0 });
-      gain.gain.setValueAtTime(0, at);
-      gain.gain.linearRampToValueAtTime(volume, at + 0.02);
-      gain.gain.exponentialRampToValueAtTime(0.0005, at + length);
-      const tone = new OscillatorNode(audio, { frequency: pitch });
-      tone.connect(gain).connect(audio.destination);
-      tone.start(at);
-      tone.stop(at + length);
-    }
-  };
+  const melody = MELODIES[name];
+  const end = new AbortController();
+  const once = () => void playMelody(melody, end.signal);
   once();
-  const timer = every ? setInterval(once, every * 1_000) : 0;
-  const stop = () => {
+  const timer = melody.every ? setInterval(once, melody.every * 1_000) : 0;
+  return () => {
     clearInterval(timer);
-    if (audio.state === "closed") return;
-    audio.close().catch(() => {
-      // Without a sound device, the browser may have closed it.
-    });
+    end.abort();
   };
-  if (!every) setTimeout(stop, 1_000);
-  return stop;
 }
 
-/** Rings in one tab of the browser. The returned function ends the ringing. */
-export function ring() {
-  let stop = () => {};
-  const end = new Promise((resolve) => {
-    stop = () => resolve(undefined);
-  });
+/** Rings in one tab of the browser. Resolves with whether this tab may make sounds. @param {AbortSignal} signal Ends the ringing. */
+export async function ring(signal) {
+  // A tab without sound must leave the lock to the others.
+  if (!(await startSpeaker())) return false;
   const sound = async () => {
+    if (signal.aborted) return;
     const quiet = play("ring");
-    await end;
+    await new Promise((resolve) => signal.addEventListener("abort", resolve));
     quiet();
   };
-  if (navigator.locks)
-    void navigator.locks.request("rookery ring", { ifAvailable: true }, (lock) => (lock ? sound() : undefined));
+  if (navigator.locks) void navigator.locks.request("rookery ring", { ifAvailable: true }, (lock) => lock && sound());
   else void sound();
-  return stop;
+  return true;
 }

@@ -5,6 +5,7 @@ import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { t } from "../i18n/translation.js";
 import { fullName } from "../ui/names.js";
+import { StreamPlayer } from "./stream-player.js";
 
 /** @import { Person } from "../../client/rookery.js" */
 /** @import { Call, Other, Shown } from "./call.js" */
@@ -18,13 +19,8 @@ const STATES = {
   insecure: t("Not secure: not connected"),
 };
 
-/** Sets the source of a video only if it is another one. A new source interrupts the sound. @param {HTMLVideoElement} video @param {MediaStream | null} [stream] */
-export function play(video, stream = null) {
-  if (video.srcObject !== stream) video.srcObject = stream;
-}
-
 class Tile {
-  video = el("video", { autoplay: true, playsInline: true });
+  #player = new StreamPlayer();
   #avatar = el("div", { class: "tile-avatar" });
   #name = el("bdi");
   #state = el("small", { role: "status" });
@@ -32,7 +28,8 @@ class Tile {
   element = el(
     "li",
     { class: "tile" },
-    this.video,
+    this.#player.video,
+    this.#player.audio,
     this.#avatar,
     el("div", { class: "tile-name" }, this.#muted, el("b", {}, this.#name)),
     this.#state,
@@ -40,7 +37,6 @@ class Tile {
 
   /** @param {Call} call @param {string} user @param {boolean} [isOwn] */
   constructor(call, user, isOwn) {
-    this.video.muted = isOwn === true;
     this.end = call.chat.person(user).subscribe((/** @type {Person} */ { name, avatar: picture }) => {
       this.#name.textContent = isOwn ? t("You") : fullName(call.chat, user, name);
       this.#avatar.replaceChildren(avatar({ title: name || user, id: user, avatar: picture, size: 96 }));
@@ -49,8 +45,8 @@ class Tile {
 
   /** @param {Omit<Other, "leg" | "user"> & { isMirrored?: boolean }} shown */
   update({ state, stream, camera, screen, muted, isMirrored = false }) {
-    const { element, video } = this;
-    play(video, stream);
+    const { element } = this;
+    this.#player.play(stream);
     element.classList.toggle("with-picture", camera && state === "connected");
     element.classList.toggle("with-screen", screen);
     element.classList.toggle("mirrored", isMirrored);
@@ -61,7 +57,7 @@ class Tile {
 
   remove() {
     this.end();
-    this.video.srcObject = null;
+    this.#player.play();
     this.element.remove();
   }
 }

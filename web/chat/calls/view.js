@@ -3,7 +3,8 @@
 import { avatar } from "../ui/avatar.js";
 import { chooseDevice } from "./device-menu.js";
 import { play as playTone } from "./sounds.js";
-import { CallTiles, play } from "./tiles.js";
+import { StreamPlayer } from "./stream-player.js";
+import { CallTiles } from "./tiles.js";
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { lengthOf } from "../messages/message-text.js";
@@ -74,7 +75,7 @@ export class CallView {
   #status = el("span", { role: "status" });
   #time = el("time");
   #lock = el("small", { class: "call-lock" });
-  #theirs = el("video", { class: "theirs", autoplay: true, playsInline: true });
+  #theirs = new StreamPlayer();
   #own = el("video", { class: "own", autoplay: true, playsInline: true, muted: true });
   /** @type {CallTiles | undefined} */
   #tiles;
@@ -115,7 +116,8 @@ export class CallView {
     this.#dialog = el(
       "dialog",
       { class: call.isGroup ? "call group" : "call", tabIndex: -1 },
-      this.#theirs,
+      this.#theirs.video,
+      this.#theirs.audio,
       el(
         "div",
         { class: "call-head" },
@@ -138,7 +140,8 @@ export class CallView {
     this.#dialog.addEventListener("close", () => {
       if (!this.#dialog.open && this.#dialog.isConnected) this.#place(true);
     });
-    this.#theirs.addEventListener("click", () => {
+    this.#theirs.video.className = "theirs";
+    this.#theirs.video.addEventListener("click", () => {
       if (this.#isSmall) this.#place(false);
     });
     void loadStyles().then(() => this.#show());
@@ -275,7 +278,7 @@ export class CallView {
   /** The picture of the other person fills the window. @param {Shown} shown */
   #showPictures({ phase, camera, others: [other] }) {
     const { media } = this.#call;
-    if (other?.stream) play(this.#theirs, other.stream);
+    if (other?.stream) this.#theirs.play(other.stream);
     this.#dialog.classList.toggle("with-picture", other?.camera === true && phase !== "ended");
     this.#dialog.classList.toggle("with-screen", other?.screen === true);
     this.#own.hidden = !camera;
@@ -342,8 +345,8 @@ export class CallView {
   #useSpeaker() {
     const { speaker } = this.#call.media;
     if (!speaker) return;
-    for (const video of this.#dialog.querySelectorAll("video")) {
-      if (!video.muted && video.sinkId !== speaker) video.setSinkId(speaker).catch(console.warn);
+    for (const audio of this.#dialog.querySelectorAll("audio")) {
+      if (audio.sinkId !== speaker) audio.setSinkId?.(speaker).catch(console.warn);
     }
   }
 }

@@ -5,9 +5,10 @@ import { t } from "../i18n/translation.js";
 import { emit } from "../ui/element.js";
 import { callOf } from "../messages/kinds/call.js";
 import { reportMutes } from "./mutes.js";
-import { closeInTray, ICONS, showInTray } from "./tray.js";
+import { closeInTray, ICONS, showBadge, showInTray } from "./tray.js";
 import { countText, LANGUAGE_SETTING, notificationText, SOUND_OFF, TEXT_HIDDEN } from "./notification-text.js";
-import { isInstalled, isIos } from "../ui/platform.js";
+import { isInFront, isInstalled, isIos } from "../ui/platform.js";
+import { playMelody, unlockSpeakerByTaps } from "../ui/speaker.js";
 import { toast, toastError } from "../ui/toast.js";
 import { fullName, fullTitle, isRequest } from "../ui/names.js";
 
@@ -22,6 +23,14 @@ const ASKED = "notifications-offered";
 const SUBSCRIBED = "push-subscription";
 /** Length of the sound for a message, in milliseconds. */
 const RING_MS = 800;
+/** Two short soft notes. @type {import("../ui/speaker.js").Melody} */
+const MESSAGE_MELODY = {
+  volume: 0.16,
+  notes: [
+    [784, 0, 0.42],
+    [1_175, 0.11, 0.42],
+  ],
+};
 
 export function soundIsOn() {
   return localStorage.getItem(SOUND) !== "off";
@@ -47,7 +56,8 @@ export function setTextShown(chat, on) {
 /** @param {Chat} chat */
 export function startNotifications(chat) {
   const isFocused = focusOf(chat);
-  let rangAt = -Infinity;
+  unlockSpeakerByTaps();
+  let lastSound = { at: -Infinity, isHeard: Promise.resolve(false) };
   chat.on("message", async (message, talk) => {
     if (chat.blocked.value.has(message.from)) return;
     if (message.kind === "call" && !callOf(message)?.isMissed) {
@@ -56,12 +66,12 @@ export function startNotifications(chat) {
       if (isOnly && talk.conv.startsWith("u:")) talk.read();
       return;
     }
+    const isSoundWanted = soundIsOn() && !isRequest(chat, talk.conv);
     // The sounds of a batch of messages would add up.
-    if (soundIsOn() && !isRequest(chat, talk.conv) && performance.now() - rangAt > RING_MS) {
-      rangAt = performance.now();
-      void ring();
-    }
-    if (!(await isFocused())) await showNotification(chat, message);
+    if (isSoundWanted && performance.now() - lastSound.at > RING_MS)
+      lastSound = { at: performance.now(), isHeard: ring() };
+    const isSilent = !isSoundWanted || lastSound.isHeard;
+    if (!(await isFocused())) await showNotification(chat, message, await isSilent);
   });
   chat.unread.subscribe(showUnread);
   reportMutes(/** @type {Client} */ (chat));
@@ -173,7 +183,7 @@ async function subscribe(chat) {
  */
 function focusOf(chat) {
   const tabs = new BroadcastChannel("focus");
-  const isHere = (/** @type {string | undefined} */ user) => document.hasFocus() && chat.me.value?.user === user;
+  const isHere = (/** @type {string | undefined} */ user) => isInFront() && chat.me.value?.user === user;
   let hear = () => {};
   tabs.addEventListener("message", ({ data: { ask, here } }) => {
     if (here) hear();
@@ -193,17 +203,15 @@ function focusOf(chat) {
 function showUnread(unread) {
   document.title = unread ? `(${unread}) Rookery` : "Rookery";
   document.querySelector('link[rel="icon"]')?.setAttribute("href", unread ? "icon-unread.svg" : "icon.svg");
-  const badge = /** @type {{ setAppBadge?: (count: number) => Promise<void> }} */ (navigator).setAppBadge;
-  badge?.call(navigator, unread).catch(() => {
-    // Only an installed app has a badge.
-  });
+  void showBadge(unread);
 }
 
 /**
  * @param {Chat} chat
  * @param {Message} message
+ * @param {boolean} silent
  */
-async function showNotification(chat, message) {
+async function showNotification(chat, message, silent) {
   if (!("Notification" in window) || Notification.permission !== "granted") return;
   const { conv, from, mid } = message;
   const conversation = chat.conversations.value.find((each) => each.conv === conv);
@@ -215,8 +223,7 @@ async function showNotification(chat, message) {
   const options = {
     body: isRequest(chat, conv) ? t("Message request") : (text ?? countText(conversation?.unread ?? 1)),
     tag: conv,
-    // The page makes its own sound if it may.
-    silent: !soundIsOn() || isRequest(chat, conv) || !!navigator.userActivation?.hasBeenActive,
+    silent,
     data: { conv, mid },
   };
   const registration = await navigator.serviceWorker?.getRegistration();
@@ -238,30 +245,8 @@ async function closeNotifications(isOutdated) {
   await closeInTray(await navigator.serviceWorker?.getRegistration(), isOutdated);
 }
 
-/** Two short soft notes. Browsers allow sounds once the user has clicked or typed on the page. */
-export async function ring() {
-  if (!navigator.userActivation?.hasBeenActive) return;
-  const audio = new AudioContext();
-  try {
-    await audio.resume();
-    for (const [index, pitch] of [784, 1175].entries()) {
-      const at = audio.currentTime + 0.02 + index * 0.11;
-      const volume = new GainNode(audio, { gain: 0 });
-      volume.gain.setValueAtTime(0, at);
-      volume.gain.linearRampToValueAtTime(0.16, at + 0.008);
-      volume.gain.exponentialRampToValueAtTime(0.0005, at + 0.42);
-      const tone = new OscillatorNode(audio, { frequency: pitch });
-      tone.connect(volume).connect(audio.destination);
-      tone.start(at);
-      tone.stop(at + 0.45);
-    }
-    await new Promise((resolve) => setTimeout(resolve, RING_MS));
-  } finally {
-    await audio.close().catch(() => {
-      // Without a sound device, the browser may have closed it.
-    });
-  }
-}
+/** Plays the sound of a message. Resolves with whether the browser allows it. */
+export const ring = () => playMelody(MESSAGE_MELODY);
 
 /** Offers notifications once, when the user comes back to this tab. @param {Chat} chat */
 function offerNotifications(chat) {

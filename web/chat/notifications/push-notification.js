@@ -1,23 +1,27 @@
 // Push notification: the service worker's notification for a message or a call that arrived while no tab was open. The push
 // service knows no text and no names: they come from the node, or else from this device.
 
-import { isSilent, project } from "../../client/internal.js";
+import { isQuiet, isSilent, project, totalUnread, unreadOf } from "../../client/internal.js";
 import { Preview } from "../../e2ee/notification-preview.js";
 import { readSnapshot } from "../../e2ee/row-snapshot.js";
 import { chooseLanguage } from "../i18n/language.js";
 import { t, useLanguage } from "../i18n/translation.js";
 import { isUnreadable } from "../messages/message-text.js";
 import { reachNodes } from "./answering-node.js";
+import { withDeadline } from "./deadline.js";
 import { countText, LANGUAGE_SETTING, notificationText, SOUND_OFF, TEXT_HIDDEN } from "./notification-text.js";
-import { callTag, closeInTray, showInTray } from "./tray.js";
+import { callTag, closeInTray, showBadge, showInTray } from "./tray.js";
 import { cleanName, Namesakes, peopleIn, withUserName } from "../ui/namesakes.js";
 
 /** @import { Conv, Message } from "../../client/rookery.js" */
-/** @import { Cut, Nodes, Row, SessionRow } from "../../client/internal.js" */
+/** @import { Cut, Nodes, Row, SessionRow, TalkRow } from "../../client/internal.js" */
+/** @import { InTime } from "./deadline.js" */
 
-/** Time for the conversation from the node, and then for the text, in milliseconds. */
-const LOAD_WITHIN = 5_000;
-const TEXT_WITHIN = 15_000;
+/**
+ * Time for all that a notification needs, in milliseconds. It appears within 7 seconds. Safari ends the worker 12 seconds
+ * after a push, and ends the subscription after three pushes without a notification.
+ */
+const LOAD_WITHIN = 6_500;
 /** Sizes of the pages in which the newest message and its invitation are looked for. */
 const PAGES = [20, 200, 200, 200, 200, 200];
 /** Number of the author's silent messages about a message that are read. One of them can be an edit. */
@@ -34,43 +38,44 @@ const RING_SHOWN = 25_000;
  *
  * @param {ServiceWorkerRegistration} registration @param {News} news
  */
-export async function showPush(registration, news) {
-  const settings = readRows(news.user, [
-    ["self", LANGUAGE_SETTING],
-    ["self", SOUND_OFF],
-  ]);
-  const [language, silent = false] = (await optional(settings, LOAD_WITHIN)) ?? [];
-  await optional(useLanguage(chooseLanguage(language)), LOAD_WITHIN);
-  if (news.kind !== "test") return showNews(registration, news, silent);
-  await showInTray(registration, "Rookery", { body: t("Notifications work on this device."), tag: "test", silent });
-}
+export const showPush = (registration, news) =>
+  withDeadline(LOAD_WITHIN, async (inTime) => {
+    const settings = readRows(news.user, [
+      ["self", LANGUAGE_SETTING],
+      ["self", SOUND_OFF],
+    ]);
+    const [language, silent = false] = (await inTime(settings)) ?? [];
+    await inTime(useLanguage(chooseLanguage(language)));
+    if (news.kind !== "test") return showNews(registration, news, silent, inTime);
+    await showInTray(registration, "Rookery", { body: t("Notifications work on this device."), tag: "test", silent });
+  });
 
-/** @param {ServiceWorkerRegistration} registration @param {News} news @param {boolean} isSilenced */
-async function showNews(registration, { user, conv, unread, kind, since_ms: since = 0 }, isSilenced) {
+/** @param {ServiceWorkerRegistration} registration @param {News} news @param {boolean} isSilenced @param {InTime} inTime */
+async function showNews(registration, { user, conv, unread, kind, since_ms: since = 0 }, isSilenced, inTime) {
   const isCall = kind === "signal";
   const name = conv.slice(2);
-  const [session, position, isHidden, talk, person, request] =
-    (await optional(
+  const [session, position, isHidden, request] =
+    (await inTime(
       readRows(user, [
         ["self", "session"],
         ["self", "position"],
         ["self", TEXT_HIDDEN],
-        ["talks", conv],
-        ["people", conv[0] === "g" ? conv : name],
         ["requests", conv],
       ]),
-      LOAD_WITHIN,
     )) ?? [];
-  const nameOf = (await optional(readNames(user), LOAD_WITHIN)) ?? ((each, given = each) => given);
+  const { talks = new Map(), people = new Map() } = (await inTime(readList(user))) ?? {};
+  const [talk, person] = [talks.get(conv), people.get(conv[0] === "g" ? conv : name)];
+  const nameOf = namesIn(user, talks, people);
   // Another device may have accepted a stored request.
   const mayBeRequest = !!session && conv[0] === "u" && (!!request || !talk?.at);
-  const nodes = session && (mayBeRequest || !isCall) && (await optional(reachNodes(session), LOAD_WITHIN));
-  const isRequest =
-    mayBeRequest && (nodes && (await optional(isStranger(nodes, session, name), LOAD_WITHIN))) !== false;
+  const nodes = session && (mayBeRequest || !isCall) && (await inTime(reachNodes(session)));
+  const isRequest = mayBeRequest && (nodes && (await inTime(isStranger(nodes, session, name)))) !== false;
   // The caller does not wait long, so a call does not load the conversation.
   const isLoaded = nodes && !isCall;
-  const newest = (isLoaded ? await optional(newestConversations(nodes, session), LOAD_WITHIN) : undefined) ?? [];
+  const newest = (isLoaded ? await inTime(newestConversations(nodes, session)) : undefined) ?? [];
   const present = newest.find((each) => each.conv === conv);
+  const updateBadge = async () =>
+    isCall || showBadge(await countUnread(registration, talks, [{ conv, unread }, ...newest]));
   const closeOutdated = () =>
     closeInTray(registration, ({ tag, data }) =>
       // The message about a missed call follows its ring.
@@ -85,14 +90,13 @@ async function showNews(registration, { user, conv, unread, kind, since_ms: sinc
       tag: "read",
       silent: true,
     });
-    return closeOutdated();
+    return Promise.all([closeOutdated(), updateBadge()]);
   }
   // Nodes below level 3 know no mutes. Another device may also have ended this one, so the text is shown.
-  const { muted_until: mutedUntil = 0, archived = false } = talk?.state ?? {};
-  const isMuted = (!isCall || conv[0] === "g") && (archived || mutedUntil > Date.now());
+  const isMuted = (!isCall || conv[0] === "g") && isQuiet(settingsOf(talk));
   const known = { n: position?.n ?? 0, readUpTo: present?.read_up_to ?? talk?.readUpTo ?? 0 };
   const hasText = isLoaded && !isHidden && !isRequest;
-  const message = hasText ? await optional(newestUnread(nodes, session, conv, known), TEXT_WITHIN) : undefined;
+  const message = hasText ? await inTime(newestUnread(nodes, session, conv, known)) : undefined;
   const text = isCall
     ? t("Incoming call")
     : ((message && notificationText(message, nameOf, user)) ?? countText(unread));
@@ -101,12 +105,32 @@ async function showNews(registration, { user, conv, unread, kind, since_ms: sinc
     body: isRequest ? t("Message request") : text,
     requireInteraction: isCall && !isRequest,
     tag: isCall && !isRequest ? callTag(conv) : conv,
-    data: { conv, mid: message?.mid, ...(isCall && { rangAt: since }) },
+    data: { conv, mid: message?.mid, ...(isCall ? { rangAt: since } : { unread: present?.unread ?? unread }) },
     silent: isSilenced || isMuted || isRequest,
   });
   // The event must not wait for this timer: Chrome would hold back the next push.
-  if (isCall) setTimeout(() => void optional(endRing(registration, conv, since), LOAD_WITHIN), RING_SHOWN);
-  await closeOutdated();
+  if (isCall) setTimeout(() => void endRing(registration, conv, since).catch(console.warn), RING_SHOWN);
+  await Promise.all([closeOutdated(), updateBadge()]);
+}
+
+/** @param {TalkRow} [talk] */
+const settingsOf = (talk) => {
+  const { archived, muted_until: mutedUntil, unread: markedUnread } = talk?.state ?? {};
+  return { archived, mutedUntil, markedUnread };
+};
+
+/**
+ * Counts the unread messages as a tab does. The stored list lacks the earlier pushes, whose notifications have their numbers.
+ *
+ * @param {ServiceWorkerRegistration} registration @param {Map<string, TalkRow>} talks
+ * @param {{ conv: string, unread: number }[]} fresh Present numbers of some conversations. A later one replaces an earlier one.
+ */
+async function countUnread(registration, talks, fresh) {
+  const counts = new Map([...talks].map(([conv, talk]) => [conv, talk.at ? unreadOf(talk) : 0]));
+  for (const { data } of await registration.getNotifications())
+    if (data?.unread) counts.set(data.conv, Math.max(data.unread, counts.get(data.conv) ?? 0));
+  for (const { conv, unread } of fresh) counts.set(conv, unread);
+  return totalUnread([...counts].map(([conv, unread]) => ({ unread, ...settingsOf(talks.get(conv)) })));
 }
 
 /**
@@ -118,29 +142,6 @@ async function endRing(registration, conv, rangAt) {
   for (const { title, tag, data } of await registration.getNotifications({ tag: callTag(conv) }))
     if (data.rangAt === rangAt)
       await showInTray(registration, title, { body: t("Recent call"), tag, data, silent: true });
-}
-
-/**
- * Returns undefined after an error or a timeout. The notification appears in any case.
- *
- * @template T @param {Promise<T>} work @param {number} ms @returns {Promise<T | undefined>}
- */
-export async function optional(work, ms) {
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  let timer;
-  try {
-    return await Promise.race([
-      work,
-      new Promise((_, reject) => {
-        timer = setTimeout(reject, ms, new Error("timeout"));
-      }),
-    ]);
-  } catch (error) {
-    console.warn("cannot load a part of a notification:", error);
-    return undefined;
-  } finally {
-    clearTimeout(timer);
-  }
 }
 
 /** Name of the library's database. @param {string} user */
@@ -178,13 +179,17 @@ async function isStranger(nodes, { token }, sender) {
   return !!answer?.users.length;
 }
 
-/** Returns a function that names people as the tabs do. @param {string} me */
-async function readNames(me) {
-  const copy = await readSnapshot(databaseOf(me), [["talks"], ["people"]]);
+/** Reads the stored conversations and profiles. @param {string} user */
+async function readList(user) {
+  const copy = await readSnapshot(databaseOf(user), [["talks"], ["people"]]);
   const rowsOf = async (/** @type {string} */ table) =>
-    /** @type {[string, any][]} */ (await copy.read(table, { from: "", to: "\uffff" }));
-  const people = new Map(await rowsOf("people"));
-  const convs = (await rowsOf("talks")).flatMap(([conv, { at }]) => (at ? conv : []));
+    new Map(/** @type {[string, any][]} */ (await copy.read(table, { from: "", to: "\uffff" })));
+  return { talks: await rowsOf("talks"), people: await rowsOf("people") };
+}
+
+/** Returns a function that names people as the tabs do. @param {string} me @param {Map<string, TalkRow>} talks @param {Map<string, any>} people */
+function namesIn(me, talks, people) {
+  const convs = [...talks].flatMap(([conv, { at }]) => (at ? conv : []));
   const namesakes = new Namesakes(peopleIn([`u:${me}`, ...convs], (key) => people.get(key)));
   return (/** @type {string} */ user, /** @type {string} */ name = people.get(user)?.name || user) =>
     namesakes.isAmbiguous(user, name) ? withUserName(user, name) : cleanName(name);

@@ -2,7 +2,8 @@
 
 import { openConnection } from "../../client/internal.js";
 import { urlsOf } from "./answering-node.js";
-import { databaseOf, optional, readRows } from "./push-notification.js";
+import { withDeadline } from "./deadline.js";
+import { databaseOf, readRows } from "./push-notification.js";
 
 /** Time for the renewal, in milliseconds. After a failure, the next visit subscribes. */
 const RENEW_WITHIN = 20_000;
@@ -19,7 +20,7 @@ export async function renewSubscription({ pushManager }, tab) {
     const subscription = await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key });
     await connection.ask("device.push", { subscription: JSON.stringify(subscription) });
   };
-  await optional(renew(), RENEW_WITHIN);
+  await withDeadline(RENEW_WITHIN, (inTime) => inTime(renew()));
   await connection.close();
 }
 

@@ -1,4 +1,4 @@
-// Tray: the notifications that the browser shows, for tabs and for the service worker.
+// Tray: the notifications and the badge that the browser shows, for tabs and for the service worker.
 
 export const ICONS = { icon: "icon-192.png", badge: "badge.png" };
 
@@ -24,4 +24,11 @@ export async function showInTray(registration, title, options) {
 export async function closeInTray(registration, isOutdated) {
   // A tab of Safari on an iPhone has no notifications.
   for (const each of (await registration?.getNotifications?.()) ?? []) if (isOutdated(each)) each.close();
+}
+
+/** Shows the number of unread messages on the icon of the installed app. @param {number} unread */
+export async function showBadge(unread) {
+  await navigator.setAppBadge?.(unread).catch(() => {
+    // Only an installed app has a badge.
+  });
 }

@@ -60,13 +60,16 @@ function browser(languages = ["en-GB"]) {
     },
     getNotifications: async ({ tag = "" } = {}) => [...tray].filter((each) => !tag || each.tag === tag),
   };
-  /** Starts the worker of a version. @param {Record<string, string>} files */
-  const start = (files) => {
+  const clients = { claim: async () => {} };
+  /** Numbers that the icon has shown. @type {number[]} */
+  const badges = [];
+  /** Starts the worker of a version. @param {Record<string, string>} files @param {object} [globals] */
+  const start = (files, globals) => {
     /** @type {Record<string, (event: any) => void>} */
     const hear = {};
     const self = {
       registration,
-      clients: { claim: async () => {} },
+      clients,
       addEventListener: (/** @type {string} */ name, /** @type {(event: any) => void} */ run) => {
         hear[name] = run;
       },
@@ -82,8 +85,9 @@ function browser(languages = ["en-GB"]) {
       TextEncoder,
       setTimeout,
       clearTimeout,
-      navigator: { languages },
+      navigator: { languages, setAppBadge: async (count) => void badges.push(count) },
       location: new URL(origin),
+      ...globals,
     });
     /** @param {string} name @param {object} [event] @returns {Promise<Response | undefined>} */
     return async (name, event) => {
@@ -102,7 +106,7 @@ function browser(languages = ["en-GB"]) {
       return answer;
     };
   };
-  return { served, fetched, start, stored, notices, tray };
+  return { served, fetched, start, stored, notices, tray, badges, clients };
 }
 
 /** @param {string} path */
@@ -245,4 +249,47 @@ test("a notification has the language of the browser, and a missing phrase stays
     notices.map(([, { body }]) => body),
     ["Eingehender Anruf", "2 new messages"],
   );
+});
+
+test("a push shows its notification within 7 seconds, however many of its steps hang", async ({ mock }) => {
+  mock.timers.enable({ apis: ["setTimeout"] });
+  const { start, notices } = browser(["de"]);
+  const tell = start({}, { indexedDB: { open: () => ({}) }, fetch: () => new Promise(() => {}) });
+  const pushed = tell("push", { data: { json: () => ({ user: "bob", conv: "u:ann", unread: 2, kind: "message" }) } });
+  mock.timers.tick(6_900);
+  await new Promise(setImmediate);
+  assert.deepEqual(
+    notices.map(([title, { body }]) => [title, body]),
+    [["ann", "2 new messages"]],
+  );
+  await pushed;
+});
+
+test("the icon counts the messages of all pushes, and no call", async () => {
+  const { start, badges } = browser();
+  const tell = start({}, { setTimeout: () => {} });
+  for (const [conv, unread, kind] of [
+    ["u:ann", 1],
+    ["u:cem", 2],
+    ["u:ann", 3],
+    ["u:eve", 1, "signal"],
+  ])
+    await tell("push", { data: { json: () => ({ user: "bob", conv, unread, kind }) } });
+  assert.deepEqual(badges, [1, 3, 5]);
+});
+
+test("a click on a notification reaches a page that starts later, and that refuses the focus", async () => {
+  const heard = [];
+  const tab = {
+    id: "tab",
+    url: `${origin}/chat/`,
+    focus: () => Promise.reject(new Error("refused")),
+    postMessage: ({ open }) => heard.push(open),
+  };
+  const { start, clients } = browser();
+  clients.matchAll = async () => [tab];
+  const tell = start({});
+  await tell("notificationclick", { notification: { close() {}, data: { conv: "u:ann" } } });
+  for (const source of [{ ...tab, id: "other" }, tab]) await tell("message", { data: { isStarted: true }, source });
+  assert.deepEqual(heard, ["u:ann", "u:ann"]);
 });

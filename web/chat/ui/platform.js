@@ -1,4 +1,4 @@
-// Platform: facts about the device that no test of a feature gives.
+// Platform: facts about the device and its browser.
 
 /** Whether the page runs as an installed app. */
 export const isInstalled = () => matchMedia("(display-mode: standalone)").matches;
@@ -8,3 +8,9 @@ export function isIos() {
   const { userAgent, maxTouchPoints } = navigator;
   return /iPhone|iPad/.test(userAgent) || (/Macintosh/.test(userAgent) && maxTouchPoints > 1);
 }
+
+/** Whether the user looks at this page. iOS returns to an installed app without giving it the focus. */
+export const isInFront = () => !document.hidden && (document.hasFocus() || isIos());
+
+/** Whether this browser can make calls. Pages without encryption get no microphone, and some browsers turn WebRTC off. */
+export const canCall = () => !!navigator.mediaDevices && "RTCPeerConnection" in window;

@@ -115,3 +115,13 @@ export async function flows(page, people = 1) {
   };
   await becomes(() => received(page), hasGrown, `sound and pictures from ${people}`);
 }
+
+/** Waits until the page plays the sound of the other person. Bytes can arrive for an element that never starts. @param {Page} page */
+export const hears = (page) =>
+  becomes(
+    () =>
+      call(page)
+        .locator("audio")
+        .evaluate(({ currentTime, paused }) => currentTime > 0 && !paused),
+    true,
+  );

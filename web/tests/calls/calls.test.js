@@ -2,7 +2,7 @@
 
 import { assertAbsent, browserTest, isStored, messages, ready, say, signIn, talkTo } from "../support/browser.js";
 import { becomes, eventually } from "../support/eventually.js";
-import { call, ended, flows, open, pair, press, sharedPerson } from "./call-pages.js";
+import { call, ended, flows, hears, open, pair, press, sharedPerson } from "./call-pages.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -83,6 +83,7 @@ browserTest("one device answers, and the others stop ringing", async (visit) => 
   for (const ring of others) await ring.waitFor();
   await press(cem, "Accept");
   for (const ring of others) await ring.waitFor({ state: "detached" });
+  for (const page of [ann, cem]) await hears(page);
   await cem.getByRole("button", { name: "Mute" }).click();
   await ann.getByText("Microphone off").waitFor();
   await press(ann, "Hang up");
