@@ -1,5 +1,6 @@
 // Imported voice message: gets the length and the waveform that its export lacks.
 
+import { mediaEvent } from "../../client/internal.js";
 import { levelOf, shorten, WAVE_PARTS } from "./recording.js";
 import { bytesOf } from "./waveform.js";
 
@@ -39,9 +40,8 @@ async function decode(file) {
 /** Returns the length in milliseconds, or 0. @param {Blob} file */
 async function lengthOf(file) {
   const audio = Object.assign(new Audio(), { preload: "metadata", src: URL.createObjectURL(file) });
-  await new Promise((resolve) => {
-    audio.onloadedmetadata = audio.onerror = resolve;
-    setTimeout(resolve, LENGTH_WITHIN);
+  await mediaEvent(audio, "loadedmetadata", LENGTH_WITHIN).catch(() => {
+    // The length stays unknown.
   });
   URL.revokeObjectURL(audio.src);
   return Number.isFinite(audio.duration) ? Math.round(audio.duration * 1_000) : 0;

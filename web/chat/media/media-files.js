@@ -156,7 +156,7 @@ export const isUndecodable = (error) => error instanceof DOMException && error.n
 export function onUnplayable(video, run) {
   video.addEventListener("error", run);
   // Without the codec of the picture, browsers play the sound and report no error.
-  video.addEventListener("loadeddata", () => {
+  video.addEventListener("loadedmetadata", () => {
     if (!video.videoWidth) run();
   });
 }

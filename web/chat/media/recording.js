@@ -1,5 +1,6 @@
 // Recording of the microphone, with its loudness for a waveform.
 
+import { mediaEvent } from "../../client/internal.js";
 import { beginBusy } from "../ui/busy-tabs.js";
 import { t } from "../i18n/translation.js";
 
@@ -12,6 +13,8 @@ const TYPES = ["audio/mp4;codecs=mp4a.40.2", "audio/webm;codecs=opus", "audio/mp
 const BITS_PER_SECOND = 40_000;
 /** Interval at which the loudness is measured. */
 const LEVEL_MS = 50;
+/** Time for the recorder to give its data, in milliseconds. */
+const DATA_WITHIN = 10_000;
 /** Parts of the waveform that is sent. */
 export const WAVE_PARTS = 64;
 
@@ -86,8 +89,11 @@ export class Recording {
   /** Ends the recording. */
   async finish() {
     this.pause();
-    if (this.#recorder.state !== "inactive") await this.#next(() => this.#recorder.stop());
-    this.stop();
+    try {
+      if (this.#recorder.state !== "inactive") await this.#next(() => this.#recorder.stop());
+    } finally {
+      this.stop();
+    }
     return { file: this.#blob(), ms: this.ms, wave: shorten(this.levels, WAVE_PARTS) };
   }
 
@@ -103,7 +109,7 @@ export class Recording {
 
   /** @param {() => void} ask Makes the recorder give its data. */
   async #next(ask) {
-    const data = new Promise((resolve) => this.#recorder.addEventListener("dataavailable", resolve, { once: true }));
+    const data = mediaEvent(this.#recorder, "dataavailable", DATA_WITHIN);
     ask();
     await data;
   }

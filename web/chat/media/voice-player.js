@@ -1,7 +1,8 @@
 // Player for recordings: one of the page plays at a time, and the next one follows.
 
+import { mediaEvent } from "../../client/internal.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
-import { toastError } from "../ui/toast.js";
+import { toast, toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -9,6 +10,9 @@ import { t } from "../i18n/translation.js";
 
 const RATES = [1, 1.5, 2];
 const RATE = "voice-rate";
+/** Time for the begin of a recording, in milliseconds. A long one comes from a node while it plays. */
+const LOAD_WITHIN = 60_000;
+const UNPLAYABLE = t("This browser cannot play this recording.");
 
 class Player extends EventTarget {
   #audio = new Audio();
@@ -25,6 +29,11 @@ class Player extends EventTarget {
       this.#audio.addEventListener(event, () => this.#changed());
     }
     this.#audio.addEventListener("ended", () => this.#follow());
+    this.#audio.addEventListener("error", () => {
+      if (!this.#message || this.isLoading) return;
+      this.stop();
+      toast(UNPLAYABLE);
+    });
   }
 
   /** @param {Message} message */
@@ -74,7 +83,7 @@ class Player extends EventTarget {
       else await this.#audio.play().catch(toastError);
       return;
     }
-    this.#audio.pause();
+    this.#unload();
     this.#message = message;
     this.#context = context;
     this.isLoading = true;
@@ -82,13 +91,13 @@ class Player extends EventTarget {
     try {
       const address = await context.chat.fileUrl(message);
       if (!this.isAt(message)) return;
-      const old = this.#audio.src;
       this.#audio.src = address;
-      if (old.startsWith("blob:")) URL.revokeObjectURL(old);
-      await this.#findLength();
+      await mediaEvent(this.#audio, "loadedmetadata", LOAD_WITHIN).catch((cause) => {
+        throw new Error(UNPLAYABLE, { cause });
+      });
       // A recording that begins has stopped the player.
       if (!this.isAt(message)) return;
-      this.#audio.currentTime = (at ?? 0) / 1_000;
+      if (at) this.#audio.currentTime = at / 1_000;
       this.#audio.playbackRate = this.rate;
       this.isLoading = false;
       await this.#audio.play();
@@ -106,19 +115,11 @@ class Player extends EventTarget {
     this.#changed();
   }
 
-  /** Recordings of browsers do not tell their length. Without it, no position can be chosen. */
-  async #findLength() {
-    const audio = this.#audio;
-    await new Promise((resolve, reject) => {
-      audio.onloadedmetadata = resolve;
-      audio.onerror = () => reject(new Error(t("This browser cannot play this recording.")));
-    });
-    if (audio.duration !== Infinity) return;
-    await new Promise((resolve) => {
-      audio.ondurationchange = resolve;
-      audio.currentTime = Number.MAX_SAFE_INTEGER;
-    });
-    audio.ondurationchange = null;
+  /** Frees the last recording. Safari lets an element play after a download only if a tap has called its `load`. */
+  #unload() {
+    URL.revokeObjectURL(this.#audio.src);
+    this.#audio.removeAttribute("src");
+    this.#audio.load();
   }
 
   /** Plays the next message, if it is a recording, too. */

@@ -35,7 +35,7 @@ export class VoiceRecorder extends HTMLElement {
   #clock = el("time", { text: "0:00" });
   #wave = el("span", { class: "wave live" });
   #pause = this.#button("pause", t("Pause"), () => this.#togglePause());
-  #listen = this.#button("play", t("Listen"), () => void this.#play());
+  #listen = this.#button("play", t("Listen"), () => void this.#play().catch(toastError));
   #preview = new Audio();
   /** Whether the recording was sent or cancelled. */
   #over = false;
@@ -175,7 +175,7 @@ export class VoiceRecorder extends HTMLElement {
     const recording = /** @type {Recording} */ (this.#recording);
     URL.revokeObjectURL(this.#preview.src);
     this.#preview.src = URL.createObjectURL(await recording.listen());
-    await this.#preview.play().catch(toastError);
+    await this.#preview.play();
     this.#showListening();
   }
 

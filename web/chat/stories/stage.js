@@ -1,7 +1,8 @@
 // Content of one story, and the bar that shows how much of its time is over.
 
+import { mediaEvent } from "../../client/internal.js";
 import { el } from "../ui/element.js";
-import { onUnplayable, thumbAddress } from "../media/media-files.js";
+import { thumbAddress } from "../media/media-files.js";
 import { textNodes } from "../messages/message-nodes.js";
 import { formOf } from "../messages/message-text.js";
 import { fileMessage } from "./actions.js";
@@ -15,6 +16,8 @@ import { t } from "../i18n/translation.js";
 const PHOTO_MS = 6_000;
 /** Time after which a file that does not come is shown as loading, in milliseconds. */
 const PATIENCE_MS = 250;
+/** Time for the browser to open a loaded video, in milliseconds. */
+const VIDEO_WITHIN = 10_000;
 
 export class StoryStage {
   #chat;
@@ -24,8 +27,10 @@ export class StoryStage {
   #end = new AbortController();
   /** @type {Animation | undefined} */
   #progress;
-  /** @type {HTMLVideoElement | undefined} */
+  /** The player, while it shows a story. @type {HTMLVideoElement | undefined} */
   #video;
+  /** Element for all videos. Once a tap has started it, Safari lets it play with sound. */
+  #player = el("video", { class: "full", playsInline: true });
   #isPaused = false;
 
   /**
@@ -96,12 +101,13 @@ export class StoryStage {
   /** @param {string} address @param {HTMLElement} bar @param {Node | string} caption */
   async #showVideo(address, bar, caption) {
     const { signal } = this.#end;
-    const video = el("video", { class: "full", src: address, playsInline: true });
-    await new Promise((resolve, reject) => {
-      onUnplayable(video, () => reject(new Error(t("This video cannot be played here."))));
-      video.onloadeddata = resolve;
+    const video = Object.assign(this.#player, { src: address });
+    await mediaEvent(video, "loadedmetadata", VIDEO_WITHIN, signal).catch(() => {
+      // The next lines report each failure.
     });
     if (signal.aborted) return;
+    // Without the codec of the picture, browsers play the sound and report no error.
+    if (!video.videoWidth) throw new Error(t("This video cannot be played here."));
     this.#video = video;
     video.ontimeupdate = () => {
       bar.style.transform = `scaleX(${video.currentTime / video.duration || 0})`;
@@ -113,9 +119,11 @@ export class StoryStage {
 
   /** Browsers can forbid a video with sound that the user has not started. @param {HTMLVideoElement} video */
   #playVideo(video) {
+    video.muted = false;
     video
       .play()
-      .catch(() => {
+      .catch((error) => {
+        if (error.name !== "NotAllowedError") throw error;
         video.muted = true;
         return video.play();
       })
@@ -156,7 +164,9 @@ export class StoryStage {
     this.#end.abort();
     this.#end = new AbortController();
     this.#progress?.cancel();
-    this.#video?.pause();
+    this.#player.ontimeupdate = null;
+    this.#player.removeAttribute("src");
+    this.#player.load();
     this.#progress = this.#video = undefined;
     this.#area.replaceChildren();
   }

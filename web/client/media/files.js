@@ -3,6 +3,7 @@
 
 import { indexedDbStore } from "../data.js";
 import { Deletions } from "../deletion/rules.js";
+import { isFull } from "../storage/write-queue.js";
 
 /** @import { Chat, Conv, MediaFile, Message, Store } from "../rookery.js" */
 /** @import { Client } from "../chat.js" */
@@ -98,16 +99,10 @@ class Files {
     return (await this.#store?.read(table, { from: key ?? "", to: key ?? "\uffff" }).catch(() => [])) ?? [];
   }
 
-  /** Writes a row, or deletes it. Returns whether this succeeded. @param {string} table @param {string} key @param {object} [row] */
+  /** Writes a row, or deletes it. Returns the error, if any. @param {string} table @param {string} key @param {object} [row] */
   async #write(table, key, row) {
-    return (
-      !!this.#store &&
-      this.#store.write([{ table, key, row }]).then(
-        () => true,
-        // The store is only a cache, except for `#keepWritten`, which reports the failure.
-        () => false,
-      )
-    );
+    // The store is only a cache, except for `#keepWritten`, which reports a lack of space.
+    return this.#store?.write([{ table, key, row }]).catch((/** @type {unknown} */ error) => error);
   }
 
   // Files of unsent messages
@@ -125,7 +120,8 @@ class Files {
     const isWanted = () =>
       this.#written.get(key) === content &&
       [...chat.tables.outbox.values()].some((row) => (row.key ?? row.cid) === key && row.progress !== undefined);
-    while (!(await this.#write("written", key, { key, at: Date.now(), content }))) {
+    // Safari's private windows store no files. The content then stays in memory.
+    while (isFull(await this.#write("written", key, { key, at: Date.now(), content }))) {
       await new Promise((resolve) => setTimeout(resolve, STORE_AGAIN));
       if (!isWanted()) break;
       chat.storageState.report(content, "full");

@@ -11,6 +11,8 @@ import { contentOf, typeOf } from "./open.js";
 const BLOCK = 2 ** 18;
 /** Time for the answer of a service worker that can play videos, in milliseconds. */
 const WORKER_WAIT = 1_000;
+/** Interval of the messages that keep the worker running, in milliseconds. Firefox ends it after 30 seconds without one. */
+const KEEP_ALIVE = 10_000;
 
 /** Videos by the last part of their addresses. @type {Map<string, Video>} */
 const videos = new Map();
@@ -60,15 +62,20 @@ function serve(video, range, port) {
   const to = Math.min(Number(last || Infinity) + 1, size);
   const stop = new AbortController();
   const parts = video.read(Number(from), to, stop.signal);
+  const timer = setInterval(() => navigator.serviceWorker.controller?.postMessage("alive"), KEEP_ALIVE);
+  stop.signal.onabort = () => clearInterval(timer);
   port.onmessage = async ({ data }) => {
     if (data === "stop") return stop.abort();
     try {
       const { value } = await parts.next();
       port.postMessage({ part: value }, value ? [value.buffer] : []);
+      if (!value) stop.abort();
     } catch (error) {
+      stop.abort();
       port.postMessage({ error: `${error}` });
     }
   };
+  if (Number(from) >= to) stop.abort();
   port.postMessage({ size, type: typeOf(video.file), from: Number(from), to });
 }
 

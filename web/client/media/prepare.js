@@ -2,6 +2,7 @@
 
 import { AREA_MAX, drawPicture, SIDE_MAX } from "./canvas.js";
 import { toBase64url } from "./file.js";
+import { mediaEvent } from "./media-event.js";
 import { hasCutPart } from "./metadata/edit-lists.js";
 import { withoutMetadata } from "./metadata/removal.js";
 import { renamed, visualTypeOf } from "./visual-type.js";
@@ -125,28 +126,21 @@ function isAnimated(head) {
 async function describeVideo(file) {
   const url = URL.createObjectURL(file);
   const video = document.createElement("video");
-  const waitFor = (/** @type {string} */ event) =>
-    new Promise((resolve, reject) => {
-      video.addEventListener(event, resolve, { once: true });
-      video.addEventListener("error", reject, { once: true });
-      setTimeout(reject, VIDEO_WAIT);
-    });
   try {
-    video.muted = true;
-    video.preload = "auto";
-    video.src = url;
-    await waitFor("loadeddata");
+    Object.assign(video, { muted: true, playsInline: true, preload: "auto", src: url });
+    // Without this call, iOS loads no picture.
+    video.load();
+    await mediaEvent(video, "loadedmetadata", VIDEO_WAIT);
     const { videoWidth: width, videoHeight: height, duration } = video;
     const ms = Number.isFinite(duration) ? Math.round(duration * 1_000) : undefined;
     const found = { ...(width && { w: width, h: height }), ...(ms && { ms }) };
     if (!width) return found;
     // Many videos begin with a black picture.
-    if (ms) {
-      const seeked = waitFor("seeked");
-      video.currentTime = Math.min(1, duration / 3);
-      await seeked;
-    }
-    const thumb = await thumbOf({ width, height, draw: (context, w, h) => context.drawImage(video, 0, 0, w, h) });
+    if (ms) video.currentTime = Math.min(1, duration / 3);
+    const thumb = await mediaEvent(video, ms ? "seeked" : "loadeddata", VIDEO_WAIT).then(
+      () => thumbOf({ width, height, draw: (context, w, h) => context.drawImage(video, 0, 0, w, h) }),
+      (error) => void console.info("rookery: cannot get a picture of a video:", error),
+    );
     return { ...found, thumb };
   } finally {
     video.removeAttribute("src");

@@ -8,6 +8,9 @@
 /** Pause before a failed write is repeated, in milliseconds. */
 const REPEAT_AFTER = 1_000;
 
+/** Whether a write has failed for lack of space. Only IndexedDB has a name for this cause. @param {unknown} error */
+export const isFull = (error) => /quota|full|space/i.test(`${Object(error).name} ${Object(error).message}`);
+
 export class WriteQueue {
   #store;
   #report;
@@ -83,11 +86,10 @@ export class WriteQueue {
     try {
       await this.#store.write(rows);
     } catch (error) {
-      const { name, message } = Object(error);
+      const { name } = Object(error);
       if (name === "DataError" || name === "DataCloneError") throw error;
       if (!this.#waiting) console.warn("rookery: cannot write to the store:", error);
-      // Only IndexedDB has a name for this cause.
-      return /quota|full|space/i.test(`${name} ${message}`) ? "full" : "failing";
+      return isFull(error) ? "full" : "failing";
     }
   }
 }
