@@ -231,6 +231,11 @@ export class Data {
     this.#chat?.changed(changes);
   }
 
+  /** Reports a store that does not answer, as a failed write does. Resolves when it works. */
+  async probe() {
+    await this.#queue?.write([]);
+  }
+
   /** Gives up the writes that wait for space. */
   close() {
     this.#queue?.close();

@@ -299,9 +299,8 @@ export class Lifecycle {
 
   /** Ends the session if the browser has deleted the database of the open chat. @param {Data} data */
   async #checkStore(data) {
-    const rows = await data.store?.read("self", { from: "session", to: "session" }).catch(() => {
-      // A database that cannot be read may still have its rows.
-    });
+    // A database that cannot be read may still have its rows.
+    const rows = await data.store?.read("self", { from: "session", to: "session" }).catch(() => data.probe());
     if (!rows || rows.length || data !== this.#chat.data) return;
     this.#clear();
     this.#chat.storage.set("evicted");

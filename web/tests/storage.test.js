@@ -85,6 +85,42 @@ browserTest("a full storage loses no message, and an eviction is explained", asy
 });
 
 browserTest(
+  "a storage that keeps failing leads to one reload, which keeps the draft, and then to a button",
+  async (visit) => {
+    const context = await visit.profile();
+    await context.addInitScript(() => {
+      const { put } = IDBObjectStore.prototype;
+      IDBObjectStore.prototype.put = function (...given) {
+        if (localStorage.getItem("lost")) throw new DOMException("Connection lost", "UnknownError");
+        return put.apply(this, given);
+      };
+    });
+    const ann = await context.newPage();
+    await ann.clock.install();
+    await ann.goto(visit.url);
+    const [bob] = await Promise.all([visit.plainClient("Bob"), visit.register(ann, "Ann")]);
+    await talkTo(ann, bob.user);
+    let loads = 0;
+    ann.on("load", () => loads++);
+
+    await ann.evaluate(() => localStorage.setItem("lost", "yes"));
+    await bob.talk(`u:${visit.user("ann")}`).send("Still there?");
+    const input = ann.getByRole("textbox", { name: "Message" });
+    await input.fill("Half a sentence");
+    await eventually(() => loads);
+    await becomes(() => input.inputValue(), "Half a sentence");
+    const reload = ann.getByRole("status").getByRole("button", { name: "Reload" });
+    await reload.waitFor();
+    await ann.clock.fastForward("02:00");
+    await reload.waitFor();
+    await ann.evaluate(() => localStorage.removeItem("lost"));
+    await reload.waitFor({ state: "detached" });
+    await eventually(() => isStored(ann, "Still there?", "messages"));
+    assert.equal(loads, 1);
+  },
+);
+
+browserTest(
   "the tab of the first visit opens a further screen without its node",
   async (visit) => {
     const ann = await visit.join("Ann");

@@ -2,8 +2,10 @@
 
 import { t } from "../i18n/translation.js";
 import { isPublicAccount } from "../demo/demo.js";
+import { reloadWhenIdle } from "../ui/busy-tabs.js";
 import { el, LiveElement } from "../ui/element.js";
 import { isInstalled, isIos } from "../ui/platform.js";
+import { reloadAfterLostStorage } from "./storage-reload.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/internal.js" */
@@ -26,6 +28,7 @@ export class StorageLine extends LiveElement {
     const { chat } = this;
     this.role = "status";
     this.watch(chat.storage, () => this.#show());
+    this.onDisconnect(reloadAfterLostStorage(/** @type {Client} */ (chat)));
     this.listen(window, "beforeunload", (event) => {
       const { data } = /** @type {Client} */ (chat);
       if (chat.storage.value !== "ok" && (data.hasUnsaved || data.isUploading)) event.preventDefault();
@@ -47,6 +50,8 @@ export class StorageLine extends LiveElement {
     this.classList.toggle("shown", !!text);
     this.classList.toggle("advice", !failure);
     this.replaceChildren(...(text ? [el("span", { text })] : []));
+    const reload = () => void reloadWhenIdle(/** @type {Client} */ (this.chat));
+    if (failure === FAILURES.failing) this.append(el("button", { type: "button", text: t("Reload"), onclick: reload }));
     if (failure || !text) return;
     this.append(
       el("button", {

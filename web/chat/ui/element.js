@@ -5,7 +5,7 @@
  *
  * - `class` sets the classes, and `text` is a shorter way to give one text.
  * - `on…` adds an event handler, such as `onclick`.
- * - Names with a hyphen, `role` and `for` become attributes. All others are properties of the element.
+ * - Names with a hyphen, `role`, `for` and `autocorrect` become attributes. All others are properties of the element.
  * - `undefined` leaves a property out.
  *
  * @template {keyof HTMLElementTagNameMap} Tag
@@ -21,7 +21,8 @@ export function el(tag, properties = {}, ...children) {
     if (name === "class") element.className = value;
     else if (name === "text") element.textContent = value;
     else if (name.startsWith("on")) element.addEventListener(name.slice(2), value);
-    else if (name.includes("-") || !(name in element)) element.setAttribute(name, String(value));
+    else if (name.includes("-") || name === "autocorrect" || !(name in element))
+      element.setAttribute(name, String(value));
     else /** @type {any} */ (element)[name] = value;
   }
   element.append(
@@ -47,6 +48,11 @@ export function emit(from, name, detail) {
 export class LiveElement extends HTMLElement {
   /** @type {(() => void)[]} */
   #ends = [];
+
+  /** Calls `end` when the element leaves the page. @param {() => void} end */
+  onDisconnect(end) {
+    this.#ends.push(end);
+  }
 
   /**
    * Calls `show` with the current value and after each change.

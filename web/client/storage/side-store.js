@@ -4,7 +4,8 @@
 /** @import { Change } from "../data.js" */
 
 /** Whether a change has something that the user has written. Reports of read messages can wait. @param {Change} change */
-export const isWritten = ({ table, row }) => table === "drafts" || (table === "outbox" && row?.read === undefined);
+export const isWritten = ({ table, row }) =>
+  table === "drafts" || table === "replies" || (table === "outbox" && row?.read === undefined);
 
 export class SideStore {
   #name;
