@@ -12,6 +12,7 @@ import { reasonOf, toast, toastError } from "../ui/toast.js";
 import { confirmed } from "./confirmation.js";
 import { passkeyList } from "./passkey-list.js";
 import { confirmWithPasskey } from "./passkeys.js";
+import { AS_TYPED } from "./sign-in-fields.js";
 import { passkeyErrorOf } from "./sign-in-errors.js";
 import { hiddenUserField } from "./sign-in-fields.js";
 import { skeleton } from "../ui/placeholders.js";
@@ -102,7 +103,7 @@ function passwordForm(chat, hasPassword, hasPasskey, done) {
 
 /** @param {SettingsSheet} sheet @param {string} user @param {boolean} hasIssuer Whether another service signs the user in. */
 async function deleteAccount(sheet, user, hasIssuer) {
-  const name = el("input", { autocomplete: "off", autocapitalize: "none", "aria-label": t("Your user name") });
+  const name = el("input", { autocomplete: "off", ...AS_TYPED, "aria-label": t("Your user name") });
   const warning =
     hasIssuer &&
     el(

@@ -19,24 +19,32 @@ import { stemOf, userNamesFor } from "./user-names.js";
 /** @import { PendingLink } from "../ui/pending-link.js" */
 /** @import { SignIn } from "./sign-in.js" */
 
+const RESET_TITLE = t("Get back into your account");
+
 /** Ends an attempt that the user has given up. It has no text. */
 class Cancellation extends Error {}
 
 /** Loads the facts about a link. Returns a function that shows its page. @param {SignIn} page @param {PendingLink} link */
 export async function loadLinkPage(page, link) {
   try {
-    const withPasskey = await prefersPasskey(page);
-    if (link.kind === "reset") {
-      const { user } = await server.call("POST /v1/reset/preview", { secret: link.secret });
-      return () => showReset(page, link, user, withPasskey);
-    }
-    const title = invitationTitle(link, await loadPreview(link));
-    if (link.kind === "join") return () => showGroupLink(page, title);
-    const show = () => showInvitation(page, link, title, withPasskey);
-    return isIos() && !isInstalled() && !link.staysInBrowser ? () => showInstallation(page, link, title, show) : show;
+    const { title, show } = await loadForm(page, link);
+    const isBesideApp = isIos() && !isInstalled() && !page.chat.me.value && !link.staysInBrowser;
+    return isBesideApp ? () => showWayToApp(page, link, title, show) : show;
   } catch (error) {
     return () => showFailure(page, link, error);
   }
+}
+
+/** @param {SignIn} page @param {PendingLink} link @returns {Promise<{ title: Part[], show: () => void }>} */
+async function loadForm(page, link) {
+  const withPasskey = await prefersPasskey(page);
+  if (link.kind === "reset") {
+    const { user } = await server.call("POST /v1/reset/preview", { secret: link.secret });
+    return { title: [RESET_TITLE], show: () => showReset(page, link, user, withPasskey) };
+  }
+  const title = invitationTitle(link, await loadPreview(link));
+  if (link.kind === "join") return { title, show: () => showGroupLink(page, title) };
+  return { title, show: () => showInvitation(page, link, title, withPasskey) };
 }
 
 /** A device without a screen lock would ask for a phone or a security key, so it begins with the password. @param {SignIn} page */
@@ -75,24 +83,29 @@ function showGroupLink(page, title) {
 }
 
 /**
- * On iOS, the browser and the installed app have separate storage. Keys that are created here would be missing there.
+ * On iOS, the browser and the installed app have separate storage. A member is not signed in here, and keys that are
+ * created here would be missing there.
  *
  * @param {SignIn} page @param {PendingLink} link @param {Part[]} title @param {() => void} goOn
  */
-function showInstallation(page, link, title, goOn) {
+function showWayToApp(page, link, title, goOn) {
   const steps = [
-    t("Copy the invitation with the button below."),
-    t("In Safari, tap Share, then Add to Home Screen."),
-    t("Open Rookery there, and tap “I have a link”."),
+    t("Copy the link with the button below."),
+    t("If Rookery is not on your Home Screen yet, tap Share, then Add to Home Screen."),
+    t("Open Rookery there. Tap “I have a link”, or paste the link into the search."),
   ];
   page.showCard(
     title,
-    lead(t("Install Rookery first. In the browser, you get no notifications, and your chats may be deleted.")),
+    lead(
+      t(
+        "Open this link in the Rookery app. The browser does not know the account in your app, gets no notifications, and may delete your chats.",
+      ),
+    ),
     el("ol", { class: "welcome-steps" }, ...steps.map((text) => el("li", { text }))),
     el("button", {
       type: "button",
       class: "button primary wide",
-      text: t("Copy invitation"),
+      text: t("Copy link"),
       onclick: () => copyLink(addressOf(link)),
     }),
     textButton(t("Continue in the browser"), () => {
@@ -189,7 +202,7 @@ async function resumeWithPasskey(chat, link) {
 function showReset(page, link, user, withPasskey) {
   const { secret } = link;
   page.showCard(
-    [t("Get back into your account")],
+    [RESET_TITLE],
     lead(
       ...tNodes("Choose how you sign in as {user}. Your old password and passkeys stop working.", {
         user: el("b", {}, bdi(user)),

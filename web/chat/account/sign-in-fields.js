@@ -17,13 +17,15 @@ export function nameField(value) {
   return el("label", { class: "field" }, el("span", { text: t("Your name") }), input);
 }
 
+/** Properties of an input whose text a phone must not correct. */
+export const AS_TYPED = { autocapitalize: "none", autocorrect: "off", spellcheck: false };
+
 /** @param {FormDataEntryValue | null} value @param {HTMLElement | false} name Field with the name, in the form for a new account. */
 export function userField(value, name) {
   const user = el("input", {
     name: "user",
     autocomplete: "username",
-    autocapitalize: "none",
-    spellcheck: false,
+    ...AS_TYPED,
     required: true,
     pattern: USER,
     dir: "ltr",
@@ -52,6 +54,7 @@ export function passwordField(creates, label = t("Password"), id = "password") {
   const input = el("input", {
     type: "password",
     name: "password",
+    ...AS_TYPED,
     required: true,
     minLength: creates ? 8 : 1,
     autocomplete: creates ? "new-password" : "current-password",

@@ -2,8 +2,9 @@
 
 import { t } from "../i18n/translation.js";
 import { el } from "../ui/element.js";
-import { addressOf, parseLink } from "../ui/pending-link.js";
+import { pastedAddress } from "../ui/pending-link.js";
 import { ask, tell } from "../ui/sheet.js";
+import { AS_TYPED } from "./sign-in-fields.js";
 
 /** @param {string} title @param {boolean} [takesCodes] Whether a recovery code can sign in. */
 export function explainReset(title, takesCodes) {
@@ -21,15 +22,12 @@ export function explainReset(title, takesCodes) {
 export async function askForLink() {
   const input = el("input", {
     autocomplete: "off",
-    autocapitalize: "none",
-    spellcheck: false,
+    ...AS_TYPED,
     dir: "ltr",
     "aria-label": t("Link"),
   });
   const error = el("p", { class: "error", role: "alert" });
-  // The secret of another server must not reach this one.
-  const entered = () =>
-    input.value.toLowerCase().includes(`//${location.host}/`) ? parseLink(input.value) : undefined;
+  const entered = () => pastedAddress(input.value);
   input.addEventListener("input", () => {
     error.textContent =
       input.value && !entered()
@@ -38,11 +36,11 @@ export async function askForLink() {
   });
   const answer = await ask({
     title: t("Paste your link"),
-    text: t("It can be an invitation or a reset link."),
+    text: t("It can be an invitation, the link of a group or a reset link."),
     content: el("div", { class: "field" }, input, error),
     ready: () => !!entered(),
     choices: [{ value: "open", label: t("Open") }],
   });
-  const link = entered();
-  if (answer && link) location.replace(addressOf(link));
+  const address = entered();
+  if (answer && address) location.replace(address);
 }

@@ -1,5 +1,6 @@
 // Sheet that begins a conversation: with a person, in a group, or with oneself.
 
+import { askForLink } from "../account/sign-in-help.js";
 import { t } from "../i18n/translation.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -32,6 +33,10 @@ export class NewTalkSheet extends HTMLElement {
         entry("link", t("Invite by link"), () => {
           closeSheet(this);
           void inviteByLink(chat);
+        }),
+        entry("link", t("I have a link"), () => {
+          closeSheet(this);
+          void askForLink();
         }),
         entry("bookmark", t("Notes to yourself"), () => this.#open(chat.me.value?.user ?? "")),
         entry("import", t("Import a chat"), () => {

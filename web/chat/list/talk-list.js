@@ -4,6 +4,7 @@ import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { pastedAddress } from "../ui/pending-link.js";
 import { signInOptions } from "../ui/sign-in-options.js";
 import { isNamed, searchWords } from "../people/search-words.js";
 import { unseen } from "../stories/inbox.js";
@@ -225,13 +226,39 @@ export class TalkList extends LiveElement {
     const more = [];
     this.#unread.element.hidden = !all.length || this.#filter !== "";
     if (this.#unread.isOn && !this.#unread.element.hidden && !convs.size) more.push(this.#unread.empty);
-    if (this.#filter) more.push(this.#searchEntry(), this.#peopleEntry());
+    // The secret of a link must not reach the nodes as a word to find.
+    if (pastedAddress(this.#filter)) more.push(this.#linkEntry());
+    else if (this.#filter) more.push(this.#searchEntry(), this.#peopleEntry());
     else if (!this.#archive && archived.length) more.push(this.#archiveEntry(archived));
     this.#isLoaded ||= this.chat.link.value.state === "live";
     if (!all.length && !this.#filter)
       more.push(...(this.#isLoaded ? [this.#empty(), this.#suggestions()] : [this.#skeleton]));
     // Inserting the skeleton again would restart its delay.
     if (more[0] !== this.#skeleton || !this.#skeleton.isConnected) this.#more.replaceChildren(...more);
+  }
+
+  /** On iOS, links open only the browser, so the user pastes them into the installed app. */
+  #linkEntry() {
+    return el(
+      "button",
+      { type: "button", class: "item accent", onclick: () => this.#openLink() },
+      icon("link"),
+      el("span", { class: "item-text", text: t("Open this link") }),
+    );
+  }
+
+  /** Opens the link in the search field. Returns whether there is one. */
+  #openLink() {
+    const address = pastedAddress(this.#filter);
+    if (!address) return false;
+    this.#clearSearch();
+    location.replace(address);
+    return true;
+  }
+
+  #clearSearch() {
+    this.#search.value = this.#filter = "";
+    this.#show();
   }
 
   #searchEntry() {
@@ -304,13 +331,11 @@ export class TalkList extends LiveElement {
   #searchKey(event) {
     if (event.key === "Escape" && this.#search.value) {
       event.stopPropagation();
-      this.#search.value = "";
-      this.#filter = "";
-      this.#show();
+      this.#clearSearch();
     } else if (event.key === "ArrowDown") {
       event.preventDefault();
       this.#list.querySelector("a")?.focus();
-    } else if (event.key === "Enter") {
+    } else if (event.key === "Enter" && !this.#openLink()) {
       // A stranger can have the name that the user has typed.
       const first = this.#sections().chats[0] ?? this.#visible()[0];
       if (first && this.#filter) this.#leaveSearch(first.conv);
@@ -319,8 +344,7 @@ export class TalkList extends LiveElement {
 
   /** @param {Conv} conv */
   #leaveSearch(conv) {
-    this.#search.value = "";
-    this.#filter = "";
+    this.#clearSearch();
     emit(this, "open-talk", { conv });
   }
 

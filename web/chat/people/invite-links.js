@@ -58,7 +58,7 @@ export async function shareOwnLink(chat) {
 async function shareLink(link) {
   await navigator.share(link).catch((error) => {
     // The browser also rejects when the user closes its dialog.
-    if (error.name !== "AbortError") console.warn("cannot share a link:", error);
+    if (error.name !== "AbortError") return copyLink(link.url ?? "");
   });
 }
 

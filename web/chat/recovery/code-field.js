@@ -8,6 +8,7 @@ import { readCardText } from "./card-text.js";
 export class CodeField {
   /** One line of a phone is too short for the whole code. @type {HTMLTextAreaElement} */
   #input = el("textarea", {
+    autocorrect: "off",
     rows: 2,
     enterKeyHint: "go",
     name: "code",
@@ -34,7 +35,6 @@ export class CodeField {
   /** @param {(user: string) => void} scanned Called when a card has filled the field. */
   constructor(scanned) {
     this.#scanned = scanned;
-    this.#input.setAttribute("autocorrect", "off");
     this.#showScanner(undefined);
     this.element = el(
       "div",

@@ -28,6 +28,18 @@ export function parseLink(text) {
 export const addressOf = ({ kind, secret, proof }) =>
   new URL(`/chat/#${[kind, secret, proof].filter(Boolean).join("/")}`, location.href).href;
 
+/**
+ * Returns the address of a link to this server in a pasted text. The secret of another server must not reach this one.
+ *
+ * @param {string} text
+ */
+export function pastedAddress(text) {
+  const word = text.split(/\s/).find((each) => each.toLowerCase().includes(`//${location.host}/`));
+  const rest = word?.replace(/%23/, "#").replace(/%3a/i, ":") ?? "";
+  const [link, person] = [parseLink(rest), /#u:[\w.-]*[\w-]/.exec(rest)?.[0]];
+  return link ? addressOf(link) : person && new URL(`/chat/${person}`, location.href).href;
+}
+
 /** Returns the link in the address, or else the one that was there before. @returns {PendingLink | undefined} */
 export function pendingLink() {
   const stored = JSON.parse(sessionStorage.getItem(KEY) ?? "null") ?? undefined;

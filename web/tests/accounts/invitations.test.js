@@ -160,8 +160,8 @@ browserTest(
     const link = await operatorLink(visit, "--uses", "5");
     const safari = await openPhone(visit, { userAgent: IPHONE, permissions: ["clipboard-read", "clipboard-write"] });
     await safari.goto(link);
-    await see(safari, "Install Rookery first");
-    await press(safari, "Copy invitation");
+    await see(safari, "Open this link in the Rookery app");
+    await press(safari, "Copy link");
     await safari.getByText("Link copied").waitFor();
     const copied = await safari.evaluate(() => navigator.clipboard.readText());
     await press(safari, "Continue in the browser");
