@@ -4,7 +4,7 @@ import { loadFiles, openChat } from "../client/internal.js";
 import { t } from "./i18n/translation.js";
 import { forgetSmallAvatars } from "./ui/avatar.js";
 import { demoLogin } from "./demo/demo.js";
-import { el } from "./ui/element.js";
+import { bdi, el } from "./ui/element.js";
 import { hideComposingKeys, shortcutOf } from "./ui/keys.js";
 import { SignIn } from "./account/sign-in.js";
 import { isBackFromProvider, watchSessionEnd } from "./account/sign-on.js";
@@ -14,6 +14,8 @@ import { isMissingModule, offerReload, toastError } from "./ui/toast.js";
 import { guideToServer } from "./ui/server.js";
 import { skeleton } from "./ui/placeholders.js";
 import { cancelColumn, sideColumn } from "./ui/side-column.js";
+import { fitTextAreas } from "./ui/text-area.js";
+import { followKeyboard } from "./ui/viewport.js";
 
 /** @typedef {import("../client/rookery.js").Conv} Conv */
 /** @typedef {import("./conversation/talk-view.js").TalkView} TalkView */
@@ -47,6 +49,8 @@ const SHEETS = {
   starred: () => import("./list/collection-sheets.js"),
   "story-audience": () => import("./stories/audience-sheet.js"),
 };
+
+const failedStart = el("div", { class: "start-line", role: "alert" });
 
 let loadRest = () => {};
 /** Resolves when the list or the sign-in form is shown. Other modules would delay them. @type {Promise<void>} */
@@ -88,7 +92,7 @@ const chat = openChat({
   requests: true,
   compressVideo: async (file, options) => {
     // The service worker does not store this module, and browsers remember a failed import.
-    if (!navigator.onLine) await new Promise((resolve) => addEventListener("online", resolve, { once: true }));
+    for await (const { state } of chat.link) if (state === "live") break;
     return (await import("./media/video-compression.js")).compressVideo(file, options);
   },
   signedOut: isBackFromProvider,
@@ -109,7 +113,7 @@ watchSessionEnd(chat);
 function layout() {
   const list = Object.assign(new TalkList(), { chat });
   const place = el("main", { class: "place" });
-  const line = el("div", { class: "link-place" });
+  const line = el("div", { class: "link-place" }, failedStart);
   /** Keeps the place of a notice until its module arrives. @param {Promise<Node>} arriving */
   const add = async (arriving) => line.appendChild(new Text()).replaceWith(await arriving);
   /** @template {HTMLElement} T @param {new () => T} Notice */
@@ -174,9 +178,14 @@ async function markReady(signingIn) {
   if ((await keysSetUp()) && shown.isConnected) document.documentElement.dataset.ready = "";
 }
 
-/** The page works without a module that has not arrived, as far as it can. @param {unknown} error */
+/** Shows the first failure of a module above the list. The page works without the module, as far as it can. @param {unknown} error */
 function notLoaded(error) {
   console.warn("cannot load a part of the page:", error);
+  if (!failedStart.hasChildNodes())
+    failedStart.append(
+      el("span", {}, t("The page was not loaded completely."), " ", bdi(String(error))),
+      el("button", { type: "button", text: t("Reload"), onclick: () => location.reload() }),
+    );
   return false;
 }
 
@@ -205,7 +214,7 @@ function show() {
   if (!sideColumn()?.querySelector(".everywhere")) sideColumn()?.close();
   if (conv && !View) {
     place.replaceChildren(skeleton("bubbles", 9));
-    return void viewing.then(() => (View ? show() : offerReload()));
+    return void viewing.then(() => (View ? show() : place.replaceChildren()));
   }
   if (!conv && view && matchMedia("(width < 700px)").matches) {
     // On a phone, the conversation moves out first.
@@ -314,6 +323,8 @@ document.addEventListener("click", (event) => {
   if (conv) open(conv);
 });
 
+followKeyboard();
+fitTextAreas();
 hideComposingKeys(window);
 document.addEventListener("keydown", (event) => {
   if (!app.isConnected || document.querySelector("dialog:modal")) return;

@@ -1,4 +1,5 @@
-// Browser check: shows one notice before the sign-in if the browser or the address cannot run the chat, or cannot encrypt.
+// Browser check: shows one notice before the sign-in if the browser or the address cannot run the chat, or cannot encrypt,
+// or if the start fails.
 // A classic script in the syntax of 2009, so that it also runs where the modules of the chat cannot be parsed.
 
 (function () {
@@ -163,8 +164,42 @@
     ]);
   }
 
-  if (!canRun()) loadCatalogue(reportOldBrowser);
-  else if (!window.isSecureContext) loadCatalogue(reportInsecureAddress);
+  /** Whether the app or a notice is on the page. The stored list of the first paint is inert. */
+  function hasPage() {
+    return !!document.querySelector(".app:not([inert]), .welcome-card");
+  }
+
+  /** Shows the cause of an error that comes before the first page. The notice goes if the app starts all the same. @param {string} cause */
+  function reportFailedStart(cause) {
+    if (hasPage()) return;
+    loadCatalogue(function () {
+      if (hasPage()) return;
+      var card = showNotice(t("The page was not loaded completely."), [cause]);
+      /** @type {Element} */ (card.parentNode).className += " failed-start";
+      add(card, "button", "button primary", t("Reload")).onclick = function () {
+        location.reload();
+      };
+    });
+  }
+
+  function watchStart() {
+    addEventListener(
+      "error",
+      function (event) {
+        var target = event.target;
+        if (event.message) reportFailedStart(event.message);
+        else if (target instanceof HTMLScriptElement) reportFailedStart(target.src);
+      },
+      true,
+    );
+    addEventListener("unhandledrejection", function (event) {
+      reportFailedStart(String(event.reason));
+    });
+  }
+
+  if (!canRun()) return loadCatalogue(reportOldBrowser);
+  watchStart();
+  if (!window.isSecureContext) loadCatalogue(reportInsecureAddress);
   else
     tryCurves().then(start, function () {
       loadCatalogue(reportMissingCurves);

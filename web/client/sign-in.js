@@ -13,13 +13,24 @@ import { isSilent } from "./kinds.js";
 /** @import { Inbox } from "./inbox.js" */
 /** @import { Row } from "./kinds.js" */
 
+/** Browsers by their marks in the user agent. Most have the marks of later ones, too. */
+const BROWSERS = {
+  Edge: /Edg(iOS|A)?\//,
+  Opera: /OPR\//,
+  Firefox: /Firefox|FxiOS/,
+  Chrome: /Chrome|CriOS/,
+  Safari: /Safari/,
+};
+
 /** Names of browser and system, for the list of devices. */
 function deviceLabel() {
-  const agent = globalThis.navigator?.userAgent ?? "";
-  const find = (/** @type {string[]} */ names) => names.find((name) => agent.includes(name))?.replace("/", "");
-  const browser = find(["Edg/", "OPR/", "Firefox", "Chrome", "Safari"])?.replace("Edg", "Edge").replace("OPR", "Opera");
-  const system = find(["Android", "iPhone", "iPad", "Windows", "Mac", "CrOS", "Linux"]);
-  return [browser, system].filter(Boolean).join(" on ") || "JavaScript";
+  const { userAgent: agent = "", maxTouchPoints = 0 } = globalThis.navigator ?? {};
+  const browser = Object.entries(BROWSERS).find(([, mark]) => mark.test(agent))?.[0];
+  const system = ["Android", "iPhone", "iPad", "Windows", "Mac", "CrOS", "Linux"].find((name) => agent.includes(name));
+  // An iPad calls itself a Mac.
+  return (
+    [browser, system === "Mac" && maxTouchPoints > 1 ? "iPad" : system].filter(Boolean).join(" on ") || "JavaScript"
+  );
 }
 
 /** Adds the default label to a device. @template {{ label?: string | null }} T @param {T} given */

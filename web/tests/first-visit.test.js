@@ -151,6 +151,28 @@ browserTest(
   { allowed: /status of 404 .*settings-sheet/ },
 );
 
+browserTest(
+  "a start that fails shows the cause and a button, before the first page and after it",
+  async (visit) => {
+    const page = await visit.join("Ann");
+    await page.goto(`${visit.url}/chat/#u:${visit.user("ann")}`);
+    for (const [file, answer, cause] of [
+      ["app", { status: 404 }, /assets\/app-/],
+      ["session", { status: 404 }, /assets\/session-/],
+      ["session", { contentType: "text/javascript", body: 'throw new Error("planted fault");' }, /planted fault/],
+    ]) {
+      await page.route(`**/assets/${file}-*.js`, (route) => route.fulfill(answer));
+      await page.reload();
+      await page.getByRole("alert").filter({ hasText: "not loaded completely" }).getByText(cause).waitFor();
+      await page.locator(".skeleton:visible, .loading:visible").first().waitFor({ state: "hidden" });
+      await page.unrouteAll();
+      await page.getByRole("button", { name: "Reload" }).first().click();
+      await ready(page);
+    }
+  },
+  { allowed: /status of 404 .*assets/ },
+);
+
 browserTest("a name that is saved before the profile has arrived keeps the status", async (visit) => {
   const ann = await visit.plainClient("Ann");
   await ann.profile({ about: "At the lake" });

@@ -14,6 +14,7 @@ import { previewNodes } from "../messages/message-nodes.js";
 import { duration } from "../messages/duration.js";
 import { bodyWith, mediaOf, writtenText } from "../messages/message-text.js";
 import { PreviewBar } from "../previews/preview-bar.js";
+import { fitTextArea } from "../ui/text-area.js";
 import { toastError } from "../ui/toast.js";
 import { CommandSource } from "./bot-commands.js";
 
@@ -88,7 +89,8 @@ export class ComposeBox extends LiveElement {
       ),
       this.#send,
     );
-    // A touch on the button must not close the keyboard of a phone.
+    // A touch on the button must not close the keyboard of a phone. Safari moves the focus with `mousedown`.
+    this.#send.addEventListener("mousedown", (event) => event.preventDefault());
     this.#send.addEventListener("pointerdown", (event) => {
       event.preventDefault();
       if (event.pointerType !== "mouse" && this.#isVoice && !this.#recorder) this.#hold(event);
@@ -457,10 +459,7 @@ export class ComposeBox extends LiveElement {
     void this.#previews.update(this.#about?.edit ? "" : this.#input.value);
     this.classList.toggle("filled", this.#input.value.trim() !== "");
     this.#showButton();
-    // Browsers with `field-sizing` do this themselves.
-    if (CSS.supports("field-sizing", "content")) return;
-    this.#input.style.height = "auto";
-    this.#input.style.height = `${this.#input.scrollHeight}px`;
+    fitTextArea(this.#input);
   }
 }
 customElements.define("compose-box", ComposeBox);

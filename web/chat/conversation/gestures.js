@@ -26,11 +26,14 @@ export function gestures(list, actions) {
     const row = menuRowOf({ target });
     if (row) actions.menu(row, row.querySelector(".bubble") ?? at);
   });
+  // On macOS, the right click itself selects a word.
+  let hadSelection = false;
+  list.addEventListener("pointerdown", () => (hadSelection = !!getSelection()?.toString()));
   list.addEventListener("contextmenu", (event) => {
     const row = menuRowOf(event);
     // The browser's own menu copies links and selected text.
     const target = /** @type {Element} */ (event.target);
-    if (!row || target.closest("a") || getSelection()?.toString()) return;
+    if (!row || target.closest("a") || (hadSelection && getSelection()?.toString())) return;
     event.preventDefault();
     // A long press has already opened the menu.
     if (!document.querySelector(".menu")) actions.menu(row, { x: event.clientX, y: event.clientY });
@@ -122,6 +125,11 @@ export function onLongPress(area, run) {
   let from = { x: 0, y: 0 };
   let done = false;
   const end = () => clearTimeout(timer);
+  // The system would select the text, and open its own menu. A mouse on a tablet can still select.
+  area.classList.add("long-press");
+  area.addEventListener("pointerover", ({ pointerType }) =>
+    area.classList.toggle("long-press", pointerType !== "mouse"),
+  );
   area.addEventListener("pointerdown", (event) => {
     end();
     done = false;

@@ -1,5 +1,7 @@
 // Lifted message: stands above its menu, while the other messages fade.
 
+import { visibleHeight } from "../ui/viewport.js";
+
 import { closeMenu } from "../ui/menu.js";
 
 /** Distance between the message, the menu and the edges, in pixels. */
@@ -17,8 +19,8 @@ export function liftMessage(row, menu) {
     const { bottom } = row.getBoundingClientRect();
     const shown = Math.min(row.querySelector(".line")?.clientHeight ?? 0, SHOWN_MIN, limits.height / 3);
     const highest = limits.top + GAP + shown;
-    menu.style.maxHeight = `${innerHeight - highest - 2 * GAP}px`;
-    const end = Math.min(Math.max(bottom, highest), limits.bottom, innerHeight - menu.offsetHeight - 2 * GAP);
+    menu.style.maxHeight = `${visibleHeight() - highest - 2 * GAP}px`;
+    const end = Math.min(Math.max(bottom, highest), limits.bottom, visibleHeight() - menu.offsetHeight - 2 * GAP);
     menu.style.top = `${end + GAP}px`;
     row.style.setProperty("--lift", `${end - bottom}px`);
   };

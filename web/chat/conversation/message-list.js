@@ -4,6 +4,7 @@ import { backupProgress } from "../encryption/backup-progress.js";
 import { formatNumber, t } from "../i18n/translation.js";
 import { clockTime, sameDay } from "../ui/dates.js";
 import { el, emit, LiveElement } from "../ui/element.js";
+import { isInFront } from "../ui/platform.js";
 import { gestures } from "./gestures.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
@@ -263,7 +264,7 @@ export class MessageList extends LiveElement {
     }
     const newest = list.at(-1);
     const arrived = newest && this.#opened && newest.key !== before.at(-1)?.key;
-    if (arrived && countsAsUnread(newest) && !isWatched()) {
+    if (arrived && countsAsUnread(newest) && !isInFront()) {
       this.#line =
         this.#line && !this.#isSeen(this.#line.key)
           ? { key: this.#line.key, count: this.#line.count + 1 }
@@ -433,7 +434,7 @@ export class MessageList extends LiveElement {
 
   /** Reports visible messages as read, if the user is looking. */
   #look() {
-    if (!isWatched() || !this.#opened) return;
+    if (!isInFront() || !this.#opened) return;
     const row = this.#place.last;
     if (!(row instanceof MessageRow)) return;
     const { list } = this.#window;
@@ -487,11 +488,6 @@ export class MessageList extends LiveElement {
   }
 }
 customElements.define("message-list", MessageList);
-
-/** Whether the user can see the page. */
-function isWatched() {
-  return document.visibilityState === "visible" && document.hasFocus();
-}
 
 /** @returns {"smooth" | "instant"} */
 function movement() {

@@ -1,5 +1,7 @@
 // Keeps the place of the reader while rows of a scrolling area change.
 
+import { isIos } from "../ui/platform.js";
+
 /** The part of a row that the user reads. Lines above it can come and go. @param {Element} row */
 function topOf(row) {
   return (row.querySelector(":scope > .line, :scope > .change-line") ?? row).getBoundingClientRect().top;
@@ -54,7 +56,12 @@ export class ScrollPlace {
     const kept = this.#rows.find(([row]) => row.isConnected);
     if (!kept) return;
     const moved = topOf(kept[0]) - this.area.getBoundingClientRect().top - kept[1];
-    if (Math.abs(moved) >= 1) this.area.scrollTop += moved;
+    if (Math.abs(moved) < 1) return;
+    // iOS ignores a new position while the list glides after a flick. A list that cannot scroll stops.
+    const { style } = /** @type {HTMLElement} */ (this.area);
+    if (isIos()) style.overflowY = "hidden";
+    this.area.scrollTop += moved;
+    style.overflowY = "";
   }
 
   /** @param {() => void} change A change of the rows. */

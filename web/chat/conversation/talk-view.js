@@ -5,6 +5,7 @@ import { onDrop } from "../media/file-input.js";
 import { talkAvatar } from "../ui/avatar.js";
 import { botMarkOf } from "../ui/bot-mark.js";
 import { CallButtons } from "../calls/buttons.js";
+import { canCall } from "../ui/platform.js";
 import { ComposeBox } from "./compose-box.js";
 import { showDelays } from "./delay-notice.js";
 import { presence } from "../ui/dates.js";
@@ -76,7 +77,7 @@ export class TalkView extends LiveElement {
         el("span", { class: "item-text" }, this.#title, Object.assign(new LinkState(), { chat }), this.#status),
       ),
       Object.assign(new TimerButton(), { talk }),
-      ...(user === me || !navigator.mediaDevices ? [] : [Object.assign(new CallButtons(), { conv })]),
+      ...(user === me || !canCall() ? [] : [Object.assign(new CallButtons(), { conv })]),
       tool("search", t("Search in this conversation"), () => emit(this, "open-sheet", { name: "search", conv })),
       tool("more", t("Actions"), (at) => void this.#menu(at, open)),
     );

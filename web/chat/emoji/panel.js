@@ -38,6 +38,8 @@ class EmojiPanel extends LiveElement {
       if (!this.#isDocked && click.detail > 0) this.#input.focus();
     });
     this.role = "group";
+    // Safari gives a clicked button no focus. The panel then takes it, and gets the key Escape.
+    if (!this.#isDocked) this.tabIndex = -1;
     this.ariaLabel = t("Emoji and stickers");
     this.replaceChildren(emoji.element, this.#bar(emoji.element));
     this.#button.ariaExpanded = "true";

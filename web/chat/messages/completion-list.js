@@ -79,7 +79,7 @@ export class CompletionList {
             class: "item",
             "aria-selected": index === this.#chosen,
             // The input keeps the focus, and the keyboard of a phone stays open.
-            onpointerdown: (/** @type {Event} */ event) => event.preventDefault(),
+            onmousedown: (/** @type {Event} */ event) => event.preventDefault(),
             onclick: () => this.#take(suggestion),
           },
           ...suggestion.nodes,

@@ -29,7 +29,8 @@ export function paymentOf(body) {
     return undefined;
   }
   const { amount, currency, note, link, epc } = fields;
-  if (typeof amount !== "string" || typeof currency !== "string" || !isAmount(amount, currency)) return undefined;
+  // Browsers disagree on whether some currencies, such as the forint, have two digits after the point.
+  if (typeof amount !== "string" || typeof currency !== "string" || !isAmount(amount, currency, 2)) return undefined;
   const address = link === undefined ? undefined : linkOf(link);
   const transfer = epc === undefined ? undefined : transferOf(epc);
   if ((link !== undefined && !address) || (epc !== undefined && !transfer) || !(address || transfer)) return undefined;
@@ -49,16 +50,18 @@ export function paymentOf(body) {
 export const digitsOf = (currency) =>
   new Intl.NumberFormat("en", { style: "currency", currency }).resolvedOptions().maximumFractionDigits ?? 2;
 
-/** @param {string} amount @param {string} currency */
-function isAmount(amount, currency) {
+/** @param {string} amount @param {string} currency @param {number} [digits] Digits that are allowed in any currency. */
+function isAmount(amount, currency, digits = 0) {
   if (!AMOUNT.test(amount) || !(Number(amount) > 0) || !Intl.supportedValuesOf("currency").includes(currency))
     return false;
-  return (amount.split(".")[1] ?? "").length <= digitsOf(currency);
+  return (amount.split(".")[1] ?? "").length <= Math.max(digits, digitsOf(currency));
 }
 
 /** Writes an amount as readers of a language do. @param {Pick<Payment, "amount" | "currency">} payment @param {string} [language] */
-export const amountText = ({ amount, currency }, language) =>
-  new Intl.NumberFormat(language, { style: "currency", currency }).format(Number(amount));
+export function amountText({ amount, currency }, language) {
+  const minimumFractionDigits = Math.max(digitsOf(currency), amount.split(".")[1]?.length ?? 0);
+  return new Intl.NumberFormat(language, { style: "currency", currency, minimumFractionDigits }).format(Number(amount));
+}
 
 /**
  * Reads an amount with the comma or the point of a language. The other sign is taken where it has only one meaning.

@@ -3,8 +3,10 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
+import { mediaEvent } from "../../client/media/media-event.js";
 import { recordingType } from "../media/recording.js";
 import { hideComposingKeys, shortcutOf } from "../ui/keys.js";
+import { pastedAddress } from "../ui/pending-link.js";
 
 test("no handler gets the keys of an input method, in the order of Chrome or of Safari", () => {
   const page = new EventTarget();
@@ -22,13 +24,38 @@ test("a shortcut works on keyboards of other scripts, and follows other Latin la
   assert.equal(letters.join(""), "kkkkt");
 });
 
-test("each `user-select` has the prefix that Safari needs", () => {
-  for (const folder of ["../", "../../operator/"].map((path) => new URL(path, import.meta.url))) {
-    for (const name of readdirSync(folder, { recursive: true }).filter((each) => each.endsWith(".css"))) {
-      const styles = readFileSync(new URL(name, folder), "utf8");
-      assert.equal(styles.split(" user-select:").length, styles.split(" -webkit-user-select:").length, name);
-    }
+test("each `user-select` of the operator's page, which is not bundled, has the prefix that Safari needs", () => {
+  const folder = new URL("../../operator/", import.meta.url);
+  for (const name of readdirSync(folder, { recursive: true }).filter((each) => each.endsWith(".css"))) {
+    const styles = readFileSync(new URL(name, folder), "utf8");
+    assert.equal(styles.split(" user-select:").length, styles.split(" -webkit-user-select:").length, name);
   }
+});
+
+test("a wait for a medium ends with the event, an error, the time or the signal", async () => {
+  const medium = new EventTarget();
+  const after = (name, ms, signal) => {
+    const waiting = mediaEvent(medium, "seeked", ms, signal);
+    medium.dispatchEvent(new Event(name));
+    return waiting;
+  };
+  await after("seeked", 60_000);
+  await assert.rejects(after("error", 60_000), /has failed/);
+  await assert.rejects(after("seeking", 1), /within 1 ms/);
+  await assert.rejects(after("seeked", 60_000, AbortSignal.abort()), { name: "AbortError" });
+});
+
+test("only a link to this server is taken from a pasted text", () => {
+  globalThis.location = new URL("https://chat.example.org/chat/");
+  const own = (hash) => `https://chat.example.org/chat/${hash}`;
+  for (const [text, address] of [
+    [`Join us: ${own("#invite/ann.abc/proof")}!`, own("#invite/ann.abc/proof")],
+    ["HTTPS://Chat.Example.org/chat/%23reset%2Fabc", own("#reset/abc")],
+    [`${own("#u%3Aann.b")}.`, own("#u:ann.b")],
+    [`${own("")} https://other.example/chat/#join/abc`, undefined],
+    ["#join/abc", undefined],
+  ])
+    assert.equal(pastedAddress(text), address, text);
 });
 
 test("a day of 25 hours is one day", async () => {

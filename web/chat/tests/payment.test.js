@@ -149,3 +149,10 @@ test("a QR code has the modules that other programs compute", () => {
   );
   assert.throws(() => qrCode("x".repeat(332)), /332 bytes/);
 });
+
+test("a request keeps its digits in a browser that gives its currency none", () => {
+  const payment = paymentOf(
+    JSON.stringify({ amount: "1250.50", currency: "JPY", link: "https://pay.example.org/ann" }),
+  );
+  assert.equal(amountText(payment, "en"), "¥1,250.50");
+});

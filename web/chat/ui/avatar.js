@@ -112,7 +112,7 @@ export function tintOf(id) {
 /** @param {string} title */
 function firstEmoji(title) {
   const index = title.search(/\p{Emoji_Presentation}|\p{Emoji}\uFE0F/u);
-  return index < 0 ? undefined : new Intl.Segmenter().segment(title).containing(index)?.segment;
+  return index < 0 ? undefined : new Intl.Segmenter().segment(title.slice(index)).containing(0)?.segment;
 }
 
 /** @param {string} title */

@@ -2,6 +2,7 @@
 
 import { el, isRightToLeft } from "./element.js";
 import { icon } from "./icon.js";
+import { visibleHeight } from "./viewport.js";
 
 /**
  * An entry of a menu. `"-"` is a line between two groups of entries. Entries with a `tint` are coloured tiles on phones.
@@ -158,9 +159,9 @@ function placeMenu(menu, at) {
         ? at.x - width >= 8
         : at.x + width > innerWidth - 8;
   const x = opensLeft ? (at instanceof Element ? box.right : at.x) - width : box.left;
-  const below = box.bottom + 4 + height <= innerHeight - 8;
+  const below = box.bottom + 4 + height <= visibleHeight() - 8;
   const y = below ? box.bottom + 4 : box.top - 4 - height;
   menu.style.left = `${Math.max(8, Math.min(x, innerWidth - width - 8))}px`;
-  menu.style.top = `${Math.max(8, Math.min(y, innerHeight - height - 8))}px`;
+  menu.style.top = `${Math.max(8, Math.min(y, visibleHeight() - height - 8))}px`;
   menu.style.transformOrigin = `${opensLeft ? "right" : "left"} ${below ? "top" : "bottom"}`;
 }
