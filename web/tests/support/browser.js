@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import { chromium } from "playwright-core";
 import { isLive, open, skip as noCluster, start } from "../../client/tests/cluster.js";
 import { memoryStore } from "../../client/rookery.js";
-import { program, QUIET, shell } from "./chromium.js";
+import { MICROPHONE, program, QUIET, shell } from "./chromium.js";
 import { becomes, DEADLINE, eventually } from "./eventually.js";
 import { delayRequests } from "./request-delays.js";
 
@@ -13,9 +13,6 @@ import { delayRequests } from "./request-delays.js";
 /** @import { Chat } from "../../client/rookery.js" */
 
 export { program, QUIET };
-
-/** Switches for a microphone with short tones and a camera that no page has to ask for. Few frames keep calls cheap. */
-const MICROPHONE = ["--use-fake-device-for-media-stream=fps=5", "--use-fake-ui-for-media-stream"];
 
 /** Reason to skip the tests, if any. */
 export const skip =

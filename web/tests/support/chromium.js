@@ -59,3 +59,6 @@ export const QUIET = [
   "--disable-gpu",
   `--disable-features=${DISABLED_FEATURES.join(",")}`,
 ];
+
+/** Switches for a microphone with short tones and a camera that no page has to ask for. Few frames keep calls cheap. */
+export const MICROPHONE = ["--use-fake-device-for-media-stream=fps=5", "--use-fake-ui-for-media-stream"];

@@ -1,0 +1,150 @@
+// One journey in WebKit, Firefox and Chromium. Each person has a partner in the next engine, so each engine meets each other one.
+
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { skip, start } from "../../client/tests/cluster.js";
+import { filesWith } from "../support/disk-search.js";
+import { MISSING } from "../support/engines.js";
+import { becomes } from "../support/eventually.js";
+import { Person } from "./people.js";
+
+const PHOTO = fileURLToPath(new URL("../../chat/icon-192.png", import.meta.url));
+/** Reports of the engines about a node that is stopped or starts. */
+const UNREACHABLE = /ERR_|Connection (refused|reset|terminated)|WebSocket connection|status of 503/;
+const ENGINES = Object.keys(MISSING).filter((engine) => !MISSING[engine]);
+
+const seesPhotos = (person, count) =>
+  person.until(
+    (all) =>
+      [...document.querySelectorAll("[role=log] img.full")].filter((each) => each.naturalWidth === 192).length === all,
+    count,
+  );
+
+async function meet(person, partner) {
+  await person.talkTo(partner);
+  await person.say(`A panda from ${person.engine}`);
+  await partner.talkTo(person);
+  await partner.sees(`A panda from ${person.engine}`);
+  await partner.say("Show me the panda");
+  await person.sees("Show me the panda");
+}
+
+async function exchangePhotos(person, partner) {
+  await person.sendFile(PHOTO);
+  await seesPhotos(partner, 1);
+  await partner.sendFile(PHOTO);
+  await seesPhotos(person, 2);
+}
+
+/** The recording must play, move on, and end without an error. */
+async function speak(speaker, listener) {
+  await speaker.press("Record a voice message");
+  await speaker.until(() => document.querySelector("voice-recorder time")?.textContent >= "0:02");
+  await speaker.click("compose-box .send");
+  await listener.until(() => !!document.querySelector("message-row:not(.own) voice-message"));
+  await listener.tab.evaluate(() => {
+    const position = document.querySelector("message-row:not(.own) voice-message input");
+    globalThis.played = 0;
+    const note = () => (globalThis.played = Math.max(globalThis.played, position.valueAsNumber));
+    new MutationObserver(note).observe(position, { attributes: true });
+  });
+  await listener.click("message-row:not(.own) voice-message .play");
+  await listener.until(() => globalThis.played > 0 && !document.querySelector("voice-message .rate:not([hidden])"));
+  assert.doesNotMatch(await listener.textOf(".toast"), /cannot play/);
+}
+
+async function restart(person, partner) {
+  await person.quit();
+  await partner.say("A panda while you were away");
+  await person.start({ hash: `#u:${partner.user}` });
+  await person.sees("A panda while you were away");
+  await seesPhotos(person, 2);
+}
+
+async function useSecondTab(person, partner) {
+  const first = person.tab;
+  person.tab = await person.browser.newTab();
+  await person.tab.goto(`${person.url}/chat/#u:${partner.user}`);
+  await person.say("A panda from the second tab");
+  await partner.sees("A panda from the second tab");
+  await first.close();
+  await partner.say("A panda for the last tab");
+  await person.sees("A panda for the last tab");
+}
+
+async function recover(person, partner) {
+  await person.click("talk-view button", "Back");
+  await person.press("Settings");
+  await person.press("Backup");
+  await person.press("Create a recovery code");
+  const code = await becomes(() => person.textOf("code-card .digits span"), /^(\w{4} ){6}\w{4}$/);
+  await person.press("I have saved it");
+  await person.sees("Last backup:", "dialog");
+
+  await person.start({ isNewDevice: true });
+  await person.press("I have a recovery code");
+  await person.sees("Get your chats back", "sign-in");
+  await person.fill("sign-in [name=user]", person.user);
+  await person.fill(".code-field textarea", code);
+  await person.press("Continue");
+  await person.press("Keep all");
+  await person.talkTo(partner);
+  // Only the backup has the user's own messages.
+  await person.sees("A panda from the second tab");
+  await partner.say("A panda for the new device");
+  await person.sees("A panda for the new device");
+}
+
+describe(
+  "one journey in each engine",
+  { skip: skip || (ENGINES.length < 2 && "the journey needs two engines") },
+  () => {
+    let [cluster, people] = [undefined, []];
+    const partnerOf = (person) => people[(people.indexOf(person) + 1) % people.length];
+    const takeFaults = () => people.flatMap(({ faults }) => faults.splice(0));
+    before(async () => {
+      cluster = await start(1);
+      people = ENGINES.map((engine) => new Person(engine, cluster.urls[0], engine.toLowerCase()));
+      await Promise.all(people.map((person) => person.signUp()));
+    });
+    after(() => cluster?.stop());
+
+    for (const [engine, reason] of Object.entries(MISSING)) {
+      test(`${engine} chats, sends media, restarts, opens a second tab and recovers`, { skip: reason }, async () => {
+        const person = people[ENGINES.indexOf(engine)];
+        const partner = partnerOf(person);
+        await meet(person, partner);
+        await exchangePhotos(person, partner);
+        await speak(person, partner);
+        await speak(partner, person);
+        await restart(person, partner);
+        await useSecondTab(person, partner);
+        await recover(person, partner);
+        assert.equal(await filesWith(cluster.data, " panda"), 0);
+        assert.deepEqual(takeFaults(), []);
+      });
+    }
+
+    test("each engine starts and writes while the node is stopped", async () => {
+      for (const person of people) {
+        await person.talkTo(partnerOf(person));
+        await person.installed();
+      }
+      await cluster.down();
+      for (const person of people) {
+        await person.tab.reload();
+        await person.say(`An offline panda from ${person.engine}`);
+      }
+      await cluster.up();
+      for (const person of people) {
+        await partnerOf(person).talkTo(person);
+        await partnerOf(person).sees(`An offline panda from ${person.engine}`);
+      }
+      assert.deepEqual(
+        takeFaults().filter((text) => !UNREACHABLE.test(text)),
+        [],
+      );
+    });
+  },
+);
