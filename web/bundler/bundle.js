@@ -14,6 +14,7 @@ import { EMOJI_SOURCES, emojiFiles } from "./emoji-lists.js";
 import { directImports } from "./internal-imports.js";
 import { licencesOf } from "./licences.js";
 import { RELOAD_OFFERS } from "./unbundled-tabs.js";
+import { UNUSED_PACKAGES } from "./unused-packages.js";
 
 /** @import { BuildOptions, Plugin } from "esbuild" */
 /** @import { Catalogues } from "./catalogues.js" */
@@ -58,8 +59,7 @@ const OPTIONS = {
   preserveSymlinks: true,
   // `licences.txt` has the notices of all libraries.
   legalComments: "none",
-  // ts-mls loads these only for ciphersuites that are not used.
-  external: ["ciphers", "curves", "hashes", "post-quantum"].map((name) => `@noble/${name}/*`),
+  external: UNUSED_PACKAGES,
 };
 
 /** Classic scripts of the page run in browsers that cannot parse the modules. @type {BuildOptions} */

@@ -9,6 +9,7 @@ import { hideComposingKeys, shortcutOf } from "./ui/keys.js";
 import { SignIn } from "./account/sign-in.js";
 import { isBackFromProvider, watchSessionEnd } from "./account/sign-on.js";
 import { keepStories } from "./stories/inbox.js";
+import { untilNodeAnswers } from "./ui/node-answer.js";
 import { TalkList } from "./list/talk-list.js";
 import { isMissingModule, offerReload, toastError } from "./ui/toast.js";
 import { guideToServer } from "./ui/server.js";
@@ -83,8 +84,8 @@ const login = location.hash.startsWith("#demo/") ? await demoLogin() : undefined
  */
 const encryption = () =>
   import("./encryption/encryption.js").then(
-    (part) => part.startEncryption(chat),
-    () => new Promise(() => {}),
+    (part) => part.startEncryption(chat, showFailure),
+    (error) => new Promise(() => notLoaded(error)),
   );
 const chat = openChat({
   url: location.origin,
@@ -92,7 +93,7 @@ const chat = openChat({
   requests: true,
   compressVideo: async (file, options) => {
     // The service worker does not store this module, and browsers remember a failed import.
-    for await (const { state } of chat.link) if (state === "live") break;
+    await untilNodeAnswers(options.signal);
     return (await import("./media/video-compression.js")).compressVideo(file, options);
   },
   signedOut: isBackFromProvider,
@@ -178,14 +179,20 @@ async function markReady(signingIn) {
   if ((await keysSetUp()) && shown.isConnected) document.documentElement.dataset.ready = "";
 }
 
-/** Shows the first failure of a module above the list. The page works without the module, as far as it can. @param {unknown} error */
-function notLoaded(error) {
+/** Shows a failure above the list, and returns the function that removes it. @param {unknown} error */
+function showFailure(error) {
   console.warn("cannot load a part of the page:", error);
-  if (!failedStart.hasChildNodes())
-    failedStart.append(
-      el("span", {}, t("The page was not loaded completely."), " ", bdi(String(error))),
-      el("button", { type: "button", text: t("Reload"), onclick: () => location.reload() }),
-    );
+  if (failedStart.hasChildNodes()) return () => {};
+  failedStart.append(
+    el("span", {}, t("The page was not loaded completely."), " ", bdi(String(error))),
+    el("button", { type: "button", text: t("Reload"), onclick: () => location.reload() }),
+  );
+  return () => failedStart.replaceChildren();
+}
+
+/** Handles a module that has not arrived. The page works without it, as far as it can. @param {unknown} error */
+function notLoaded(error) {
+  showFailure(error);
   return false;
 }
 

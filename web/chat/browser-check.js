@@ -169,17 +169,41 @@
     return !!document.querySelector(".app:not([inert]), .welcome-card");
   }
 
+  /** @param {string} cause @param {string} name Class of the notice. */
+  function showFailure(cause, name) {
+    var card = showNotice(t("The page was not loaded completely."), [cause]);
+    /** @type {Element} */ (card.parentNode).className += " " + name;
+    add(card, "button", "button primary", t("Reload")).onclick = function () {
+      location.reload();
+    };
+    return /** @type {HTMLElement} */ (card.parentNode);
+  }
+
   /** Shows the cause of an error that comes before the first page. The notice goes if the app starts all the same. @param {string} cause */
   function reportFailedStart(cause) {
     if (hasPage()) return;
     loadCatalogue(function () {
-      if (hasPage()) return;
-      var card = showNotice(t("The page was not loaded completely."), [cause]);
-      /** @type {Element} */ (card.parentNode).className += " failed-start";
-      add(card, "button", "button primary", t("Reload")).onclick = function () {
-        location.reload();
-      };
+      if (!hasPage()) showFailure(cause, "failed-start");
     });
+  }
+
+  /** Covers a page that lacks a style sheet. The notice cannot rely on one either. @param {HTMLLinkElement} link */
+  function reportMissingStyles(link) {
+    loadCatalogue(function () {
+      showFailure(link.href, "").style.cssText =
+        "position: fixed; inset: 0; z-index: 100; padding: 16px; background: Canvas";
+    });
+  }
+
+  /** A sheet that is on its way has no entry of its time. @param {HTMLLinkElement} link */
+  function hasFailed(link) {
+    try {
+      return link.sheet ? !link.sheet.cssRules.length : performance.getEntriesByName(link.href).length > 0;
+      // eslint-disable-next-line no-unused-vars -- This syntax needs the name.
+    } catch (ignored) {
+      // Browsers hide the rules of a sheet that has not arrived.
+      return true;
+    }
   }
 
   function watchStart() {
@@ -189,9 +213,14 @@
         var target = event.target;
         if (event.message) reportFailedStart(event.message);
         else if (target instanceof HTMLScriptElement) reportFailedStart(target.src);
+        else if (target instanceof HTMLLinkElement && target.rel === "stylesheet") reportMissingStyles(target);
       },
       true,
     );
+    // This script runs after the first style sheets have arrived or failed.
+    document.querySelectorAll("link").forEach(function (link) {
+      if (link.rel === "stylesheet" && hasFailed(link)) reportMissingStyles(link);
+    });
     addEventListener("unhandledrejection", function (event) {
       reportFailedStart(String(event.reason));
     });

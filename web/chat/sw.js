@@ -13,7 +13,7 @@ FILES[PAGE] = FILES["/chat/index.html"] ?? "";
 delete FILES["/chat/index.html"];
 
 /** Large files that few users need. The browser caches them with their first use. English emoji are the fallback. */
-const ON_DEMAND = /\/(emoji-(?!en-).*\.json$|video-compression-|pdf-worker-)/;
+const ON_DEMAND = /\/(emoji-(?!en-).*\.json$|video-compression-|webm-index-|pdf-worker-)/;
 for (const path of Object.keys(FILES)) if (ON_DEMAND.test(path)) delete FILES[path];
 
 /** Folder of the bundled files. */

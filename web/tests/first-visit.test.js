@@ -157,14 +157,18 @@ browserTest(
     const page = await visit.join("Ann");
     await page.goto(`${visit.url}/chat/#u:${visit.user("ann")}`);
     for (const [file, answer, cause] of [
-      ["app", { status: 404 }, /assets\/app-/],
-      ["session", { status: 404 }, /assets\/session-/],
-      ["session", { contentType: "text/javascript", body: 'throw new Error("planted fault");' }, /planted fault/],
+      ["app-*.js", { status: 404 }, /assets\/app-/],
+      ["app-*.css", { status: 404 }, /assets\/app-/],
+      ["first-paint-*.css", { status: 404 }, /assets\/first-paint-/],
+      ["seal-*.js*", { status: 404 }, /assets\/seal-/],
+      ["session-*.js", { status: 404 }, /assets\/session-/],
+      ["session-*.js", { contentType: "text/javascript", body: 'throw new Error("planted fault");' }, /planted fault/],
     ]) {
-      await page.route(`**/assets/${file}-*.js`, (route) => route.fulfill(answer));
+      await page.route(`**/assets/${file}`, (route) => route.fulfill(answer));
       await page.reload();
-      await page.getByRole("alert").filter({ hasText: "not loaded completely" }).getByText(cause).waitFor();
-      await page.locator(".skeleton:visible, .loading:visible").first().waitFor({ state: "hidden" });
+      await page.getByRole("alert").filter({ hasText: "not loaded completely" }).getByText(cause).first().waitFor();
+      if (file.endsWith(".js"))
+        await page.locator(".skeleton:visible, .loading:visible").first().waitFor({ state: "hidden" });
       await page.unrouteAll();
       await page.getByRole("button", { name: "Reload" }).first().click();
       await ready(page);

@@ -3,6 +3,7 @@
 
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { UNUSED_PACKAGES } from "../bundler/unused-packages.js";
 import { chromium } from "playwright-core";
 import { Node, enrol } from "../e2ee/tests/simulated-devices.js";
 import { program, QUIET } from "../tests/support/chromium.js";
@@ -18,7 +19,7 @@ const {
   minify: true,
   format: "esm",
   target: "es2022",
-  external: ["@noble/*"],
+  external: UNUSED_PACKAGES,
   write: false,
 });
 const sizes = process.argv.slice(2).map(Number);

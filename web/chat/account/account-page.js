@@ -12,9 +12,8 @@ import { reasonOf, toast, toastError } from "../ui/toast.js";
 import { confirmed } from "./confirmation.js";
 import { passkeyList } from "./passkey-list.js";
 import { confirmWithPasskey } from "./passkeys.js";
-import { AS_TYPED } from "./sign-in-fields.js";
 import { passkeyErrorOf } from "./sign-in-errors.js";
-import { hiddenUserField } from "./sign-in-fields.js";
+import { AS_TYPED, hiddenUserField } from "./sign-in-fields.js";
 import { skeleton } from "../ui/placeholders.js";
 
 /** @import { Chat } from "../../client/rookery.js" */

@@ -28,7 +28,8 @@ export function gestures(list, actions) {
   });
   // On macOS, the right click itself selects a word.
   let hadSelection = false;
-  list.addEventListener("pointerdown", () => (hadSelection = !!getSelection()?.toString()));
+  for (const event of ["pointerdown", "keydown"])
+    list.addEventListener(event, () => (hadSelection = !!getSelection()?.toString()));
   list.addEventListener("contextmenu", (event) => {
     const row = menuRowOf(event);
     // The browser's own menu copies links and selected text.

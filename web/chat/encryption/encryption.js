@@ -11,6 +11,7 @@ import { savedSettings } from "./saved-settings.js";
 /** @typedef {import("../../client/rookery.js").Seal} Seal */
 /** @typedef {import("../../e2ee/seal.js").Encryption} Encryption */
 /** @typedef {import("../../e2ee/seal.js").ConversationState} State */
+/** Shows an error, and returns the function that removes it. @typedef {(error: unknown) => () => void} ShowFailure */
 
 /** A file without imports, so that another address is enough to load it again. */
 const PART = new URL("../../e2ee/seal.js", import.meta.url).href;
@@ -39,12 +40,12 @@ let announcing = Promise.resolve(true);
 /**
  * Starts the encryption. Returns functions for the library that wait for it.
  *
- * @param {Chat} chat
+ * @param {Chat} chat @param {ShowFailure} [showFailure]
  * @returns {Seal}
  */
-export function startEncryption(chat) {
+export function startEncryption(chat, showFailure = () => () => {}) {
   if (seal) return seal;
-  const starting = start(chat);
+  const starting = start(chat, showFailure);
   seal = {
     // Settings such as pinned conversations are for all devices of the user, also for those without approval.
     close: async (conv, content, cid) =>
@@ -59,9 +60,9 @@ export function startEncryption(chat) {
   return seal;
 }
 
-/** @param {Chat} chat */
-async function start(chat) {
-  const part = await load();
+/** @param {Chat} chat @param {ShowFailure} showFailure */
+async function start(chat, showFailure) {
+  const part = await load(showFailure);
   await /** @type {import("../../client/internal.js").Client} */ (chat).ready;
   const running = part.openSeal(chat, undefined, {
     isPublic: isPublicAccount,
@@ -96,14 +97,17 @@ export async function keysSetUp() {
   return false;
 }
 
-/** @returns {Promise<typeof import("../../e2ee/seal.js")>} */
-async function load() {
+/** @param {ShowFailure} showFailure @returns {Promise<typeof import("../../e2ee/seal.js")>} */
+async function load(showFailure) {
+  let removeFailure;
   for (let attempt = 0; ; attempt++) {
     try {
       // Some browsers remember that an address has failed.
-      return await import(attempt ? `${PART}?${attempt}` : PART);
+      const part = await import(attempt ? `${PART}?${attempt}` : PART);
+      removeFailure?.();
+      return part;
     } catch (error) {
-      console.warn("cannot load the encryption:", error);
+      removeFailure ??= showFailure(error);
     }
     // Nothing is sent unencrypted only because a file did not arrive.
     await pause(RETRY_MS);

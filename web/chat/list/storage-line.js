@@ -2,7 +2,6 @@
 
 import { t } from "../i18n/translation.js";
 import { isPublicAccount } from "../demo/demo.js";
-import { reloadWhenIdle } from "../ui/busy-tabs.js";
 import { el, LiveElement } from "../ui/element.js";
 import { isInstalled, isIos } from "../ui/platform.js";
 import { reloadAfterLostStorage } from "./storage-reload.js";
@@ -50,7 +49,7 @@ export class StorageLine extends LiveElement {
     this.classList.toggle("shown", !!text);
     this.classList.toggle("advice", !failure);
     this.replaceChildren(...(text ? [el("span", { text })] : []));
-    const reload = () => void reloadWhenIdle(/** @type {Client} */ (this.chat));
+    const reload = () => location.reload();
     if (failure === FAILURES.failing) this.append(el("button", { type: "button", text: t("Reload"), onclick: reload }));
     if (failure || !text) return;
     this.append(

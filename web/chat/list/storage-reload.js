@@ -2,6 +2,7 @@
 // memory, and only a new page gets a connection to the next one.
 
 import { reloadWhenIdle } from "../ui/busy-tabs.js";
+import { untilNodeAnswers } from "../ui/node-answer.js";
 
 /** @import { Client } from "../../client/internal.js" */
 
@@ -16,21 +17,28 @@ const WORKING_FOR = 60_000;
 export function reloadAfterLostStorage(chat) {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
-  const end = chat.storage.subscribe((state) => {
+  let stop = new AbortController();
+  const cancel = () => {
     clearTimeout(timer);
+    stop.abort();
+  };
+  const end = chat.storage.subscribe((state) => {
+    cancel();
+    const { signal } = (stop = new AbortController());
     if (state === "ok") timer = setTimeout(() => sessionStorage.removeItem(RELOADED), WORKING_FOR);
-    if (state === "failing") timer = setTimeout(() => void reloadOnce(chat).catch(warn), FAILING_FOR);
+    if (state === "failing") timer = setTimeout(() => void reloadOnce(chat, signal).catch(warn), FAILING_FOR);
   });
   return () => {
     end();
-    clearTimeout(timer);
+    cancel();
   };
 }
 
-/** @param {Client} chat */
-async function reloadOnce(chat) {
+/** @param {Client} chat @param {AbortSignal} signal */
+async function reloadOnce(chat, signal) {
+  if (sessionStorage.getItem(RELOADED)) return;
   // Without a node and without the service worker, the browser would replace the chat with an error.
-  if (sessionStorage.getItem(RELOADED) || !(await fetch(location.pathname)).ok) return;
+  if (!navigator.serviceWorker?.controller) await untilNodeAnswers(signal);
   sessionStorage.setItem(RELOADED, "yes");
   await reloadWhenIdle(chat);
 }

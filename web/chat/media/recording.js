@@ -13,8 +13,11 @@ const TYPES = ["audio/mp4;codecs=mp4a.40.2", "audio/webm;codecs=opus", "audio/mp
 const BITS_PER_SECOND = 40_000;
 /** Interval at which the loudness is measured. */
 const LEVEL_MS = 50;
-/** Time for the recorder to give its data, in milliseconds. */
+/** Time for the recorder to give its data, and the further time after an error, in milliseconds. */
 const DATA_WITHIN = 10_000;
+const AFTER_ERROR = 1_000;
+/** A file without imports, which only browsers that record WebM load. */
+const INDEXER = new URL("webm-index.js", import.meta.url).href;
 /** Parts of the waveform that is sent. */
 export const WAVE_PARTS = 64;
 
@@ -30,6 +33,8 @@ export class Recording {
   #pieces = [];
   #timer;
   #endBusy;
+  /** Loads while the user speaks. A recording does not wait for it. @type {typeof import("./webm-index.js") | undefined} */
+  #indexer;
   /** Recorded time before the last pause, and the time at which the present part began. */
   #before = 0;
   #since = performance.now();
@@ -57,6 +62,7 @@ export class Recording {
     this.#recorder.start();
     this.#timer = setInterval(() => this.#measure(), LEVEL_MS);
     this.#endBusy = beginBusy();
+    if (mimeType?.includes("webm")) import(INDEXER).then((module) => (this.#indexer = module), console.warn);
   }
 
   /** Recorded time in milliseconds. */
@@ -91,10 +97,15 @@ export class Recording {
     this.pause();
     try {
       if (this.#recorder.state !== "inactive") await this.#next(() => this.#recorder.stop());
+    } catch (error) {
+      // A recorder that fails gives the data that it has.
+      await mediaEvent(this.#recorder, "dataavailable", AFTER_ERROR).catch(console.warn);
+      if (!this.#pieces.length) throw error;
     } finally {
       this.stop();
     }
-    return { file: this.#blob(), ms: this.ms, wave: shorten(this.levels, WAVE_PARTS) };
+    const file = (await this.#indexer?.withIndex(this.#blob()).catch(console.warn)) ?? this.#blob();
+    return { file, ms: this.ms, wave: shorten(this.levels, WAVE_PARTS) };
   }
 
   /** Releases the microphone. */

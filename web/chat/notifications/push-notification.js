@@ -45,13 +45,18 @@ export const showPush = (registration, news) =>
       ["self", SOUND_OFF],
     ]);
     const [language, silent = false] = (await inTime(settings)) ?? [];
-    await inTime(useLanguage(chooseLanguage(language)));
-    if (news.kind !== "test") return showNews(registration, news, silent, inTime);
+    const hasLanguage = inTime(useLanguage(chooseLanguage(language)));
+    if (news.kind !== "test") return showNews(registration, news, { isSilenced: silent, hasLanguage }, inTime);
+    await hasLanguage;
     await showInTray(registration, "Rookery", { body: t("Notifications work on this device."), tag: "test", silent });
   });
 
-/** @param {ServiceWorkerRegistration} registration @param {News} news @param {boolean} isSilenced @param {InTime} inTime */
-async function showNews(registration, { user, conv, unread, kind, since_ms: since = 0 }, isSilenced, inTime) {
+/**
+ * @param {ServiceWorkerRegistration} registration @param {News} news
+ * @param {{ isSilenced: boolean, hasLanguage: Promise<unknown> }} settings @param {InTime} inTime
+ */
+async function showNews(registration, news, { isSilenced, hasLanguage }, inTime) {
+  const { user, conv, unread, kind, since_ms: since = 0 } = news;
   const isCall = kind === "signal";
   const name = conv.slice(2);
   const [session, position, isHidden, request] =
@@ -64,6 +69,8 @@ async function showNews(registration, { user, conv, unread, kind, since_ms: sinc
       ]),
     )) ?? [];
   const { talks = new Map(), people = new Map() } = (await inTime(readList(user))) ?? {};
+  // The catalogue can come from a node, so the rows of this device do not wait for it.
+  await hasLanguage;
   const [talk, person] = [talks.get(conv), people.get(conv[0] === "g" ? conv : name)];
   const nameOf = namesIn(user, talks, people);
   // Another device may have accepted a stored request.

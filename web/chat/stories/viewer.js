@@ -270,6 +270,7 @@ class Viewer {
           if (!text || !story) return;
           answer(this.#chat, story, text);
           input.value = "";
+          input.style.height = "";
           this.#dialog.focus();
           this.#hold(false);
           toast(t("Reply sent"));

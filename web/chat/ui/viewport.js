@@ -15,6 +15,11 @@ export function followKeyboard() {
     root.classList.toggle("with-keyboard", isCovered);
     root.style.setProperty("--visible-height", isCovered ? `${visibleHeight()}px` : null);
     if (isCovered && visualViewport?.scale === 1) scrollTo(0, 0);
+    return isCovered;
   };
-  for (const event of ["resize", "scroll"]) visualViewport?.addEventListener(event, fit);
+  visualViewport?.addEventListener("scroll", fit);
+  visualViewport?.addEventListener("resize", () => {
+    // A form that shrinks can hide its focused field.
+    if (fit()) document.activeElement?.scrollIntoView({ block: "nearest" });
+  });
 }

@@ -1,5 +1,5 @@
 // Side store: a few values in `localStorage` that belong to a database. Browsers count this space apart from IndexedDB, and
-// most keep it when they evict the database. It has the name of the device, and what the user wrote while the database was full.
+// Chromium keeps it when it evicts the database. It has the name of the device, and what the user wrote while the database was full.
 
 /** @import { Change } from "../data.js" */
 

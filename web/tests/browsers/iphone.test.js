@@ -49,6 +49,8 @@ browserTest(
     const asked = [];
     app.on("request", (request) => asked.push(request.url()));
     await app.getByRole("searchbox").fill(`Come along: ${copied}.`);
+    await app.getByRole("button", { name: "Open this link" }).waitFor();
+    await assertAbsent(app.getByRole("button", { name: /Find people called/ }));
     await app.getByRole("button", { name: "Open this link" }).click();
     await app.getByRole("button", { name: "Join", exact: true }).click();
     await app.locator("talk-view").getByText("Choir").first().waitFor();

@@ -12,7 +12,7 @@ import { Person } from "./people.js";
 const PHOTO = fileURLToPath(new URL("../../chat/icon-192.png", import.meta.url));
 /** Reports of the engines about a node that is stopped or starts. */
 const UNREACHABLE = /ERR_|Connection (refused|reset|terminated)|WebSocket connection|status of 503/;
-const ENGINES = Object.keys(MISSING).filter((engine) => !MISSING[engine]);
+const ENGINES = Object.keys(MISSING);
 
 const seesPhotos = (person, count) =>
   person.until(
@@ -49,7 +49,8 @@ async function speak(speaker, listener) {
     const note = () => (globalThis.played = Math.max(globalThis.played, position.valueAsNumber));
     new MutationObserver(note).observe(position, { attributes: true });
   });
-  await listener.click("message-row:not(.own) voice-message .play");
+  // A click on the middle of the waveform seeks and plays.
+  await listener.click("message-row:not(.own) voice-message input");
   await listener.until(() => globalThis.played > 0 && !document.querySelector("voice-message .rate:not([hidden])"));
   assert.doesNotMatch(await listener.textOf(".toast"), /cannot play/);
 }
@@ -96,55 +97,51 @@ async function recover(person, partner) {
   await person.sees("A panda for the new device");
 }
 
-describe(
-  "one journey in each engine",
-  { skip: skip || (ENGINES.length < 2 && "the journey needs two engines") },
-  () => {
-    let [cluster, people] = [undefined, []];
-    const partnerOf = (person) => people[(people.indexOf(person) + 1) % people.length];
-    const takeFaults = () => people.flatMap(({ faults }) => faults.splice(0));
-    before(async () => {
-      cluster = await start(1);
-      people = ENGINES.map((engine) => new Person(engine, cluster.urls[0], engine.toLowerCase()));
-      await Promise.all(people.map((person) => person.signUp()));
-    });
-    after(() => cluster?.stop());
+describe("one journey in each engine", { skip: skip || Object.values(MISSING).find(Boolean) }, () => {
+  let [cluster, people] = [undefined, []];
+  const partnerOf = (person) => people[(people.indexOf(person) + 1) % people.length];
+  const takeFaults = () => people.flatMap(({ faults }) => faults.splice(0));
+  before(async () => {
+    cluster = await start(1);
+    people = ENGINES.map((engine) => new Person(engine, cluster.urls[0], engine.toLowerCase()));
+    await Promise.all(people.map((person) => person.signUp()));
+  });
+  after(() => cluster?.stop());
 
-    for (const [engine, reason] of Object.entries(MISSING)) {
-      test(`${engine} chats, sends media, restarts, opens a second tab and recovers`, { skip: reason }, async () => {
-        const person = people[ENGINES.indexOf(engine)];
-        const partner = partnerOf(person);
-        await meet(person, partner);
-        await exchangePhotos(person, partner);
-        await speak(person, partner);
-        await speak(partner, person);
-        await restart(person, partner);
-        await useSecondTab(person, partner);
-        await recover(person, partner);
-        assert.equal(await filesWith(cluster.data, " panda"), 0);
-        assert.deepEqual(takeFaults(), []);
-      });
+  for (const engine of ENGINES) {
+    test(`${engine} chats, sends media, restarts, opens a second tab and recovers`, async () => {
+      const person = people[ENGINES.indexOf(engine)];
+      const partner = partnerOf(person);
+      await meet(person, partner);
+      await exchangePhotos(person, partner);
+      await speak(person, partner);
+      await speak(partner, person);
+      await restart(person, partner);
+      await useSecondTab(person, partner);
+      await recover(person, partner);
+      assert.equal(await filesWith(cluster.data, " panda"), 0);
+      assert.deepEqual(takeFaults(), []);
+    });
+  }
+
+  test("each engine starts and writes while the node is stopped", async () => {
+    for (const person of people) {
+      await person.talkTo(partnerOf(person));
+      await person.installed();
     }
-
-    test("each engine starts and writes while the node is stopped", async () => {
-      for (const person of people) {
-        await person.talkTo(partnerOf(person));
-        await person.installed();
-      }
-      await cluster.down();
-      for (const person of people) {
-        await person.tab.reload();
-        await person.say(`An offline panda from ${person.engine}`);
-      }
-      await cluster.up();
-      for (const person of people) {
-        await partnerOf(person).talkTo(person);
-        await partnerOf(person).sees(`An offline panda from ${person.engine}`);
-      }
-      assert.deepEqual(
-        takeFaults().filter((text) => !UNREACHABLE.test(text)),
-        [],
-      );
-    });
-  },
-);
+    await cluster.down();
+    for (const person of people) {
+      await person.tab.reload();
+      await person.say(`An offline panda from ${person.engine}`);
+    }
+    await cluster.up();
+    for (const person of people) {
+      await partnerOf(person).talkTo(person);
+      await partnerOf(person).sees(`An offline panda from ${person.engine}`);
+    }
+    assert.deepEqual(
+      takeFaults().filter((text) => !UNREACHABLE.test(text)),
+      [],
+    );
+  });
+});

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { readCatalogues } from "../../bundler/catalogues.js";
 import { skip, start, until } from "../../client/tests/cluster.js";
@@ -12,6 +13,8 @@ import { Person } from "./people.js";
 
 /** Page loads in each language. */
 const LOADS = Number(process.env.PAGE_LOADS ?? 4);
+/** Time after which WebKit has forgotten a tap, in milliseconds. */
+const TAP_LIFE = 6_000;
 const CLIP = fileURLToPath(new URL("../media/clip.mp4", import.meta.url));
 
 /** Runs in a page. Counts the tones that were played to their end. */
@@ -60,10 +63,14 @@ describe("WebKit", { skip: skip || noWebKit }, () => {
 
   test("a message sounds when the last tap has lost its effect", async () => {
     await ann.click("talk-view button", "Back");
-    // The page measures the time itself, because WebKit counts a script of the driver as a tap.
-    await ann.tab.evaluate(() => new Promise((resolve) => setTimeout(resolve, 6_000)));
+    // WebKit counts each script of the driver as a tap, so one script waits for both tones.
+    const tones = ann.tab.evaluate(async () => {
+      while (globalThis.tones < 2) await new Promise((resolve) => setTimeout(resolve, 100));
+      return globalThis.tones;
+    });
+    await sleep(TAP_LIFE);
     await toAnn.send("Can you hear me?");
-    await becomes(() => ann.tab.evaluate(() => globalThis.tones), 2);
+    assert.equal(await tones, 2);
   });
 
   test("a video gets its size, its length and its picture", async () => {

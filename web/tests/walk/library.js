@@ -5,6 +5,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { build } from "esbuild";
+import { UNUSED_PACKAGES } from "../../bundler/unused-packages.js";
 import { WEB } from "../../bundler/bundle.js";
 
 const ENTRY = `
@@ -31,7 +32,7 @@ export async function libraryOf(folder = WEB, bug = undefined) {
     write: false,
     format: "iife",
     globalName: "library",
-    external: ["@noble/*"],
+    external: UNUSED_PACKAGES,
     define: { "import.meta.url": '"file:///"' },
     logLevel: "error",
   });
