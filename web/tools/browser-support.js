@@ -40,7 +40,7 @@ function missingNames() {
   const members = [api, javascript.builtins, javascript.builtins.Intl]
     .flatMap((objects) => /** @type {Identifier[]} */ (Object.values(objects)))
     .filter(isEverywhere)
-    .flatMap((object) => Object.entries(object))
+    .flatMap((object) => /** @type {[string, Identifier][]} */ (Object.entries(object)))
     .map(([key, member]) => ({ name: key.replace(/_static$/, ""), isPresent: isEverywhere(member) }));
   const present = new Set([...OPTIONAL, ...members.flatMap(({ name, isPresent }) => (isPresent ? name : []))]);
   return new Set(members.flatMap(({ name }) => (present.has(name) ? [] : name)));
