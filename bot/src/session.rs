@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rookery_client::http::Failed;
 use rookery_client::{Acks, Client, Credential, Event, Options, Why};
-use rookery_client_encryption::{Encryption, Notice, StoreError};
+use rookery_client_encryption::{Encryption, Notice, ReaderWarning, StoreError};
 use tokio::sync::mpsc::Receiver;
 
 use crate::bot::{Bot, Session, Status};
@@ -166,10 +166,16 @@ async fn receive(
     mut notices: Receiver<Notice>,
 ) -> Result<Infallible, End> {
     let (mut inbound, mut batch) = (Inbound::new(bot, session), Vec::new());
+    let mut next_warning = std::pin::pin!(session.encryption.next_warning());
     loop {
         tokio::select! {
             count = events.recv_many(&mut batch, BATCH) => if count == 0 { return Err(End::Closed) },
             Some(notice) = notices.recv() => inbound.take_notice(notice).await?,
+            Some(warning) = &mut next_warning => {
+                let ReaderWarning { conv, unannounced, with_other_keys, .. } = warning;
+                tracing::warn!(conv, ?unannounced, ?with_other_keys, "unexpected readers");
+                next_warning.set(session.encryption.next_warning());
+            }
         }
         let mut newest = None;
         for event in batch.drain(..) {
@@ -181,6 +187,7 @@ async fn receive(
                     disconnected(bot, &why, retry_in)?;
                 }
                 Event::CaughtUp { .. } => {
+                    inbound.take(event).await?;
                     inbound.catch_up().await?;
                     keep_nodes(bot, &session.client).await?;
                     report(bot, Status::Online(session.clone()));

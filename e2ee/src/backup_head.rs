@@ -24,7 +24,7 @@ use openmls_traits::types::{AeadType, HpkeCiphertext};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::chain::{Chain, Signed};
+use crate::chain::{Chain, ListedDevice, Signed};
 use crate::keys::random;
 use crate::mls::SUITE;
 use crate::spare::{Spare, SpareSecret};
@@ -82,13 +82,13 @@ pub(crate) struct Head {
 }
 
 impl Head {
-    /// Reads a head that a device of the chain has signed while it was active. Also returns whether
-    /// that device is still active.
+    /// Reads a head that a device of the chain has signed while it was active. Also returns that
+    /// device, with its present state.
     pub(crate) fn check(
         text: &str,
         user: &str,
         chain: &Chain,
-    ) -> Result<(Self, bool), BackupError> {
+    ) -> Result<(Self, ListedDevice), BackupError> {
         let version = text.lines().next().and_then(|line| line.strip_prefix("rookery backup "));
         if version.and_then(|version| version.parse::<u32>().ok()) > Some(1) {
             return Err(BackupError::Newer);
@@ -102,7 +102,8 @@ impl Head {
         if !signed.is_by(&signer.key) {
             return Err(BackupError::Damaged);
         }
-        Ok((head, chain.key(&signer.device) == Some(&signer.key)))
+        let active = chain.key(&signer.device) == Some(&signer.key);
+        Ok((head, ListedDevice { active, ..signer.clone() }))
     }
 
     /// Encrypts the root, and the backup key for each spare key. `None` for an unusable spare key.

@@ -16,7 +16,8 @@
 //!    it creates a new MLS group for the *stream*, and sends an invitation first. Groups are replaced
 //!    and never changed, so senders need no agreement about an order of changes.
 //! 4. **Receiving.** A device joins a group by its invitation, checks the sender against the chain,
-//!    and stores its keys before it acknowledges the message.
+//!    and stores its keys before it acknowledges the message. It reports members of the group whom no
+//!    event or chain explains.
 //! 5. **Earlier messages.** A device asks for a message that it cannot decrypt. Another device of its
 //!    user, or the sender, sends the content again in a current group.
 //! 6. **Recovery.** A *spare key* in the chain comes from a code, and approves a new device. It also
@@ -76,7 +77,7 @@ pub use mls::MlsError;
 pub use rules::split_answer;
 pub use rules::{Approval, ApproveError, Contact, Keys, Need, Readable, Rules, Task};
 pub use rules::{BACKUP, Batch, OpenBackup, SavedMessage, SpareChange};
-pub use rules::{GroupSize, Supply, Upload};
+pub use rules::{GroupSize, ReaderCheck, ReaderWarning, Supply, Upload};
 pub use rules::{Incoming, Opened, Outgoing, Readers, Refusal, Sealed, Unencrypted, Unreadable};
 pub use spare::{CodeError, RecoveryCode, Spare};
 pub use store::{Store, StoreError};

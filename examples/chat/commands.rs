@@ -64,7 +64,8 @@ pub(super) enum Outcome {
         list: Vec<Listed>,
         shown: bool,
     },
-    Who(Group, Vec<Progress>),
+    /// Members, their progress, and the users with keys.
+    Who(Group, Vec<Progress>, Vec<String>),
     /// Text to show.
     Output(String),
     Transferred(TransferEnd),
@@ -319,9 +320,9 @@ impl Chat {
                 Ok(self.go_to(&conv, client, moments))
             }
             Outcome::Groups { list, shown } => Ok(self.list(list, shown)),
-            Outcome::Who(group, progress) => {
+            Outcome::Who(group, progress, readers) => {
                 self.of(&format!("g:{}", group.group)).title = Some(one_line(&group.title));
-                Ok(self.notes(who(&group, &progress)))
+                Ok(self.notes(who(&group, &progress, &readers)))
             }
             Outcome::Output(line) => Ok(self.notes([line])),
             Outcome::Transferred(ended) => self.transferred(ended),
@@ -365,7 +366,8 @@ async fn in_group(
         Command::Who => {
             let conv = format!("g:{group}");
             let (info, progress) = tokio::try_join!(client.group(group), client.receipts(&conv))?;
-            return Ok(Outcome::Who(info, progress));
+            let readers = encryption.map(|it| it.readers(&conv)).unwrap_or_default();
+            return Ok(Outcome::Who(info, progress, readers));
         }
         Command::Add { users, is_confirmed } => {
             if let Some(encryption) = encryption {
@@ -468,7 +470,7 @@ fn borrow(names: &[String]) -> Vec<&str> {
     names.iter().map(String::as_str).collect()
 }
 
-fn who(group: &Group, progress: &[Progress]) -> Vec<String> {
+fn who(group: &Group, progress: &[Progress], readers: &[String]) -> Vec<String> {
     let mut lines = vec![format!("“{}”, {} members:", one_line(&group.title), group.members.len())];
     for member in &group.members {
         let admin = if member.role == Role::Admin { ", admin" } else { "" };
@@ -479,6 +481,10 @@ fn who(group: &Group, progress: &[Progress]) -> Vec<String> {
         let (user, name) = (&member.user, name.unwrap_or_default());
         lines.push(format!("{user}{name}{admin}{}", far.unwrap_or_default()));
     }
+    let hidden = readers.iter().filter(|user| !group.members.iter().any(|it| it.user == **user));
+    lines.extend(
+        hidden.map(|user| format!("{}: can read, but is not listed by the server", one_line(user))),
+    );
     lines
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Context;
 use rookery_client::media::{Attachment, KIND};
 use rookery_client::{Accepted, Client, Event, Fault, http};
+use rookery_client_encryption::ReaderWarning;
 use rookery_client_encryption::{Approval, Encryption, Next, Notice, Protection, Readable};
 use tokio::sync::mpsc;
 
@@ -20,6 +21,7 @@ const REPORT_WAIT: Duration = Duration::from_secs(1);
 /// News about keys.
 pub(super) enum News {
     Notice(Notice),
+    Warning(ReaderWarning),
     /// Text about the backup or a spare key.
     Note(String),
     /// Protection of the next message in a conversation.
@@ -42,6 +44,7 @@ pub(super) fn start(
     let (user, device) = (&arguments.user, &arguments.device);
     let (encryption, mut notices) = Encryption::start(client, &path, user, device)?;
     tokio::spawn(super::recovery::watch(encryption.clone(), moments.clone()));
+    tokio::spawn(report_warnings(encryption.clone(), moments.clone()));
     let moments = moments.clone();
     tokio::spawn(async move {
         while let Some(notice) = notices.recv().await {
@@ -51,6 +54,25 @@ pub(super) fn start(
         }
     });
     Ok(encryption)
+}
+
+async fn report_warnings(encryption: Encryption, moments: mpsc::Sender<Moment>) {
+    while let Some(warning) = encryption.next_warning().await {
+        if moments.send(Moment::Keys(News::Warning(warning))).await.is_err() {
+            return;
+        }
+    }
+}
+
+fn warning_text(warning: &ReaderWarning) -> String {
+    let ReaderWarning { conv, unannounced, with_other_keys, .. } = warning;
+    let readers = unannounced
+        .iter()
+        .map(|user| format!("{user} can read {conv}, and no addition was announced"));
+    let keys = with_other_keys
+        .iter()
+        .map(|user| format!("an unknown device can read {conv} as {user}: /verify {user}"));
+    one_line(&readers.chain(keys).collect::<Vec<_>>().join("; ")).to_string()
 }
 
 /// Returns a file of this device: one for each server, user, device and extension.
@@ -183,6 +205,9 @@ impl Chat {
     pub(super) fn learned(&mut self, news: News, moments: &mpsc::Sender<Moment>) -> Option<String> {
         let notice = match news {
             News::Next(conv, next) => return self.protected(&conv, next),
+            News::Warning(warning) => {
+                return Some(self.of(&warning.conv).note(warning_text(&warning)));
+            }
             News::Note(text) => return Some(self.conversation.note(text)),
             News::Notice(Notice::Readable(messages)) => {
                 let lines = messages.into_iter().filter_map(|message| self.readable(message));

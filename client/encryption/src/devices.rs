@@ -63,6 +63,7 @@ impl EncryptionState {
             let store = self.lock();
             (store.rules().user().to_owned(), store.rules().device().to_owned())
         };
+        self.follow_epoch().await?;
         for _ in 0..ATTEMPTS {
             self.load_chain(&user).await?;
             let lost = self.lock().rules().lost_entries();

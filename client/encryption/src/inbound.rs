@@ -17,14 +17,21 @@ const SILENT: [&str; 3] = [".welcome", ".missing", ".earlier"];
 impl Encryption {
     /// Decrypts the message of an event. Returns other events unchanged. `None` for messages that
     /// contain only keys.
+    ///
+    /// A message gets the `reply_to`, the `ttl_s` and the origin of an import that its sender has
+    /// encrypted. Pass all events, also those without a number: they end the keys of removed devices.
     pub async fn open(&self, event: Event) -> Option<(Event, Protection)> {
-        self.0.open(event).await
+        let opened = self.0.open(event).await;
+        if self.0.lock().rules().has_unchecked_readers() {
+            self.0.regrouped.notify_one();
+        }
+        opened
     }
 }
 
 impl EncryptionState {
     async fn open(&self, mut event: Event) -> Option<(Event, Protection)> {
-        let header = self.header_of(&event);
+        let mut header = self.header_of(&event);
         let protection = match &mut event {
             // A node could pass clear text off as an erased message, which is not checked.
             Event::Message { message, .. } if message.erased => {
@@ -36,7 +43,12 @@ impl EncryptionState {
                 Protection::None
             }
             Event::Message { message, .. } => {
-                self.open_body(&header, &mut message.kind, &mut message.body).await?
+                let protection =
+                    self.open_body(&mut header, &mut message.kind, &mut message.body).await?;
+                let SavedMessage { at, reply_to, client, ttl_s, .. } = header;
+                (message.at, message.reply_to, message.client, message.ttl_s) =
+                    (at, reply_to, client, ttl_s);
+                protection
             }
             Event::Sent { sent, .. } => {
                 // The sending device gets no body. Other devices can ask for the message before the
@@ -49,11 +61,13 @@ impl EncryptionState {
                     });
                     return Some((event, Protection::None));
                 };
-                let protection = self.open_body(&header, kind, body).await?;
+                let protection = self.open_body(&mut header, kind, body).await;
+                let SavedMessage { at, reply_to, client, ttl_s, .. } = header;
+                (sent.at, sent.reply_to, sent.client, sent.ttl_s) = (at, reply_to, client, ttl_s);
                 if sent.conv.starts_with("g:") {
                     self.record(|rules| rules.placed(&sent.conv, &sent.mid));
                 }
-                protection
+                protection?
             }
             Event::Erased { erased, .. } => {
                 let forgotten = self.erase(|rules| rules.keep_erasure(&erased.mid, self.now()));
@@ -67,17 +81,31 @@ impl EncryptionState {
                 self.regrouped(change);
                 Protection::None
             }
+            other => {
+                self.follow_connection(other).await;
+                Protection::None
+            }
+        };
+        Some((event, protection))
+    }
+
+    async fn follow_connection(&self, event: &Event) {
+        match event {
             Event::Connected { .. } => {
+                self.record(Rules::disconnected);
                 // Changes of groups may have been missed.
                 self.groups.lock().unwrap_or_else(PoisonError::into_inner).clear();
                 self.connected.notify_one();
                 let epoch = self.client.position().await.map(|position| position.epoch);
                 *self.epoch.lock().unwrap_or_else(PoisonError::into_inner) = epoch;
-                Protection::None
             }
-            _ => Protection::None,
-        };
-        Some((event, protection))
+            Event::Fresh { reason, .. } if reason != "unknown_epoch" => {
+                self.record(Rules::missed_events)
+            }
+            Event::CaughtUp { .. } => self.record(|rules| rules.caught_up(self.now())),
+            Event::Disconnected { .. } => self.record(Rules::disconnected),
+            _ => {}
+        }
     }
 
     /// Returns the fields of a message that the nodes see. Empty for other events.
@@ -138,21 +166,29 @@ impl EncryptionState {
     fn regrouped(&self, Change { conv, at, by, news, .. }: &Change) {
         let at = Duration::from_millis(*at);
         match news {
+            News::Created { users, .. } => {
+                let users = [users.as_slice(), std::slice::from_ref(by)].concat();
+                self.record(|rules| rules.learn_members(conv, &users));
+            }
             News::Added { users, .. } => self.record(|rules| rules.joined(conv, users, at)),
-            News::Removed { users } => self.record(|rules| rules.left(conv, users, at)),
-            News::Left => self.record(|rules| rules.left(conv, std::slice::from_ref(by), at)),
+            News::Removed { users } => {
+                self.record(|rules| rules.left_at(conv, users, at, self.now()))
+            }
+            News::Left => {
+                self.record(|rules| rules.left_at(conv, std::slice::from_ref(by), at, self.now()))
+            }
             _ => {}
         }
     }
 
-    /// Replaces type and body of a message by its content.
+    /// Replaces type and body of a message by its content, and the header by the encrypted one.
     async fn open_body(
         &self,
-        header: &SavedMessage,
+        header: &mut SavedMessage,
         kind: &mut String,
         body: &mut String,
     ) -> Option<Protection> {
-        let SavedMessage { conv, from, .. } = header;
+        let SavedMessage { conv, from, .. } = &*header;
         if kind == HINT {
             self.check_own_devices(from);
             return None;
@@ -175,11 +211,11 @@ impl EncryptionState {
 
     async fn decrypt(
         &self,
-        header: &SavedMessage,
+        header: &mut SavedMessage,
         kind: &mut String,
         body: &mut String,
     ) -> Option<Protection> {
-        let SavedMessage { mid, conv, from, at, ttl_s, .. } = header;
+        let SavedMessage { mid, conv, from, at, ttl_s, .. } = &header.clone();
         if !self.directory.clock.is_set() {
             self.read_clock().await;
         }
@@ -240,12 +276,15 @@ impl EncryptionState {
 fn open(
     rules: &mut Rules,
     incoming: &Incoming<'_>,
-    header: &SavedMessage,
+    header: &mut SavedMessage,
     now: Duration,
 ) -> Opened {
     let opened = rules.open(incoming, now);
     match &opened {
-        Opened::Content { kind, body, .. } => rules.keep_message(filled(header, kind, body), now),
+        Opened::Content { kind, body, .. } => {
+            rules.bind(header, now);
+            rules.keep_message(filled(header, kind, body), now);
+        }
         Opened::Unreadable(_) if incoming.kind == "mls" => {
             rules.keep_message(filled(header, incoming.kind, ""), now);
         }

@@ -13,6 +13,7 @@
 //! | `devices` | registration and approval of devices |
 //! | `gate`, `turns` | entry and order of the messages to send |
 //! | `outbound`, `inbound` | encryption and decryption of messages |
+//! | `readers` | warnings about unexpected readers |
 //! | `large_groups` | size of a group, and the choice to encrypt it |
 //! | `earlier_messages` | requests for unreadable messages, and the answers |
 //! | `bots` | calls for programs that run without a person |
@@ -34,6 +35,7 @@ mod inbound;
 mod key_supply;
 mod large_groups;
 mod outbound;
+mod readers;
 mod turns;
 
 use std::collections::BTreeMap;
@@ -48,7 +50,7 @@ use tokio::sync::{Notify, RwLock, mpsc, watch};
 
 pub use backup::{BackupStatus, log_in_by_code};
 pub use rookery_e2ee::{Approval, Contact, GroupSize, Readable, StoreError, Unreadable};
-pub use rookery_e2ee::{CodeError, RecoveryCode, SavedMessage, SpareChange};
+pub use rookery_e2ee::{CodeError, ReaderWarning, RecoveryCode, SavedMessage, SpareChange};
 
 use directory::Directory;
 use gate::Gate;
@@ -157,6 +159,10 @@ struct EncryptionState {
     connected: Arc<Notify>,
     /// Tells the task in `earlier` to look for work.
     work: Arc<Notify>,
+    /// Tells the task in `readers` to look for work.
+    regrouped: Arc<Notify>,
+    /// Tells the application that a warning may wait.
+    warned: Arc<Notify>,
     /// Held for reading by each running task in `earlier_messages`.
     tasks: Arc<RwLock<()>>,
     /// Whether the first attempt to register this device is over. Before, the state of its keys is
@@ -191,6 +197,8 @@ impl Encryption {
             notices,
             connected: Arc::default(),
             work: Arc::default(),
+            regrouped: Arc::default(),
+            warned: Arc::default(),
             tasks: Arc::default(),
             registered: watch::Sender::new(false),
         });
@@ -198,6 +206,7 @@ impl Encryption {
         tokio::spawn(devices::keep(Arc::downgrade(&shared)));
         let registered = shared.registered.subscribe();
         tokio::spawn(earlier_messages::keep(Arc::downgrade(&shared), registered));
+        tokio::spawn(readers::keep(Arc::downgrade(&shared)));
         tokio::spawn(backup::keep(Arc::downgrade(&shared), shared.backup.work.clone()));
         Ok((Self(shared), for_application))
     }

@@ -98,6 +98,8 @@ impl EncryptionState {
         self.wait_until_registered().await;
         let members = self.members_of(&letter.to).await?;
         self.follow_epoch().await?;
+        let mut fields = fields.clone();
+        content_of(letter.clone()).add_envelope(&mut fields);
         let mut attempts = 0;
         loop {
             let outgoing = Outgoing {
@@ -110,7 +112,7 @@ impl EncryptionState {
             };
             let sealed = self.change(|rules| {
                 rules.retire_groups(clock::since_epoch());
-                let sealed = rules.seal_with(&outgoing, fields, self.now());
+                let sealed = rules.seal_with(&outgoing, &fields, self.now());
                 if matches!(sealed, Ok(Sealed::Encrypted { .. } | Sealed::Unencrypted(_))) {
                     rules.keep_outgoing(&letter.cid, content_of(letter.clone()), self.now());
                 }
@@ -165,6 +167,7 @@ impl EncryptionState {
             Sealed::Invitation { cid, body } => {
                 let invitation =
                     Letter { kind: ".mls".to_owned(), ..Letter::text(conv, cid, &body) };
+                self.regrouped.notify_one();
                 self.answer_to(self.client.send_past_gate(invitation)).await.map(drop)
             }
             Sealed::Encrypted { .. } | Sealed::Unencrypted(_) => Ok(()),
@@ -172,7 +175,7 @@ impl EncryptionState {
     }
 
     /// Tells the rules the epoch of the user's log, which changes with a restore of the cluster.
-    async fn follow_epoch(&self) -> Result<(), Fault> {
+    pub(super) async fn follow_epoch(&self) -> Result<(), Fault> {
         let Some(Resume { epoch, .. }) = self.client.position().await else { return Ok(()) };
         let is_known = self.lock().rules().epoch() == Some(&epoch);
         if is_known { Ok(()) } else { self.change(|rules| rules.learn_epoch(&epoch)) }

@@ -90,7 +90,8 @@ impl Rules {
         } else {
             entries
         };
-        let mut chain = Chain::verify_beyond(user, entries, self.known_chain(user));
+        let before = self.known_chain(user).to_vec();
+        let mut chain = Chain::verify_beyond(user, entries, &before);
         let mut keys = if entries.is_empty() { Keys::None } else { Keys::Expected };
         if let (Ok(valid), Some(trust)) = (&chain, self.trust.get_mut(user)) {
             if trust.entries.starts_with(valid.entries()) {
@@ -107,7 +108,7 @@ impl Rules {
             let stays = !trust.verified || self.is_unattended;
             trust.new_keys = keys == Keys::New || (trust.new_keys && stays);
         } else if keys == Keys::Expected && chain.is_ok() {
-            let trust = Trust { entries: entries.to_vec(), verified: false, new_keys: false };
+            let trust = Trust { entries: entries.to_vec(), ..Trust::default() };
             self.trust.insert(user.to_owned(), trust);
         }
         let result = chain.as_ref().map(|_| keys).map_err(Clone::clone);
@@ -116,6 +117,10 @@ impl Rules {
         if user == self.user {
             self.renew_removed_key();
             self.judge_own_chain();
+        }
+        if entries != before {
+            self.note_removals(user, &before, now);
+            self.note_restart(user, &before, now);
         }
         result
     }
@@ -130,7 +135,7 @@ impl Rules {
     ///
     /// A restored cluster can serve the chain from before the user began anew. An active device then
     /// appends the present chain again. If the cluster has no chain that the present one can follow,
-    /// the device forgets the present one, and begins another.
+    /// the device forgets the present one, and begins another: once for each restore.
     fn own_served<'a>(&mut self, served: &'a [String]) -> &'a [String] {
         let Some(Trust { entries: known, .. }) = self.trust.get(&self.user) else { return served };
         if served.first() == known.first() {
@@ -143,7 +148,7 @@ impl Rules {
         if Chain::verify(&self.user, served).is_ok_and(|chain| chain.precedes(known)) {
             return &[];
         }
-        if served.is_empty() {
+        if served.is_empty() && std::mem::take(&mut self.own.may_begin) {
             self.trust.remove(&self.user);
         }
         served
@@ -338,8 +343,8 @@ impl Rules {
         let chain = self.chain(user).and_then(|loaded| loaded.chain.as_ref().ok());
         let Some(chain) = chain.filter(|chain| chain.first().is_some()) else { return false };
         let entries = chain.entries().to_vec();
-        let trust = Trust { entries, verified: compared, new_keys: false };
-        self.trust.insert(user.to_owned(), trust);
+        let trust = self.trust.entry(user.to_owned()).or_default();
+        (trust.entries, trust.verified, trust.new_keys) = (entries, compared, false);
         self.answer_soon(user);
         true
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::earlier_messages::{AnswerMessage, EARLIER, IDS_MAX, Task, is_about_keys};
+use super::earlier_messages::{AnswerMessage, EARLIER, IDS_MAX, Origin, Task, is_about_keys};
 use super::outbound::padded;
 use super::{Incoming, Kept, Rules, name_of};
 use crate::streams::stream;
@@ -178,8 +178,9 @@ impl Rules {
         if request.mids.is_none() && is_again(&all_key(request), ALL_AGAIN) {
             return Vec::new();
         }
+        let withheld = self.trust.get(&request.user).and_then(|it| it.withheld_up_to.as_deref());
         let is_wanted = |mid: &str| match &request.mids {
-            _ if request.answered.contains(mid) => false,
+            _ if request.answered.contains(mid) || Some(mid) <= withheld => false,
             Some(mids) => mids.contains(mid) && !is_again(&key(&request.user, mid), AGAIN),
             None => true,
         };
@@ -187,24 +188,32 @@ impl Rules {
         for kept in self.messages.values().filter(|kept| now <= kept.until) {
             let Some(mid) = kept.mid.as_deref().filter(|mid| is_wanted(mid)) else { continue };
             if !is_about_keys(&kept.kind) && self.may_read(request, kept) {
-                found.insert(mid, (&kept.kind, &kept.body, &kept.unknown));
+                found.insert(
+                    mid,
+                    (&kept.kind, &kept.body, &kept.unknown, origin_of(kept, &request.user)),
+                );
             }
         }
         if request.user == self.user {
             let contents = self.earlier.contents.iter();
             let contents =
                 contents.filter(|(mid, one)| is_wanted(mid) && one.arrived && now <= one.until);
-            found.extend(
-                contents.map(|(mid, one)| (mid.as_str(), (&one.kind, &one.body, &one.unknown))),
-            );
+            found.extend(contents.map(|(mid, one)| {
+                (mid.as_str(), (&one.kind, &one.body, &one.unknown, one.origin.clone()))
+            }));
         }
-        let handed = found.into_iter().map(|(mid, (kind, body, unknown))| AnswerMessage {
+        let handed = found.into_iter().map(|(mid, (kind, body, unknown, origin))| AnswerMessage {
             mid: mid.to_owned(),
             kind: kind.clone(),
             body: body.clone(),
+            extra: None,
+            origin,
             unknown: unknown.clone(),
         });
-        handed.collect()
+        let mut contacts = if request.mids.is_none() { self.contact_entries() } else { Vec::new() };
+        contacts.retain(|contact| !request.answered.contains(&contact.mid));
+        // `split_answer` keeps the last lines.
+        handed.chain(contacts).collect()
     }
 
     /// Returns whether the asking user may read a message: one of their own devices, or a participant
@@ -252,6 +261,17 @@ pub fn split_answer(lines: &str) -> Vec<String> {
     }
     parts.truncate(PARTS_MAX);
     parts
+}
+
+/// Returns the place of a message, as the asking user names it.
+fn origin_of(kept: &Kept, asking: &str) -> Origin {
+    match kept.stream.split_once('>') {
+        Some((from, to)) => {
+            let peer = if from == asking { to } else { from };
+            Origin { conv: Some(format!("u:{peer}")), from: Some(from.to_owned()) }
+        }
+        None => Origin { conv: Some(kept.stream.clone()), from: kept.from.clone() },
+    }
 }
 
 fn key(user: &str, mid: &str) -> String {

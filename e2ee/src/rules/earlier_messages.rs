@@ -10,7 +10,9 @@ use serde_json::{Value, json};
 
 use super::backup::BACKUP;
 use super::earlier_answers::Request;
-use super::{Approval, Incoming, KEPT, Kept, Opened, Rules, UnknownFields, Unreadable};
+use super::{
+    Approval, Incoming, KEPT, Kept, Opened, Rules, SavedMessage, UnknownFields, Unreadable,
+};
 use crate::chain::{Change, Entry};
 use crate::streams::stream;
 
@@ -120,6 +122,9 @@ pub(super) struct Content {
     pub(super) body: String,
     #[serde(default, skip_serializing_if = "UnknownFields::is_empty")]
     pub(super) unknown: UnknownFields,
+    /// Place of the message, by the device that has sent the content.
+    #[serde(default)]
+    pub(super) origin: Origin,
     /// Whether the message itself has arrived here, so that the time of its end is known.
     pub(super) arrived: bool,
     /// Conversation of the message, if it has arrived.
@@ -137,14 +142,47 @@ pub(super) struct AnswerFile {
     due: Duration,
 }
 
+/// Conversation and sender of a message, as the asking user names them. Older clients send none.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Origin {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) conv: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) from: Option<String>,
+}
+
+impl Origin {
+    /// Returns whether a node has delivered the message in this place.
+    fn is(&self, conv: &str, from: &str) -> bool {
+        self.conv.as_deref().is_none_or(|it| it == conv)
+            && self.from.as_deref().is_none_or(|it| it == from)
+    }
+}
+
 /// Message in an answer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct AnswerMessage {
     pub(super) mid: String,
     pub(super) kind: String,
     pub(super) body: String,
+    /// Content of an entry that is no message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) extra: Option<Value>,
+    #[serde(flatten)]
+    pub(super) origin: Origin,
     #[serde(flatten)]
     pub(super) unknown: UnknownFields,
+}
+
+impl AnswerMessage {
+    /// Reads an entry. A browser sends a stored message with its fields, and without an envelope.
+    fn read(entry: &Value) -> Option<Self> {
+        let mut message = Self::deserialize(entry).ok()?;
+        if let Some(stored) = entry.get("n").and_then(|_| SavedMessage::deserialize(entry).ok()) {
+            message.unknown.add_envelope_of(&stored);
+        }
+        Some(message)
+    }
 }
 
 /// Content of an answer. It has one of the fields.
@@ -240,7 +278,8 @@ impl Rules {
     pub fn learn_file(&mut self, mid: &str, lines: Option<&str>, now: Duration) {
         let Some(AnswerFile { from, .. }) = self.earlier.files.remove(mid) else { return };
         let lines = lines.unwrap_or_default().lines();
-        let messages = lines.filter_map(|line| serde_json::from_str(line).ok());
+        let messages =
+            lines.filter_map(|line| AnswerMessage::read(&serde_json::from_str(line).ok()?));
         self.learn(&from, messages.collect(), now);
     }
 
@@ -253,20 +292,22 @@ impl Rules {
         digest: String,
         now: Duration,
     ) -> Opened {
-        let latest = incoming.received + KEPT;
-        let until = incoming.ttl.map_or(latest, |ttl| latest.min(incoming.at + ttl));
         // The user's own devices hand out all messages, other users only their own ones.
-        let is_trusted =
-            |content: &&Arc<Content>| content.from == incoming.from || content.from == self.user;
+        let is_trusted = |content: &&Arc<Content>| {
+            (content.from == incoming.from || content.from == self.user)
+                && content.origin.is(incoming.conv, incoming.from)
+        };
         let content = self.earlier.contents.get(incoming.mid).filter(is_trusted);
         if let Some(Content { kind, body, unknown, .. }) = content.map(|it| Content::clone(it)) {
             self.earlier.contents.remove(incoming.mid);
             let mid = Some(incoming.mid.to_owned());
             let (sent, device, members) = (None, String::new(), None);
+            let until = incoming.end(&unknown);
             let kept = Kept {
                 stream,
                 mid,
                 sent,
+                from: Some(incoming.from.to_owned()),
                 device,
                 kind,
                 body,
@@ -280,6 +321,7 @@ impl Rules {
             self.messages.insert(digest, Arc::new(kept));
             return opened;
         }
+        let until = incoming.end(&UnknownFields::default());
         // Silent messages can be such requests themselves, and asking for them would never end.
         if incoming.kind == "mls" && now <= until && !self.earlier.is_erased(incoming.mid) {
             let all_arrive = self.earlier.asked_all.unwrap_or_default() + ALL_ARRIVE;
@@ -298,7 +340,7 @@ impl Rules {
     /// Takes an answer of another device, or of the user's own one to somebody else.
     pub(super) fn take_answer(&mut self, incoming: &Incoming<'_>, body: &str, now: Duration) {
         let Ok(Answer { messages, file }) = serde_json::from_str(body) else { return };
-        let messages = messages.into_iter().filter_map(|one| serde_json::from_value(one).ok());
+        let messages = messages.iter().filter_map(AnswerMessage::read);
         let (from, messages): (_, Vec<AnswerMessage>) = (incoming.from, messages.collect());
         if from == self.user && incoming.conv != format!("u:{from}") {
             let recipient = incoming.conv.strip_prefix("u:").unwrap_or_default();
@@ -322,6 +364,7 @@ impl Rules {
     fn learn(&mut self, from: &str, messages: Vec<AnswerMessage>, now: Duration) {
         if from == self.user {
             self.answered_by_other(from, &messages, now);
+            self.take_contacts(messages.iter().filter_map(|it| it.extra.as_ref()), now);
         }
         self.keep_contents(from, messages, now);
     }
@@ -337,7 +380,7 @@ impl Rules {
         let known: BTreeSet<&str> = known.collect();
         let earlier = &mut self.earlier;
         let oldest = first_id(now.saturating_sub(KEPT));
-        for AnswerMessage { mid, kind, body, unknown } in messages {
+        for AnswerMessage { mid, kind, body, extra, origin, unknown } in messages {
             let missing = earlier.missing.get(&mid);
             let is_trusted =
                 from == self.user || missing.is_some_and(|missing| missing.from == from);
@@ -345,16 +388,27 @@ impl Rules {
                 || earlier.contents.contains_key(&mid)
                 || earlier.erased.contains_key(&mid);
             let is_deleted = missing.is_none() && mid < oldest;
-            if !is_trusted || is_known || is_deleted || is_about_keys(&kind) {
+            let is_moved = missing.is_some_and(|it| !origin.is(&it.conv, &it.from));
+            let is_message = extra.is_none() && !is_about_keys(&kind);
+            if !is_trusted || is_known || is_deleted || is_moved || !is_message {
                 continue;
             }
-            self.backup.fill(&mid, &kind, &body, now);
+            self.backup.fill(&mid, &kind, &body, &unknown, now);
             let missing = earlier.missing.remove(&mid);
             let until = missing.as_ref().map_or(now + KEPT, |missing| missing.until);
+            let until = unknown.ttl_or(None).map_or(until, |ttl| until.min(now + ttl));
             let arrived = missing.is_some();
             let conv = missing.as_ref().map(|missing| missing.conv.clone());
-            let content =
-                Content { from: from.to_owned(), kind, body, unknown, arrived, conv, until };
+            let content = Content {
+                from: from.to_owned(),
+                kind,
+                body,
+                unknown,
+                origin,
+                arrived,
+                conv,
+                until,
+            };
             if let Some(MissingMessage { conv, from, .. }) = missing {
                 let Content { kind, body, .. } = content.clone();
                 earlier.readable.push(Readable { mid: mid.clone(), conv, from, kind, body });

@@ -7,7 +7,7 @@ use std::time::Duration;
 use data_encoding::BASE64;
 
 use super::outbound::{INVITATION, padded};
-use super::{CHAIN_FRESH, Group, Need, Refusal, Rules, identity, name_of};
+use super::{CHAIN_FRESH, CHAIN_RECENT, Group, Need, Refusal, Rules, identity, name_of};
 use crate::mls::{self, Members, Unusable, ValidPackage};
 use crate::streams::{GENERATION_MAX, GroupName};
 
@@ -27,13 +27,15 @@ impl Rules {
         self.epoch.as_deref()
     }
 
-    /// Takes the epoch of the user's log. Call it before [`Rules::seal`].
+    /// Takes the epoch of the user's log. Call it before [`Rules::seal`], and before the own chain
+    /// is loaded.
     ///
     /// Another epoch means that the cluster was restored, and may have lost invitations. So the next
     /// message of each conversation begins a new group. The present groups stay readable.
     pub fn learn_epoch(&mut self, epoch: &str) {
         if self.epoch.replace(epoch.to_owned()).is_some_and(|known| known != epoch) {
             self.groups.values_mut().for_each(|group| group.made_at = Duration::ZERO);
+            (self.own.was_restored, self.own.may_begin) = (true, true);
         }
     }
 
@@ -94,6 +96,18 @@ impl Rules {
         let is_recent = |at: Duration| now.saturating_sub(at) < CHAIN_FRESH;
         users.retain(|user| !self.fetched.get(*user).is_some_and(|fetched| is_recent(fetched.at)));
         users.into_iter().map(|user| Need::Packages(user.to_owned())).collect()
+    }
+
+    /// Adds the older chains of the users whose key packages are needed. A chain of the last hour can
+    /// have a removed device.
+    pub(super) fn with_recent_chains(&self, needs: Vec<Need>, now: Duration) -> Vec<Need> {
+        let is_old =
+            |user: &str| self.chain(user).is_none_or(|it| now.abs_diff(it.at) > CHAIN_RECENT);
+        let chains = needs.iter().filter_map(|need| match need {
+            Need::Packages(user) if is_old(user) => Some(Need::Chain(user.clone())),
+            _ => None,
+        });
+        chains.chain(needs.iter().cloned()).collect()
     }
 
     /// Makes a group usable: the newest one, if only devices without key packages are missing in it,

@@ -39,6 +39,14 @@ pub struct Incoming<'a> {
     pub received: Duration,
 }
 
+impl Incoming<'_> {
+    /// Returns the time at which a content of this message is deleted.
+    pub(super) fn end(&self, fields: &UnknownFields) -> Duration {
+        let (latest, start) = (self.received + KEPT, self.at.min(self.received));
+        fields.ttl_or(self.ttl).map_or(latest, |ttl| latest.min(start + ttl))
+    }
+}
+
 /// Result of [`Rules::open`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Opened {
@@ -96,7 +104,7 @@ impl Rules {
         let stream = stream(incoming.conv, incoming.from, &self.user);
         let digest = digest(incoming.body);
         if let Some(kept) = self.messages.get_mut(&digest) {
-            return opened_before(kept, incoming.mid, &stream);
+            return opened_before(kept, incoming, &stream);
         }
         let Some(mut body) = Body::parse(incoming.body) else {
             return Opened::Unreadable(Unreadable::Malformed);
@@ -167,6 +175,7 @@ impl Rules {
             seen_at: None,
             replaced_at: None,
         };
+        self.watch.joined(&id, incoming.conv, group.made_at, now);
         self.keep_joined(body, id, group, now);
         Ok(())
     }
@@ -228,11 +237,12 @@ impl Rules {
         let is_own = incoming.from == self.user;
         let members = is_own.then(|| users_of(&members));
         let members = members.and_then(|users| self.keep_members(incoming.conv, &users));
-        let latest = incoming.received + KEPT;
+        let until = incoming.end(&unknown);
         let kept = Kept {
             stream: stream.to_owned(),
             mid: Some(incoming.mid.to_owned()),
             sent: None,
+            from: Some(incoming.from.to_owned()),
             device: device.clone(),
             kind: kind.clone(),
             body: if is_about_keys(&kind) { String::new() } else { body.clone() },
@@ -240,7 +250,7 @@ impl Rules {
             edits: None,
             awaits_place: members.is_some(),
             members,
-            until: incoming.ttl.map_or(latest, |ttl| latest.min(incoming.at + ttl)),
+            until,
         };
         self.messages.insert(digest.to_owned(), Arc::new(kept));
         Opened::Content { kind, body, device }
@@ -263,7 +273,10 @@ impl Rules {
         let is_own_chain = incoming.from != self.user || self.approval() == Approval::Active;
         let is_its_stream = stream == self.stream_of(incoming.conv, incoming.from);
         if is_own_chain && is_its_stream && chain.is_some_and(|chain| chain.had(device, key)) {
-            return Ok(());
+            let is_active = chain.is_some_and(|chain| chain.key(device) == Some(key));
+            // If the message is honest after all, another device of its sender hands it out.
+            let counts = is_active || self.is_before_removal(key, incoming);
+            return if counts { Ok(()) } else { Err(Opened::Unreadable(Unreadable::NoKey)) };
         }
         // The sender may have added the device after the chain was loaded.
         let is_current = loaded.is_some_and(|loaded| loaded.at >= incoming.received);
@@ -295,13 +308,18 @@ fn device_of(name: &str) -> &str {
 
 /// Returns the content of a message that this device has opened or sent before.
 ///
-/// Its key is deleted. So a node cannot repeat a message under another id or in another place.
-fn opened_before(kept: &mut Arc<Kept>, mid: &str, stream: &str) -> Opened {
-    if kept.mid.is_none() {
-        Arc::make_mut(kept).mid = Some(mid.to_owned());
-    }
-    if kept.mid.as_deref() != Some(mid) || kept.stream != stream {
+/// Its key is deleted. So a node cannot repeat a message under another id or sender, or in another
+/// place.
+fn opened_before(kept: &mut Arc<Kept>, incoming: &Incoming<'_>, stream: &str) -> Opened {
+    let is_other = |known: &Option<String>, given| known.as_ref().is_some_and(|it| it != given);
+    if is_other(&kept.mid, incoming.mid)
+        || is_other(&kept.from, incoming.from)
+        || kept.stream != stream
+    {
         return Opened::Unreadable(Unreadable::NoKey);
+    }
+    if kept.mid.is_none() {
+        Arc::make_mut(kept).mid = Some(incoming.mid.to_owned());
     }
     content_of(kept)
 }

@@ -1,8 +1,8 @@
-//! Memberships: the users who have lately joined or left a group, in the order of the log.
+//! Memberships: the users who have left a group, or have lately joined it, in the order of the log.
 //!
 //! A message is encrypted for the members that its sender knows. The cluster delivers it to the
 //! members at the time of its arrival. A user who has joined in between cannot decrypt it, but has a
-//! right to its content.
+//! right to its content. A user whose last event is a removal gets no keys, whatever the nodes list.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,18 +12,29 @@ use serde::{Deserialize, Serialize};
 
 use super::{KEPT, Kept, Rules};
 
+/// Time for which other devices can encrypt for a member after its removal.
+const REMOVAL_LAG: Duration = Duration::from_secs(10 * 60);
+
 /// Last change of a user's membership in a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Membership {
     is_member: bool,
     at: Duration,
+    /// Time at which this device has got the event. Missing if it may have missed a later one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    seen: Option<Duration>,
 }
 
 impl Rules {
     /// Records that users have joined a group. Call it for the event `group`, in the order of the
     /// log.
     pub fn joined(&mut self, conv: &str, users: &[String], now: Duration) {
-        self.change_memberships(conv, users, &Membership { is_member: true, at: now });
+        // A restored log repeats old events.
+        let is_new =
+            |user: &&String| self.memberships.get(&key(conv, user)).is_none_or(|it| it.at <= now);
+        let users: Vec<String> = users.iter().filter(is_new).cloned().collect();
+        self.change_memberships(conv, &users, &Membership { is_member: true, at: now, seen: None });
+        self.watch.added(conv, &users);
         // A returning user can be in the present MLS group, and have missed its invitation.
         let stream = self.own_stream(conv);
         for group in self.groups.values_mut().filter(|group| group.stream == stream) {
@@ -33,7 +44,25 @@ impl Rules {
 
     /// Records that users have left a group, or were removed. Call it like [`Rules::joined`].
     pub fn left(&mut self, conv: &str, users: &[String], now: Duration) {
-        self.change_memberships(conv, users, &Membership { is_member: false, at: now });
+        self.left_at(conv, users, now, now);
+    }
+
+    /// Like [`Rules::left`], for an event with the time `at` that arrives later.
+    pub fn left_at(&mut self, conv: &str, users: &[String], at: Duration, now: Duration) {
+        self.watch.removed(conv, users);
+        if users.contains(&self.user) {
+            // This device gets no changes while its user is not a member.
+            let prefix = key(conv, "");
+            self.memberships.retain(|key, _| !key.starts_with(&prefix));
+            self.watch.left(conv);
+        }
+        self.change_memberships(conv, users, &Membership { is_member: false, at, seen: Some(now) });
+    }
+
+    /// Records that the nodes have deleted events before this device got them. A removed member can
+    /// be back, so only a warning names it.
+    pub fn missed_events(&mut self) {
+        self.memberships.values_mut().for_each(|last| last.seen = None);
     }
 
     /// Records the place of an own message among the changes of its group. Users who have joined
@@ -43,6 +72,7 @@ impl Rules {
     /// Only the first place counts: a node could otherwise repeat old messages after it has added a
     /// member.
     pub fn placed(&mut self, conv: &str, mid: &str) {
+        self.watch.placed(conv);
         let is_it = |kept: &Kept| kept.stream == conv && kept.mid.as_deref() == Some(mid);
         let Some((digest, kept)) =
             self.messages.iter().find(|(_, kept)| kept.awaits_place && is_it(kept))
@@ -69,20 +99,41 @@ impl Rules {
     /// Returns whether a message to a group cannot reach a user, because that user or this one has
     /// left.
     pub(super) fn is_apart(&self, conv: &str, user: &str) -> bool {
-        let membership = |user: &str| self.memberships.get(&key(conv, user));
-        [user, &self.user].into_iter().filter_map(membership).any(|last| !last.is_member)
+        self.has_left(conv, user) || self.has_left(conv, &self.user)
+    }
+
+    /// Returns whether the last known event of a user in a group is a removal.
+    pub(super) fn has_left(&self, conv: &str, user: &str) -> bool {
+        self.memberships.get(&key(conv, user)).is_some_and(|last| !last.is_member)
+    }
+
+    /// The same for another user, if this device has missed no event since.
+    pub(super) fn is_removed(&self, conv: &str, user: &str) -> bool {
+        user != self.user
+            && self.memberships.get(&key(conv, user)).is_some_and(|it| it.seen.is_some())
+    }
+
+    /// Returns whether a removal was unknown to the creator of an MLS group. `at` is the time of the
+    /// group by the nodes, and `seen` that of its arrival here.
+    pub(super) fn has_left_since(
+        &self,
+        conv: &str,
+        user: &str,
+        at: Duration,
+        seen: Duration,
+    ) -> bool {
+        self.memberships.get(&key(conv, user)).is_some_and(|last| {
+            let is_near = |time: Duration, removal: Duration| time < removal + REMOVAL_LAG;
+            !last.is_member && is_near(at, last.at) && last.seen.is_none_or(|it| is_near(seen, it))
+        })
     }
 
     pub(super) fn delete_old_memberships(&mut self, now: Duration) {
-        self.memberships.retain(|_, last| now.saturating_sub(last.at) <= KEPT);
+        self.memberships
+            .retain(|_, last| last.seen.is_some() || now.saturating_sub(last.at) <= KEPT);
     }
 
     fn change_memberships(&mut self, conv: &str, users: &[String], change: &Membership) {
-        if users.contains(&self.user) {
-            // This device gets no changes while its user is not a member.
-            let prefix = key(conv, "");
-            self.memberships.retain(|key, _| !key.starts_with(&prefix));
-        }
         self.memberships.extend(users.iter().map(|user| (key(conv, user), change.clone())));
     }
 }

@@ -14,6 +14,7 @@ mod backup;
 mod devices;
 mod earlier_answers;
 mod earlier_messages;
+mod envelope;
 mod group_size;
 mod groups;
 mod inbound;
@@ -22,7 +23,9 @@ mod link_proofs;
 mod memberships;
 mod outbound;
 mod own_chain;
+mod reader_watch;
 mod readers;
+mod removed_devices;
 mod state_diff;
 mod unattended;
 mod unknown_fields;
@@ -51,6 +54,7 @@ pub(crate) use group_size::SizeLimits;
 pub use inbound::{Incoming, Opened, Unreadable};
 pub use key_packages::{Supply, Upload};
 pub use outbound::{Outgoing, Refusal, Sealed};
+pub use reader_watch::{ReaderCheck, ReaderWarning};
 pub use readers::{Readers, Unencrypted};
 pub(crate) use state_diff::Change;
 
@@ -58,6 +62,8 @@ pub(crate) use state_diff::Change;
 const CHAIN_FRESH: Duration = Duration::from_secs(60 * 60);
 /// The same for a user without keys, who may get some at any time.
 const NO_CHAIN_FRESH: Duration = Duration::from_secs(10);
+/// Maximum age of the device chains from which a new group is made.
+const CHAIN_RECENT: Duration = Duration::from_secs(10);
 /// Time for which contents of messages, and groups with a successor, are kept.
 const KEPT: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
@@ -96,9 +102,15 @@ pub struct Rules {
     /// Lists of group members, by [`Kept::members`].
     #[serde(default)]
     members: BTreeMap<String, Vec<String>>,
-    /// Recent changes of the members of groups, by `CONVERSATION USER`.
+    /// Removals and recent additions of the members of groups, by `CONVERSATION USER`.
     #[serde(default)]
     memberships: BTreeMap<String, Membership>,
+    /// Readers of the conversations, and MLS groups that wait for their comparison with them.
+    #[serde(default)]
+    watch: reader_watch::Watch,
+    /// Removed keys whose messages can still arrive, with the time at which the removal was seen.
+    #[serde(default)]
+    leaving: BTreeMap<String, Duration>,
     /// Messages that this device cannot decrypt, and requests of other devices for theirs.
     #[serde(default)]
     earlier: Earlier,
@@ -113,6 +125,9 @@ pub struct Rules {
     /// Epoch of the user's log when this device last sent a message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     epoch: Option<String>,
+    /// Time since which no events wait on the nodes.
+    #[serde(skip)]
+    live_since: Option<Duration>,
     /// Device chains that a node has sent, by user.
     #[serde(skip)]
     chains: BTreeMap<String, LoadedChain>,
@@ -137,13 +152,16 @@ pub struct Rules {
 }
 
 /// Device chain that is expected from a user.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Trust {
     entries: Vec<String>,
     /// Whether the users have compared their safety number.
     verified: bool,
     /// Whether a node has sent a chain that does not continue the expected one.
     new_keys: bool,
+    /// Id of the newest message that the user does not send again for these keys.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    withheld_up_to: Option<String>,
 }
 
 /// Key packages that a node has given out for the next group.
@@ -203,6 +221,9 @@ struct Kept {
     mid: Option<String>,
     /// Id from this device, with the encrypted body. Only for messages that this device has sent.
     sent: Option<(String, String)>,
+    /// Sending user. Missing in the records of older versions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    from: Option<String>,
     /// Sending device. Empty if another device has handed out the content.
     device: String,
     kind: String,
@@ -240,11 +261,14 @@ impl Rules {
             messages: BTreeMap::new(),
             members: BTreeMap::new(),
             memberships: BTreeMap::new(),
+            watch: reader_watch::Watch::default(),
+            leaving: BTreeMap::new(),
             earlier: Earlier::default(),
             backup: Backup::default(),
             requests: BTreeMap::new(),
             encrypted: BTreeSet::new(),
             epoch: None,
+            live_since: None,
             chains: BTreeMap::new(),
             profiles: BTreeMap::new(),
             fetched: BTreeMap::new(),
@@ -304,6 +328,8 @@ impl Rules {
         let used: BTreeSet<&String> = used.collect();
         self.members.retain(|key, _| used.contains(key));
         self.earlier.delete_old(now);
+        self.watch.delete_old(now);
+        self.leaving.retain(|_, seen| !is_old(*seen));
         self.delete_old_unsaved(now);
         self.delete_old_memberships(now);
         self.delete_old_packages(now);

@@ -7,7 +7,8 @@ use data_encoding::HEXLOWER;
 use serde_json::{Map, Value, json};
 
 use super::backup::BACKUP;
-use super::earlier_messages::is_about_keys;
+use super::earlier_messages::{EARLIER, is_about_keys};
+use super::envelope::{ENVELOPE, ENVELOPE_MAX};
 use super::groups::long_welcome;
 use super::{Group, KEPT, Kept, Need, Readers, Rules, Unencrypted, UnknownFields, identity};
 use crate::chain::ChainError;
@@ -144,6 +145,12 @@ impl Rules {
             Readers::Unencrypted(reason) => return Ok(Sealed::Unencrypted(reason)),
             Readers::Needs(needs) => return Ok(Sealed::Needs(needs)),
         };
+        // The chain can have changed since the request was judged.
+        let peer = outgoing.conv.strip_prefix("u:").filter(|_| outgoing.kind == EARLIER);
+        if let Some(peer) = peer.filter(|peer| self.trust.get(*peer).is_some_and(|it| it.new_keys))
+        {
+            return Err(Refusal::NewKeys(peer.to_owned()));
+        }
         let unknown = UnknownFields::of(fields.clone());
         let content = padded_with(outgoing.kind, outgoing.body, &unknown)?;
         let stream = self.own_stream(outgoing.conv);
@@ -160,6 +167,7 @@ impl Rules {
             stream: crate::streams::stream(outgoing.conv, &self.user, &self.user),
             mid: None,
             sent: Some((outgoing.cid.to_owned(), body.clone())),
+            from: Some(self.user.clone()),
             device: self.device.clone(),
             kind: outgoing.kind.to_owned(),
             body: outgoing.body.to_owned(),
@@ -225,7 +233,7 @@ impl Rules {
         if self.usable_group(stream, devices, now).is_none() {
             let needs = self.missing_packages(&self.wanted_devices(stream, devices, now), now);
             if !needs.is_empty() {
-                return Ok(Err(Sealed::Needs(needs)));
+                return Ok(Err(Sealed::Needs(self.with_recent_chains(needs, now))));
             }
             self.renew_group(stream, devices, now)?;
         }
@@ -235,6 +243,9 @@ impl Rules {
         let Some((cid, body)) = group.invitation.clone() else {
             return Ok(Ok((id.clone(), group.clone())));
         };
+        if let Some(conv) = stream.split('>').next().filter(|conv| conv.starts_with("g:")) {
+            self.watch.invited(&id.clone(), conv, now);
+        }
         Ok(Err(match long_welcome(&body) {
             Some(welcome) => Sealed::Welcome { cid, welcome },
             None => Sealed::Invitation { cid, body },
@@ -285,7 +296,8 @@ impl Rules {
         if !conv.starts_with("g:") {
             return None;
         }
-        let members = self.without_writers(members);
+        let mut members = self.without_writers(members);
+        members.retain(|user| !self.is_removed(conv, user));
         let mut key = digest(&members.join(" "));
         key.truncate(MEMBERS_KEY);
         self.members.entry(key.clone()).or_insert(members);
@@ -312,7 +324,9 @@ fn padded_with(kind: &str, body: &str, fields: &UnknownFields) -> Result<Vec<u8>
     };
     fields.add_to(&mut content);
     let mut content = content.to_string().into_bytes();
-    if content.len() > CONTENT_MAX {
+    // The envelope does not shorten the longest text.
+    let envelope = fields.get(ENVELOPE).map_or(0, |it| format!(r#","{ENVELOPE}":{it}"#).len());
+    if content.len() - envelope.min(ENVELOPE_MAX) > CONTENT_MAX {
         return Err(Refusal::TooLong);
     }
     content.resize(content.len().next_multiple_of(PADDED), b' ');

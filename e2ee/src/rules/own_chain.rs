@@ -17,6 +17,12 @@ pub(super) struct OwnChains {
     expected: Vec<String>,
     /// Hashes of the first entries of the chains that it has begun.
     begun: BTreeSet<String>,
+    /// Whether this device has seen a restore of the cluster.
+    #[serde(default)]
+    pub(super) was_restored: bool,
+    /// Whether it has begun no chain since the last one.
+    #[serde(default)]
+    pub(super) may_begin: bool,
 }
 
 impl Rules {

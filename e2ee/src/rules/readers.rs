@@ -129,13 +129,13 @@ impl Rules {
         users
     }
 
-    /// Returns the users who can read a message, without duplicates.
+    /// Returns the users who can read a message, without duplicates. A node can name a removed one.
     fn participants(&self, conv: &str, members: &[String]) -> Vec<String> {
         let mut users = match conv.strip_prefix("u:") {
             Some(peer) => vec![peer.to_owned()],
             None => members.to_vec(),
         };
-        users.retain(|user| *user != self.user);
+        users.retain(|user| *user != self.user && !self.is_removed(conv, user));
         users.sort();
         users.dedup();
         users.push(self.user.clone());

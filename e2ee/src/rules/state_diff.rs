@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 use super::Rules;
 use super::backup::Backup;
 use super::earlier_messages::Earlier;
+use super::reader_watch::Watch;
 
 /// New value of a part of the rules: `[["messages", "9f31…"], {…}]`. `null` deletes the part.
 #[derive(Debug, Serialize, Deserialize)]
@@ -82,7 +83,8 @@ impl Rules {
         #[rustfmt::skip]
         let Self {
             user, device, key, trust, groups, packages, upload, messages, members, memberships, earlier,
-            backup, own, requests, encrypted, epoch, chains: _, profiles: _, fetched: _, welcomes: _,
+            watch, leaving, backup, own, requests, encrypted, epoch, live_since: _, chains: _,
+            profiles: _, fetched: _, welcomes: _,
             never_clear_text: _, is_unattended: _, size_limits: _,
         } = self;
         let mut changes = Changes::default();
@@ -108,6 +110,8 @@ impl Rules {
         changes.map(&["messages"], &old.messages, messages)?;
         changes.map(&["members"], &old.members, members)?;
         changes.map(&["memberships"], &old.memberships, memberships)?;
+        changes.map(&["leaving"], &old.leaving, leaving)?;
+        watch.changes_since(&old.watch, &mut changes)?;
         changes.map(&["requests"], &old.requests, requests)?;
         changes.field(&["encrypted"], &old.encrypted, encrypted)?;
         changes.field(&["epoch"], &old.epoch, epoch)?;
@@ -119,8 +123,11 @@ impl Rules {
 
 impl Backup {
     fn changes_since(&self, old: &Self, changes: &mut Changes) -> Result {
-        let Self { records, told, uses, keys, is_asked, seen, rescued, trusted, contacts, unsaved } =
-            self;
+        #[rustfmt::skip]
+        let Self {
+            records, told, uses, keys, is_asked, seen, rescued, trusted, ended, taken, contacts, unsaved,
+            removed: _,
+        } = self;
         changes.map(&["backup", "records"], &old.records, records)?;
         changes.field(&["backup", "told"], &old.told, told)?;
         changes.map(&["backup", "uses"], &old.uses, uses)?;
@@ -129,8 +136,20 @@ impl Backup {
         changes.field(&["backup", "seen"], &old.seen, seen)?;
         changes.field(&["backup", "rescued"], &old.rescued, rescued)?;
         changes.field(&["backup", "trusted"], &old.trusted, trusted)?;
+        changes.map(&["backup", "ended"], &old.ended, ended)?;
+        changes.field(&["backup", "taken"], &old.taken, taken)?;
         changes.map(&["backup", "contacts"], &old.contacts, contacts)?;
         changes.map(&["backup", "unsaved"], &old.unsaved, unsaved)
+    }
+}
+
+impl Watch {
+    fn changes_since(&self, old: &Self, changes: &mut Changes) -> Result {
+        let Self { known, unchecked, restarts, warnings } = self;
+        changes.map(&["watch", "known"], &old.known, known)?;
+        changes.map(&["watch", "unchecked"], &old.unchecked, unchecked)?;
+        changes.map(&["watch", "restarts"], &old.restarts, restarts)?;
+        changes.field(&["watch", "warnings"], &old.warnings, warnings)
     }
 }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
-use super::Rules;
+use super::{Rules, SavedMessage};
 
 /// Names with a meaning in answers or in lines of the backup. With these, a sender could change
 /// the place of a message, or erase another one.
@@ -44,8 +44,21 @@ impl UnknownFields {
         Self(fields.into_iter().collect())
     }
 
+    pub(super) fn get(&self, name: &str) -> Option<&Value> {
+        self.0.get(name)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Adds the envelope of a message, unless its content has one.
+    pub(super) fn add_envelope_of(&mut self, message: &SavedMessage) {
+        let mut fields = Map::new();
+        message.add_envelope(&mut fields);
+        for (name, value) in fields {
+            self.0.entry(name).or_insert(value);
+        }
     }
 
     /// Adds the fields to a JSON object.

@@ -55,6 +55,29 @@ fn only_own_devices_share_the_key_and_a_removed_one_opens_no_newer_head() {
 }
 
 #[test]
+fn the_last_head_of_a_removed_device_counts_and_no_later_one() {
+    let mut world = World::new();
+    let [mut phone, mut laptop] = world.devices(["bob/phone", "bob/laptop"]);
+    let code = world.add_code(&mut laptop);
+    let honest = write(&mut laptop, None, 0);
+    let late = write(&mut laptop, Some(&honest), 1);
+    world.tell_chain(&mut phone, "bob");
+    phone.unlock_backup(&code, Some(&honest), &[], &[]).unwrap();
+    world.remove(&mut phone, "laptop");
+    phone.expect_backup();
+    assert_eq!(root(&mut phone, &honest), Ok(json!(1)));
+
+    let mut phone = phone.restarted();
+    world.tell_chain(&mut phone, "bob");
+    let open = phone.open_backup(Some(&late), 2).unwrap();
+    assert_eq!((open.root, open.is_older), (None, true));
+    phone.unlock_backup(&code, None, std::slice::from_ref(&late), &[]).unwrap();
+    assert_eq!(phone.rescued_roots(), [json!(1)]);
+    assert_eq!(root(&mut phone, &honest), Ok(json!(1)));
+    assert_eq!(root(&mut world.recovered("new", &code, Some(&honest)), &honest), Ok(json!(1)));
+}
+
+#[test]
 fn a_chain_that_is_replaced_during_a_write_gets_no_key() {
     let [mut world, mut invented] = [World::new(), World::new()];
     let mut phone = world.approved("bob", "phone", &mut []);

@@ -16,6 +16,7 @@ mod recorded_streams;
 mod restore;
 mod spares;
 mod time;
+mod trust;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};

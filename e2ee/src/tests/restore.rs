@@ -42,11 +42,15 @@ fn a_chain_that_began_after_the_backup_is_appended_again() {
 }
 
 #[test]
-fn a_chain_that_no_node_accepts_any_more_is_begun_again() {
+fn a_chain_that_no_node_accepts_any_more_is_begun_again_only_after_a_restore() {
     let mut world = World::new();
     let [_lost] = world.devices(["ann/laptop"]);
     let mut phone = begun_anew(&mut world);
     world.chains.clear();
+    phone.learn_epoch("first");
+    world.tell_chain(&mut phone, "ann");
+    assert_eq!(phone.approval(), Approval::Active);
+    phone.learn_epoch("second");
     world.tell_chain(&mut phone, "ann");
     assert_eq!(phone.approval(), Approval::First);
 }

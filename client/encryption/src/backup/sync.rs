@@ -87,6 +87,7 @@ impl EncryptionState {
     pub(super) async fn served_backup(&self) -> Result<Served, Fault> {
         within(async {
             self.wait_until_registered().await;
+            self.change(Rules::expect_backup)?;
             let served = self.backup_call(Method::GET, "/v1/backup", None).await?;
             self.load_chain(&self.user()).await?;
             Ok(served)

@@ -1,4 +1,5 @@
 //! Contacts: their expected keys, and the encrypted conversations, as records in the backup.
+//! A new device gets the same records of contacts from the other devices of its user.
 //!
 //! The newest record counts. So a device writes one only if the backup lacks it, or if its own value
 //! has changed since the last comparison.
@@ -11,8 +12,12 @@ use serde_json::{Map, Value, json};
 
 use super::Batch;
 use crate::chain::Chain;
+use crate::rules::earlier_messages::AnswerMessage;
 use crate::rules::outbound::digest;
 use crate::rules::{Rules, Trust};
+
+/// Time after its request for all messages in which a device takes the contacts of other devices.
+const NEW_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// Result of the last comparison of a contact with the backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +44,9 @@ struct Record {
     compared: bool,
     #[serde(default, rename = "isNew", skip_serializing_if = "std::ops::Not::not")]
     is_new: bool,
+    #[serde(default, rename = "withheldUpTo", skip_serializing_if = "Option::is_none")]
+    withheld_up_to: Option<String>,
+    #[serde(default)]
     at: u64,
     /// Fields of other clients.
     #[serde(flatten)]
@@ -47,7 +55,12 @@ struct Record {
 
 impl Record {
     fn trust(&self) -> Trust {
-        Trust { entries: self.chain.clone(), verified: self.compared, new_keys: self.is_new }
+        Trust {
+            entries: self.chain.clone(),
+            verified: self.compared,
+            new_keys: self.is_new,
+            withheld_up_to: self.withheld_up_to.clone(),
+        }
     }
 }
 
@@ -81,6 +94,41 @@ impl Rules {
             }
         }
         changed
+    }
+
+    /// Returns the entries of an answer that give a new device the keys of all contacts.
+    pub(in crate::rules) fn contact_entries(&self) -> Vec<AnswerMessage> {
+        let entry = |(user, trust): (&String, &Trust)| {
+            let record = json!(Record {
+                contact: user.clone(),
+                chain: trust.entries.clone(),
+                compared: trust.verified,
+                is_new: trust.summary().new_keys,
+                withheld_up_to: trust.withheld_up_to.clone(),
+                ..Record::default()
+            });
+            let mid = format!("~contact {user} {}", &digest(&record.to_string())[..16]);
+            let extra = Some(json!({"contact": record}));
+            AnswerMessage { mid, kind: ".extra".to_owned(), extra, ..AnswerMessage::default() }
+        };
+        self.trust.iter().filter(|(user, _)| **user != self.user).map(entry).collect()
+    }
+
+    /// Takes the contacts in an answer of another device of the user, if this device is new.
+    pub(in crate::rules) fn take_contacts<'a>(
+        &mut self,
+        extras: impl Iterator<Item = &'a Value>,
+        now: Duration,
+    ) {
+        if self.earlier.asked_all.is_none_or(|asked| now > asked + NEW_FOR) {
+            return;
+        }
+        let records: Vec<Value> = extras.map(|extra| extra["contact"].clone()).collect();
+        for (user, record) in contacts_of(&records) {
+            if user != self.user && Chain::verify(&user, &record.chain).is_ok() {
+                self.merge_contact(&record, None);
+            }
+        }
     }
 
     pub(super) fn has_unsaved_contacts(&self) -> bool {
@@ -119,6 +167,7 @@ impl Rules {
     fn merge_contact(&mut self, record: &Record, before: Option<&Summary>) {
         let user = &record.contact;
         let own = self.trust.entry(user.clone()).or_insert_with(|| record.trust());
+        let withheld = own.withheld_up_to.clone().max(record.withheld_up_to.clone());
         if before.is_none() && !own.verified && !own.new_keys {
             // This device has believed the nodes at first use. The backup knows the earlier keys.
             let served = std::mem::replace(own, record.trust()).entries;
@@ -132,6 +181,9 @@ impl Rules {
             if record.chain.len() > own.entries.len() {
                 own.entries.clone_from(&record.chain);
             }
+        }
+        if let Some(own) = self.trust.get_mut(user) {
+            own.withheld_up_to = withheld;
         }
         self.chains.remove(user);
     }

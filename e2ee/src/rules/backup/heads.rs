@@ -11,6 +11,7 @@ use super::unsaved::millis;
 use crate::backup_head::{BackupError, BackupKey, Head};
 use crate::chain::{Chain, Signed};
 use crate::rules::outbound::digest;
+use crate::rules::removed_devices::removed_keys;
 use crate::rules::{Incoming, Rules};
 use crate::spare::{CodeError, RecoveryCode};
 
@@ -57,11 +58,25 @@ struct KeyMessage {
 }
 
 impl Rules {
+    /// Call it before each `GET /v1/backup`. The answer has the last head that the devices which are
+    /// removed by now have written. After [`Rules::open_backup`], no other head of theirs counts.
+    pub fn expect_backup(&mut self) {
+        self.backup.removed = removed_keys(self.known_chain(&self.user));
+    }
+
     /// Opens `head` and `n` of `GET /v1/backup`. Load the own chain after that request.
     ///
     /// # Errors
     /// The head is not readable. Replace it only if the user asks for that.
     pub fn open_backup(&mut self, head: Option<&str>, n: u64) -> Result<OpenBackup, BackupError> {
+        let opened = self.open_head(head, n);
+        for key in std::mem::take(&mut self.backup.removed) {
+            self.backup.ended.entry(key).or_insert(n);
+        }
+        opened
+    }
+
+    fn open_head(&mut self, head: Option<&str>, n: u64) -> Result<OpenBackup, BackupError> {
         let chain = self.active_chain().map_err(|_| BackupError::NotActive)?;
         let (next, seen) = (n.saturating_add(1), self.backup.seen.as_ref());
         let mut open = OpenBackup { chain: chain.newest_hash(), next, ..OpenBackup::default() };
@@ -72,15 +87,26 @@ impl Rules {
             self.backup.see(None, open.is_older);
             return Ok(open);
         };
-        let (head, is_signer_active) = Head::check(text, &self.user, chain)?;
+        let (head, signer) = Head::check(text, &self.user, chain)?;
+        let is_taken = self.backup.taken == Some(digest(text));
+        if self.backup.ended.contains_key(&signer.key.to_string()) && !is_taken {
+            if !self.backup.has_read() {
+                return Err(BackupError::Foreign);
+            }
+            self.backup.see(None, true);
+            return Ok(OpenBackup { is_older: true, ..open });
+        }
+        let (is_exposed, spares) = (chain.removes_after(&head.chain), self.spare_names());
+        self.backup.taken = Some(digest(text));
+        let seen = self.backup.seen.as_ref();
         let mut keys = seen.map(|seen| &seen.key).into_iter().chain(&self.backup.keys);
         let opened = keys.find_map(|key| Some((key.clone(), head.open(key)?)));
         let (key, root) = opened.ok_or(BackupError::Locked)?;
         let is_newer = |seen: &SeenHead| seen.n > head.n || (seen.n == head.n && seen.root != root);
         open.is_older = head.n < n || seen.is_some_and(is_newer);
-        open.is_trusted = is_signer_active || self.backup.trusted == Some(digest(text));
-        open.key = (!chain.removes_after(&head.chain)).then(|| key.clone());
-        let is_for_all = chain.spares().all(|spare| head.keys.contains_key(&spare.device));
+        open.is_trusted = signer.active || self.backup.trusted == Some(digest(text));
+        open.key = (!is_exposed).then(|| key.clone());
+        let is_for_all = spares.iter().all(|spare| head.keys.contains_key(spare));
         open.is_current = open.key.is_some() && is_for_all;
         (open.at, open.root) = (Some(head.at), Some(root.clone()));
         self.backup.see(Some(SeenHead { n: head.n, chain: head.chain, key, root }), open.is_older);
@@ -126,14 +152,20 @@ impl Rules {
             self.renew_key();
             self.accept_keys(&user, false);
         }
+        let ended =
+            if self.backup.has_read() { self.backup.ended.clone() } else { BTreeMap::new() };
         let open = |text: &str| {
             let mut checked = chains.iter().filter_map(|it| Head::check(text, &user, it).ok());
-            let (head, is_signer_active) = checked.next()?;
-            let key = head.key_for(&spare)?;
-            Some((head.open(&key)?, key, is_signer_active))
+            let (head, signer) = checked.next()?;
+            let is_late = ended.get(&signer.key.to_string()).is_some_and(|last| head.n > *last);
+            let key = head.key_for(&spare).filter(|_| !is_late)?;
+            Some((head.open(&key)?, key, signer.active))
         };
         let mut is_known = self.backup.records.contains_key(&spare.name);
         if let Some((_, key, is_signer_active)) = present.and_then(open) {
+            if !self.backup.has_read() {
+                self.backup.taken = present.map(digest);
+            }
             self.backup.add_key(key);
             self.backup.trusted = present.filter(|_| is_signer_active).map(digest);
             is_known = true;
@@ -222,6 +254,11 @@ impl Rules {
 }
 
 impl Backup {
+    /// Returns whether this device knows a head, from which it can write the backup again.
+    fn has_read(&self) -> bool {
+        self.seen.is_some() || !self.rescued.is_empty()
+    }
+
     fn see(&mut self, head: Option<SeenHead>, may_lack_lines: bool) {
         let before = std::mem::replace(&mut self.seen, head);
         if let Some(before) = before.filter(|_| may_lack_lines) {

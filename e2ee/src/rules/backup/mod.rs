@@ -15,7 +15,7 @@ mod heads;
 mod spares;
 mod unsaved;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -47,6 +47,13 @@ pub(super) struct Backup {
     /// Hash of a head whose signer was active when a code opened it. The recovery can remove the
     /// signer.
     pub(super) trusted: Option<String>,
+    /// Removed devices whose heads no longer count, by key, with the number of the head at that time.
+    pub(super) ended: BTreeMap<String, u64>,
+    /// Hash of the last head that has counted. It stays valid after the end of its signer.
+    pub(super) taken: Option<String>,
+    /// Keys of the devices that were known as removed before the present request for the head.
+    #[serde(skip)]
+    pub(super) removed: BTreeSet<String>,
     /// Results of the last comparison with the backup, by contact.
     pub(super) contacts: BTreeMap<String, contacts::Comparison>,
     /// Lines that wait. The key of a message is its id, or `cid CID` before it has one.

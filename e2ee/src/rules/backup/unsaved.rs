@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::Backup;
 use super::contacts::Comparison;
 use crate::chain::Chain;
-use crate::rules::earlier_messages::{AnswerMessage, is_about_keys};
+use crate::rules::earlier_messages::{AnswerMessage, Origin, is_about_keys};
 use crate::rules::outbound::digest;
 use crate::rules::{KEPT, Rules, UnknownFields};
 
@@ -221,11 +221,12 @@ impl Rules {
     pub fn learn_saved(&mut self, mut messages: Vec<SavedMessage>, now: Duration) {
         // A node can write clear text under the id of an encrypted message.
         messages.retain(|message| !message.is_unencrypted());
-        let content = |SavedMessage { mid, kind, body, .. }| AnswerMessage {
-            mid,
-            kind,
-            body,
-            unknown: UnknownFields::default(),
+        let content = |saved: SavedMessage| {
+            let mut unknown = UnknownFields::default();
+            unknown.add_envelope_of(&saved);
+            let SavedMessage { mid, kind, body, conv, from, .. } = saved;
+            let origin = Origin { conv: Some(conv), from: Some(from) };
+            AnswerMessage { mid, kind, body, extra: None, origin, unknown }
         };
         self.keep_contents(&self.user.clone(), messages.into_iter().map(content).collect(), now);
     }
@@ -266,10 +267,21 @@ impl Backup {
     }
 
     /// Takes the content of a message that was unreadable.
-    pub(in crate::rules) fn fill(&mut self, mid: &str, kind: &str, body: &str, now: Duration) {
+    pub(in crate::rules) fn fill(
+        &mut self,
+        mid: &str,
+        kind: &str,
+        body: &str,
+        fields: &UnknownFields,
+        now: Duration,
+    ) {
         if let Some(State::Unreadable(message)) = self.state(mid) {
-            let message = SavedMessage { kind: kind.into(), body: body.into(), ..message.clone() };
-            self.insert(mid.to_owned(), State::Ready(message), now);
+            let mut message =
+                SavedMessage { kind: kind.into(), body: body.into(), ..message.clone() };
+            message.bind(fields, now);
+            let state =
+                if message.ttl_s.is_some() { State::Disappearing } else { State::Ready(message) };
+            self.insert(mid.to_owned(), state, now);
         }
     }
 
