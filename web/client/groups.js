@@ -1,5 +1,6 @@
 // Groups: the conversation of a group, with its members and settings.
 
+import { readersKey, withReaders } from "./group-readers.js";
 import { newCid } from "./kinds.js";
 import { live } from "./live.js";
 import { Talk } from "./talk.js";
@@ -30,7 +31,11 @@ export class GroupTalk extends Talk {
 
   /** @param {string[]} users */
   async remove(...users) {
+    const { chat, conv } = this;
+    const since = Date.now();
     await requestAbout(this, "group.remove", { users });
+    // A node can withhold the event.
+    if (chat.options.seal) await (await import("./seal.js")).notify(chat, "removedMembers", { conv, users, since });
   }
 
   /** @param {string} user @param {"admin" | "member"} role */
@@ -63,7 +68,7 @@ export class GroupTalk extends Talk {
     await chat.ready;
     /** @type {any} */
     let next = chat.tables.people.get(conv);
-    if (next) group.set(next);
+    if (next) group.set(withReaders(next, chat.data, conv));
     try {
       next = await requestAbout(this, "group.info", {});
       const me = next.members.find((/** @type {{ user: string }} */ { user }) => user === chat.user);
@@ -75,13 +80,15 @@ export class GroupTalk extends Talk {
     // The group may have changed during the request.
     if (this.changes !== changes) return this.load();
     if (!next) return;
-    group.set(next);
+    group.set(withReaders(next, chat.data, conv));
     await chat.data.commit([{ table: "people", key: conv, row: next }]);
   }
 
   /** @override @param {Change[]} changes */
   changed(changes) {
     super.changed(changes);
+    if (changes.some(({ key }) => key === readersKey(this.conv)))
+      this.group.set(withReaders(this.group.peek(), this.chat.data, this.conv));
     // A restore of the cluster can undo changes of the group.
     if (!changes.some(({ key, row }) => key === "log" || (row?.change && row.conv === this.conv))) return;
     this.changes++;

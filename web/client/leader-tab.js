@@ -8,6 +8,7 @@ import { Purger } from "./deletion/purger.js";
 import { TimerKeeper } from "./disappearing/timer-keeper.js";
 import { beginEra, overdueErasures, repeatedRow } from "./eras.js";
 import { mayErase, orderIn } from "./erasure.js";
+import { UNBROKEN_LOG } from "./group-readers.js";
 import { Refusal, offline } from "./http.js";
 import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
 import { noteReaction, reactionsToUser } from "./lists/reactions.js";
@@ -210,7 +211,11 @@ export class Leader {
       if (!this.#held.delete(cid) || !row) continue;
       const ttl = this.#data.talk(row.conv).timer?.ttl_s;
       if (ttl && ttl !== before && !isSilent(row) && ttl < (row.ttl_s ?? Infinity)) {
-        row = { ...row, ttl_s: ttl };
+        // The encrypted content has the timer, too.
+        const { sealed } = row;
+        const isEncrypted = sealed?.kind === "mls";
+        if (isEncrypted) this.#chat.emit("discarded", sealed.body);
+        row = { ...row, ttl_s: ttl, ...(isEncrypted && { sealed: undefined }) };
         this.#data.commit([{ table: "outbox", key: cid, row }]);
       }
       this.submit(row);
@@ -430,7 +435,10 @@ export class Leader {
   /** The cluster cannot continue at the stored position. @param {string} reason */
   #restart(reason) {
     // The oldest events were deleted. The others follow, and then the list has the positions of all conversations.
-    if (reason !== "unknown_epoch") return void (this.#isListed = false);
+    if (reason !== "unknown_epoch") {
+      this.#isListed = false;
+      return void this.#data.commit([{ table: "self", key: UNBROKEN_LOG }]);
+    }
     this.#hangUp();
     // The queue can have the only copy of the last messages of the old log, so they are stored first.
     this.#isLost = true;

@@ -392,7 +392,7 @@ export interface Message extends Readonly<ContentFields> {
   /** Reason, if refused. */
   readonly refusal?: Refusal;
   /** Change of the group or of the timer, to be shown as a line. Set when this is not a message. */
-  readonly change?: Events["group"] | TimerChange | HistoryChange;
+  readonly change?: Events["group"] | TimerChange | HistoryChange | ReaderChange;
   /** Admin who has passed on this message from before the user joined. Show it: only this admin vouches for author and text. */
   readonly sharedBy?: string;
 
@@ -439,6 +439,15 @@ export interface TimerChange extends Pick<Events["group"], "conv" | "seq" | "at"
 export interface HistoryChange extends Pick<Events["group"], "conv" | "seq" | "at" | "by"> {
   readonly change: "history";
   readonly on: boolean;
+}
+
+/**
+ * Result of this device's check of the readers of an encrypted conversation. `reader`: `users` can read it, although no event has
+ * added them. `keys`: a key that their device chain lacks can read it in their name.
+ */
+export interface ReaderChange extends Pick<Events["group"], "conv" | "seq" | "at" | "by"> {
+  readonly change: "reader" | "keys";
+  readonly users: readonly string[];
 }
 
 /** Optional parts of a content. Only encrypted messages carry them. Invalid parts are left out. */
@@ -621,7 +630,13 @@ export interface Group {
   readonly icon?: string;
   readonly status?: string;
   /** Empty until the group was loaded. */
-  readonly members: readonly { readonly user: string; readonly name?: string; readonly role: "admin" | "member" }[];
+  readonly members: readonly {
+    readonly user: string;
+    readonly name?: string;
+    readonly role: "admin" | "member";
+    /** Whether the user has keys of this encrypted group, although the nodes do not list them. Show it. */
+    readonly unlisted?: boolean;
+  }[];
   readonly myRole: "admin" | "member" | "gone";
   /** Members who can send messages. */
   readonly post: "all" | "admins";
@@ -711,6 +726,7 @@ export interface Seal {
    * Returns the content for the user, or `undefined` for a message of the encryption itself, which is not shown. Called
    * for received messages in their order, and for older ones when they are loaded. After an error, the message is
    * shown as the nodes have it. `unencrypted: true` in the returned `client` marks clear text in an encrypted conversation.
+   * Returned fields of the message, such as `reply_to`, replace those of the nodes.
    */
   open(
     message: Events["message"],

@@ -99,8 +99,8 @@ async function encrypt(chat, cid) {
  * The encryption can keep copies of contents. The event `confirmed` has an own message as the nodes have it, and `erased`
  * the id of a message whose copies must be deleted. `regrouped` has a change of a group, and `placed` an own message to a
  * group, both in the order of the log. `deleted` has the ids of messages that the user has deleted, and `discarded` the
- * encrypted body of a message that is not sent. `erasedInGroup` has the whole event `erased`, and `adding` the members that the
- * user is about to add on this device.
+ * encrypted body of a message that is not sent. `erasedInGroup` has the whole event `erased`, `adding` the members that the
+ * user is about to add on this device, and `removedMembers` those that the user has removed here.
  *
  * @param {Client} chat
  * @param {(Row | Frame)[]} received Messages, or events of the log.
@@ -152,7 +152,7 @@ async function openMessages(chat, batch) {
       continue;
     }
     // Only the encryption can give a message these fields, not a node.
-    for (const name of CONTENT_FIELDS) delete row[name];
+    for (const name of [...CONTENT_FIELDS, "unknown", "change"]) delete row[name];
     if (row.erased) erased.push(item);
     else if (row.kind || row.body) sealed.set(row, { ...row, from: ev === "sent" ? user : (row.from ?? user) });
   }

@@ -1,6 +1,5 @@
 // Chat rows: readable messages in the local data of the chat, for other devices of the user and from them.
 
-import { contentFieldsIn } from "../client/content-fields.js";
 import { Deletions } from "../client/deletion/rules.js";
 import { replaces, timerIn } from "../client/disappearing/timer.js";
 import {
@@ -14,8 +13,10 @@ import {
   withEdit,
 } from "../client/kinds.js";
 import { forgetContent } from "./content-copies.js";
+import { fieldsIn, writtenFields } from "./content-form.js";
 import { withRetry } from "./device-directory.js";
 import { isInternal } from "./earlier-messages/rules.js";
+import { envelopeOf } from "./envelope.js";
 
 /** @import { Conv, Key } from "../client/rookery.js" */
 /** @import { Client } from "../client/chat.js" */
@@ -32,18 +33,6 @@ const PAGE = 500;
 const NEAR = 50;
 /** Number of messages in a request. */
 const REQUEST_PAGE = 200;
-
-/**
- * Returns a stored message with its content. Undefined if it was readable before, or is erased.
- *
- * @param {Row} row @param {Content} content @returns {Row | undefined}
- */
-export function opened(row, { kind, body, ...others }) {
-  const isSilent = kind[0] === ".";
-  return !row.erased && row.kind === (isSilent ? ".mls" : "mls")
-    ? { ...row, kind, body, ...contentFieldsIn(others) }
-    : undefined;
-}
 
 /**
  * Whether two messages have the same content, sender and place.
@@ -87,7 +76,7 @@ export function earlierOf(row, now, present = 0) {
     mid,
     kind,
     body,
-    ...contentFieldsIn(row),
+    ...writtenFields(row),
     conv,
     from,
     at,
@@ -177,13 +166,14 @@ export async function loadAll(chat, conv) {
   }
 }
 
-/** Returns the content of a message that the chat has stored readable. @param {Client} chat @param {Place} place @returns {Promise<Content | undefined>} */
+/** Returns the content of a message that the chat has stored readable. @param {Client} chat @param {Place & { from: string }} place @returns {Promise<Content | undefined>} */
 export async function readableContent(chat, place) {
   const row = await storedRow(chat, place);
   const { kind = "", body = "" } = row ?? {};
   // A shared row, or one without encryption, could be a forged one.
-  return row && !row.erased && !row.change && !isUnencrypted(row) && !sharedBy(row) && kind && !isInternal(kind)
-    ? { kind, body, ...contentFieldsIn(row) }
+  const isProved = row?.from === place.from && !isUnencrypted(row) && !sharedBy(row);
+  return isProved && !row.erased && !row.change && kind && !isInternal(kind)
+    ? { kind, body, ...fieldsIn(row), e: envelopeOf(row) }
     : undefined;
 }
 

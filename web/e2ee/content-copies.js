@@ -1,17 +1,19 @@
 // Content copies: readable copies of encrypted messages. Each message can be decrypted once, but arrive several times.
 
-import { contentFieldsIn } from "../client/content-fields.js";
+import { fieldsIn } from "./content-form.js";
 import { hashOf } from "./encoding.js";
+import { endOf } from "./envelope.js";
 import { KEEP_FOR } from "./streams.js";
 
-/** @import { ContentFields, Key } from "../client/rookery.js" */
+/** @import { Events, Key } from "../client/rookery.js" */
+/** @import { Fields } from "./content-form.js" */
 /** @import { Change, Vault } from "./vault.js" */
-/** @typedef {{ kind: string, body: string } & ContentFields} Content */
+/** @typedef {{ kind: string, body: string } & Fields} Content */
 /**
  * Stored content. An own message has no `mid` until it arrives from a node. `until`: time at which the message disappears.
  * `stream` is never that of a writer, but the common one of its group. Own messages to a group have its members at that time, as `users`, and `awaitsPlace` until their event `sent`.
  *
- * @typedef {Content & { stream: string, mid?: string, until?: number, users?: string[], awaitsPlace?: boolean }} ContentRow
+ * @typedef {Content & { stream: string, from?: string, mid?: string, until?: number, users?: string[], awaitsPlace?: boolean }} ContentRow
  */
 
 /** Content of a message that only invites devices to a group. */
@@ -100,16 +102,19 @@ export function forgetUnconfirmed(vault, outbox) {
 /**
  * Returns the stored content of a message. Undefined if the message was not opened before.
  *
- * @param {Pick<Vault, "get" | "write">} vault @param {string} stream @param {string} body Encrypted body. @param {string} mid
- * @param {number} [expires] Time at which the message disappears. @returns {Promise<Content | undefined>}
+ * @param {Pick<Vault, "get" | "write">} vault @param {string} stream @param {Events["message"]} message
+ * @returns {Promise<Content | undefined>}
  */
-export async function storedContent(vault, stream, body, mid, expires = Infinity) {
+export async function storedContent(vault, stream, message) {
+  const { body = "", mid, from } = message;
   const key = await hashOf(body);
   /** @type {ContentRow | undefined} */
   const row = await vault.get("contents", key);
   if (!row) return;
-  if (row.stream !== stream || (row.mid ?? mid) !== mid) throw new Error("a node repeats an old message as a new one");
+  if (row.stream !== stream || (row.mid ?? mid) !== mid || (row.from ?? from) !== from)
+    throw new Error("a node repeats an old message as a new one");
   if (!row.mid) {
+    const expires = endOf(message, row.e);
     const until = expires < Infinity ? expires : undefined;
     await vault.write([
       { table: "contents", key, row: { ...row, mid, until } },
@@ -117,7 +122,7 @@ export async function storedContent(vault, stream, body, mid, expires = Infinity
       ...(until ? [endRow(key, until)] : []),
     ]);
   }
-  return { kind: row.kind, body: row.body, ...contentFieldsIn(row) };
+  return { kind: row.kind, body: row.body, ...fieldsIn(row) };
 }
 
 /** Returns the id of the newest message with a stored content. Ids begin with their time. @param {Vault} vault */

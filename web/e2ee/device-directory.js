@@ -7,6 +7,7 @@ import { hashOf, random, toHex } from "./encoding.js";
 import { SealError } from "./error.js";
 import { limiter } from "./concurrency-limit.js";
 import { step } from "./event-loop-yield.js";
+import { withRemovals } from "./removed-devices.js";
 import { askInBatches } from "./user-batches.js";
 
 /** @import { Refusal } from "../client/rookery.js" */
@@ -27,6 +28,8 @@ import { askInBatches } from "./user-batches.js";
  * @property {string[]} [begun] First entries of the earlier chains that this device has begun.
  * @property {boolean} [isHeld] Whether nothing is sent before the user has agreed with the new keys.
  * @property {boolean} [followsWriter] Whether an earlier chain of this user was that of a bot that only writes.
+ * @property {Record<string, number>} [leaving] Removed keys whose messages can still arrive, with the time at which the removal was seen.
+ * @property {number} [restartSeen] Time at which this device has first seen the chain, if it can follow another one.
  * @property {string} [withheldUpTo] Id of the newest message that the user of this device does not send again for these keys.
  */
 /**
@@ -328,12 +331,27 @@ export class Directory {
         if (before && stays?.(before)) continue;
         let row = accept(before, user, chain, at);
         if (before && row?.isNew) row = judgeOwn(before, row, (await this.#vault.get("self", "keys"))?.publicKey);
-        if (row) changed.push(row);
+        if (row && row.chain[0] !== before?.chain[0] && (await this.#mayFollow(row, before)))
+          row = { ...row, restartSeen: at };
+        if (row) changed.push(withRemovals(row, before, this.clock.now()));
         else this.#without.set(user, at);
       }
       if (changed.length) await this.#vault.write(chainRows(changed));
       for (const row of changed) rows.set(row.user, row);
       return rows;
+    });
+  }
+
+  /** Whether other devices can have used another chain of this user. @param {ChainRow} row @param {ChainRow} [before] */
+  async #mayFollow({ chain }, before) {
+    return !!before || /[^0]/.test(readEntry(chain[0]).before) || !!(await this.#vault.get("self", "restore"));
+  }
+
+  /** Ends the keys of all devices whose removal is known. The log has no more messages from before it. */
+  endRemovedKeys() {
+    return this.#vault.locked(async () => {
+      const rows = [...(await this.rows()).values()].filter(({ leaving }) => leaving);
+      if (rows.length) await this.#vault.write(chainRows(rows.map(({ leaving: _, ...row }) => row)));
     });
   }
 

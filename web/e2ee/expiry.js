@@ -98,8 +98,9 @@ function expireKeys(vault, now) {
     for (const { stream, user, at } of await vault.all("fetched")) {
       if (at < now - KEEP_FOR) changes.push({ table: "fetched", key: [stream, user] });
     }
-    for (const { conv, user, at } of /** @type {MembershipRow[]} */ (await vault.all("memberships"))) {
-      if (at < now - KEEP_FOR) changes.push({ table: "memberships", key: [conv, user] });
+    for (const { conv, user, at, isMember } of /** @type {MembershipRow[]} */ (await vault.all("memberships"))) {
+      // A removal holds for good.
+      if (isMember && at < now - KEEP_FOR) changes.push({ table: "memberships", key: [conv, user] });
     }
     if (changes.length) await vault.write(changes);
   });

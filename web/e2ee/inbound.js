@@ -10,7 +10,10 @@ import { isSpare } from "./device-chain.js";
 import { taskRows } from "./earlier-messages/exchange.js";
 import { isInternal } from "./earlier-messages/rules.js";
 import { hashOf } from "./encoding.js";
+import { endOf } from "./envelope.js";
 import { decrypt, hasKey, joinGroup, readBody, readSenderData, refsOf } from "./mls.js";
+import { uncheckedRow } from "./reader-watch/rules.js";
+import { isBeforeRemoval } from "./removed-devices.js";
 import {
   canBeSender,
   commonStreamOf,
@@ -59,20 +62,21 @@ export class Inbound {
   #vault;
   #directory;
   #invitations;
-  #asked;
+  #session;
   /** Results of `prepare`, until `open` takes them. @type {WeakMap<Message, Outcome>} */
   #prepared = new WeakMap();
 
   /**
    * @param {Receiver} device @param {Vault} vault @param {Directory} directory @param {Invitations} invitations
-   * @param {() => void} asked Called after a question or an answer about missing messages.
+   * @param {{ asked?: () => void, joined?: () => void, isLive?: () => boolean }} [session] `asked` is called after a question or
+   *   an answer about missing messages, and `joined` after an invitation. `isLive`: whether the log is read to its end.
    */
-  constructor(device, vault, directory, invitations, asked) {
+  constructor(device, vault, directory, invitations, session = {}) {
     this.#device = device;
     this.#vault = vault;
     this.#directory = directory;
     this.#invitations = invitations;
-    this.#asked = asked;
+    this.#session = session;
   }
 
   /** Decrypts and stores messages together, for the following calls of `open`. @param {readonly Message[]} messages */
@@ -97,7 +101,7 @@ export class Inbound {
 
   /** An own message has its content already, and needs neither keys nor the lock. @param {Message} message @returns {Promise<Outcome>} */
   async #openAlone(message) {
-    const content = await contentOf(this.#vault, streamIn(message, this.#device.user), message);
+    const content = await storedContent(this.#vault, streamIn(message, this.#device.user), message);
     return content ? { content } : (await this.#decryptAll([message]))[0];
   }
 
@@ -132,7 +136,8 @@ export class Inbound {
     }
     await batch.commit();
     if (batch.hasChanged("members")) this.#device.used();
-    if (batch.hasChanged("tasks") || batch.hasChanged("history-parts")) this.#asked();
+    if (batch.hasChanged("tasks") || batch.hasChanged("history-parts")) this.#session.asked?.();
+    if (batch.hasChanged("unchecked")) this.#session.joined?.();
     return { done, need };
   }
 
@@ -175,7 +180,7 @@ export class Inbound {
   async #decrypt(batch, entry, chain) {
     const { message, stream, parts, error, met } = entry;
     // The list of conversations and the log can bring a message at the same time.
-    const stored = !(await isUnopened(batch, entry)) && (await contentOf(batch, commonStreamOf(stream), message));
+    const stored = !(await isUnopened(batch, entry)) && (await storedContent(batch, commonStreamOf(stream), message));
     if (stored) return { content: stored };
     if (!parts || error) return { error };
     const held = await groupOf(batch, entry);
@@ -184,15 +189,20 @@ export class Inbound {
     if (!chain && !met.includes("chain")) return "chain";
     /** @type {Change[]} */
     const changes = [];
-    const { group, senders } = held ? { ...held, senders: undefined } : await this.#join(batch, parts, changes);
+    const { group, senders, inviter } = held
+      ? { ...held, senders: undefined, inviter: undefined }
+      : await this.#join(batch, parts, changes);
     const find = async (/** @type {number} */ leaf) =>
       senders ? senders.find((each) => each.leaf === leaf) : batch.get("senders", senderKey(group.id, leaf));
     const { sender: device, content: plain } = await decrypt(group, parts.message, find, entry.senderData);
-    if (!this.#isApproved(device, message.from, chain)) {
+    const signers = inviter ? [device, inviter] : [device];
+    if (!chain || !signers.every((signer) => this.#isApproved(signer, message.from, chain))) {
       // The sender may have added the device after the chain was loaded.
       if (!met.includes("chain")) return "chain";
       throw entry.chainError ?? new Error(`a device that ${message.from} has not approved sent this message`);
     }
+    if (signers.some((signer) => this.#hasEnded(signer, message, chain)))
+      throw new Error(`a removed device of ${message.from} sent this message`);
     // In the common stream, members would reuse a group whose keys the writer has.
     if (message.conv[0] === "g" && isWriter(chain) === (stream === message.conv))
       throw new Error(`${message.from} must not write in the stream ${stream}`);
@@ -209,10 +219,15 @@ export class Inbound {
   #isApproved({ id, key }, from, chain) {
     // A node can invent a chain of this user with a device of its own, but not with this one.
     if (from === this.#device.user && !this.#device.isIn(chain)) return false;
-    // A removed device is accepted: its messages can arrive after its removal.
     if (id !== `${from}/${chain?.all.get(key)}`) return false;
     // The holder of a spare key must add a device, which the user sees.
     return !isSpare(id.slice(from.length + 1));
+  }
+
+  /** @param {Member} device @param {Message} message @param {Devices} chain */
+  #hasEnded({ id, key }, { from, at }, chain) {
+    const times = { at, now: this.#directory.clock.now(), isLive: !!this.#session.isLive?.() };
+    return chain.active.get(id.slice(from.length + 1)) !== key && !isBeforeRemoval(chain, key, times);
   }
 
   /** Opens an invitation, and deletes the private keys for it. @param {VaultBatch} batch @param {Body} parts @param {Change[]} changes */
@@ -238,6 +253,7 @@ export class Inbound {
     return [
       ...groupRows(withGroup(await groupsOf(batch, stream), row, now)),
       ...memberRows(group.id, senders),
+      uncheckedRow({ id: group.id, conv: /** @type {Conv} */ (message.conv), stream, at: row.since, seen: row.seen }),
       ...(await this.#directory.outdated(senders)),
     ];
   }
@@ -249,12 +265,9 @@ export class Inbound {
   async #rowsOfContent({ message, stream }, content, device, members) {
     const { conv, from, body = "", mid, at, seq } = message;
     const users = members && [...new Set(members.map(({ id }) => id.split("/")[0]))];
-    const rows = await contentRows(
-      body,
-      { ...content, stream: commonStreamOf(stream), mid, users },
-      this.#directory.clock.now(),
-      endOf(message),
-    );
+    const now = this.#directory.clock.now();
+    const end = endOf({ ...message, at: Math.min(at, now) }, content.e);
+    const rows = await contentRows(body, { ...content, stream: commonStreamOf(stream), from, mid, users }, now, end);
     if (content.kind === SHARED)
       rows.push({ table: "history-parts", key: mid, row: { mid, conv, from, at, seq, body: content.body } });
     return [...rows, ...taskRows({ mid, conv, from }, device, content)];
@@ -263,13 +276,6 @@ export class Inbound {
 
 /** @param {Message} message @param {string} me */
 const streamIn = ({ conv, from }, me) => streamOf(me, /** @type {Conv} */ (conv), from);
-
-/** Returns the time at which a message disappears. @param {Message} message */
-const endOf = ({ at, ttl_s: ttl = Infinity }) => at + ttl * 1_000;
-
-/** @param {Vault | VaultBatch} rows @param {string} stream @param {Message} message */
-const contentOf = (rows, stream, message) =>
-  storedContent(rows, stream, message.body ?? "", message.mid, endOf(message));
 
 /** @param {VaultBatch} batch @param {string} stream @returns {Promise<GroupRow[]>} */
 const groupsOf = (batch, stream) => batch.all("groups", (row) => [row.stream, row.group.id], stream);

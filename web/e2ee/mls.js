@@ -343,14 +343,19 @@ export async function joinGroup(welcome, { value, init, leaf }, { privateKey }) 
     hpkePrivateKey: fromBase64(leaf),
     signaturePrivateKey: fromBase64(privateKey),
   };
-  const tree = await treeOf(welcome, own, privateKeys.initPrivateKey);
+  const info = await infoOf(welcome, own, privateKeys.initPrivateKey);
+  const tree = info && ratchetTreeFromExtension(info);
   // Only commits create parent nodes. Their check would take minutes in a large tree.
   if (!tree || tree.some((node) => node?.nodeType === "parent")) throw new Error("an invitation has an unknown form");
-  return stored(await join(welcome, own, privateKeys, emptyPskIndex, await suite()));
+  const joined = stored(await join(welcome, own, privateKeys, emptyPskIndex, await suite()));
+  // The library has verified the signature of this member.
+  const inviter = joined.senders.find((sender) => sender.leaf === info.signer);
+  if (!inviter) throw new Error("no member has signed an invitation");
+  return { ...joined, inviter };
 }
 
-/** Decrypts the tree in a Welcome, without any check. @param {Welcome} welcome @param {Package} own @param {Uint8Array} init */
-async function treeOf(welcome, own, init) {
+/** Decrypts the description of the group in a Welcome, without any check. @param {Welcome} welcome @param {Package} own @param {Uint8Array} init */
+async function infoOf(welcome, own, init) {
   const cipherSuite = await suite();
   const { hash: hashes, hpke, kdf } = cipherSuite;
   const secrets = await decryptGroupSecrets(
@@ -359,9 +364,7 @@ async function treeOf(welcome, own, init) {
     welcome,
     hpke,
   );
-  const info =
-    secrets && (await decryptGroupInfo(welcome, secrets.joinerSecret, new Uint8Array(kdf.size), cipherSuite));
-  return info && ratchetTreeFromExtension(info);
+  return secrets && decryptGroupInfo(welcome, secrets.joinerSecret, new Uint8Array(kdf.size), cipherSuite);
 }
 
 /**

@@ -2,6 +2,7 @@
 // A tab therefore finds each key unused, and a message that a tab has opened before has its content in the snapshot.
 
 import { live } from "../client/live.js";
+import { opened } from "./opened-message.js";
 import { Directory } from "./device-directory.js";
 import { hashOf } from "./encoding.js";
 import { Inbound } from "./inbound.js";
@@ -53,7 +54,7 @@ export class Preview {
     return wanted.map((row) =>
       !isEncrypted(row) && isLate(row)
         ? { ...row, client: { ...row.client, unencrypted: true } }
-        : { ...row, ...contents.get(row) },
+        : (opened(row, contents.get(row)) ?? row),
     );
   }
 
@@ -97,7 +98,6 @@ export class Preview {
       vault,
       new Directory(vault, call),
       new Invitations(chat, vault),
-      () => {},
     );
     /** @type {Map<Row, Awaited<ReturnType<Inbound["open"]>>>} */
     const contents = new Map();

@@ -3,7 +3,7 @@
 import { ENCRYPTED_ONLY } from "../client/presses.js";
 import { accessOf, isWriter } from "./bot-chains.js";
 import { queue } from "./concurrency-limit.js";
-import { INVITATION, contentRows, outboxRow } from "./content-copies.js";
+import { EARLIER, INVITATION, SHARED, contentRows, outboxRow } from "./content-copies.js";
 import { withRetry } from "./device-directory.js";
 import { random, toHex } from "./encoding.js";
 import { SealError } from "./error.js";
@@ -61,6 +61,7 @@ export class Outbound {
   #conversations;
   #packages;
   #delayed;
+  #inviting;
   #neverClearText;
   /** Order of the work on the next generation, by stream. @type {Map<string, ReturnType<typeof queue>>} */
   #queues = new Map();
@@ -70,10 +71,11 @@ export class Outbound {
   /**
    * @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Readers} readers
    * @param {Invitations} invitations @param {EncryptedConversations} conversations
-   * @param {{ neverClearText?: boolean, delayed: (conv: Conv, fault: Fault) => void }} options `delayed` is called when a limit
-   *   makes the messages of a conversation wait.
+   * @param {{ neverClearText?: boolean, delayed: (conv: Conv, fault: Fault) => void,
+   *   inviting: (id: string, conv: Conv, stream: string) => Promise<void> }} options `delayed` is called when a limit makes the
+   *   messages of a conversation wait, and `inviting` before the keys of a group leave.
    */
-  constructor(device, vault, directory, readers, invitations, conversations, { neverClearText, delayed }) {
+  constructor(device, vault, directory, readers, invitations, conversations, { neverClearText, delayed, inviting }) {
     this.#device = device;
     this.#vault = vault;
     this.#directory = directory;
@@ -81,6 +83,7 @@ export class Outbound {
     this.#invitations = invitations;
     this.#conversations = conversations;
     this.#delayed = delayed;
+    this.#inviting = inviting;
     this.#neverClearText = neverClearText;
     this.#packages = new Packages(device, vault, directory);
   }
@@ -179,7 +182,13 @@ export class Outbound {
     const { audience, row } = await this.#generation(conv, { isFinal: true });
     if (!row && ENCRYPTED_ONLY.includes(content.kind))
       throw new SealError("seal_users_without_keys", "a participant cannot receive encrypted messages yet");
-    if (!row) return content;
+    if (!row) {
+      const { e: _, ...clear } = content;
+      return clear;
+    }
+    // The callers have judged an older chain than the one of these keys.
+    if ([EARLIER, SHARED].includes(content.kind) && audience?.newKeys.length)
+      throw new SealError("seal_new_keys", `the keys of ${namesOf(audience.newKeys)} are new. Accept them first`);
     // A new device can lack the profile that tells a bot from a person.
     if (content.kind === ".story" && accessOf(await this.#directory.known(conv.slice(2))))
       throw new SealError(undefined, "bots get no stories");
@@ -189,7 +198,11 @@ export class Outbound {
     return this.#vault.locked(async () => {
       const own = await this.#vault.get("senders", senderKey(group.id, group.leaf));
       const { sender, message } = await encrypt(group, own, this.#device.keys, packed);
-      const copy = await contentRows(message, { ...content, stream, users }, this.#directory.clock.now());
+      const copy = await contentRows(
+        message,
+        { ...content, stream, from: this.#device.user, users },
+        this.#directory.clock.now(),
+      );
       if (cid) copy.push(await outboxRow(cid, message));
       await this.#vault.write([...senderRows(group.id, [sender]), ...copy]);
       return { kind: content.kind[0] === "." ? ".mls" : "mls", body: message };
@@ -300,6 +313,7 @@ export class Outbound {
     if (!row.welcome) return;
     // The message can return before the answer of the node.
     const { cid, body } = await this.#shorten(row, row.welcome);
+    await this.#inviting(row.group.id, conv, row.stream);
     await withRetry(() =>
       this.#directory.call("POST /v1/messages", { to: conv, kind: ".mls", cid, body }).catch((error) => {
         if (error.retry && error.limit) this.#delayed(conv, error.fault);

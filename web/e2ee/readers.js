@@ -43,6 +43,7 @@ import { DEVICES_MAX, isShared } from "./public-account.js";
  * @property {(conv: Conv) => number} versionOf Returns another number after each change of a group.
  * @property {(conv: Conv, members: readonly string[]) => Promise<boolean>} isBegun Whether the user or the program has chosen
  *   the encryption of a group.
+ * @property {(conv: Conv) => Promise<string[]>} removedFrom Returns the users whose last event is a removal.
  * @property {(conv: Conv) => Promise<boolean>} hasInvitation Whether this device has sent or opened an invitation in a group.
  */
 
@@ -129,7 +130,9 @@ export class Readers {
       members = { version, group };
       this.#members.set(conv, members);
     }
-    const { users, isEncrypted, isAdmin } = await members.group;
+    const { users: listed, isEncrypted, isAdmin } = await members.group;
+    const removed = new Set(await this.#groups.removedFrom(conv));
+    const users = listed.filter((each) => !removed.has(each));
     const isBegun = !isEncrypted && (isChoice || (await this.#groups.isBegun(conv, users)));
     return { users, isAdmin, isEncrypted: isEncrypted || isBegun, isChosen: isEncrypted || (isBegun && isAdmin) };
   }

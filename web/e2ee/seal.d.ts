@@ -236,7 +236,7 @@ export interface ConversationState {
   readonly reasonCode?: ReasonCode;
   /** Whether the group is too large to be encrypted without an admin's `encryptGroup`. */
   readonly needsChoice?: boolean;
-  /** Users whose keys have changed unexpectedly. `verify` removes a user from this list. */
+  /** Users whose keys have changed unexpectedly, or in whose name an unknown key can read here. `verify` removes a user from this list. */
   readonly newKeys: readonly string[];
   /**
    * Members of an encrypted group who cannot read new messages, because their keys are missing or invalid. Invalid key packages

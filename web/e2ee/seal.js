@@ -8,6 +8,8 @@
 // group (`streams.js`, `mls.js`). Other readers mean a new group, whose invitations use `foreign-key-packages.js`.
 // `inbound.js` joins such a group with `own-key-packages.js`, decrypts, and checks the sender. A key works once, so
 // `content-copies.js` keeps the result until `expiry.js` deletes it. `earlier-messages/` gets unreadable messages again.
+// `envelope.js` binds the outer fields to the content, and `removed-devices.js` ends removed keys.
+// `reader-watch/` reports members of an MLS group whom no event or chain explains.
 // `backup/` keeps all messages on the nodes, encrypted for the spare keys.
 // `group-history/` gives new members of a group its earlier messages. `bot-chains.js` tells which members only write.
 //
@@ -26,6 +28,7 @@ import { isSpare, safetyNumber } from "./device-chain.js";
 import { Directory } from "./device-directory.js";
 import { EarlierMessages } from "./earlier-messages/exchange.js";
 import { EncryptedConversations } from "./encrypted-conversations.js";
+import { envelopeOf } from "./envelope.js";
 import { isOrdered, signOrder } from "./erasure-order.js";
 import { SealError } from "./error.js";
 import { Expiry } from "./expiry.js";
@@ -35,8 +38,10 @@ import { Invitations } from "./invitation-files.js";
 import { queue } from "./concurrency-limit.js";
 import { SHARED_STORE, keyStoreOf } from "./key-store.js";
 import { ANSWER, LinkProofs } from "./link-proofs.js";
+import { openedFields } from "./opened-message.js";
 import { Outbound } from "./outbound.js";
 import { OwnDevice, REQUEST } from "./own-device.js";
+import { ReaderWatch } from "./reader-watch/watch.js";
 import { Readers, TOO_MANY, withoutKeys } from "./readers.js";
 import { SPARE_HINT, Spares } from "./recovery/spares.js";
 import { Restores } from "./restores.js";
@@ -98,6 +103,7 @@ class Session {
       {
         versionOf: (conv) => chat.talk(conv).changes,
         isBegun: async (conv, users) => startsEncrypted?.(users) || this.conversations.isBegun(conv),
+        removedFrom: (conv) => this.earlier.memberships.removed(conv),
         hasInvitation: async (conv) => (await this.vault.all("groups", conv)).some(({ welcome }) => !welcome),
       },
       sizeLimits,
@@ -110,16 +116,26 @@ class Session {
       this.readers,
       this.invitations,
       this.conversations,
-      { neverClearText, delayed: (conv, fault) => chat.share({ delayed: { conv, fault } }) },
+      {
+        neverClearText,
+        delayed: (conv, fault) => chat.share({ delayed: { conv, fault } }),
+        inviting: (...group) => this.watch.inviting(...group),
+      },
     );
+    /** @type {EarlierMessages} */
     this.earlier = new EarlierMessages(chat, this.device, this.vault, this.directory, this.outbound);
-    this.inbound = new Inbound(this.device, this.vault, this.directory, this.invitations, () =>
-      this.earlier.schedule(),
-    );
+    this.inbound = new Inbound(this.device, this.vault, this.directory, this.invitations, {
+      asked: () => this.earlier.schedule(),
+      joined: () => this.watch.schedule(),
+      isLive: () => chat.link.value.state === "live",
+    });
     this.proofs = new LinkProofs(this.device, this.vault, this.directory);
     this.restores = new Restores(chat, this.device, this.vault, this.directory);
     this.expiry = new Expiry(chat, this.device, this.vault, this.directory.clock);
-    const { vault, directory, conversations, spares } = this;
+    const { vault, directory, conversations, readers, spares } = this;
+    const { memberships } = this.earlier;
+    /** @type {ReaderWatch} */
+    this.watch = new ReaderWatch({ chat, device: this.device, vault, directory, readers, memberships });
     const post = this.earlier.post.bind(this.earlier);
     this.backup = new Backup({ chat, device: this.device, vault, directory, conversations, spares, settings, post });
   }
@@ -127,6 +143,10 @@ class Session {
   /** The chat has received all events. */
   connected() {
     this.spares.connected();
+    this.watch.connected();
+    this.directory.endRemovedKeys().catch((error) => {
+      if (!this.device.isOver) console.warn("rookery: cannot end the keys of removed devices:", error);
+    });
     this.restores.follow().then(
       () => this.earlier.schedule(),
       (error) => {
@@ -148,6 +168,7 @@ class Session {
     this.backup.stop();
     this.expiry.stop();
     this.earlier.stop();
+    this.watch.stop();
     this.device.stop();
     this.invitations.stop();
     this.vault.close();
@@ -249,14 +270,23 @@ class Encryption {
         await forgetContent(vault, ...mids);
         await forgetUnconfirmed(vault, chat.data.tables.outbox);
       }),
-      on("regrouped", ({ earlier, readers }, change) => {
+      on("regrouped", async ({ earlier, readers, watch }, change) => {
         readers.disconnected();
-        return earlier.memberships.changed(change).then(() => earlier.history.regrouped(change));
+        // The chat shows no line for an event that a restored log repeats, so it explains no reader.
+        if (change.at <= (chat.data.talk(change.conv).past?.[chat.data.era - 1]?.at ?? 0)) return;
+        await earlier.memberships.changed(change);
+        await watch.regrouped(change);
+        await earlier.history.regrouped(change);
       }),
+      on("removedMembers", ({ directory, earlier }, request) =>
+        earlier.memberships.removedHere(request, directory.clock.now()),
+      ),
       onAll("erasedInGroup", ({ earlier }, events) =>
         Promise.all(events.map((event) => earlier.history.erased(event))),
       ),
-      onAll("placed", ({ earlier }, messages) => earlier.memberships.sent(messages)),
+      onAll("placed", ({ earlier, watch }, messages) =>
+        earlier.memberships.sent(messages).then(() => watch.placed(messages)),
+      ),
       on("discarded", ({ vault }, body) =>
         forgetUnsent(vault, body).catch((error) => console.warn("rookery: cannot delete the copy of a text:", error)),
       ),
@@ -313,7 +343,8 @@ class Encryption {
     await restores.follow();
     // The event about a change of the members can be behind the backlog.
     if (this.#chat.link.value.state === "catching-up") readers.disconnected();
-    return outbound.close(conversationId(conv), content, cid);
+    const header = cid && this.#chat.data.tables.outbox.get(cid);
+    return outbound.close(conversationId(conv), header ? { ...content, e: envelopeOf(header) } : content, cid);
   }
 
   /** The chat is about to call `open` for these messages. @param {readonly Events["message"][]} messages */
@@ -361,7 +392,8 @@ class Encryption {
     const content = await inbound.open(message).catch((error) => earlier.recover(message, error));
     if (content?.kind === BACKUP) return void (await backup.receive(message, content.body));
     if (content?.kind === SETTING) return earlier.history.openSetting(message, content.body);
-    if (content?.kind !== ANSWER) return content;
+    const now = Date.now() - (this.#chat.data.clockAhead ?? 0);
+    if (content?.kind !== ANSWER) return content && openedFields(message, content, now);
     await proofs.receive(message.from, content.body, message.at);
   }
 
@@ -480,7 +512,7 @@ class Encryption {
   /** Finds out whether a conversation is encrypted. @param {Conv} conv @param {number} [maxAge] */
   async #check(conv, maxAge) {
     this.#checked.add(conv);
-    const { conversations, device, marks, outbound, readers } = await this.#ready();
+    const { conversations, device, marks, outbound, readers, watch } = await this.#ready();
     await device.ready();
     /** @type {Partial<Audience> & { newKeys: string[], leftOut: string[] }} */
     const found = await readers
@@ -489,7 +521,8 @@ class Encryption {
       // Messages cannot be sent, for example because a chain is forged.
       .catch(({ message, reasonCode }) => ({ reason: message, reasonCode, isOpen: true, newKeys: [], leftOut: [] }));
     if (device.isOver) return;
-    const { reason, reasonCode, isOpen, isEncrypted, needsChoice, newKeys, leftOut, bots } = found;
+    const { reason, reasonCode, isOpen, isEncrypted, needsChoice, leftOut, bots } = found;
+    const newKeys = [...new Set([...found.newKeys, ...(await watch.withOtherKeys(conv))])];
     const isClear = await outbound.allowsClearText(conv, found);
     /** @type {seal.ConversationState} */
     const shown = isClear
@@ -568,9 +601,10 @@ class Encryption {
 
   /** @param {string} user @param {boolean} [on] @param {{ resend?: boolean }} [options] */
   async verify(user, on = true, { resend = true } = {}) {
-    const { directory, earlier, vault } = await this.#ready();
+    const { directory, earlier, vault, watch } = await this.#ready();
     const withheld = resend ? {} : { withheldUpTo: await newestMid(vault) };
     await directory.change(user, () => ({ compared: on, isNew: false, isHeld: false, ...withheld }));
+    await watch.dismiss(user);
     // A question of this user may have waited for the agreement.
     earlier.schedule();
   }

@@ -1,10 +1,12 @@
 // Streams: one direction of a conversation, with the MLS groups for its messages. Pure rules: no storage and no network.
 
 import { contentFieldsIn } from "../client/content-fields.js";
+import { readFields } from "./content-form.js";
 import { random, textOf, toHex, utf8 } from "./encoding.js";
 import { SealError } from "./error.js";
 
 /** @import { Conv } from "../client/rookery.js" */
+/** @import { Content } from "./content-copies.js" */
 /** @import { Group, Member, Sender } from "./mls.js" */
 /** @import { Change } from "./vault.js" */
 /**
@@ -115,25 +117,26 @@ export function lackingIn({ since, seen }, members, devices, { now, own }) {
 export const canWait = ({ since, at }, now) =>
   Math.abs(now - at) < Math.min(RETRY_MAX, Math.max(RETRY_MIN, at - since));
 
-/** A long text goes without its link preview. @param {import("./content-copies.js").Content} content @returns {Uint8Array} */
-export function pack({ kind, body, ...others }) {
+/** A long text goes without its link preview. The envelope does not count. @param {Content} content @returns {Uint8Array} */
+export function pack({ kind, body, e, ...others }) {
   const fields = contentFieldsIn(others);
   const content = WRAPPED.includes(kind) ? { kind: WRAPPER, body: `${kind} ${body}` } : { kind, body, ...fields };
-  const plain = utf8(JSON.stringify(content));
-  if (plain.length > CONTENT_MAX && fields.preview) return pack({ kind, body, ...fields, preview: undefined });
-  if (plain.length > CONTENT_MAX) throw new SealError("seal_text_too_long", "the text is too long. Send it as a file");
+  const isLong = utf8(JSON.stringify(content)).length > CONTENT_MAX;
+  if (isLong && fields.preview) return pack({ kind, body, e, ...fields, preview: undefined });
+  if (isLong) throw new SealError("seal_text_too_long", "the text is too long. Send it as a file");
+  const plain = utf8(JSON.stringify({ ...content, e }));
   const padded = new Uint8Array(Math.ceil(plain.length / BLOCK) * BLOCK).fill(0x20);
   padded.set(plain);
   return padded;
 }
 
-/** @param {Uint8Array} bytes */
+/** @param {Uint8Array} bytes @returns {Content} */
 export function unpack(bytes) {
   const { kind, body, ...others } = Object(JSON.parse(textOf(bytes)));
   if (typeof kind !== "string" || typeof body !== "string")
     throw new Error("an encrypted message has an unknown content");
   const inner = kind === WRAPPER && WRAPPED.find((each) => body.startsWith(`${each} `));
-  return inner ? { kind: inner, body: body.slice(inner.length + 1) } : { kind, body, ...contentFieldsIn(others) };
+  return inner ? { kind: inner, body: body.slice(inner.length + 1) } : { kind, body, ...readFields(others) };
 }
 
 /** @param {readonly GroupRow[]} rows @returns {Change[]} */

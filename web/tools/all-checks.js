@@ -57,11 +57,11 @@ function longTests(target) {
 
 const BUILDS = [
   step("install tools", ".ci/install tools"),
-  // The walks of devices use the terminal chat.
+  // The walks of devices use the terminal chat, and the tests of trust use the test device.
   cargoStep(
     "test build",
     `cargo test --workspace --locked --no-run && cargo long-tests --locked --no-run &&
-      cargo build --workspace --locked --example chat`,
+      cargo build --workspace --locked --example chat --example device`,
   ),
 ];
 

@@ -57,6 +57,14 @@ export function changeNodes(change, nameOf, me) {
             "{isMe, select, true {You turned off history for new members} other {{name} turned off history for new members}}",
             author,
           );
+    case "reader":
+      return tNodes("This chat can be read by {members}. The server has announced no such addition.", {
+        members: listOf(change.users),
+      });
+    case "keys":
+      return tNodes("An unknown device can read this chat in the name of {members}. Compare safety numbers.", {
+        members: listNodes(change.users.map(nameOf), "conjunction"),
+      });
     case "updated":
       return updateNodes(author, change);
     default:

@@ -256,6 +256,7 @@ export class GroupSheet extends LiveElement {
                 el("b", {}, member.user === me ? t("You") : bdi(title)),
                 el("small", {}, bdi(`@${member.user}`)),
                 access && el("small", { text: access }),
+                member.unlisted && el("small", { text: t("Can read, but is not listed by the server") }),
               ),
               isBot && botMark(),
               member.role === "admin" && el("span", { class: "role", text: t("Admin") }),

@@ -68,6 +68,7 @@ export async function checkHead(text, { user, chain }) {
     index,
     /** Encrypted backup key by the name of each spare key. */
     wrapped: new Map(Array.from(wrapped.matchAll(/for (\S+) (\S+)/g), ([, name, sealed]) => [name, sealed])),
+    signerKey: key,
     isSignerActive: !removed.includes(signer),
     /** Whether a removed device or spare key can know the backup key. */
     isKeyExposed: removed.length > 0,

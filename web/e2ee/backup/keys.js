@@ -2,7 +2,7 @@
 
 import { devicesOf, isSpare, readEntry } from "../device-chain.js";
 import { withRetry } from "../device-directory.js";
-import { random, toHex } from "../encoding.js";
+import { hashOf, random, toHex } from "../encoding.js";
 import { SealError } from "../error.js";
 import { SPARE_HINT } from "../recovery/spares.js";
 import { checkHead, createKey, openRoot, unwrapKey } from "./head.js";
@@ -114,6 +114,7 @@ export class BackupKeys {
     const { head: text } = await withRetry(() => directory.call("GET /v1/backup", {}));
     const { heads, chains } = await withRetry(() => directory.call("GET /v1/backup/earlier", {}));
     const own = (await directory.devices(device.user, 0))?.chain ?? [];
+    const { n: known, ended = {} } = await this.#status.read();
     const opened = [];
     for (const chain of [own, ...chains.map(({ entries }) => entries)]) {
       // Only the signature of the spare key shows that no node has invented a chain.
@@ -122,7 +123,8 @@ export class BackupKeys {
       for (const each of [text ?? "", ...heads.map(({ head }) => head)]) {
         // Each head belongs to one of the chains. The next synchronisation reports a wrong present one.
         const head = await checkHead(each, { user: device.user, chain }).catch(() => undefined);
-        const key = head && head.at < before && (await unwrapKey(head, spare));
+        const isLate = head && known && head.n > (ended[head.signerKey] ?? Infinity);
+        const key = head && head.at < before && !isLate && (await unwrapKey(head, spare));
         const found = head && key && (await openRoot(head, [key]));
         const isOwn = chain === own;
         if (found)
@@ -137,7 +139,9 @@ export class BackupKeys {
     const present = opened.find(({ isPresent }) => isPresent);
     const replaced = opened.filter((each) => each !== present).map(({ root, isTrusted }) => ({ root, isTrusted }));
     if (present) await this.#add(present.key, directory.clock.now());
+    const taken = await hashOf(text ?? "");
     await this.#status.update(({ earlier = [] }) => ({
+      ...(present && !known && { taken }),
       earlier: [...earlier, ...replaced],
       ...(present?.isTrusted && { trusted: text ?? "" }),
     }));

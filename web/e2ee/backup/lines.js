@@ -1,11 +1,12 @@
 // Lines of a backup: their form for the stored rows of a chat, and the reverse. Pure rules: no storage and no network.
 
-import { contentFieldsIn } from "../../client/content-fields.js";
 import { readDeletion } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
 import { attachmentOf, isSilent } from "../../client/kinds.js";
 import { storedLength } from "../../client/media/format.js";
+import { writtenFields } from "../content-form.js";
 import { isInternal, readEarlier } from "../earlier-messages/rules.js";
+import { isReaderLine } from "../reader-watch/rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { Deletion } from "../../client/deletion/rules.js" */
@@ -38,12 +39,12 @@ export const erasureKey = (/** @type {string} */ mid) => `erased ${mid}`;
 /** Returns the line for a row. Undefined if the backup leaves the row out. @param {Row} row @param {Log} log @returns {Line | undefined} */
 export function lineOf(row, log) {
   const { mid, kind, body, conv, from, at, seq, n, era = 0, reply_to, client, change } = row;
-  if (!mid || n === undefined || row.ttl_s) return;
+  if (!mid || n === undefined || row.ttl_s || isReaderLine(row)) return;
   const place = { conv, from, at, seq, n, epoch: log.epoch, restores: log.era - era || undefined };
   if (row.erased) return isSilent(row) ? undefined : { erased: mid, ...place };
   if (change) return { change, id: mid, ...place };
   if (kind && body !== undefined && !isInternal(kind))
-    return { mid, kind, body, ...contentFieldsIn(row), ...place, reply_to, client };
+    return { mid, kind, body, ...writtenFields(row), ...place, reply_to, client };
 }
 
 /** Returns the row for a line. Undefined for other and damaged lines. @param {Line} line @param {Log} log @returns {Row | undefined} */

@@ -4,7 +4,8 @@
 import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
 import { isSilent, isUnreadable, placeOf, timeOf } from "../../client/kinds.js";
-import { erase, opened, show, storedChange, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
+import { erase, show, storedChange, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
+import { opened } from "../opened-message.js";
 import { SEGMENT_LENGTH } from "./layout.js";
 import { deletionOf, keyOf, lineOf, rowOf } from "./lines.js";
 

@@ -4,54 +4,17 @@
 // value differs from its *base*: the value that this device had after its last comparison with the backup.
 
 import { readTimer, replaces } from "../../client/disappearing/timer.js";
-import { continues, devicesOf } from "../device-chain.js";
-import { accept, chainRows } from "../device-directory.js";
+import { contactRecord, takeContact } from "../contact-records.js";
 import { hashOfRecord } from "./inventory.js";
 import { keyOf } from "./lines.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
-/** @import { ChainRow } from "../device-directory.js" */
 /** @import { Parts } from "./backup.js" */
 /** @import { Inventory } from "./inventory.js" */
 /** @import { Line } from "./lines.js" */
 /** @typedef {{ key: string, hash: string, compared?: boolean }} Base */
 
 const TABLE = "backup-bases";
-
-/** @param {ChainRow} row */
-const contactLine = ({ user, chain, compared, isNew, isHeld, withheldUpTo, followsWriter }) => ({
-  contact: user,
-  chain,
-  compared: !!compared,
-  isNew: isNew || undefined,
-  isHeld: isHeld || undefined,
-  withheldUpTo,
-  followsWriter,
-});
-
-/**
- * Returns the trusted chain of a contact after a line of the backup.
- *
- * @param {ChainRow | undefined} known @param {Line} line @param {Base} [base] @returns {ChainRow}
- */
-function mergeContact(known, { contact: user, chain, compared, isNew, isHeld, withheldUpTo, followsWriter }, base) {
-  const saved = {
-    user,
-    chain,
-    at: 0,
-    compared: !!compared,
-    isNew: !!isNew,
-    isHeld: !!isHeld,
-    withheldUpTo,
-    ...(followsWriter && { followsWriter: true }),
-  };
-  if (!known) return saved;
-  // This device has taken the chain from the nodes on first use. The backup knows better whether the keys are new.
-  if (!base && known.compared === undefined && !known.isNew) return accept(saved, user, known.chain, known.at) ?? known;
-  const isSameChain = continues(chain, known.chain) || continues(known.chain, chain);
-  const isOwnChoice = !!known.compared !== !!base?.compared;
-  return isSameChain && !isOwnChoice ? { ...known, compared: saved.compared } : known;
-}
 
 export class Records {
   #parts;
@@ -79,7 +42,7 @@ export class Records {
       encrypted: encrypted.has(conv),
     }));
     const values = Object.entries(settings).map(([setting, { get }]) => ({ setting, value: get() }));
-    return [...chains.map(contactLine), ...talks, ...values];
+    return [...chains.map(contactRecord), ...talks, ...values];
   }
 
   /** Returns the records to write. @returns {Promise<Line[]>} */
@@ -114,22 +77,10 @@ export class Records {
       if (!key || line.at <= (this.#inventory.entries.get(key)?.at ?? 0)) continue;
       /** @type {Base | undefined} */
       const base = await this.#parts.vault.get(TABLE, key);
-      if (line.contact) await this.#restoreContact(line, base);
+      if (line.contact) await takeContact(this.#parts.vault, this.#parts.device.user, line, base);
       else if (line.talk) await this.#restoreTalk(line);
       else if (!base) await this.#restoreSetting(line);
     }
-  }
-
-  /** @param {Line} line @param {Base} [base] */
-  async #restoreContact(line, base) {
-    const { device, vault } = this.#parts;
-    const checked = await devicesOf(line.contact, line.chain).catch((error) =>
-      console.warn("rookery: the backup has a wrong device chain:", error),
-    );
-    if (!checked?.all.size || line.contact === device.user) return;
-    await vault.locked(async () =>
-      vault.write(chainRows([mergeContact(await vault.get("chains", line.contact), line, base)])),
-    );
   }
 
   /** @param {Line} line */

@@ -16,6 +16,8 @@
  * @property {number} [questionAt] Time of the newest question of another device.
  * @property {number} [answeredAt] Value of `questionAt` at the last answer.
  * @property {string} [trusted] Head whose signer was active when a spare key opened it.
+ * @property {Record<string, number>} [ended] Removed devices whose heads no longer count, by key, with the number of the head then.
+ * @property {string} [taken] Hash of the last head that has counted. It stays valid after the end of its signer.
  * @property {{ root: Root, isTrusted: boolean }[]} [earlier] Replaced heads that a spare key has opened, until they are read.
  * @property {number} [verifiedAt] Time of the last download that only checked a segment.
  * @property {string[]} [missing] Attachments that the nodes lack, until this device has looked for its copies.

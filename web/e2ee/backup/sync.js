@@ -3,7 +3,9 @@
 // Promises: reads all segments before it writes, and uploads all files before their head.
 // Never replaces a head that it cannot read, unless this device has read the whole backup before, or the user asks for it.
 
+import { hashOf } from "../encoding.js";
 import { SealError } from "../error.js";
+import { removedKeys } from "../removed-devices.js";
 import { checkHead, writeHead } from "./head.js";
 import { listOf } from "./layout.js";
 import { Inventory } from "./inventory.js";
@@ -68,12 +70,18 @@ export class Sync {
   async run(options) {
     const { device, directory } = this.#parts;
     const { inventory, records } = this.#workspace;
+    // The answer has the last head that these devices have written.
+    const removed = removedKeys((await directory.known(device.user))?.chain);
     const served = await directory.call("GET /v1/backup", {});
     // The chain is loaded second, so that it has the signer of the head.
     const own = await directory.devices(device.user, 0);
     if (!own || !device.isIn(own)) throw new SealError("seal_device_not_approved", "this device is not approved");
     await inventory.load();
     const base = await this.#open(served, own);
+    if (removed.length)
+      await this.#status.update(({ ended }) => ({
+        ended: { ...Object.fromEntries(removed.map((key) => [key, served.n])), ...ended },
+      }));
     const writer = await this.#read(base, served, options);
     if (base.problem && !options.replace) throw base.problem;
     if (!served.enabled) throw new SealError("backup_off", "this cluster stores no backups");
@@ -99,7 +107,7 @@ export class Sync {
 
   /** @param {Served} served @param {Devices} own @returns {Promise<Base>} */
   async #open(served, own) {
-    const { n: known = 0, index: knownIndex } = await this.#status.read();
+    const { n: known = 0, index: knownIndex, ended = {}, taken } = await this.#status.read();
     /** @type {Base} */
     const empty = { root: { recent: [] }, index: { segments: [] } };
     await this.#status.show({ bytes: served.bytes, limit: served.bytes_max, ...(!served.head && { at: undefined }) });
@@ -115,7 +123,13 @@ export class Sync {
     const n = head?.n ?? served.n;
     if (n < Math.max(known, served.n)) await this.#status.show({ notice: "older" });
     if (!head) return empty;
-    await this.#status.show({ at: head.at });
+    const hash = await hashOf(served.head ?? "");
+    if (head.signerKey in ended && hash !== taken) {
+      await this.#status.show({ notice: known ? "older" : "foreign" });
+      const problem = new SealError("backup_foreign", "a removed device has written this backup");
+      return known ? empty : { ...empty, problem };
+    }
+    await this.#status.update(({ shown }) => ({ taken: hash, shown: { ...shown, at: head.at } }));
     const opened = await this.#keys.open(head);
     if (!opened) {
       const text = "this device lacks the key of the backup. Open the chat on another device, or use a spare key";

@@ -1,11 +1,14 @@
 // Answer reader: stores messages that other devices have sent again, and shows them.
 
-import { contentFieldsIn } from "../../client/content-fields.js";
 import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
 import { isSilent, isUnreadable } from "../../client/kinds.js";
-import { erase, loadAll, opened, rowOf, show, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
+import { erase, loadAll, rowOf, show, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
+import { takeContact } from "../contact-records.js";
 import { endRow, forgetContent } from "../content-copies.js";
+import { fieldsIn } from "../content-form.js";
+import { endOf } from "../envelope.js";
+import { handedContent, isFrom, opened } from "../opened-message.js";
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 import { linesOf } from "./answer-files.js";
 import { reportStory, storeGroupChange } from "./extras.js";
@@ -16,6 +19,7 @@ import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier } from "./rules.j
 /** @import { Row } from "../../client/kinds.js" */
 /** @import { ClusterClock } from "../cluster-clock.js" */
 /** @import { Content } from "../content-copies.js" */
+/** @import { Handed } from "../opened-message.js" */
 /** @import { Change, Vault } from "../vault.js" */
 /** @import { Task } from "./exchange.js" */
 /** @import { Earlier, Wanted } from "./rules.js" */
@@ -42,10 +46,12 @@ export class AnswerReader {
   /**
    * Returns the ids of the messages in an answer, part by part. They are then stored.
    *
-   * @param {Task} answer @param {boolean} [wantsAll] Whether this device has asked the sender for all messages.
+   * @param {Task} answer
+   * @param {{ wantsAll?: boolean, isNew?: boolean }} device `wantsAll`: this device has asked the sender for all messages.
+   *   `isNew`: it takes the keys of contacts from its user's other devices.
    * @returns {AsyncGenerator<string[]>}
    */
-  async *accept({ from, body }, wantsAll) {
+  async *accept({ from, body }, { wantsAll, isNew }) {
     const { file, messages } = readAnswer(body);
     // Another user answers one question at a time.
     const [ids, longest] = from === this.#me ? [Infinity, Infinity] : [IDS, FOREIGN_MAX];
@@ -53,6 +59,8 @@ export class AnswerReader {
     /** @type {Map<string, Wanted>} */
     const wanted = new Map((await this.#vault.all("wanted")).map((row) => [row.mid, row]));
     for await (const part of file ? earlierIn(linesOf(this.#chat, file, longest)) : [messages]) {
+      for (const { extra } of isNew ? part : [])
+        if (extra?.contact) await takeContact(this.#vault, this.#me, extra.contact);
       await withRecentRows(this.#chat, () => this.#take(part.slice(0, left), from, wanted, wantsAll));
       if (from === this.#me) for (const { extra } of part) if (extra) await this.#takeExtra(extra);
       yield part.map(({ mid }) => mid);
@@ -82,7 +90,7 @@ export class AnswerReader {
       messages.map(async (message) => {
         const { mid, kind, body } = message;
         const wanted = asked.get(mid);
-        if (message.extra || (wanted && !isAccepted(from, this.#me, wanted.from))) return;
+        if (message.extra || (wanted && !(isAccepted(from, this.#me, wanted.from) && isFrom(wanted, message)))) return;
         const place = wanted
           ? { conv: wanted.conv, mid, reply_to: wanted.target }
           : isOwn && message.conv
@@ -103,7 +111,7 @@ export class AnswerReader {
           // The chat asks for the content when it loads the message.
           const until = this.#clock.now() + (isOwn ? EARLIER_FOR : KEEP_FOR);
           changes.push(
-            { table: "contents", key: [mid, from], row: { by: from, kind, body, ...contentFieldsIn(message) } },
+            { table: "contents", key: [mid, from], row: { by: from, ...handedContent(message) } },
             endRow([mid, from], until),
           );
           // An erasure may have ended the question meanwhile. Only `showLate` could then delete this copy.
@@ -131,14 +139,17 @@ export class AnswerReader {
   /**
    * Returns the content that another device has sent for a message. The sender is the one that the node reports with it.
    *
-   * @param {{ mid: string, from: string, at: number, ttl_s?: number }} message @returns {Promise<Content | undefined>}
+   * @param {{ mid: string, conv: string, from: string, at: number, ttl_s?: number }} message @returns {Promise<Content | undefined>}
    */
-  async content({ mid, from, at, ttl_s: ttl }) {
-    const answers = /** @type {(Content & { by: string })[]} */ (await this.#vault.all("contents", mid));
-    const answer = answers.find(({ by }) => isAccepted(by, this.#me, from));
-    // Only the message itself tells when it disappears.
-    if (answer && ttl) await this.#vault.write([endRow([mid, answer.by], at + ttl * 1_000)]);
-    return answer && { kind: answer.kind, body: answer.body, ...contentFieldsIn(answer) };
+  async content(message) {
+    const { mid, from } = message;
+    const answers = /** @type {(Handed & { by: string })[]} */ (await this.#vault.all("contents", mid));
+    const answer = answers.find((each) => isAccepted(each.by, this.#me, from) && isFrom(message, each));
+    if (!answer) return;
+    // Only the message itself tells when its time begins.
+    const end = endOf(message, answer.e);
+    if (end < Infinity) await this.#vault.write([endRow([mid, answer.by], end)]);
+    return { kind: answer.kind, body: answer.body, ...fieldsIn(answer) };
   }
 
   /**

@@ -1,14 +1,14 @@
 // Answer writer: sends messages to devices that cannot read them.
 
-import { contentFieldsIn } from "../../client/content-fields.js";
 import { DELETE, Deletions } from "../../client/deletion/rules.js";
 import { hasBeenWriter } from "../bot-chains.js";
 import { readable } from "../chat-rows.js";
+import { writtenFields } from "../content-form.js";
 import { isSpare } from "../device-chain.js";
 import { CONTENT_MAX, expiredGroupRows, streamOf, streamsFor } from "../streams.js";
 import { storeText } from "./answer-files.js";
-import { readableWithExtras } from "./extras.js";
-import { AGAIN, EARLIER, isFor, isShort, readQuestion, shortAnswers, turnOf } from "./rules.js";
+import { contactEntries, readableWithExtras } from "./extras.js";
+import { AGAIN, EARLIER, isFor, isShort, originOf, readQuestion, shortAnswers, turnOf } from "./rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/chat.js" */
@@ -114,7 +114,7 @@ export class AnswerWriter {
     const row = key && (await this.#vault.get("contents", key));
     if (!row || !isFor(question, this.#device.user, row, this.#directory.clock.now())) return;
     for (const stream of streamsFor(row.stream, this.#device.user)) streams.add(stream);
-    return { mid, kind: row.kind, body: row.body, ...contentFieldsIn(row) };
+    return { mid, kind: row.kind, body: row.body, ...writtenFields(row), ...originOf(row, question.from) };
   }
 
   /** Adds messages that only the chat has stored. @param {Earlier[]} messages @param {readonly string[]} mids */
@@ -144,7 +144,9 @@ export class AnswerWriter {
     const deletions = new Deletions(this.#chat.data).all;
     while (deletions.length)
       await this.#post(`u:${me}`, { kind: DELETE, body: JSON.stringify(deletions.splice(0, DELETIONS)) });
-    const pages = [];
+    // The keys of the contacts come first, because the new device may be about to write to them.
+    const contacts = await contactEntries(this.#directory, me);
+    const pages = [new Blob(contacts.filter(({ mid }) => !this.#isSent(mid, asked)).map(lineOf))];
     let isAnswered = false;
     for await (const page of readableWithExtras(this.#chat, this.#directory.clock.now())) {
       const rest = page.filter(({ mid }) => !this.#isSent(mid, asked));

@@ -89,7 +89,7 @@ export class EarlierMessages {
     this.#outbound = outbound;
     this.#answerReader = new AnswerReader(chat, vault, directory.clock, device.user);
     this.history = new GroupHistory(chat, device, vault, directory, outbound, () => this.schedule());
-    this.memberships = new Memberships(vault, device.user);
+    this.memberships = new Memberships(chat, vault, device.user);
     this.#answerWriter = new AnswerWriter(chat, device, vault, directory, (conv, content) => this.post(conv, content));
     device.state.subscribe(({ state }) => {
       if (state === "active") this.schedule();
@@ -109,7 +109,7 @@ export class EarlierMessages {
     const conv = /** @type {Conv} */ (message.conv);
     const content =
       (await this.#answerReader.content(message)) ??
-      (await readableContent(this.#chat, { conv, mid, reply_to: target }));
+      (await readableContent(this.#chat, { conv, mid, from, reply_to: target }));
     // Only its own encryption proves who has sent a deletion or a setting.
     if (content && content.kind !== DELETE && content.kind !== SETTING) return content;
     if (isWanted(message) && !(await this.#vault.get("wanted", mid))) {
@@ -172,8 +172,11 @@ export class EarlierMessages {
         again = await (task.kind === EARLIER ? this.#accept(task, tasks) : this.#answerWriter.answer(task));
       } catch (error) {
         if (this.#device.isOver) throw error;
-        if (/** @type {Refusal} */ (error).retry) again = Date.now() + RETRY_AFTER;
-        console.warn("rookery: cannot exchange earlier messages:", error);
+        const { retry, reasonCode } = /** @type {Refusal} */ (error);
+        if (retry) again = Date.now() + RETRY_AFTER;
+        // The user of this device decides first.
+        if (reasonCode === "seal_new_keys") again = Infinity;
+        else console.warn("rookery: cannot exchange earlier messages:", error);
       }
       if (again && task.at > Date.now() - KEEP_FOR) next = Math.min(next, again);
       else await this.#vault.write([{ table: "tasks", key: task.mid }]);
@@ -201,7 +204,8 @@ export class EarlierMessages {
     const question = from === me ? await this.#question() : undefined;
     const isAwaited = question && question.state !== "done";
     if (isAwaited) await this.#setQuestion({ ...question, state: "loading" });
-    for await (const mids of this.#answerReader.accept(answer, isAwaited))
+    const isNew = question && question.at > Date.now() - KEEP_FOR;
+    for await (const mids of this.#answerReader.accept(answer, { wantsAll: isAwaited, isNew }))
       if (from === me) await this.#answerWriter.answered(me, mids);
     if (!isAwaited) return;
     await this.#answerReader

@@ -1,4 +1,4 @@
-// Extras: changes of groups, erasures and running stories, which a new device gets with the earlier messages of its user.
+// Extras: contacts, changes of groups, erasures and running stories, which a new device gets with the earlier messages of its user.
 //
 // An extra has an empty body and an id that no message has. A program that does not know it thus keeps no text of a story.
 
@@ -6,11 +6,15 @@ import { Deletions } from "../../client/deletion/rules.js";
 import { placeOf } from "../../client/kinds.js";
 import { lineOf, rowOf } from "../backup/lines.js";
 import { readable, storedChange } from "../chat-rows.js";
+import { contactRecord } from "../contact-records.js";
+import { hashOf } from "../encoding.js";
+import { isReaderLine } from "../reader-watch/rules.js";
 import { EXTRA } from "./rules.js";
 
 /** @import { Client } from "../../client/chat.js" */
 /** @import { Row } from "../../client/kinds.js" */
 /** @import { Line } from "../backup/lines.js" */
+/** @import { Directory } from "../device-directory.js" */
 /** @import { Earlier } from "./rules.js" */
 
 /** @param {Client} chat */
@@ -24,10 +28,21 @@ export async function* readableWithExtras(chat, now) {
   yield* readable(chat, now, (row) => {
     // A device that returns after a long absence can still have the text.
     if (row.erased) return entryOf(row, { erased: { conv: row.conv, mid: row.mid } });
-    return row.change && entryOf(row, { group: lineOf(row, logOf(chat)) });
+    return row.change && !isReaderLine(row) ? entryOf(row, { group: lineOf(row, logOf(chat)) }) : undefined;
   });
   const stories = /** @type {Row[]} */ ((await chat.data.store?.read("stories", { from: "", to: "\uffff" })) ?? []);
   yield stories.filter(({ at, ttl_s = 0 }) => at + ttl_s * 1_000 > now).map((story) => entryOf(story, { story }));
+}
+
+/** Returns the keys of all contacts. Devices that differ about a contact have different ids. @param {Directory} directory @param {string} me @returns {Promise<Earlier[]>} */
+export async function contactEntries(directory, me) {
+  const rows = [...(await directory.rows()).values()].filter(({ user }) => user !== me);
+  return Promise.all(
+    rows.map(contactRecord).map(async (contact) => {
+      const mid = `~contact ${contact.contact} ${(await hashOf(JSON.stringify(contact))).slice(0, 16)}`;
+      return { mid, kind: EXTRA, body: "", extra: { contact } };
+    }),
+  );
 }
 
 /** Stores the change of a group. Returns its conversation if the chat lacked the change. @param {Client} chat @param {Line} line */

@@ -1,24 +1,66 @@
-// Memberships: the users who have lately joined or left a group, in the order of the log.
+// Memberships: the users who have left a group, or have lately joined it, in the order of the log.
 //
 // A message is encrypted for the members that its sender knows. The nodes deliver it to the members at the time of its
 // arrival, which can be days later. A user who has joined in between cannot decrypt it, but has a right to its content.
+// A user whose last event is a removal gets no keys, whatever the nodes list.
 
+import { UNBROKEN_LOG } from "../../client/group-readers.js";
+import { random, toHex } from "../encoding.js";
 import { expiredGroupRows, streamsFor } from "../streams.js";
 import { VaultBatch } from "../vault-batch.js";
 
 /** @import { Events } from "../../client/rookery.js" */
 /** @import { ContentRow } from "../content-copies.js" */
 /** @import { Change, Vault } from "../vault.js" */
-/** Last change of a user's membership. @typedef {{ conv: string, user: string, isMember: boolean, at: number }} MembershipRow */
+/** @import { Client } from "../../client/chat.js" */
+/** @import { Data } from "../../client/data.js" */
+/**
+ * Last change of a user's membership. `seen`: time of this device then. `log`: result of `unbrokenLog` then.
+ *
+ * @typedef {{ conv: string, user: string, isMember: boolean, at: number, seen?: number, log?: string }} MembershipRow
+ */
+
+/** Returns a value that stays until the chat misses events, or loses its data. @param {Data} data @returns {Promise<string>} */
+export async function unbrokenLog(data) {
+  const known = data.tables.self.get(UNBROKEN_LOG);
+  const row = known ?? toHex(random(8));
+  if (!known) await data.commit([{ table: "self", key: UNBROKEN_LOG, row }]);
+  return row;
+}
 
 export class Memberships {
+  #data;
   #vault;
   #me;
 
-  /** @param {Vault} vault @param {string} me */
-  constructor(vault, me) {
+  /** @param {Client} chat @param {Vault} vault @param {string} me */
+  constructor({ data }, vault, me) {
+    this.#data = data;
     this.#vault = vault;
     this.#me = me;
+  }
+
+  /** Returns the users whose last known event is a removal. @param {string} conv */
+  async removals(conv) {
+    return new Map((await this.#of(conv)).flatMap((row) => (row.isMember ? [] : [[row.user, row]])));
+  }
+
+  /** Returns those of them who cannot have come back by a missed event. @param {string} conv */
+  async removed(conv) {
+    const log = this.#data.tables.self.get(UNBROKEN_LOG);
+    const rows = [...(await this.removals(conv)).values()];
+    return rows.filter((row) => log && row.log === log && row.user !== this.#me).map(({ user }) => user);
+  }
+
+  /** The user has removed members on this device, by a request from this time on. @param {{ conv: string, users: string[], since: number }} request @param {number} at */
+  async removedHere({ conv, users, since }, at) {
+    const log = await unbrokenLog(this.#data);
+    await this.#vault.locked(async () => {
+      // Events can have overtaken the answer.
+      const changed = (await this.#of(conv)).filter(({ seen = 0 }) => seen >= since).map(({ user }) => user);
+      const rest = users.filter((user) => !changed.includes(user));
+      if (rest.length) await this.#vault.write(rest.map((user) => rowOf({ conv, user, isMember: false, at, log })));
+    });
   }
 
   /** Takes a change of a group from the log. @param {Events["group"]} event */
@@ -27,14 +69,13 @@ export class Memberships {
     const isMember = change === "added";
     if (!isMember && change !== "removed" && change !== "left") return;
     const users = "users" in event && event.users ? event.users : [by];
+    const log = await unbrokenLog(this.#data);
     await this.#vault.locked(async () => {
       // This device gets no changes while its user is not a member.
-      const outdated = users.includes(this.#me) ? await this.#of(conv) : [];
+      const outdated = !isMember && users.includes(this.#me) ? await this.#of(conv) : [];
       /** @type {Change[]} */
       const changes = outdated.map(({ user }) => ({ table: "memberships", key: [conv, user] }));
-      changes.push(
-        ...users.map((user) => ({ table: "memberships", key: [conv, user], row: { conv, user, isMember, at } })),
-      );
+      changes.push(...users.map((user) => rowOf({ conv, user, isMember, at, log })));
       // A returning user can be in the present MLS group, and have missed its invitation.
       for (const stream of isMember ? streamsFor(conv, this.#me) : [])
         changes.push(...expiredGroupRows(await this.#vault.all("groups", stream)));
@@ -73,3 +114,6 @@ export class Memberships {
     return this.#vault.all("memberships", conv);
   }
 }
+
+/** @param {MembershipRow} row @returns {Change} */
+const rowOf = (row) => ({ table: "memberships", key: [row.conv, row.user], row: { ...row, seen: Date.now() } });

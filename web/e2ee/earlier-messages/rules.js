@@ -1,12 +1,14 @@
 // Rules for earlier messages: for which ones a device asks, which ones another device hands out, and how both write about them. Pure
 // rules: no storage and no network.
 
-import { contentFieldsIn } from "../../client/content-fields.js";
 import { EARLIER, INVITATION, SHARED } from "../content-copies.js";
+import { readFields } from "../content-form.js";
 import { utf8 } from "../encoding.js";
 import { CONTENT_MAX } from "../streams.js";
 
-/** @import { ContentFields, Conv } from "../../client/rookery.js" */
+/** @import { Conv } from "../../client/rookery.js" */
+/** @import { Fields } from "../content-form.js" */
+/** @import { Origin } from "../opened-message.js" */
 /** @import { ContentRow } from "../content-copies.js" */
 /**
  * Message that this device cannot read. `target` is the message that it is about. `at`: time of the last question.
@@ -15,11 +17,12 @@ import { CONTENT_MAX } from "../streams.js";
  */
 /**
  * Readable message in an answer. Devices of one user also tell each other where it belongs, because the nodes delete old
- * messages. `restores`: number of restores of the cluster since the message got `seq` and `n`.
+ * messages. `restores`: number of restores of the cluster since the message got `seq` and `n`. `origin`: conversation and sender
+ * of a message without these numbers.
  *
  * @typedef {{ mid: string, kind: string, body: string, conv?: Conv, from?: string, at?: number, seq?: number, n?: number,
  *   reply_to?: string, client?: Record<string, any>, ttl_s?: number, restores?: number, extra?: Record<string, any> }
- *   & ContentFields} Earlier
+ *   & Fields & { origin?: Origin }} Earlier
  */
 
 /** Kind of a question for messages. */
@@ -111,8 +114,11 @@ export function readEarlier(value) {
   if (![mid, kind, body].every((text) => typeof text === "string") || !mid || isInternal(kind)) return;
   if (kind === EXTRA) return { mid, kind, body, extra: Object(Object(value).extra) };
   const isPlaced = /^[ug]:[\w.-]+$/.test(conv) && typeof from === "string" && [at, seq, n].every(Number.isSafeInteger);
-  const content = { mid, kind, body, ...contentFieldsIn(Object(value)) };
-  if (!isPlaced) return content;
+  const { e, ...fields } = readFields(Object(value));
+  const content = { mid, kind, body, ...fields };
+  const origin = { ...(typeof conv === "string" && { conv }), ...(typeof from === "string" && { from }) };
+  // The fields of a stored message agree with its envelope.
+  if (!isPlaced) return { ...content, ...(e && { e }), ...((origin.conv || origin.from) && { origin }) };
   return {
     ...content,
     conv,
@@ -182,6 +188,14 @@ export function isFor({ from, conv, isWriter }, me, { kind, stream, users, until
   // After one of both has left the group, the question comes directly.
   if (stream.startsWith("g:")) return !isWriter && (isDirect || stream === conv) && !!users?.includes(from);
   return isDirect && stream === `${me}>${from}`;
+}
+
+/** Returns the conversation and the sender of a message, as the asking user names them. @param {ContentRow} row @param {string} asking */
+export function originOf({ stream, from: sender }, asking) {
+  const [from, to] = stream.split(">");
+  return to
+    ? { conv: /** @type {Conv} */ (`u:${from === asking ? to : from}`), from }
+    : { conv: /** @type {Conv} */ (stream), from: sender };
 }
 
 /** Whether an answer counts: that of the own user, or of the sender. @param {string} answering @param {string} me @param {string} sender */

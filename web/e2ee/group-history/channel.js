@@ -35,9 +35,6 @@ export class Channel {
     const sealed = await this.#outbound.close(to, { kind, body: JSON.stringify(fields) });
     if (sealed.kind !== ".mls")
       throw new SealError("seal_users_without_keys", "a participant cannot receive encrypted messages yet");
-    // The encryption can load a newer chain, so this check follows it.
-    if (to[0] === "u" && (await this.#directory.known(to.slice(2)))?.isNew)
-      throw new SealError("seal_new_keys", `the keys of ${to.slice(2)} are new. Accept them first`);
     const cid = `mls-${toHex(random(16))}`;
     await withRetry(() => this.#directory.call("POST /v1/messages", { to, ...sealed, cid }));
   }

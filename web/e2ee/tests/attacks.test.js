@@ -248,3 +248,17 @@ test("a device that has begun anew is not approved by its earlier request", asyn
   assert.equal(await follows(approved), false);
   assert.equal(await follows(node.chains.get("ann") ?? []), true);
 });
+
+test("an answer is not encrypted for keys that became new after its question", async (t) => {
+  const { node, ann, publish } = await setUp(t);
+  const thief = await createKeys();
+  node.chains.set("bob", [await added("bob", [], "thief", thief)]);
+  await publish("thief", thief);
+  // The stored chain is recent enough for an answer, and too old for new keys.
+  const [row] = await ann.store.read("chains", { from: "bob", to: "bob" });
+  await ann.store.write([{ table: "chains", key: "bob", row: { ...row, at: row.at - 60_000 } }]);
+  const answer = () => ann.seal.close("u:bob", { kind: ".earlier", body: "{}" });
+  await assert.rejects(answer(), { reasonCode: "seal_new_keys" });
+  await ann.seal.verify("bob", false);
+  assert.equal((await answer()).kind, ".mls");
+});

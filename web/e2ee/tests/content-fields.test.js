@@ -5,7 +5,9 @@ import { test } from "node:test";
 import { contentFieldsIn } from "../../client/content-fields.js";
 import { project, withEdit } from "../../client/kinds.js";
 import { lineOf, rowOf } from "../backup/lines.js";
-import { earlierOf, opened } from "../chat-rows.js";
+import { earlierOf } from "../chat-rows.js";
+import { corrections, envelopeOf } from "../envelope.js";
+import { opened } from "../opened-message.js";
 import { readEarlier } from "../earlier-messages/rules.js";
 import { lineOf as sharedLine, rowsOf } from "../group-history/rules.js";
 import { CONTENT_MAX, pack, unpack } from "../streams.js";
@@ -23,6 +25,30 @@ test("the fields reach readers, other devices and the backup", () => {
   assert.deepEqual(unpack(pack(row)), { ...content, ...fields });
   assert.deepEqual(opened({ ...header, kind: "mls" }, Object(readEarlier(earlierOf(row, 0)))), row);
   assert.deepEqual(contentFieldsIn(rowOf(lineOf(row, log), log)), fields);
+});
+
+test("unknown fields reach other devices and the backup, unless they have a meaning there", () => {
+  const log = { epoch: "E", era: 0 };
+  const unknown = { sticker: { id: 7 } };
+  const deep = JSON.parse("[".repeat(17) + "]".repeat(17));
+  const json = JSON.stringify({ ...content, ...unknown, deep, erased: "other", from: "eve" });
+  const stored = { ...unpack(new TextEncoder().encode(json)), ...header };
+  assert.deepEqual(stored, { ...content, unknown, ...header });
+  assert.deepEqual(earlierOf(stored, 0).sticker, unknown.sticker);
+  assert.deepEqual(rowOf(JSON.parse(JSON.stringify(lineOf(stored, log))), log).unknown, unknown);
+});
+
+test("an envelope has at most 100 bytes, and does not shorten the longest text", () => {
+  const origin = { at: 1_767_225_660_000, from: '"Ölmühle" '.repeat(20) };
+  const message = { at: 1, reply_to: header.mid, ttl_s: 2_592_000, client: { import: origin } };
+  const e = envelopeOf(message);
+  const size = Buffer.byteLength(`,"e":${JSON.stringify(e)}`);
+  assert.ok(size > 94 && size <= 100, `${size}`);
+  assert.deepEqual(corrections(message, e), {});
+  const forged = { ...message, client: { import: { ...origin, from: "Mum" } } };
+  assert.equal(corrections(forged, e).client.import.from, e.i[1]);
+  const body = "x".repeat(CONTENT_MAX - 40);
+  assert.deepEqual(unpack(pack({ kind: "text", body, e })), { kind: "text", body, e });
 });
 
 test("a preview loads nothing, and never costs the text", () => {

@@ -239,6 +239,31 @@ test("an approved device writes nothing without the key, and reads no head after
   assert.match(text, /"old"/);
 });
 
+test("the last head of a removed device restores whole, and no later one counts", { skip }, async () => {
+  const phone = await withBackup();
+  await phone.stop();
+  const laptop = await phone.recovered();
+  await addOld(laptop, "honest");
+  await laptop.save();
+  const honest = (await laptop.inspect()).served;
+  await addOld(laptop, "honest", "late");
+  await laptop.save();
+  const late = (await laptop.inspect()).served;
+  await laptop.stop();
+  serve(honest);
+  await (await phone.start()).encryption.remove(laptop.name);
+  await phone.save().catch(() => {
+    // The node refuses the number of the next head, because it has the later one.
+  });
+  assert.deepEqual(await phone.texts(OLD), ["honest"]);
+  serve(late);
+  await phone.save();
+  assert.deepEqual([phone.encryption.backup.value.notice, await phone.texts(OLD)], ["older", ["honest"]]);
+  await phone.stop();
+  serve(honest);
+  assert.deepEqual(await (await phone.recovered()).texts(OLD), ["honest"]);
+});
+
 test("a damaged segment costs only itself, and a device with its messages repairs it", { skip }, async () => {
   const phone = await withBackup();
   for (const text of ["one", "two", "three"]) {

@@ -1,0 +1,54 @@
+// Contact records: the trust in the keys of a contact, in the form for the backup and for a new device of the user.
+
+import { continues, devicesOf } from "./device-chain.js";
+import { accept, chainRows } from "./device-directory.js";
+
+/** @import { ChainRow } from "./device-directory.js" */
+/** @import { Vault } from "./vault.js" */
+/** `docs/clients/backup-format.md` has the fields. @typedef {Record<string, any>} ContactRecord */
+/** Value of this device at its last comparison with the backup. @typedef {{ compared?: boolean }} Base */
+
+/** @param {ChainRow} row */
+export const contactRecord = ({ user, chain, compared, isNew, isHeld, withheldUpTo, followsWriter }) => ({
+  contact: user,
+  chain,
+  compared: !!compared,
+  isNew: isNew || undefined,
+  isHeld: isHeld || undefined,
+  withheldUpTo,
+  followsWriter,
+});
+
+/** Stores the record of another user, if its chain is valid. @param {Vault} vault @param {string} me @param {ContactRecord} record @param {Base} [base] */
+export async function takeContact(vault, me, record, base) {
+  const checked = await devicesOf(record.contact, record.chain).catch((error) =>
+    console.warn("rookery: the record of a contact has a wrong device chain:", error),
+  );
+  if (!checked?.all.size || record.contact === me) return;
+  await vault.locked(async () => {
+    /** @type {ChainRow | undefined} */
+    const known = await vault.get("chains", record.contact);
+    const [, withheld] = [known?.withheldUpTo ?? "", `${record.withheldUpTo ?? ""}`].sort();
+    const row = { ...merged(known, record, base), leaving: known?.leaving, withheldUpTo: withheld || undefined };
+    await vault.write(chainRows([row]));
+  });
+}
+
+/** @param {ChainRow | undefined} known @param {ContactRecord} record @param {Base} [base] @returns {ChainRow} */
+function merged(known, { contact: user, chain, compared, isNew, isHeld, followsWriter }, base) {
+  const saved = {
+    user,
+    chain,
+    at: 0,
+    compared: !!compared,
+    isNew: !!isNew,
+    isHeld: !!isHeld,
+    ...(followsWriter && { followsWriter: true }),
+  };
+  if (!known) return saved;
+  // This device has taken the chain from the nodes on first use. The record knows better whether the keys are new.
+  if (!base && known.compared === undefined && !known.isNew) return accept(saved, user, known.chain, known.at) ?? known;
+  const isSameChain = continues(chain, known.chain) || continues(known.chain, chain);
+  const isOwnChoice = !!known.compared !== !!base?.compared;
+  return isSameChain && !isOwnChoice ? { ...known, compared: saved.compared } : known;
+}

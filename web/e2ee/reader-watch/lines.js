@@ -1,0 +1,51 @@
+// Lines of the reader watch: shows its results in the conversation and in the list of members. They stay on this device.
+
+import { readersKey } from "../../client/group-readers.js";
+import { placeOf, timeOf, timeText } from "../../client/kinds.js";
+import { random, toHex } from "../encoding.js";
+import { unbrokenLog } from "../earlier-messages/memberships.js";
+
+/** @import { Conv, ReaderChange } from "../../client/rookery.js" */
+/** @import { Client } from "../../client/chat.js" */
+/** @import { ReadersRow } from "../../client/group-readers.js" */
+/** @import { Row } from "../../client/kinds.js" */
+
+/** Time of the last line, so that no two have the same place. */
+let lastAt = 0;
+
+/** Adds a line after the last message. @param {Client} chat @param {Conv} conv @param {ReaderChange["change"]} kind @param {string[]} users */
+export async function addLine({ data, user }, conv, kind, users) {
+  const { last, received } = data.talk(conv);
+  const at = (lastAt = Math.max(Date.now() - data.clockAhead, (last?.at ?? 0) + 1, lastAt + 1));
+  // Between two people, each has numbers of their own.
+  const from = conv[0] === "g" ? user : conv.slice(2);
+  const seq = Math.max(received, last?.from === from ? last.seq : 0);
+  const [, time] = [timeOf(last?.mid), timeText(at)].sort();
+  const change = { conv, seq, at, by: user, change: kind, users };
+  const place = { conv, mid: `${time}.${toHex(random(4))}`, n: data.position?.n || 1, seq, era: data.era, at, from };
+  const row = /** @type {Row} */ (/** @type {unknown} */ ({ ...place, kind: "group", change }));
+  await data.commit([{ table: "messages", key: [conv, placeOf(row)], row }]);
+}
+
+/** Stores the users who have the present keys of a stream. @param {Client} chat @param {Conv} conv @param {string} stream @param {string[]} users */
+export async function listReaders(chat, conv, stream, users) {
+  const [{ era }, log] = [chat.data, await unbrokenLog(chat.data)];
+  const old = storedReaders(chat, conv);
+  const streams = old?.era === era && old.log === log ? old.streams : {};
+  if (`${streams[stream]}` !== `${users}`)
+    await store(chat, conv, { era, log, streams: { ...streams, [stream]: users } });
+}
+
+/** @param {Client} chat @param {Conv} conv @param {(user: string) => boolean} stays */
+export async function unlistReaders(chat, conv, stays) {
+  const old = storedReaders(chat, conv);
+  if (!old) return;
+  const streams = Object.entries(old.streams).map(([stream, users]) => [stream, users.filter(stays)]);
+  await store(chat, conv, stays(chat.user) ? { ...old, streams: Object.fromEntries(streams) } : undefined);
+}
+
+/** @param {Client} chat @param {Conv} conv @returns {ReadersRow | undefined} */
+const storedReaders = ({ data }, conv) => data.tables.self.get(readersKey(conv));
+
+/** @param {Client} chat @param {Conv} conv @param {ReadersRow} [row] */
+const store = ({ data }, conv, row) => data.commit([{ table: "self", key: readersKey(conv), row, conv }]);

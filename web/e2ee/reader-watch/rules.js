@@ -1,0 +1,65 @@
+// Rules of the reader watch: when an MLS group is compared, and which of its members need a line. No storage and no network.
+
+/** @import { Conv } from "../../client/rookery.js" */
+/** @import { Row } from "../../client/kinds.js" */
+/** @import { ChainRow } from "../device-directory.js" */
+/** @import { MembershipRow } from "../earlier-messages/memberships.js" */
+/** @import { Member } from "../mls.js" */
+/** @import { Change } from "../vault.js" */
+/**
+ * MLS group that waits for its comparison. `at`: time of its invitation. `seen`: time of this device then. `awaitsPlace`: the
+ * log lacks the own invitation so far.
+ *
+ * @typedef {{ id: string, conv: Conv, stream: string, at: number, seen: number, awaitsPlace?: boolean }} Unchecked
+ */
+/**
+ * @typedef {object} KnownReaders
+ * @property {Conv} conv
+ * @property {string[]} [announced] First members of a group, and those whom events have added. Missing until the first are known.
+ * @property {string[]} [reported] Users and keys that have a line.
+ * @property {string[]} [withOtherKeys] Contacts with such a key, until the user dismisses the notice.
+ */
+
+/** Time in which the event about a new member arrives. All times are in milliseconds. */
+const EVENT_WAIT = 2_000;
+/** The same until an own invitation has its place in the log. */
+const PLACE_WAIT = 60_000;
+/** Time for which other devices can encrypt for a member after its removal. */
+const REMOVAL_LAG = 600_000;
+/** Time for which other devices can use a chain after its end. */
+const CHAIN_LAG = 3_600_000;
+
+/** @param {Unchecked} row @returns {Change} */
+export const uncheckedRow = (row) => ({ table: "unchecked", key: row.id, row });
+
+/** Whether a row is a result of this device's watch. @param {Pick<Row, "change">} row */
+export const isReaderLine = ({ change }) => /^(reader|keys)$/.test(`${change?.change}`);
+
+/** @param {Member} member */
+export const userOf = ({ id }) => id.split("/")[0];
+
+/** Returns the time of the comparison. A clock that was set back does not delay it. @param {Unchecked} row @param {number} liveSince @param {number} now */
+export function dueAt({ seen, awaitsPlace }, liveSince, now) {
+  const start = Math.max(...[seen, liveSince].map((time) => (time > now ? 0 : time)));
+  return start + (awaitsPlace ? PLACE_WAIT : EVENT_WAIT);
+}
+
+/**
+ * Whether no event explains a member. A removal does so if the creator of the group may not have known it.
+ *
+ * @param {string} user @param {ReadonlySet<string>} announced @param {MembershipRow | undefined} removal @param {Unchecked} group
+ */
+export function isUnannounced(user, announced, removal, { at, seen }) {
+  const isRecent = removal && at < removal.at + REMOVAL_LAG && seen < (removal.seen ?? Infinity) + REMOVAL_LAG;
+  return !announced.has(user) && !isRecent;
+}
+
+/**
+ * Whether a chain lacks the key of a member, and cannot have replaced one with this key.
+ *
+ * @param {Member} member @param {ChainRow | undefined} row @param {number} seen Time at which the member was seen.
+ */
+export function isForeign({ id, key }, row, seen) {
+  const addition = `\nadd ${id.slice(id.indexOf("/") + 1)} ed25519:${key}\n`;
+  return !row?.chain.some((entry) => entry.includes(addition)) && seen >= (row?.restartSeen ?? -Infinity) + CHAIN_LAG;
+}

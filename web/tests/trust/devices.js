@@ -1,0 +1,175 @@
+// Devices of both libraries with one interface. Each has a relay of its own in front of the node.
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
+import { memoryStore } from "../../client/rookery.js";
+import { isLive, open, program, until } from "../../client/tests/cluster.js";
+import { openSeal } from "../../e2ee/seal.js";
+import { eventually } from "../support/eventually.js";
+
+const RUST_DEVICE = join(dirname(program), "examples/device");
+
+export const noRustDevice = !existsSync(RUST_DEVICE) && "run `cargo build --workspace --example device`";
+
+export class WebDevice {
+  #stores = [memoryStore(), memoryStore()];
+
+  constructor(relay, user) {
+    Object.assign(this, { relay, user, conv: `u:${user}` });
+  }
+
+  /** Returns the digits, if the device waits for its approval. */
+  async start() {
+    const seal = { close: (...given) => this.keys.close(...given), open: (message) => this.keys.open(message) };
+    this.chat = open(this.relay.url, this.user, { store: this.#stores[0], seal });
+    this.keys = openSeal(this.chat, this.#stores[1]);
+    await isLive(this.chat);
+    this.name = this.chat.me.value.device;
+    return (await until(this.keys.device, ({ state }) => state !== "starting")).digits;
+  }
+
+  isActive() {
+    return this.keys.device.value.state === "active";
+  }
+
+  /** Returns the id of the message. */
+  async send(conv, draft) {
+    const talk = this.chat.talk(conv);
+    const { key } = await talk.send(draft);
+    const find = () => this.#shown(conv).find((each) => each.key === key);
+    const { mid, refusal } = await eventually(() => (find()?.mid || find()?.refusal) && find());
+    if (refusal) throw refusal;
+    return mid;
+  }
+
+  #shown(conv) {
+    const { messages } = this.chat.talk(conv);
+    if (!messages.isWatched) messages.subscribe(() => {});
+    return messages.value;
+  }
+
+  /** Returns a received message. `body` is null while it is unreadable. */
+  message(conv, mid) {
+    const found = this.#shown(conv).find((each) => each.mid === mid);
+    if (!found) return undefined;
+    const { from, at, body, unreadable, replyTo = null, expiresAt, client = null } = found;
+    const ttl = expiresAt ? Math.round((expiresAt - at) / 1_000) : null;
+    return { from, at, body: unreadable ? null : body, replyTo, ttl, client };
+  }
+
+  warnings(conv) {
+    const named = (kind) => this.#shown(conv).flatMap(({ change }) => (change?.change === kind ? change.users : []));
+    return { unannounced: named("reader"), withOtherKeys: named("keys") };
+  }
+
+  async members(conv) {
+    const { group } = this.chat.talk(conv);
+    return (await until(group, ({ members }) => members.length)).members.map(({ user }) => user).sort();
+  }
+
+  contact(user) {
+    return this.keys.contact(user);
+  }
+
+  async verify(user) {
+    await this.contact(user);
+    await this.keys.verify(user);
+  }
+
+  async approve(device, digits) {
+    await until(this.keys.requests, (all) => all.some((each) => each.device === device));
+    await this.keys.approve(device, digits);
+  }
+
+  remove(device) {
+    return this.keys.remove(device);
+  }
+
+  async stop() {
+    await this.chat.close();
+    this.keys.stop();
+  }
+}
+
+export class RustDevice {
+  /** Lines of the output, also from earlier starts. */
+  #lines = [];
+  #process;
+  #folder;
+  #calls = 0;
+
+  constructor(relay, user, name, folder) {
+    Object.assign(this, { relay, user, name, conv: `u:${user}` });
+    this.#folder = folder;
+  }
+
+  async start() {
+    const from = this.#lines.length;
+    const given = [this.relay.url, this.user, "correct horse", this.name, join(this.#folder, `${this.name}.keys`)];
+    this.#process = spawn(RUST_DEVICE, given, { stdio: ["pipe", "pipe", "inherit"] });
+    createInterface(this.#process.stdout).on("line", (line) => this.#lines.push(JSON.parse(line)));
+    await eventually(() => this.#lines.slice(from).some(({ live }) => live));
+    return (await eventually(() => this.#lines.slice(from).find(({ active, digits }) => active || digits))).digits;
+  }
+
+  async #call(command) {
+    const id = ++this.#calls;
+    this.#process.stdin.write(`${JSON.stringify({ id, ...command })}\n`);
+    const { ok, error } = await eventually(() => this.#lines.find((line) => line.id === id));
+    if (error) throw new Error(error);
+    return ok;
+  }
+
+  isActive() {
+    return this.#lines.some(({ active }) => active);
+  }
+
+  send(conv, draft) {
+    return this.#call({ do: "send", conv, ...(typeof draft === "string" ? { body: draft } : draft) });
+  }
+
+  message(conv, mid) {
+    const found = this.#lines.findLast(({ message }) => message?.conv === conv && message.mid === mid)?.message;
+    const late = this.#lines.flatMap(({ readable = [] }) => readable).find((each) => each.mid === mid);
+    if (!found) return undefined;
+    const { from, at, body, replyTo, ttl, client } = found;
+    return { from, at, body: body ?? late?.body ?? null, replyTo, ttl, client };
+  }
+
+  warnings(conv) {
+    const all = this.#lines.flatMap(({ warning }) => (warning?.conv === conv ? warning : []));
+    return {
+      unannounced: all.flatMap((each) => each.unannounced),
+      withOtherKeys: all.flatMap((each) => each.with_other_keys),
+    };
+  }
+
+  members(conv) {
+    return this.#call({ do: "readers", conv });
+  }
+
+  contact(user) {
+    return this.#call({ do: "contact", user });
+  }
+
+  async verify(user) {
+    await this.contact(user);
+    await this.#call({ do: "verify", user, on: true });
+  }
+
+  async approve(device, digits) {
+    await eventually(() => this.#lines.some(({ request }) => request === device));
+    await this.#call({ do: "approve", device, digits });
+  }
+
+  remove(device) {
+    return this.#call({ do: "remove", device });
+  }
+
+  async stop() {
+    if (this.#process.kill("SIGKILL")) await once(this.#process, "exit");
+  }
+}
