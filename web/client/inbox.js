@@ -33,6 +33,12 @@ export const unreadOf = ({ unread, recent, pastUnread = 0 }) => unread + recent.
 const newestMid = ({ last, deletedLast = "0000000000" }) =>
   last?.mid && last.mid > deletedLast ? last.mid : deletedLast;
 
+/** Whether the present log has taken a message or a change from the log before it. @param {Data} data @param {Pick<Row, "conv" | "n" | "at">} row */
+export function isRepetition(data, { conv, n = 0, at }) {
+  const { era, head } = data.log;
+  return n <= head && at <= (data.talk(conv).past?.[era - 1]?.at ?? 0);
+}
+
 /** Collects the changes of one transaction. */
 export class Inbox {
   /** @type {Map<string, Change>} */
@@ -131,7 +137,7 @@ export class Inbox {
     const talk = this.talk(conv);
     // Everything from the first received message on is stored here.
     if (!this.#data.tables.floors.has(conv) && !this.#changes.has(`floors ${conv}`)) this.put("floors", conv, row.n);
-    const isRepeated = this.#isRepeated(row);
+    const isRepeated = isRepetition(this.#data, row);
     if (isRepeated) this.#carryMarks(row, this.#data.era - 1, seq);
     const isNew = seq > talk.received && !isOwn && !isRepeated;
     if (!isOwn || conv[0] === "g") talk.received = Math.max(talk.received, seq);
@@ -174,12 +180,6 @@ export class Inbox {
     if (!isOwn || conv[0] === "g") talk.received = Math.max(talk.received, seq);
     this.#carryMarks(row, stored.era ?? 0, stored.seq);
     return true;
-  }
-
-  /** Whether the present log has taken a message or a change from the log before it. @param {Pick<Row, "conv" | "n" | "at">} row */
-  #isRepeated({ conv, n = 0, at }) {
-    const { era, head } = this.#data.log;
-    return n <= head && at <= (this.#data.talk(conv).past?.[era - 1]?.at ?? 0);
   }
 
   /**
@@ -322,7 +322,7 @@ export class Inbox {
     const talk = this.talk(conv);
     talk.received = Math.max(talk.received, seq);
     talk.title = title ?? talk.title;
-    if (this.#isRepeated({ conv, n, at })) return;
+    if (isRepetition(this.#data, { conv, n, at })) return;
     const { era } = this.#data;
     if (change.change === "added" && users.includes(this.#me)) talk.joined = { by, seq, at };
     // The change is stored after the last message, and after those that an admin may share later.

@@ -2,6 +2,7 @@
 
 import { CONTENT_FIELDS, contentFieldsIn, withoutContentFields } from "./content-fields.js";
 import { DELETE } from "./deletion/rules.js";
+import { isRepetition } from "./inbox.js";
 
 /** @import { Events } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -152,7 +153,7 @@ async function openMessages(chat, batch) {
       continue;
     }
     // Only the encryption can give a message these fields, not a node.
-    for (const name of [...CONTENT_FIELDS, "unknown", "change"]) delete row[name];
+    for (const name of [...CONTENT_FIELDS, "e", "unknown", "change"]) delete row[name];
     if (row.erased) erased.push(item);
     else if (row.kind || row.body) sealed.set(row, { ...row, from: ev === "sent" ? user : (row.from ?? user) });
   }
@@ -193,7 +194,10 @@ async function notifyOfEvents(chat, batch) {
     placed: rowsOf("sent").filter(isInGroup),
     erased: rowsOf("erased").map(({ mid }) => mid),
     erasedInGroup: rowsOf("erased").filter(isInGroup),
-    regrouped: rowsOf("group"),
+    // A repeated change has no line in the conversation, so it must explain no reader.
+    regrouped: batch.flatMap(({ entry, ev, row }) =>
+      ev === "group" && !isRepetition(chat.data, { ...row, n: entry.n }) ? row : [],
+    ),
   };
   for (const [event, values] of Object.entries(events))
     await Promise.all(values.map((value) => notify(chat, event, value)));

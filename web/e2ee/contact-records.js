@@ -2,7 +2,9 @@
 
 import { continues, devicesOf } from "./device-chain.js";
 import { accept, chainRows } from "./device-directory.js";
+import { withRemovals } from "./removed-devices.js";
 
+/** @import { ClusterClock } from "./cluster-clock.js" */
 /** @import { ChainRow } from "./device-directory.js" */
 /** @import { Vault } from "./vault.js" */
 /** `docs/clients/backup-format.md` has the fields. @typedef {Record<string, any>} ContactRecord */
@@ -19,19 +21,26 @@ export const contactRecord = ({ user, chain, compared, isNew, isHeld, withheldUp
   followsWriter,
 });
 
-/** Stores the record of another user, if its chain is valid. @param {Vault} vault @param {string} me @param {ContactRecord} record @param {Base} [base] */
-export async function takeContact(vault, me, record, base) {
-  const checked = await devicesOf(record.contact, record.chain).catch((error) =>
-    console.warn("rookery: the record of a contact has a wrong device chain:", error),
-  );
-  if (!checked?.all.size || record.contact === me) return;
-  await vault.locked(async () => {
+/**
+ * Stores the records of other users whose chains are valid.
+ *
+ * @param {{ vault: Vault, clock: ClusterClock, me: string }} device @param {ContactRecord[]} records @param {Base} [base]
+ */
+export async function takeContacts({ vault, clock, me }, records, base) {
+  const check = (/** @type {ContactRecord} */ { contact, chain }) =>
+    devicesOf(contact, chain).catch((error) =>
+      console.warn("rookery: the record of a contact has a wrong device chain:", error),
+    );
+  const checked = await Promise.all(records.map(check));
+  const valid = records.filter(({ contact }, i) => checked[i]?.all.size && contact !== me);
+  const rowOf = async (/** @type {ContactRecord} */ record) => {
     /** @type {ChainRow | undefined} */
     const known = await vault.get("chains", record.contact);
     const [, withheld] = [known?.withheldUpTo ?? "", `${record.withheldUpTo ?? ""}`].sort();
     const row = { ...merged(known, record, base), leaving: known?.leaving, withheldUpTo: withheld || undefined };
-    await vault.write(chainRows([row]));
-  });
+    return withRemovals(row, known, clock.now());
+  };
+  if (valid.length) await vault.locked(async () => vault.write(chainRows(await Promise.all(valid.map(rowOf)))));
 }
 
 /** @param {ChainRow | undefined} known @param {ContactRecord} record @param {Base} [base] @returns {ChainRow} */

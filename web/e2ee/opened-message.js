@@ -1,4 +1,4 @@
-// Opened message: a stored message with its decrypted content. Pure rules.
+// Opened message: a stored message with its decrypted content.
 
 import { fieldsIn } from "./content-form.js";
 import { corrections, envelopeOf } from "./envelope.js";
@@ -8,6 +8,9 @@ import { corrections, envelopeOf } from "./envelope.js";
 /** @import { Header } from "./envelope.js" */
 /** Conversation and sender of a message, by the device that has sent it again. Older clients send none. @typedef {{ conv?: string, from?: string }} Origin */
 /** Content from another device. With `n`, it is a whole stored message. @typedef {Content & Header & Origin & { n?: number, origin?: Origin }} Handed */
+
+/** Returns the time by which the chat lets messages disappear. @param {{ data: { clockAhead?: number } }} chat */
+export const clusterTime = ({ data }) => Date.now() - (data.clockAhead ?? 0);
 
 /** Returns what another device says about a message, in the form to store. @param {Handed} handed @returns {Handed} */
 export function handedContent(handed) {
@@ -30,9 +33,9 @@ export function openedFields(message, content, now) {
 /**
  * Returns a stored message with its content. Undefined if it was readable before, is erased, or is another one.
  *
- * @param {Row} row @param {Handed} [handed] @returns {Row | undefined}
+ * @param {Row} row @param {Handed} [handed] @param {number} [now] @returns {Row | undefined}
  */
-export function opened(row, handed) {
+export function opened(row, handed, now) {
   const isWaiting = handed && !row.erased && row.kind === (handed.kind[0] === "." ? ".mls" : "mls");
-  return isWaiting && isFrom(row, handed) ? { ...row, ...openedFields(row, handedContent(handed)) } : undefined;
+  return isWaiting && isFrom(row, handed) ? { ...row, ...openedFields(row, handedContent(handed), now) } : undefined;
 }

@@ -38,7 +38,7 @@ import { Invitations } from "./invitation-files.js";
 import { queue } from "./concurrency-limit.js";
 import { SHARED_STORE, keyStoreOf } from "./key-store.js";
 import { ANSWER, LinkProofs } from "./link-proofs.js";
-import { openedFields } from "./opened-message.js";
+import { clusterTime, openedFields } from "./opened-message.js";
 import { Outbound } from "./outbound.js";
 import { OwnDevice, REQUEST } from "./own-device.js";
 import { ReaderWatch } from "./reader-watch/watch.js";
@@ -272,14 +272,12 @@ class Encryption {
       }),
       on("regrouped", async ({ earlier, readers, watch }, change) => {
         readers.disconnected();
-        // The chat shows no line for an event that a restored log repeats, so it explains no reader.
-        if (change.at <= (chat.data.talk(change.conv).past?.[chat.data.era - 1]?.at ?? 0)) return;
         await earlier.memberships.changed(change);
         await watch.regrouped(change);
         await earlier.history.regrouped(change);
       }),
-      on("removedMembers", ({ directory, earlier }, request) =>
-        earlier.memberships.removedHere(request, directory.clock.now()),
+      on("removedMembers", async ({ directory, earlier, watch }, request) =>
+        watch.removed(request.conv, await earlier.memberships.removedHere(request, directory.clock.now())),
       ),
       onAll("erasedInGroup", ({ earlier }, events) =>
         Promise.all(events.map((event) => earlier.history.erased(event))),
@@ -392,8 +390,7 @@ class Encryption {
     const content = await inbound.open(message).catch((error) => earlier.recover(message, error));
     if (content?.kind === BACKUP) return void (await backup.receive(message, content.body));
     if (content?.kind === SETTING) return earlier.history.openSetting(message, content.body);
-    const now = Date.now() - (this.#chat.data.clockAhead ?? 0);
-    if (content?.kind !== ANSWER) return content && openedFields(message, content, now);
+    if (content?.kind !== ANSWER) return content && openedFields(message, content, clusterTime(this.#chat));
     await proofs.receive(message.from, content.body, message.at);
   }
 

@@ -282,7 +282,7 @@ fn open(
     let opened = rules.open(incoming, now);
     match &opened {
         Opened::Content { kind, body, .. } => {
-            rules.bind(header, now);
+            rules.bind(incoming.body, header, now);
             rules.keep_message(filled(header, kind, body), now);
         }
         Opened::Unreadable(_) if incoming.kind == "mls" => {

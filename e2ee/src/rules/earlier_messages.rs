@@ -32,6 +32,8 @@ const ALL_ARRIVE: Duration = Duration::from_secs(30);
 const ASK_AGAIN: [u64; 4] = [60, 10 * 60, 60 * 60, 60 * 60];
 /// Maximum number of messages in a request.
 pub(super) const IDS_MAX: usize = 100;
+/// Time by which the clocks can make a message end later than its timer says.
+const TIMER_TOLERANCE: Duration = Duration::from_secs(5 * 60);
 /// Time between attempts to load a file.
 const LOAD_AGAIN: Duration = Duration::from_secs(10 * 60);
 
@@ -65,7 +67,8 @@ pub enum Task {
     },
 }
 
-/// Message that was unreadable before.
+/// Message that was unreadable before. Open its event again for the fields that its sender has
+/// encrypted with it, such as `reply_to`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Readable {
     /// Id from the cluster.
@@ -396,7 +399,10 @@ impl Rules {
             self.backup.fill(&mid, &kind, &body, &unknown, now);
             let missing = earlier.missing.remove(&mid);
             let until = missing.as_ref().map_or(now + KEPT, |missing| missing.until);
-            let until = unknown.ttl_or(None).map_or(until, |ttl| until.min(now + ttl));
+            let end = unknown.ttl_or(None).map_or(until, |ttl| now + ttl);
+            // The application has the timer from the node, and would keep the text.
+            let has_wrong_timer = end + TIMER_TOLERANCE < until;
+            let until = until.min(end);
             let arrived = missing.is_some();
             let conv = missing.as_ref().map(|missing| missing.conv.clone());
             let content = Content {
@@ -409,7 +415,7 @@ impl Rules {
                 conv,
                 until,
             };
-            if let Some(MissingMessage { conv, from, .. }) = missing {
+            if let Some(MissingMessage { conv, from, .. }) = missing.filter(|_| !has_wrong_timer) {
                 let Content { kind, body, .. } = content.clone();
                 earlier.readable.push(Readable { mid: mid.clone(), conv, from, kind, body });
             }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
+use super::outbound::digest;
 use super::{Rules, SavedMessage, UnknownFields};
 
 /// Name of the field in a content.
@@ -97,10 +98,9 @@ impl UnknownFields {
 
 impl Rules {
     /// Gives an opened message the `reply_to`, the `ttl_s` and the origin of an import that its
-    /// sender has encrypted. Messages of older clients keep the values of the node.
-    pub fn bind(&self, message: &mut SavedMessage, now: Duration) {
-        let mut kept = self.messages.values();
-        if let Some(kept) = kept.find(|kept| kept.mid.as_ref() == Some(&message.mid)) {
+    /// sender has encrypted in `body`. Messages of older clients keep the values of the node.
+    pub fn bind(&self, body: &str, message: &mut SavedMessage, now: Duration) {
+        if let Some(kept) = self.messages.get(&digest(body)) {
             message.bind(&kept.unknown, now);
         }
     }

@@ -36,6 +36,7 @@ impl Rules {
         if self.epoch.replace(epoch.to_owned()).is_some_and(|known| known != epoch) {
             self.groups.values_mut().for_each(|group| group.made_at = Duration::ZERO);
             (self.own.was_restored, self.own.may_begin) = (true, true);
+            self.note_restore();
         }
     }
 

@@ -20,20 +20,29 @@ const REMOVAL_LAG: Duration = Duration::from_secs(10 * 60);
 pub(super) struct Membership {
     is_member: bool,
     at: Duration,
-    /// Time at which this device has got the event. Missing if it may have missed a later one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// Time at which this device has got the event. Older versions have not stored it.
+    #[serde(default)]
     seen: Option<Duration>,
+    /// Whether this device may have missed a later event.
+    #[serde(default)]
+    is_outdated: bool,
+    /// Whether the cluster was restored since, so that it can list the user again.
+    #[serde(default)]
+    is_restored: bool,
+}
+
+impl Membership {
+    const fn new(is_member: bool, at: Duration, seen: Duration) -> Self {
+        Self { is_member, at, seen: Some(seen), is_outdated: false, is_restored: false }
+    }
 }
 
 impl Rules {
     /// Records that users have joined a group. Call it for the event `group`, in the order of the
     /// log.
     pub fn joined(&mut self, conv: &str, users: &[String], now: Duration) {
-        // A restored log repeats old events.
-        let is_new =
-            |user: &&String| self.memberships.get(&key(conv, user)).is_none_or(|it| it.at <= now);
-        let users: Vec<String> = users.iter().filter(is_new).cloned().collect();
-        self.change_memberships(conv, &users, &Membership { is_member: true, at: now, seen: None });
+        let users = self.unchanged_since(conv, users, now);
+        self.change_memberships(conv, &users, &Membership::new(true, now, now));
         self.watch.added(conv, &users);
         // A returning user can be in the present MLS group, and have missed its invitation.
         let stream = self.own_stream(conv);
@@ -49,6 +58,7 @@ impl Rules {
 
     /// Like [`Rules::left`], for an event with the time `at` that arrives later.
     pub fn left_at(&mut self, conv: &str, users: &[String], at: Duration, now: Duration) {
+        let users = &self.unchanged_since(conv, users, at);
         self.watch.removed(conv, users);
         if users.contains(&self.user) {
             // This device gets no changes while its user is not a member.
@@ -56,13 +66,24 @@ impl Rules {
             self.memberships.retain(|key, _| !key.starts_with(&prefix));
             self.watch.left(conv);
         }
-        self.change_memberships(conv, users, &Membership { is_member: false, at, seen: Some(now) });
+        self.change_memberships(conv, users, &Membership::new(false, at, now));
     }
 
     /// Records that the nodes have deleted events before this device got them. A removed member can
     /// be back, so only a warning names it.
     pub fn missed_events(&mut self) {
-        self.memberships.values_mut().for_each(|last| last.seen = None);
+        self.memberships.values_mut().for_each(|last| last.is_outdated = true);
+    }
+
+    pub(super) fn note_restore(&mut self) {
+        self.memberships.values_mut().for_each(|last| last.is_restored = true);
+    }
+
+    /// Leaves out the users with a later event. A restored log repeats old ones.
+    fn unchanged_since(&self, conv: &str, users: &[String], at: Duration) -> Vec<String> {
+        let is_new =
+            |user: &&String| self.memberships.get(&key(conv, user)).is_none_or(|it| it.at <= at);
+        users.iter().filter(is_new).cloned().collect()
     }
 
     /// Records the place of an own message among the changes of its group. Users who have joined
@@ -109,12 +130,19 @@ impl Rules {
 
     /// The same for another user, if this device has missed no event since.
     pub(super) fn is_removed(&self, conv: &str, user: &str) -> bool {
-        user != self.user
-            && self.memberships.get(&key(conv, user)).is_some_and(|it| it.seen.is_some())
+        let is_sure = |it: &Membership| !it.is_member && it.seen.is_some() && !it.is_outdated;
+        user != self.user && self.memberships.get(&key(conv, user)).is_some_and(is_sure)
     }
 
-    /// Returns whether a removal was unknown to the creator of an MLS group. `at` is the time of the
-    /// group by the nodes, and `seen` that of its arrival here.
+    /// Returns whether a restore can have brought a removed user back.
+    pub(super) fn may_be_back(&self, conv: &str, user: &str) -> bool {
+        self.memberships
+            .get(&key(conv, user))
+            .is_some_and(|last| !last.is_member && last.is_restored)
+    }
+
+    /// Returns whether a removal can have been unknown to the creator of an MLS group. `at` is the time
+    /// of the group by the nodes, and `seen` that of its arrival here.
     pub(super) fn has_left_since(
         &self,
         conv: &str,
@@ -123,14 +151,14 @@ impl Rules {
         seen: Duration,
     ) -> bool {
         self.memberships.get(&key(conv, user)).is_some_and(|last| {
-            let is_near = |time: Duration, removal: Duration| time < removal + REMOVAL_LAG;
-            !last.is_member && is_near(at, last.at) && last.seen.is_none_or(|it| is_near(seen, it))
+            // After missed events, this device itself encrypts for the user.
+            let lag = if last.is_outdated { Duration::ZERO } else { REMOVAL_LAG };
+            !last.is_member && at < last.at + lag && last.seen.is_none_or(|it| seen < it + lag)
         })
     }
 
     pub(super) fn delete_old_memberships(&mut self, now: Duration) {
-        self.memberships
-            .retain(|_, last| last.seen.is_some() || now.saturating_sub(last.at) <= KEPT);
+        self.memberships.retain(|_, last| !last.is_member || now.saturating_sub(last.at) <= KEPT);
     }
 
     fn change_memberships(&mut self, conv: &str, users: &[String], change: &Membership) {

@@ -18,6 +18,8 @@ use crate::mls::Members;
 const EVENT_WAIT: Duration = Duration::from_secs(2);
 /// The same until an own invitation has its place in the log.
 const PLACE_WAIT: Duration = Duration::from_secs(60);
+/// The same while the log is not read to its end. A node can withhold that end.
+const BACKLOG_WAIT: Duration = Duration::from_secs(10 * 60);
 /// Time for which other devices can use a chain after its end.
 const CHAIN_LAG: Duration = Duration::from_secs(60 * 60);
 /// Number of warnings that wait for the application. The oldest one gives way.
@@ -56,6 +58,9 @@ pub(super) struct Watch {
     /// Times at which this device has first seen chains that may follow another one, by user.
     pub(super) restarts: BTreeMap<String, Duration>,
     pub(super) warnings: Vec<ReaderWarning>,
+    /// Time of the first comparison since the start of the program.
+    #[serde(skip)]
+    pub(super) started: Option<Duration>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,6 +119,26 @@ impl Watch {
         self.unchecked.retain(|_, unchecked| unchecked.conv != conv);
     }
 
+    /// Takes users, each with the name or key of its finding. Returns those that had no warning.
+    fn unreported(&mut self, conv: &str, mut found: Vec<(String, String)>) -> Vec<String> {
+        found.retain(|(_, finding)| {
+            self.known.entry(conv.to_owned()).or_default().reported.insert(finding.clone())
+        });
+        found.dedup_by(|a, b| a.0 == b.0);
+        found.into_iter().map(|(user, _)| user).collect()
+    }
+
+    fn warn(&mut self, conv: &str, unannounced: Vec<String>, with_other_keys: Vec<String>) {
+        if !unannounced.is_empty() || !with_other_keys.is_empty() {
+            self.warnings.push(ReaderWarning {
+                conv: conv.to_owned(),
+                unannounced,
+                with_other_keys,
+            });
+            self.warnings.drain(..self.warnings.len().saturating_sub(WARNINGS_MAX));
+        }
+    }
+
     pub(super) fn delete_old(&mut self, now: Duration) {
         self.restarts.retain(|_, seen| now.saturating_sub(*seen) <= KEPT);
         self.unchecked.retain(|_, it| now.saturating_sub(it.seen) <= KEPT);
@@ -135,18 +160,23 @@ impl Rules {
     /// Compares the new MLS groups, when their events have had time to arrive. The results are in
     /// [`Rules::take_warning`].
     pub fn check_readers(&mut self, now: Duration) -> ReaderCheck {
-        let Some(live_since) = self.live_since else { return ReaderCheck::Wait(None) };
-        let due_at = |it: &Unchecked| {
-            it.seen.max(live_since) + if it.awaits_place { PLACE_WAIT } else { EVENT_WAIT }
-        };
-        let all = self.watch.unchecked.clone();
-        for (id, unchecked) in all.iter().filter(|(_, it)| due_at(it) <= now) {
-            if let Err(step) = self.check_group(id, unchecked) {
-                return step;
+        let (started, live_since) = (*self.watch.started.get_or_insert(now), self.live_since);
+        let due_at = |it: &Unchecked| match live_since {
+            Some(since) => {
+                it.seen.max(since) + if it.awaits_place { PLACE_WAIT } else { EVENT_WAIT }
             }
-            self.watch.unchecked.remove(id);
-        }
-        ReaderCheck::Wait(self.watch.unchecked.values().map(due_at).min())
+            None => it.seen.max(started) + BACKLOG_WAIT,
+        };
+        let mut due = self.watch.unchecked.clone();
+        due.retain(|_, it| due_at(it) <= now);
+        // Users come first, because a node can refuse the chains that the keys need.
+        let users = due.iter().try_for_each(|(id, unchecked)| self.check_users(id, unchecked));
+        let keys = users.and_then(|()| {
+            due.iter().try_for_each(|(id, unchecked)| {
+                self.check_keys(id, unchecked).map(|()| drop(self.watch.unchecked.remove(id)))
+            })
+        });
+        keys.err().unwrap_or(ReaderCheck::Wait(self.watch.unchecked.values().map(due_at).min()))
     }
 
     /// Returns whether [`Rules::check_readers`] has any work.
@@ -170,7 +200,9 @@ impl Rules {
             present.flat_map(|group| group.members.keys()).map(|name| user_of(name)).collect();
         let is_reported =
             |user: &str| self.watch.known.get(conv).is_some_and(|it| it.reported.contains(user));
-        let stays = |user: &&str| is_reported(user) || !self.has_left(conv, user);
+        let stays = |user: &&str| {
+            is_reported(user) || self.may_be_back(conv, user) || !self.has_left(conv, user)
+        };
         users.into_iter().filter(stays).map(str::to_owned).collect()
     }
 
@@ -187,40 +219,36 @@ impl Rules {
         }
     }
 
-    fn check_group(&mut self, id: &str, unchecked: &Unchecked) -> Result<(), ReaderCheck> {
+    fn check_users(&mut self, id: &str, unchecked: &Unchecked) -> Result<(), ReaderCheck> {
         let Some(group) = self.groups.get(id) else { return Ok(()) };
         let conv = unchecked.conv.as_str();
-        let mut known = self.watch.known.get(conv).cloned().unwrap_or_default();
-        let announced = match (conv.strip_prefix("u:"), &known.announced) {
-            (Some(peer), _) => BTreeSet::from([peer.to_owned()]),
-            (None, Some(announced)) => announced.clone(),
-            (None, None) => return Err(ReaderCheck::Members(conv.to_owned())),
-        };
+        let announced = self.watch.known.get(conv).and_then(|known| known.announced.as_ref());
+        let peer = conv.strip_prefix("u:");
+        if peer.is_none() && announced.is_none() {
+            return Err(ReaderCheck::Members(conv.to_owned()));
+        }
         let writer = group.stream.strip_prefix(conv).and_then(|rest| rest.strip_prefix('>'));
         let is_explained = |user: &str| {
-            user == self.user
-                || writer == Some(user)
-                || announced.contains(user)
+            [Some(self.user.as_str()), peer, writer].contains(&Some(user))
+                || announced.is_some_and(|announced| announced.contains(user))
+                || self.may_be_back(conv, user)
                 || self.has_left_since(conv, user, unchecked.at, unchecked.seen)
         };
-        let mut with_other_keys = BTreeSet::new();
-        for (user, key) in self.foreign_leaves(&group.members, unchecked)? {
-            if known.reported.insert(key.to_string()) {
-                with_other_keys.insert(user.to_owned());
-            }
-        }
         let users = group.members.keys().map(|name| user_of(name));
-        let mut unannounced: Vec<String> =
-            users.filter(|user| !is_explained(user)).map(str::to_owned).collect();
-        unannounced.retain(|user| known.reported.insert(user.clone()));
-        if unannounced.is_empty() && with_other_keys.is_empty() {
-            return Ok(());
-        }
-        let (conv, with_other_keys) = (conv.to_owned(), with_other_keys.into_iter().collect());
-        self.watch.known.insert(conv.clone(), known);
-        let warnings = &mut self.watch.warnings;
-        warnings.push(ReaderWarning { conv, unannounced, with_other_keys });
-        warnings.drain(..warnings.len().saturating_sub(WARNINGS_MAX));
+        let found = users.filter(|user| !is_explained(user));
+        let unannounced =
+            self.watch.unreported(conv, found.map(|it| (it.to_owned(), it.to_owned())).collect());
+        self.watch.warn(conv, unannounced, Vec::new());
+        Ok(())
+    }
+
+    fn check_keys(&mut self, id: &str, unchecked: &Unchecked) -> Result<(), ReaderCheck> {
+        let Some(group) = self.groups.get(id) else { return Ok(()) };
+        let leaves = self.foreign_leaves(&group.members, unchecked)?;
+        let leaves =
+            leaves.into_iter().map(|(user, key)| (user.to_owned(), key.to_string())).collect();
+        let with_other_keys = self.watch.unreported(&unchecked.conv, leaves);
+        self.watch.warn(&unchecked.conv, Vec::new(), with_other_keys);
         Ok(())
     }
 
@@ -243,9 +271,7 @@ impl Rules {
                 self.watch.restarts.get(*user).is_some_and(|at| *seen < *at + CHAIN_LAG);
             // The nodes have no chain of a deleted account.
             let is_deleted = self.known_chain(user).is_empty() && self.has_left(conv, user);
-            // The user is told of an invalid chain in another way.
-            let is_valid = self.chain(user).is_some_and(|loaded| loaded.chain.is_ok());
-            is_valid && !is_restarted && !is_deleted
+            !is_restarted && !is_deleted
         });
         Ok(leaves)
     }

@@ -145,7 +145,7 @@ impl Backup {
 
 impl Watch {
     fn changes_since(&self, old: &Self, changes: &mut Changes) -> Result {
-        let Self { known, unchecked, restarts, warnings } = self;
+        let Self { known, unchecked, restarts, warnings, started: _ } = self;
         changes.map(&["watch", "known"], &old.known, known)?;
         changes.map(&["watch", "unchecked"], &old.unchecked, unchecked)?;
         changes.map(&["watch", "restarts"], &old.restarts, restarts)?;

@@ -4,7 +4,7 @@
 // value differs from its *base*: the value that this device had after its last comparison with the backup.
 
 import { readTimer, replaces } from "../../client/disappearing/timer.js";
-import { contactRecord, takeContact } from "../contact-records.js";
+import { contactRecord, takeContacts } from "../contact-records.js";
 import { hashOfRecord } from "./inventory.js";
 import { keyOf } from "./lines.js";
 
@@ -72,12 +72,13 @@ export class Records {
 
   /** Takes the records of a segment. @param {readonly Line[]} lines @param {boolean} isTrusted Whether the keys of contacts count. */
   async restore(lines, isTrusted) {
+    const { device, directory, vault } = this.#parts;
     const records = lines.filter((line) => line.talk || line.setting || (line.contact && isTrusted));
     for (const [key = "", line] of new Map(records.sort((a, b) => a.at - b.at).map((each) => [keyOf(each), each]))) {
       if (!key || line.at <= (this.#inventory.entries.get(key)?.at ?? 0)) continue;
       /** @type {Base | undefined} */
-      const base = await this.#parts.vault.get(TABLE, key);
-      if (line.contact) await takeContact(this.#parts.vault, this.#parts.device.user, line, base);
+      const base = await vault.get(TABLE, key);
+      if (line.contact) await takeContacts({ vault, clock: directory.clock, me: device.user }, [line], base);
       else if (line.talk) await this.#restoreTalk(line);
       else if (!base) await this.#restoreSetting(line);
     }

@@ -4,11 +4,11 @@ import { Deletions } from "../../client/deletion/rules.js";
 import { TIMER } from "../../client/disappearing/timer.js";
 import { isSilent, isUnreadable } from "../../client/kinds.js";
 import { erase, loadAll, rowOf, show, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
-import { takeContact } from "../contact-records.js";
+import { takeContacts } from "../contact-records.js";
 import { endRow, forgetContent } from "../content-copies.js";
 import { fieldsIn } from "../content-form.js";
 import { endOf } from "../envelope.js";
-import { handedContent, isFrom, opened } from "../opened-message.js";
+import { clusterTime, handedContent, isFrom, opened } from "../opened-message.js";
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 import { linesOf } from "./answer-files.js";
 import { reportStory, storeGroupChange } from "./extras.js";
@@ -59,8 +59,8 @@ export class AnswerReader {
     /** @type {Map<string, Wanted>} */
     const wanted = new Map((await this.#vault.all("wanted")).map((row) => [row.mid, row]));
     for await (const part of file ? earlierIn(linesOf(this.#chat, file, longest)) : [messages]) {
-      for (const { extra } of isNew ? part : [])
-        if (extra?.contact) await takeContact(this.#vault, this.#me, extra.contact);
+      const contacts = isNew ? part.flatMap(({ extra }) => extra?.contact ?? []) : [];
+      await takeContacts({ vault: this.#vault, clock: this.#clock, me: this.#me }, contacts);
       await withRecentRows(this.#chat, () => this.#take(part.slice(0, left), from, wanted, wantsAll));
       if (from === this.#me) for (const { extra } of part) if (extra) await this.#takeExtra(extra);
       yield part.map(({ mid }) => mid);
@@ -98,7 +98,8 @@ export class AnswerReader {
             : undefined;
         const stored = place && (await storedRow(this.#chat, place));
         if (stored) {
-          const row = opened(stored, message) ?? (isOwn ? unmarked(stored, message) : undefined);
+          const row =
+            opened(stored, message, clusterTime(this.#chat)) ?? (isOwn ? unmarked(stored, message) : undefined);
           if (row) found.push({ row, isNew: false });
         } else if (isOwn && message.conv && (kind[0] !== "." || kind === TIMER || message.reply_to)) {
           found.push({ row: rowOf(message, this.#chat.data.era), isNew: true });
@@ -171,7 +172,7 @@ export class AnswerReader {
       return "done";
     }
     if (!stored) return content ? "answered" : "missing";
-    const row = content && opened(stored, content);
+    const row = content && opened(stored, content, clusterTime(this.#chat));
     if (row) await show(this.#chat, [{ row, isNew: false }]);
     return content || !isUnreadable(stored) ? "done" : "missing";
   }

@@ -16,8 +16,9 @@ import { VaultBatch } from "../vault-batch.js";
 /** @import { Data } from "../../client/data.js" */
 /**
  * Last change of a user's membership. `seen`: time of this device then. `log`: result of `unbrokenLog` then.
+ * `era`: that of the chat then.
  *
- * @typedef {{ conv: string, user: string, isMember: boolean, at: number, seen?: number, log?: string }} MembershipRow
+ * @typedef {{ conv: string, user: string, isMember: boolean, at: number, seen?: number, log?: string, era?: number }} MembershipRow
  */
 
 /** Returns a value that stays until the chat misses events, or loses its data. @param {Data} data @returns {Promise<string>} */
@@ -52,14 +53,17 @@ export class Memberships {
     return rows.filter((row) => log && row.log === log && row.user !== this.#me).map(({ user }) => user);
   }
 
-  /** The user has removed members on this device, by a request from this time on. @param {{ conv: string, users: string[], since: number }} request @param {number} at */
+  /** Takes a removal that the user has asked for on this device. Returns the users for whom it is news. @param {{ conv: string, users: string[], since: number }} request @param {number} at */
   async removedHere({ conv, users, since }, at) {
     const log = await unbrokenLog(this.#data);
-    await this.#vault.locked(async () => {
+    const { era } = this.#data;
+    return this.#vault.locked(async () => {
       // Events can have overtaken the answer.
       const changed = (await this.#of(conv)).filter(({ seen = 0 }) => seen >= since).map(({ user }) => user);
       const rest = users.filter((user) => !changed.includes(user));
-      if (rest.length) await this.#vault.write(rest.map((user) => rowOf({ conv, user, isMember: false, at, log })));
+      if (rest.length)
+        await this.#vault.write(rest.map((user) => rowOf({ conv, user, isMember: false, at, log, era })));
+      return rest;
     });
   }
 
@@ -75,7 +79,7 @@ export class Memberships {
       const outdated = !isMember && users.includes(this.#me) ? await this.#of(conv) : [];
       /** @type {Change[]} */
       const changes = outdated.map(({ user }) => ({ table: "memberships", key: [conv, user] }));
-      changes.push(...users.map((user) => rowOf({ conv, user, isMember, at, log })));
+      changes.push(...users.map((user) => rowOf({ conv, user, isMember, at, log, era: this.#data.era })));
       // A returning user can be in the present MLS group, and have missed its invitation.
       for (const stream of isMember ? streamsFor(conv, this.#me) : [])
         changes.push(...expiredGroupRows(await this.#vault.all("groups", stream)));

@@ -19,11 +19,14 @@
  * @property {string[]} [reported] Users and keys that have a line.
  * @property {string[]} [withOtherKeys] Contacts with such a key, until the user dismisses the notice.
  */
+/** Era of the chat, and the result of `unbrokenLog`. @typedef {{ era: number, log: string }} Log */
 
 /** Time in which the event about a new member arrives. All times are in milliseconds. */
 const EVENT_WAIT = 2_000;
 /** The same until an own invitation has its place in the log. */
 const PLACE_WAIT = 60_000;
+/** The same while the log is not read to its end. A node can withhold that end. */
+const BACKLOG_WAIT = 600_000;
 /** Time for which other devices can encrypt for a member after its removal. */
 const REMOVAL_LAG = 600_000;
 /** Time for which other devices can use a chain after its end. */
@@ -38,20 +41,29 @@ export const isReaderLine = ({ change }) => /^(reader|keys)$/.test(`${change?.ch
 /** @param {Member} member */
 export const userOf = ({ id }) => id.split("/")[0];
 
-/** Returns the time of the comparison. A clock that was set back does not delay it. @param {Unchecked} row @param {number} liveSince @param {number} now */
-export function dueAt({ seen, awaitsPlace }, liveSince, now) {
-  const start = Math.max(...[seen, liveSince].map((time) => (time > now ? 0 : time)));
-  return start + (awaitsPlace ? PLACE_WAIT : EVENT_WAIT);
+/**
+ * Returns the time of the comparison. A clock that was set back does not delay it.
+ *
+ * @param {Unchecked} row @param {{ isLive: boolean, since: number }} link `since`: start of the session, or last end of its backlog.
+ * @param {number} now
+ */
+export function dueAt({ seen, awaitsPlace }, { isLive, since }, now) {
+  const start = Math.max(...[seen, since].map((time) => (time > now ? 0 : time)));
+  return start + (isLive ? (awaitsPlace ? PLACE_WAIT : EVENT_WAIT) : BACKLOG_WAIT);
 }
 
+/** Whether a restore can have brought a removed user back. @param {MembershipRow} removal @param {Log} present */
+export const mayBeBack = ({ era }, present) => (era ?? present.era) !== present.era;
+
 /**
- * Whether no event explains a member. A removal does so if the creator of the group may not have known it.
+ * Whether a removal explains a member: the creator of the group may not have known it.
  *
- * @param {string} user @param {ReadonlySet<string>} announced @param {MembershipRow | undefined} removal @param {Unchecked} group
+ * @param {MembershipRow} removal @param {Unchecked} group @param {Log} present
  */
-export function isUnannounced(user, announced, removal, { at, seen }) {
-  const isRecent = removal && at < removal.at + REMOVAL_LAG && seen < (removal.seen ?? Infinity) + REMOVAL_LAG;
-  return !announced.has(user) && !isRecent;
+export function isExplainedBy(removal, { at, seen }, present) {
+  // After missed events, this device itself encrypts for the user.
+  const lag = removal.log === present.log ? REMOVAL_LAG : 0;
+  return mayBeBack(removal, present) || (at < removal.at + lag && seen < (removal.seen ?? Infinity) + lag);
 }
 
 /**

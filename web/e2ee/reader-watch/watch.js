@@ -3,10 +3,11 @@
 // Nodes name the members of a group, and the inviting device can have got other keys than this one. `rules.js` decides, and
 // `lines.js` tells the user.
 
+import { unbrokenLog } from "../earlier-messages/memberships.js";
 import { SealError } from "../error.js";
 import { commonStreamOf } from "../streams.js";
 import { addLine, listReaders, unlistReaders } from "./lines.js";
-import { dueAt, isForeign, isUnannounced, uncheckedRow, userOf } from "./rules.js";
+import { dueAt, isExplainedBy, isForeign, mayBeBack, uncheckedRow, userOf } from "./rules.js";
 
 /** @import { Conv, Events } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/chat.js" */
@@ -78,14 +79,18 @@ export class ReaderWatch {
 
   /** Takes a change of a group from the log. @param {Events["group"]} event */
   async regrouped(event) {
-    const { chat, device, vault } = this.#parts;
     const { by, change } = event;
     const conv = /** @type {Conv} */ (event.conv);
     const users = "users" in event && event.users ? event.users : [by];
     if (change === "created") await this.#change(conv, ({ announced = [by, ...users] }) => ({ announced }));
     if (change === "added")
       await this.#change(conv, ({ announced }) => ({ announced: announced && [...new Set([...announced, ...users])] }));
-    if (change !== "removed" && change !== "left") return;
+    if (change === "removed" || change === "left") await this.removed(conv, users);
+  }
+
+  /** @param {Conv} conv @param {readonly string[]} users */
+  async removed(conv, users) {
+    const { chat, device, vault } = this.#parts;
     const stays = (/** @type {string} */ user) => !users.includes(user);
     await unlistReaders(chat, conv, stays);
     if (stays(device.user))
@@ -127,55 +132,73 @@ export class ReaderWatch {
   async #checkAll() {
     const { chat, device, vault } = this.#parts;
     let next = Infinity;
-    try {
-      /** @type {Unchecked[]} */
-      const all = await vault.all("unchecked");
-      for (const row of all.sort((a, b) => a.seen - b.seen)) {
-        // The log may still have the event. With the connection, this is called again.
-        if (chat.link.value.state !== "live") return;
-        const due = dueAt(row, this.#liveSince, Date.now());
-        if (due > Date.now()) next = Math.min(next, due);
-        else await this.#check(row).then(() => vault.write([{ table: "unchecked", key: row.id }]));
-      }
-    } catch (error) {
-      if (device.isOver) return;
-      next = Date.now() + RETRY_AFTER;
-      console.warn("rookery: cannot check the readers of a conversation:", error);
+    const retry = (/** @type {unknown} */ error) => {
+      next = Math.min(next, Date.now() + RETRY_AFTER);
+      if (!device.isOver) console.warn("rookery: cannot check the readers of a conversation:", error);
+    };
+    /** @type {Unchecked[]} */
+    const all = (await vault.all("unchecked").catch(retry)) ?? [];
+    for (const row of all.sort((a, b) => a.seen - b.seen)) {
+      const due = dueAt(row, { isLive: chat.link.value.state === "live", since: this.#liveSince }, Date.now());
+      if (due > Date.now()) next = Math.min(next, due);
+      else await this.#check(row).catch(retry);
     }
     if (next < Infinity) this.schedule(next - Date.now());
   }
 
-  /** @param {Unchecked} group */
+  /** Users come first, because a node can refuse the chains that the keys need. @param {Unchecked} group */
   async #check(group) {
+    const { vault } = this.#parts;
+    /** @type {Member[]} */
+    const members = (await vault.get("members", group.id)) ?? [];
+    await this.#checkUsers([...new Set(members.map(userOf))], group);
+    await this.#checkKeys(members, group);
+    await vault.write([{ table: "unchecked", key: group.id }]);
+  }
+
+  /** @param {string[]} users @param {Unchecked} group */
+  async #checkUsers(users, group) {
     const { chat, device, memberships, vault } = this.#parts;
     const { id, conv, stream } = group;
-    /** @type {Member[]} */
-    const members = (await vault.get("members", id)) ?? [];
-    const users = [...new Set(members.map(userOf))];
     await this.#learnMembers(conv, users);
-    const foreign = await this.#foreignLeaves(members, group);
-    const removals = await memberships.removals(conv);
+    const [removals, present] = [
+      await memberships.removals(conv),
+      { era: chat.data.era, log: await unbrokenLog(chat.data) },
+    ];
     /** @type {KnownReaders} */
     const { announced = [conv.slice(2)], reported = [] } = (await vault.get("readers", conv)) ?? {};
     // A bot that only writes has the keys of its own stream.
-    const explained = new Set([...announced, device.user, stream.slice(commonStreamOf(stream).length + 1)]);
-    const unexplained = new Set(users.filter((user) => isUnannounced(user, explained, removals.get(user), group)));
-    const unannounced = [...unexplained].filter((user) => !reported.includes(user));
-    const leaves = foreign.filter(({ key }) => !reported.includes(key));
-    const owners = [...new Set(leaves.map(userOf))];
+    const named = new Set([...announced, device.user, stream.slice(commonStreamOf(stream).length + 1)]);
+    const isExplained = (/** @type {string} */ user, removal = removals.get(user)) =>
+      named.has(user) || (!!removal && isExplainedBy(removal, group, present));
+    const isListed = (/** @type {string} */ user, removal = removals.get(user)) =>
+      !removal || mayBeBack(removal, present) || !isExplained(user);
+    const unannounced = users.filter((user) => !isExplained(user) && !reported.includes(user));
     const isReplaced = (await vault.get("groups", [stream, id]))?.replaced;
     if (conv[0] === "g" && (!isReplaced || unannounced.length))
       await listReaders(
         chat,
         conv,
         stream,
-        users.filter((user) => unexplained.has(user) || !removals.has(user)),
+        users.filter((user) => isListed(user)),
       );
-    if (unannounced.length) await addLine(chat, conv, "reader", unannounced);
-    if (owners.length) await addLine(chat, conv, "keys", owners);
-    if (!unannounced.length && !owners.length) return;
+    if (!unannounced.length) return;
+    await addLine(chat, conv, "reader", unannounced);
+    await this.#change(conv, (old) => ({ reported: [...(old.reported ?? []), ...unannounced] }));
+  }
+
+  /** @param {Member[]} members @param {Unchecked} group */
+  async #checkKeys(members, group) {
+    const { chat, device, vault } = this.#parts;
+    const { conv } = group;
+    /** @type {KnownReaders} */
+    const { reported = [] } = (await vault.get("readers", conv)) ?? {};
+    const leaves = (await this.#foreignLeaves(members, group)).filter(({ key }) => !reported.includes(key));
+    const owners = [...new Set(leaves.map(userOf))];
+    if (!owners.length) return;
+    await addLine(chat, conv, "keys", owners);
     await this.#change(conv, (old) => ({
-      reported: [...(old.reported ?? []), ...unannounced, ...leaves.map(({ key }) => key)],
+      reported: [...(old.reported ?? []), ...leaves.map(({ key }) => key)],
       withOtherKeys: [...new Set([...(old.withOtherKeys ?? []), ...owners])].filter((user) => user !== device.user),
     }));
   }
@@ -201,8 +224,8 @@ export class ReaderWatch {
     const removals = await memberships.removals(conv);
     return unlisted.filter((member) => {
       const result = results[users.indexOf(userOf(member))];
-      // The user is told of an invalid chain in another way.
-      if (result.status === "rejected" && result.reason instanceof SealError) return false;
+      // An invalid chain proves no key.
+      if (result.status === "rejected" && result.reason instanceof SealError) return true;
       if (result.status === "rejected") throw result.reason;
       // The nodes have no chain of a deleted account.
       if (!result.value) return !removals.has(userOf(member));

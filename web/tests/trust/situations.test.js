@@ -125,19 +125,21 @@ const SITUATIONS = {
     const [phone, bob] = await people(Other, WebDevice);
     const laptop = await another(Own, phone);
     await reads(laptop, bob.conv, await bob.send(phone.conv, "Hello"), "Hello");
-    laptop.relay.changeMessages((d) => Object.assign(d, { body: d.body.replace(/.{8}(?=.{8}$)/, "AAAAAAAA") }));
-    const lost = await bob.send(phone.conv, "Lost");
-    await reads(laptop, bob.conv, lost, "Lost");
     const [carl] = await people(WebDevice);
-    laptop.relay.changeMessages((d) => Object.assign(d, { from: carl.user, conv: carl.conv }));
-    const moved = await bob.send(phone.conv, "From Bob");
-    await reads(phone, bob.conv, moved, "From Bob");
-    await arrival(laptop, carl.conv, moved);
-    laptop.relay.changeMessages(() => {});
+    const sent = [];
+    for (const [conv, lie] of [
+      [carl.conv, (d) => Object.assign(d, { from: carl.user, conv: carl.conv })],
+      [bob.conv, (d) => (d.body = d.body.replace(/.{8}(?=.{8}$)/, "AAAAAAAA"))],
+    ]) {
+      laptop.relay.changeMessages(lie);
+      sent.push(await bob.send(phone.conv, "From Bob"));
+      assert.equal((await arrival(laptop, conv, sent.at(-1))).body, null);
+    }
+    const [moved, damaged] = sent;
+    await reads(phone, bob.conv, damaged, "From Bob");
     // The answer to a new device has all messages, and reaches all devices of the user.
-    const tablet = await another(WebDevice, phone);
-    await reads(tablet, bob.conv, moved, "From Bob");
-    await reads(laptop, bob.conv, await bob.send(phone.conv, "Later"), "Later");
+    await another(WebDevice, phone);
+    await reads(laptop, bob.conv, damaged, "From Bob");
     assert.equal(laptop.message(carl.conv, moved).body, null);
   },
 
@@ -162,10 +164,12 @@ const SITUATIONS = {
       call.startsWith("GET /v1/groups/") && json.members?.push({ user: carl.user, role: "member" });
     await group.remove(carl.user);
     await dan.chat.joinGroup((await group.link()).secret);
-    await reads(ann, conv, await admin.send(conv, "Welcome"), "Welcome");
+    const welcome = await admin.send(conv, "Welcome");
+    for (const device of [ann, bob]) await reads(device, conv, welcome, "Welcome");
     const sent = [];
-    bob.relay.frame = ({ ev, d }) => ev === "message" && d.from === ann.user && sent.push({ ...d });
+    bob.relay.frame = ({ ev, d }) => ev === "message" && d.from === ann.user && d.mid > welcome && sent.push({ ...d });
     await reads(bob, conv, await ann.send(conv, "Without Carl"), "Without Carl");
+    assert.ok(sent.length);
     for (const message of sent) await assert.rejects(carl.keys.open(message), /no key/);
     // This line is the last result of each watch.
     const [eve] = await people(WebDevice);

@@ -166,13 +166,16 @@ impl Rules {
 
     fn merge_contact(&mut self, record: &Record, before: Option<&Summary>) {
         let user = &record.contact;
+        // The own chain is loaded before each head, and at least once an hour.
+        let now = self.chain(&self.user).map_or(Duration::ZERO, |loaded| loaded.at);
+        let (known, leaving) = (self.known_chain(user).to_vec(), self.leaving.clone());
         let own = self.trust.entry(user.clone()).or_insert_with(|| record.trust());
         let withheld = own.withheld_up_to.clone().max(record.withheld_up_to.clone());
         if before.is_none() && !own.verified && !own.new_keys {
             // This device has believed the nodes at first use. The backup knows the earlier keys.
             let served = std::mem::replace(own, record.trust()).entries;
             // Invariant: this chain was verified before.
-            let _ = self.learn_chain(user, &served, Duration::ZERO);
+            let _ = self.learn_chain(user, &served, now);
         } else if own.entries.starts_with(&record.chain) || record.chain.starts_with(&own.entries) {
             let is_own_choice = own.verified != before.is_some_and(|before| before.verified);
             if !is_own_choice {
@@ -185,6 +188,8 @@ impl Rules {
         if let Some(own) = self.trust.get_mut(user) {
             own.withheld_up_to = withheld;
         }
+        self.leaving = leaving;
+        self.note_removals(user, &known, now);
         self.chains.remove(user);
     }
 }

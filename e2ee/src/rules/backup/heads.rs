@@ -70,8 +70,11 @@ impl Rules {
     /// The head is not readable. Replace it only if the user asks for that.
     pub fn open_backup(&mut self, head: Option<&str>, n: u64) -> Result<OpenBackup, BackupError> {
         let opened = self.open_head(head, n);
-        for key in std::mem::take(&mut self.backup.removed) {
-            self.backup.ended.entry(key).or_insert(n);
+        let removed = std::mem::take(&mut self.backup.removed);
+        if !matches!(opened, Err(BackupError::NotActive)) {
+            for key in removed {
+                self.backup.ended.entry(key).or_insert(n);
+            }
         }
         opened
     }
