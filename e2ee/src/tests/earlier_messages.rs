@@ -67,7 +67,8 @@ fn an_unreadable_message_becomes_readable() {
     let [request] = &work(&mut world, &mut late, &[])[..] else { panic!("not one request") };
     assert!(world.read(&mut ann, request).is_some());
 
-    let message = json!({"mid": letter.mid, "kind": "text", "body": "hello"});
+    let message =
+        json!({"mid": letter.mid, "kind": "text", "body": "hello", "conv": "u:ann", "from": "ann"});
     let body = json!({"messages": [message]}).to_string();
     let task = Task::Send { conv: "u:bob".to_owned(), kind: ".earlier", body };
     assert_eq!(ann.clone().next_task(world.now), Some(task));

@@ -59,6 +59,8 @@ fn a_device_that_has_begun_anew_returns_to_no_earlier_chain() {
     for rules in &mut devices {
         begin_anew(&mut copy(&before), rules);
         assert!(!follows(&earlier, &mut rules.clone()));
+        rules.learn_epoch("before a restore");
+        rules.learn_epoch("after it");
         assert!(!follows(&World::new(), rules));
         assert!(!follows(&earlier, rules));
     }
