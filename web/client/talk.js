@@ -467,14 +467,18 @@ export class Talk extends History {
 
   /** @param {Message} [upTo] */
   read(upTo) {
-    const { received, readUpTo, pastUnread } = this.#talk;
+    const { last, received, readUpTo, pastUnread } = this.#talk;
     let seq = received;
     if (upTo) {
       const at = this.entries.findIndex(({ row }) => row.mid === upTo.mid);
       // The user's own messages to another one have numbers of their own.
       const isCounted = (/** @type {Entry} */ { row }) =>
         isSameEra(row, this.chat.data) && (this.conv[0] === "g" || row.from !== this.chat.user);
-      seq = this.entries.slice(0, at + 1).findLast(isCounted)?.row.seq ?? 0;
+      const isLater = (/** @type {Entry} */ entry) =>
+        isCounted(entry) && entry.row.from !== this.chat.user && !entry.row.change;
+      // Silent messages after the last one have numbers, too, which would keep a badge.
+      const isLast = at >= 0 && !this.entries.slice(at + 1).some(isLater) && (!last || this.known.has(last.mid));
+      if (!isLast || this.gaps.size) seq = this.entries.slice(0, at + 1).findLast(isCounted)?.row.seq ?? 0;
     }
     const cid = `read ${this.conv}`;
     const reported = Math.max(readUpTo, this.chat.tables.outbox.get(cid)?.read ?? 0);

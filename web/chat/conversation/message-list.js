@@ -25,6 +25,8 @@ import { FloatingDay, keepAvatarInView } from "./scroll-marks.js";
 const NEAR = 1_200;
 /** Longest wait for the first unread message. */
 const PATIENCE_MS = 400;
+/** Distance from the end within which the view is at the newest message, in pixels. */
+const END = 40;
 
 export class MessageList extends LiveElement {
   /** Set before the element is connected. @type {Context} */
@@ -52,6 +54,8 @@ export class MessageList extends LiveElement {
   #place = new ScrollPlace(this.#scroll, this.#list);
   /** Newest message that the user has seen. @type {string | undefined} */
   #seen;
+  /** Whether the first unread message is being loaded, while the view shows the newest ones. */
+  #isSeeking = false;
   /** The line above the first unread message. @type {{ key: string, count: number } | undefined} */
   #line;
   /** Messages from which the user has jumped to their quotes. @type {string[]} */
@@ -214,8 +218,10 @@ export class MessageList extends LiveElement {
     if (!first || this.#touched || this.#line) return;
     const index = indexOf(this.#window.list, first.key);
     if (index < 0) {
+      this.#isSeeking = true;
       void this.#context.talk.around(first).then(
         () => {
+          this.#isSeeking = false;
           if (!this.#line && indexOf(this.#window.list, first.key) >= 0) this.#open(first);
         },
         () => {
@@ -341,7 +347,7 @@ export class MessageList extends LiveElement {
       this.#height = clientHeight;
     }
     const below = scrollHeight - clientHeight - scrollTop;
-    this.#following = this.#window.atEnd && below < 40;
+    this.#following = this.#window.atEnd && below < END;
     this.#place.remember();
     this.#look();
     this.#showMarks();
@@ -436,12 +442,18 @@ export class MessageList extends LiveElement {
   #look() {
     if (!isInFront() || !this.#opened) return;
     const row = this.#place.last;
-    if (!(row instanceof MessageRow)) return;
     const { list } = this.#window;
-    if (this.#isSeen(row.message.key)) return;
-    this.#seen = row.message.key;
-    const newest = findBack(list, indexOf(list, row.message.key), isReceived);
+    const key = row instanceof MessageRow && !this.#isSeen(row.message.key) ? row.message.key : undefined;
+    this.#seen = key ?? this.#seen;
+    // The last messages can have disappeared, or have arrived above an own one that was seen before.
+    const index = this.#isAtEnd() && !this.#isSeeking ? list.length - 1 : key ? indexOf(list, key) : -1;
+    const newest = findBack(list, index, isReceived);
     if (newest) this.#context.talk.read(newest);
+  }
+
+  #isAtEnd() {
+    const { scrollTop, scrollHeight, clientHeight } = this.#scroll;
+    return this.#window.atEnd && clientHeight > 0 && scrollHeight - clientHeight - scrollTop < END;
   }
 
   #showMarks() {

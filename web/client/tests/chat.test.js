@@ -332,6 +332,20 @@ test("a subscription renews an old profile, also right after a reading", { skip 
   await until(person, ({ name }) => name === "Bob B.");
 });
 
+test("a new device that reads the last message has no badge, also if a reaction follows it", { skip }, async () => {
+  const { users, chats } = await people("ann", "bob");
+  const toAnn = chats[1].talk(`u:${users[0]}`);
+  await toAnn.send("First");
+  await toAnn.react(await toAnn.send("Second"), "🎉");
+  await until(chats[0].talk(`u:${users[1]}`).messages, (all) => all[1]?.reactions.length);
+  const laptop = enter(users[0]);
+  const talk = laptop.talk(`u:${users[1]}`);
+  const [, second] = await until(talk.messages, (all) => all.length === 2);
+  await Promise.all([isLive(laptop), until(laptop.unread, (unread) => unread === 2)]);
+  talk.read(second);
+  for (const chat of [laptop, chats[0]]) await until(chat.unread, (unread) => unread === 0);
+});
+
 test("a notification comes only for unread messages of conversations that are not muted", { skip }, async () => {
   const {
     users: [ann, bob],
