@@ -379,7 +379,12 @@ async fn in_group(
         Command::Encrypt { is_confirmed } => {
             return large_groups::encrypt(encryption, group, is_confirmed).await;
         }
-        Command::Remove(users) => client.remove_from_group(group, &borrow(&users)).await?,
+        Command::Remove(users) => {
+            client.remove_from_group(group, &borrow(&users)).await?;
+            if let Some(Err(fault)) = encryption.map(|it| it.removed_members(group, &users)) {
+                return Ok(Outcome::Output(fault.message));
+            }
+        }
         Command::Role(user, role) => client.set_role(group, &user, role).await?,
         Command::Title(title) => {
             let update = Update { title: Some(title), ..Update::default() };

@@ -64,6 +64,16 @@ impl Encryption {
         }
     }
 
+    /// Ends the encryption for members of a group. Call it after their removal has succeeded, because
+    /// a node can withhold the event, and sends none for a reader who is no member.
+    ///
+    /// # Errors
+    /// The keys cannot be stored.
+    pub fn removed_members(&self, conv: &str, users: &[String]) -> Result<(), Fault> {
+        let (conv, now) = (conversation_id(conv), self.0.now());
+        self.0.change(|rules| users.iter().for_each(|user| rules.removed_here(&conv, user, now)))
+    }
+
     /// Returns the users who have the present keys of a group. Add them to its list of members,
     /// because a node can hide a reader there.
     #[must_use]

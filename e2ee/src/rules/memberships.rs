@@ -69,6 +69,15 @@ impl Rules {
         self.change_memberships(conv, users, &Membership::new(false, at, now));
     }
 
+    /// Records a removal that the nodes have confirmed to this device. They can withhold its event.
+    pub fn removed_here(&mut self, conv: &str, user: &str, now: Duration) {
+        // Each later event must replace this record, whatever the clocks say.
+        let at = self.memberships.get(&key(conv, user)).map_or(Duration::ZERO, |last| last.at);
+        if !self.is_removed(conv, user) {
+            self.left_at(conv, &[user.to_owned()], at, now);
+        }
+    }
+
     /// Records that the nodes have deleted events before this device got them. A removed member can
     /// be back, so only a warning names it.
     pub fn missed_events(&mut self) {

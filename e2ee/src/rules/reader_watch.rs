@@ -67,7 +67,7 @@ pub(super) struct Watch {
 pub(super) struct KnownReaders {
     /// First members of a group, and those whom events have added. Missing until the first are known.
     announced: Option<BTreeSet<String>>,
-    /// Users and keys that had a warning.
+    /// Users that had a warning, and such keys as `USER/KEY`.
     reported: BTreeSet<String>,
 }
 
@@ -191,19 +191,17 @@ impl Rules {
         (!warnings.is_empty()).then(|| warnings.remove(0))
     }
 
-    /// Returns the users who have the present keys of a group, unless an event has removed them since.
+    /// Returns the users who have the present keys of a group, and those who had a warning, unless an
+    /// event has removed them since.
     #[must_use]
     pub fn present_readers(&self, conv: &str) -> Vec<String> {
         let present = self.groups.values().filter(|group| group.replaced_at.is_none());
         let present = present.filter(|group| group.stream.split('>').next() == Some(conv));
-        let users: BTreeSet<&str> =
-            present.flat_map(|group| group.members.keys()).map(|name| user_of(name)).collect();
-        let is_reported =
-            |user: &str| self.watch.known.get(conv).is_some_and(|it| it.reported.contains(user));
-        let stays = |user: &&str| {
-            is_reported(user) || self.may_be_back(conv, user) || !self.has_left(conv, user)
-        };
-        users.into_iter().filter(stays).map(str::to_owned).collect()
+        let users = present.flat_map(|group| group.members.keys()).map(|name| user_of(name));
+        let users = users.filter(|user| self.may_be_back(conv, user) || !self.has_left(conv, user));
+        let reported = self.watch.known.get(conv).into_iter().flat_map(|known| &known.reported);
+        let reported = reported.map(String::as_str).filter(|finding| !finding.contains('/'));
+        users.chain(reported).map(str::to_owned).collect::<BTreeSet<_>>().into_iter().collect()
     }
 
     /// Notes a chain that replaces the expected one, or that can follow one that others have used.
@@ -245,8 +243,10 @@ impl Rules {
     fn check_keys(&mut self, id: &str, unchecked: &Unchecked) -> Result<(), ReaderCheck> {
         let Some(group) = self.groups.get(id) else { return Ok(()) };
         let leaves = self.foreign_leaves(&group.members, unchecked)?;
-        let leaves =
-            leaves.into_iter().map(|(user, key)| (user.to_owned(), key.to_string())).collect();
+        let leaves = leaves
+            .into_iter()
+            .map(|(user, key)| (user.to_owned(), format!("{user}/{key}")))
+            .collect();
         let with_other_keys = self.watch.unreported(&unchecked.conv, leaves);
         self.watch.warn(&unchecked.conv, Vec::new(), with_other_keys);
         Ok(())

@@ -75,5 +75,11 @@ fn a_removed_member_is_explained_only_in_keys_from_the_time_of_the_removal() {
     let letter = world.send(&mut ann, "g:G", &all, "a week later");
     world.read(&mut bob, &letter).unwrap();
     assert_eq!(warning(&mut world, &mut bob).unwrap().unannounced, ["carl"]);
+    let letter = world.send(&mut bob, "g:G", &all, "without Carl");
     assert_eq!(bob.present_readers("g:G"), all);
+
+    world.read(&mut ann, &letter).unwrap();
+    ann.removed_here("g:G", "carl", world.now);
+    world.send(&mut ann, "g:G", &all, "without Carl, too");
+    assert_eq!(ann.present_readers("g:G"), ["ann", "bob"]);
 }

@@ -58,8 +58,12 @@ export function changeNodes(change, nameOf, me) {
             author,
           );
     case "reader":
-      return tNodes("This chat can be read by {members}. The server has announced no such addition.", {
-        members: listOf(change.users),
+      // The list of members has only the user name, and a node chooses the other one.
+      return tNodes("Warning: this chat can be read by {members}, although nobody has added them.", {
+        members: listNodes(
+          change.users.map((user) => `@${user}`),
+          "conjunction",
+        ),
       });
     case "keys":
       return tNodes("An unknown device can read this chat in the name of {members}. Compare safety numbers.", {

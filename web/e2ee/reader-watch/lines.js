@@ -10,6 +10,9 @@ import { unbrokenLog } from "../earlier-messages/memberships.js";
 /** @import { ReadersRow } from "../../client/group-readers.js" */
 /** @import { Row } from "../../client/kinds.js" */
 
+/** Name in the place of a stream, for the users who have a line. */
+const REPORTED = "reported";
+
 /** Time of the last line, so that no two have the same place. */
 let lastAt = 0;
 
@@ -35,6 +38,10 @@ export async function listReaders(chat, conv, stream, users) {
   if (`${streams[stream]}` !== `${users}`)
     await store(chat, conv, { era, log, streams: { ...streams, [stream]: users } });
 }
+
+/** Lists users until their removal: the next keys can lack them, and those after them have them again. @param {Client} chat @param {Conv} conv @param {string[]} users */
+export const keepListed = (chat, conv, users) =>
+  listReaders(chat, conv, REPORTED, [...new Set([...(storedReaders(chat, conv)?.streams[REPORTED] ?? []), ...users])]);
 
 /** @param {Client} chat @param {Conv} conv @param {(user: string) => boolean} stays */
 export async function unlistReaders(chat, conv, stays) {

@@ -6,7 +6,7 @@
 import { unbrokenLog } from "../earlier-messages/memberships.js";
 import { SealError } from "../error.js";
 import { commonStreamOf } from "../streams.js";
-import { addLine, listReaders, unlistReaders } from "./lines.js";
+import { addLine, keepListed, listReaders, unlistReaders } from "./lines.js";
 import { dueAt, isExplainedBy, isForeign, mayBeBack, uncheckedRow, userOf } from "./rules.js";
 
 /** @import { Conv, Events } from "../../client/rookery.js" */
@@ -175,7 +175,7 @@ export class ReaderWatch {
       !removal || mayBeBack(removal, present) || !isExplained(user);
     const unannounced = users.filter((user) => !isExplained(user) && !reported.includes(user));
     const isReplaced = (await vault.get("groups", [stream, id]))?.replaced;
-    if (conv[0] === "g" && (!isReplaced || unannounced.length))
+    if (conv[0] === "g" && !isReplaced)
       await listReaders(
         chat,
         conv,
@@ -183,6 +183,7 @@ export class ReaderWatch {
         users.filter((user) => isListed(user)),
       );
     if (!unannounced.length) return;
+    if (conv[0] === "g") await keepListed(chat, conv, unannounced);
     await addLine(chat, conv, "reader", unannounced);
     await this.#change(conv, (old) => ({ reported: [...(old.reported ?? []), ...unannounced] }));
   }

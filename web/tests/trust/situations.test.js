@@ -149,6 +149,9 @@ const SITUATIONS = {
       call.startsWith("GET /v1/groups/") && json.members?.push({ user: eve.user, role: "member" });
     const conv = await createGroup(admin, ann, bob);
     await reads(bob, conv, await ann.send(conv, "Hello"), "Hello");
+    await becomes(() => ann.warnings(conv), { ...NO_WARNINGS, unannounced: [eve.user] });
+    // These keys lack Eve, but she gets the next ones of Ann.
+    await reads(ann, conv, await admin.send(conv, "Hello"), "Hello");
     for (const device of [ann, bob]) {
       await becomes(() => device.warnings(conv), { ...NO_WARNINGS, unannounced: [eve.user] });
       await becomes(() => device.members(conv), [ann, bob, admin, eve].map(({ user }) => user).sort());

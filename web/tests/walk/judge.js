@@ -1,5 +1,6 @@
 // Judge of a walk: compares each open view with a freshly opened one and with the model, and searches each disk.
 
+import { isReaderLine } from "../../e2ee/reader-watch/rules.js";
 import { WORDS, wordIn } from "./model.js";
 import { PEOPLE, RELEASED, RUST } from "./world.js";
 
@@ -110,6 +111,8 @@ export class Judge {
     const places = screen.map(({ mid }) => expected.find((row) => row.mid === mid)).filter(Boolean);
     const isBefore = (a, b) => (conv[0] === "g" || a.from === b.from ? a.n < b.n : a.at <= b.at);
     if (!places.every((row, i) => !i || isBefore(places[i - 1], row))) fault("wrong order", screen.map(textOf));
+    for (const { change } of device.tabs[0].chat.talk(conv).messages.value.filter(isReaderLine))
+      fault("false warning about a reader", `${change.change}: ${change.users}`);
     this.#checkKept(device, conv, screen);
     this.#checkList(device, conv, screen);
   }
