@@ -3,6 +3,7 @@
 import { mediaEvent } from "../../client/internal.js";
 import { beginBusy } from "../ui/busy-tabs.js";
 import { t } from "../i18n/translation.js";
+import { WebmIndexer } from "./webm-indexer.js";
 
 /**
  * Formats in the order of preference. All browsers play AAC, but not all can record it. iPhones play Opus in WebM from
@@ -16,8 +17,6 @@ const LEVEL_MS = 50;
 /** Time for the recorder to give its data, and the further time after an error, in milliseconds. */
 const DATA_WITHIN = 10_000;
 const AFTER_ERROR = 1_000;
-/** A file without imports, which only browsers that record WebM load. */
-const INDEXER = new URL("webm-index.js", import.meta.url).href;
 /** Parts of the waveform that is sent. */
 export const WAVE_PARTS = 64;
 
@@ -33,7 +32,7 @@ export class Recording {
   #pieces = [];
   #timer;
   #endBusy;
-  /** Loads while the user speaks. A recording does not wait for it. @type {typeof import("./webm-index.js") | undefined} */
+  /** Loads while the user speaks. @type {WebmIndexer | undefined} */
   #indexer;
   /** Recorded time before the last pause, and the time at which the present part began. */
   #before = 0;
@@ -62,7 +61,7 @@ export class Recording {
     this.#recorder.start();
     this.#timer = setInterval(() => this.#measure(), LEVEL_MS);
     this.#endBusy = beginBusy();
-    if (mimeType?.includes("webm")) import(INDEXER).then((module) => (this.#indexer = module), console.warn);
+    if (mimeType?.includes("webm")) this.#indexer = new WebmIndexer();
   }
 
   /** Recorded time in milliseconds. */
@@ -100,18 +99,26 @@ export class Recording {
     } catch (error) {
       // A recorder that fails gives the data that it has.
       await mediaEvent(this.#recorder, "dataavailable", AFTER_ERROR).catch(console.warn);
-      if (!this.#pieces.length) throw error;
-    } finally {
-      this.stop();
+      if (!this.#pieces.length) {
+        this.stop();
+        throw error;
+      }
     }
-    const file = (await this.#indexer?.withIndex(this.#blob()).catch(console.warn)) ?? this.#blob();
+    this.#releaseMicrophone();
+    const file = (await this.#indexer?.index(this.#blob())) ?? this.#blob();
+    this.stop();
     return { file, ms: this.ms, wave: shorten(this.levels, WAVE_PARTS) };
   }
 
-  /** Releases the microphone. */
+  /** Ends all work on the recording. */
   stop() {
-    clearInterval(this.#timer);
+    this.#releaseMicrophone();
     this.#endBusy();
+    this.#indexer?.stop();
+  }
+
+  #releaseMicrophone() {
+    clearInterval(this.#timer);
     for (const track of this.#stream.getTracks()) track.stop();
     void this.#audio.close().catch(() => {
       // An earlier call has closed it.

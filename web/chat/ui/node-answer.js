@@ -9,7 +9,10 @@ const PAUSE = 1_000;
 export async function untilNodeAnswers(signal) {
   for (;;) {
     const options = { method: "HEAD", signal: AbortSignal.timeout(ANSWER_WITHIN) };
-    if ((await fetch("/healthz", options).catch(() => undefined))?.ok) return;
+    const answer = await fetch("/healthz", options).catch(() => {
+      // The next attempt follows.
+    });
+    if (answer?.ok) return;
     await new Promise((resolve) => setTimeout(resolve, PAUSE));
     signal?.throwIfAborted();
   }

@@ -1,5 +1,4 @@
-// WebM index: writes a recording again, with its length and its index. Recorders write neither, and Chromium cannot seek in
-// the recordings of Firefox. The sound is copied, not encoded again.
+// WebM index worker: writes a recording again, with its length and its index. The sound is copied, not encoded again.
 
 import {
   BlobSource,
@@ -13,7 +12,7 @@ import {
 } from "mediabunny";
 
 /** @param {Blob} recording Opus in WebM. @returns {Promise<Blob>} */
-export async function withIndex(recording) {
+async function withIndex(recording) {
   const track = await new Input({ source: new BlobSource(recording), formats: [WEBM] }).getPrimaryAudioTrack();
   const decoderConfig = await track?.getDecoderConfig();
   if (!track || !decoderConfig) throw new Error("the recording has no sound");
@@ -26,3 +25,10 @@ export async function withIndex(recording) {
   await output.finalize();
   return new Blob([/** @type {ArrayBuffer} */ (target.buffer)], { type: recording.type });
 }
+
+onmessage = ({ data }) =>
+  withIndex(data).then(
+    (indexed) => postMessage(indexed),
+    (error) => postMessage(`${error}`),
+  );
+postMessage("ready");
