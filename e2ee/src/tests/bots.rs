@@ -124,8 +124,10 @@ fn a_writer_is_asked_directly_and_hands_out_all_fields() {
     world.now += Duration::from_secs(3_600);
     world.read(&mut bot, request);
     let Some(Task::Send { body, .. }) = bot.next_task(world.now) else { panic!("no answer") };
-    let expected =
-        json!({"mid": letter.mid, "kind": "text", "body": "open?", "buttons": fields["buttons"]});
+    let expected = json!({
+        "mid": letter.mid, "kind": "text", "body": "open?", "buttons": fields["buttons"],
+        "conv": "g:G", "from": "bot",
+    });
     assert_eq!(
         serde_json::from_str::<serde_json::Value>(&body).unwrap(),
         json!({"messages": [expected]})

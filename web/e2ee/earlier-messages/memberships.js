@@ -29,6 +29,9 @@ export async function unbrokenLog(data) {
   return row;
 }
 
+/** Returns the users whom a change is about, as its line names them. @param {Events["group"]} event */
+export const usersOf = (event) => (event.change !== "left" && "users" in event && event.users) || [event.by];
+
 export class Memberships {
   #data;
   #vault;
@@ -69,10 +72,10 @@ export class Memberships {
 
   /** Takes a change of a group from the log. @param {Events["group"]} event */
   async changed(event) {
-    const { conv, at, by, change } = event;
+    const { conv, at, change } = event;
     const isMember = change === "added";
     if (!isMember && change !== "removed" && change !== "left") return;
-    const users = "users" in event && event.users ? event.users : [by];
+    const users = usersOf(event);
     const log = await unbrokenLog(this.#data);
     await this.#vault.locked(async () => {
       // This device gets no changes while its user is not a member.

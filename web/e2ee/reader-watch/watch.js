@@ -3,7 +3,7 @@
 // Nodes name the members of a group, and the inviting device can have got other keys than this one. `rules.js` decides, and
 // `lines.js` tells the user.
 
-import { unbrokenLog } from "../earlier-messages/memberships.js";
+import { unbrokenLog, usersOf } from "../earlier-messages/memberships.js";
 import { SealError } from "../error.js";
 import { commonStreamOf } from "../streams.js";
 import { addLine, keepListed, listReaders, unlistReaders } from "./lines.js";
@@ -81,7 +81,7 @@ export class ReaderWatch {
   async regrouped(event) {
     const { by, change } = event;
     const conv = /** @type {Conv} */ (event.conv);
-    const users = "users" in event && event.users ? event.users : [by];
+    const users = usersOf(event);
     if (change === "created") await this.#change(conv, ({ announced = [by, ...users] }) => ({ announced }));
     if (change === "added")
       await this.#change(conv, ({ announced }) => ({ announced: announced && [...new Set([...announced, ...users])] }));

@@ -40,7 +40,7 @@ async function checkRecording(t, recorded) {
   const vault = new Vault(memoryStore());
   const inventory = new Inventory(vault);
   const rows = new LocalRows(chat, vault, inventory, t.signal);
-  const records = new Records({ vault, device: recorded }, inventory);
+  const records = new Records({ vault, device: recorded, directory: { clock: Date } }, inventory);
   const reader = new Reader({ inventory, rows, records, files: new RemoteFiles(chatOf(node.url), t.signal) }, () => {});
 
   const head = await checkHead(recorded.head, recorded);
