@@ -9,6 +9,7 @@
   var ADDRESSES = /** @type {any} */ (globalThis).CATALOGUES;
   /** Texts of the user's language. Only a notice loads them. @type {Record<string, string>} */
   var catalogue = {};
+  var lacksStyles = false;
 
   var start = function () {};
   // app.js waits for this.
@@ -189,6 +190,9 @@
 
   /** Covers a page that lacks a style sheet. The notice cannot rely on one either. @param {HTMLLinkElement} link */
   function reportMissingStyles(link) {
+    // The event about a failure can follow the look at the sheet.
+    if (lacksStyles) return;
+    lacksStyles = true;
     loadCatalogue(function () {
       showFailure(link.href, "").style.cssText =
         "position: fixed; inset: 0; z-index: 100; padding: 16px; background: Canvas";
