@@ -17,6 +17,9 @@ const BATCH_MAX = 256;
 /** Content in place of a message that only the encryption itself needs. A kind with a dot is not shown. */
 const HIDDEN = { kind: ".sealed", body: "" };
 
+/** Only the encryption can give a message these fields, not a node. */
+const SEALED_FIELDS = [...CONTENT_FIELDS, "e", "unknown", "change"];
+
 /** Age from which an erased message that this device has never had can be a story: a day, less the difference of clocks. */
 const STORY_OVER = 23 * 3_600_000;
 
@@ -152,8 +155,7 @@ async function openMessages(chat, batch) {
       await notify(chat, "confirmed", { ...row, ...written.sealed, from: user });
       continue;
     }
-    // Only the encryption can give a message these fields, not a node.
-    for (const name of [...CONTENT_FIELDS, "e", "unknown", "change"]) delete row[name];
+    for (const name of SEALED_FIELDS) delete row[name];
     if (row.erased) erased.push(item);
     else if (row.kind || row.body) sealed.set(row, { ...row, from: ev === "sent" ? user : (row.from ?? user) });
   }

@@ -8,6 +8,7 @@ import { SealError } from "./error.js";
 import { limiter } from "./concurrency-limit.js";
 import { step } from "./event-loop-yield.js";
 import { withRemovals } from "./removed-devices.js";
+import { userOf } from "./streams.js";
 import { askInBatches } from "./user-batches.js";
 
 /** @import { Refusal } from "../client/rookery.js" */
@@ -378,9 +379,9 @@ export class Directory {
     const rows = await this.rows();
     /** @type {ChainRow[]} */
     const changed = [];
-    for (const { id, key } of members) {
-      const row = rows.get(id.split("/")[0]);
-      if (row && !(await this.#check(row)).all.has(key)) changed.push({ ...row, at: 0 });
+    for (const member of members) {
+      const row = rows.get(userOf(member));
+      if (row && !(await this.#check(row)).all.has(member.key)) changed.push({ ...row, at: 0 });
     }
     return changed.length ? chainRows(changed) : [];
   }

@@ -25,6 +25,7 @@ import {
   streamOf,
   streamsFor,
   unpack,
+  userOf,
   withGroup,
 } from "./streams.js";
 import { VaultBatch } from "./vault-batch.js";
@@ -264,7 +265,7 @@ export class Inbound {
    */
   async #rowsOfContent({ message, stream }, content, device, members) {
     const { conv, from, body = "", mid, at, seq } = message;
-    const users = members && [...new Set(members.map(({ id }) => id.split("/")[0]))];
+    const users = members && [...new Set(members.map(userOf))];
     const now = this.#directory.clock.now();
     const end = endOf({ ...message, at: Math.min(at, now) }, content.e);
     const rows = await contentRows(body, { ...content, stream: commonStreamOf(stream), from, mid, users }, now, end);

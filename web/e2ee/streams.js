@@ -145,6 +145,9 @@ export const groupRows = (rows) => rows.map((row) => ({ table: "groups", key: [r
 /** Returns the rows after which the next message begins a new group. @param {readonly GroupRow[]} rows */
 export const expiredGroupRows = (rows) => groupRows(rows.map((row) => ({ ...row, since: 0 })));
 
+/** @param {Member} member */
+export const userOf = ({ id }) => id.split("/")[0];
+
 /** Key of the row that has the message keys of a member. @param {string} group @param {number} leaf */
 export const senderKey = (group, leaf) => [group, `${leaf}`];
 

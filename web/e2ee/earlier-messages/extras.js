@@ -8,7 +8,6 @@ import { lineOf, rowOf } from "../backup/lines.js";
 import { readable, storedChange } from "../chat-rows.js";
 import { contactRecord } from "../contact-records.js";
 import { hashOf } from "../encoding.js";
-import { isReaderLine } from "../reader-watch/rules.js";
 import { EXTRA } from "./rules.js";
 
 /** @import { Client } from "../../client/chat.js" */
@@ -28,7 +27,8 @@ export async function* readableWithExtras(chat, now) {
   yield* readable(chat, now, (row) => {
     // A device that returns after a long absence can still have the text.
     if (row.erased) return entryOf(row, { erased: { conv: row.conv, mid: row.mid } });
-    return row.change && !isReaderLine(row) ? entryOf(row, { group: lineOf(row, logOf(chat)) }) : undefined;
+    const group = row.change && lineOf(row, logOf(chat));
+    return group && entryOf(row, { group });
   });
   const stories = /** @type {Row[]} */ ((await chat.data.store?.read("stories", { from: "", to: "\uffff" })) ?? []);
   yield stories.filter(({ at, ttl_s = 0 }) => at + ttl_s * 1_000 > now).map((story) => entryOf(story, { story }));

@@ -9,6 +9,7 @@ import { hasBeenWriter } from "../bot-chains.js";
 import { storedRow } from "../chat-rows.js";
 import { SealError } from "../error.js";
 import { KEEP_FOR } from "../streams.js";
+import { usersOf } from "../earlier-messages/memberships.js";
 import { Channel } from "./channel.js";
 import { Newcomers } from "./newcomers.js";
 import { Receiver } from "./receiver.js";
@@ -128,7 +129,7 @@ export class GroupHistory {
     const { user: me } = this.#device;
     const conv = /** @type {Conv} */ (event.conv);
     if (event.change === "left" || event.change === "removed") {
-      const gone = event.change === "left" ? [event.by] : event.users;
+      const gone = usersOf(event);
       for (const { user, state } of await this.#newcomers.all(conv))
         if (gone.includes(me) || (gone.includes(user) && state !== "adding")) await this.#newcomers.finish(conv, user);
       // This device misses changes of the setting from here on.

@@ -38,9 +38,6 @@ export const uncheckedRow = (row) => ({ table: "unchecked", key: row.id, row });
 /** Whether a row is a result of this device's watch. @param {Pick<Row, "change">} row */
 export const isReaderLine = ({ change }) => /^(reader|keys)$/.test(`${change?.change}`);
 
-/** @param {Member} member */
-export const userOf = ({ id }) => id.split("/")[0];
-
 /**
  * Returns the time of the comparison. A clock that was set back does not delay it.
  *

@@ -5,9 +5,9 @@
 
 import { unbrokenLog, usersOf } from "../earlier-messages/memberships.js";
 import { SealError } from "../error.js";
-import { commonStreamOf } from "../streams.js";
+import { commonStreamOf, userOf } from "../streams.js";
 import { addLine, keepListed, listReaders, unlistReaders } from "./lines.js";
-import { dueAt, isExplainedBy, isForeign, mayBeBack, uncheckedRow, userOf } from "./rules.js";
+import { dueAt, isExplainedBy, isForeign, mayBeBack, uncheckedRow } from "./rules.js";
 
 /** @import { Conv, Events } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/chat.js" */
