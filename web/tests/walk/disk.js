@@ -19,7 +19,7 @@ export const IDBKeyRange = {
   bound: (from, to, isOpen) => ({ from: textOf(from) + (isOpen ? "\0" : ""), to: `${textOf(to)}\0` }),
 };
 
-const within = (rows, { from, to }) => rows.slice(indexOf(rows, from), indexOf(rows, to));
+export const within = (rows, { from, to }) => rows.slice(indexOf(rows, from), indexOf(rows, to));
 
 /** Returns a storage whose keys are its own properties. */
 export function webStorage() {
@@ -119,7 +119,7 @@ export class Disk {
 }
 
 /** Returns a copy, so that running reads keep their rows. */
-function withChanges(old, changes) {
+export function withChanges(old, changes) {
   const rows = [...old];
   for (const change of changes) {
     const at = indexOf(rows, change.text);

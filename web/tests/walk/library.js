@@ -13,11 +13,11 @@ const ENTRY = `
   export { createCode, openSeal } from "./e2ee/seal.js";
   export { announce } from "./chat/encryption/new-device-announcement.js";`;
 
-const GLOBALS = `BroadcastChannel, Date, IDBKeyRange, WebSocket, clearInterval, clearTimeout, console, crypto, fetch, indexedDB,
+const GLOBALS = `AbortController, AbortSignal, BroadcastChannel, Date, IDBKeyRange, Math, WebSocket, clearInterval, clearTimeout, console, crypto, fetch, indexedDB,
   localStorage, navigator, performance, sessionStorage, setInterval, setTimeout`;
 
 /** Bundles the sources of a folder. A `bug` replaces one text in one file. */
-export async function libraryOf(folder = WEB, bug = undefined) {
+export async function libraryOf(folder = WEB, bug = undefined, entry = ENTRY) {
   const plant = ({ onLoad }) =>
     onLoad({ filter: new RegExp(`${bug.file}$`) }, async ({ path }) => {
       const text = await readFile(path, "utf8");
@@ -25,7 +25,7 @@ export async function libraryOf(folder = WEB, bug = undefined) {
       return { contents: text.replace(bug.from, bug.to) };
     });
   const { outputFiles } = await build({
-    stdin: { contents: ENTRY, resolveDir: folder },
+    stdin: { contents: entry, resolveDir: folder },
     nodePaths: [join(WEB, "node_modules")],
     plugins: bug ? [{ name: "bug", setup: plant }] : [],
     bundle: true,
@@ -40,7 +40,7 @@ export async function libraryOf(folder = WEB, bug = undefined) {
 }
 
 /** Returns the library of a release, by default of the last one. Undefined in a clone without that commit. */
-export async function releasedLibrary(older = undefined) {
+export async function releasedLibrary(older = undefined, entry = ENTRY) {
   const commit = older ?? (await readFile(join(WEB, "../.ci/previous"), "utf8")).trim();
   let archive;
   try {
@@ -52,7 +52,7 @@ export async function releasedLibrary(older = undefined) {
   const folder = await mkdtemp(join(tmpdir(), "rookery-release-"));
   try {
     execFileSync("tar", ["-x", "-C", folder], { input: archive });
-    return await libraryOf(folder);
+    return await libraryOf(folder, undefined, entry);
   } finally {
     await rm(folder, { recursive: true });
   }

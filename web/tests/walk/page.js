@@ -16,6 +16,9 @@ export function globalsOf(tab) {
       tab.isOpen ? clock.start(tab, () => call(...given), ms, repeats) : undefined;
   const log = (...parts) => world.log(`${device.name}: ${parts.map((part) => part?.stack ?? part).join(" ")}`);
   return {
+    AbortController,
+    AbortSignal,
+    Math,
     setTimeout: timer(false),
     setInterval: timer(true),
     clearTimeout: clock.cancel,

@@ -1,0 +1,221 @@
+// Browser of an order: the database, locks and channel that its tabs share, and the globals of each tab.
+
+import { IDBKeyRange, withChanges, within } from "../walk/disk.js";
+import { Locks } from "../walk/locks.js";
+
+export class Browser {
+  /** Sorted rows of the chat's database. */
+  rows = [];
+  tabs = [];
+  locks = new Locks();
+  isOffline = false;
+  /** Whether the database refuses new rows. It still deletes. */
+  isFull = false;
+
+  constructor(scheduler, node) {
+    Object.assign(this, { scheduler, node });
+  }
+}
+
+/** One life of a tab. A closed one runs nothing more. */
+export class Tab {
+  isOpen = true;
+  /** Set for a tab that closes at one of its next writes: `{ writes, isStored }`. */
+  crash;
+  channel;
+
+  constructor(browser) {
+    this.browser = browser;
+    browser.tabs.push(this);
+    this.locks = browser.locks.for(this);
+  }
+
+  /** Plans a task of this tab. */
+  post(channel, task) {
+    this.browser.scheduler.post(channel, () => this.isOpen && task());
+  }
+
+  /** For `Locks`: a grant is a task of its own. */
+  work() {
+    return new Promise((resolve) => this.post({}, resolve));
+  }
+
+  close() {
+    const { browser } = this;
+    if (!this.isOpen) return;
+    this.isOpen = false;
+    browser.tabs = browser.tabs.filter((tab) => tab !== this);
+    browser.locks.release(this);
+  }
+
+  startTimer(call, ms) {
+    return this.browser.scheduler.startTimer(() => this.isOpen && call(), ms);
+  }
+
+  broadcast(data) {
+    for (const tab of this.isOpen ? this.browser.tabs : []) {
+      const { channel } = tab;
+      if (tab !== this && channel) tab.post(channel, () => channel.onmessage({ data }));
+    }
+  }
+
+  /** The node answers at one moment, and the answer arrives at a later one. */
+  fetch(url) {
+    const { browser } = this;
+    return new Promise((resolve, reject) => {
+      this.post({ isNetwork: true }, () => {
+        if (browser.isOffline) return reject(new TypeError("no network"));
+        const answer = browser.node.answer(url);
+        const json = () => JSON.parse(JSON.stringify(answer ?? { code: "not_found" }));
+        this.post({ isNetwork: true }, () =>
+          resolve({ ok: !!answer, headers: { get: () => "application/json" }, json }),
+        );
+      });
+    });
+  }
+
+  connect(socket) {
+    const { browser } = this;
+    if (browser.isOffline) throw new Error("no network");
+    const [up, down] = [{ isSocket: true }, { isSocket: true }];
+    const peer = {
+      deliver: (frame) => {
+        const data = JSON.stringify(frame);
+        this.post(down, () => socket.readyState === 1 && socket.onmessage?.({ data }));
+      },
+      end: (code) =>
+        this.post(down, () => socket.readyState === 1 && ((socket.readyState = 3), socket.onclose?.({ code }))),
+    };
+    socket.readyState = 1;
+    socket.send = (text) =>
+      this.post(up, () => (browser.isOffline ? peer.end(1006) : browser.node.handle(peer, JSON.parse(text))));
+    socket.close = () => (socket.readyState = 3);
+    this.post(down, () => socket.onopen?.());
+    peer.deliver({ ev: "hello", d: { node: "a", heartbeat_ms: 3_600_000, server_time_ms: browser.scheduler.now } });
+  }
+
+  /** Transactions take effect in the order of their creation, each as a whole. Their results arrive later. */
+  transaction() {
+    const { browser } = this;
+    const changes = [];
+    const transaction = { commit() {}, abort() {} };
+    let [rows, waiting] = [[], []];
+    const whenDone = (task) => (waiting ? waiting.push(task) : this.post({}, task));
+    this.post(browser, () => {
+      if (browser.isFull && changes.some(({ value }) => value !== undefined))
+        transaction.error = { name: "QuotaExceededError" };
+      else if (changes.length) this.#write(changes);
+      ({ rows } = browser);
+      this.post(this, () => {
+        const tasks = waiting;
+        waiting = undefined;
+        for (const task of tasks) task();
+        (transaction.error ? transaction.onabort : transaction.oncomplete)?.();
+      });
+    });
+    const answer = (request, resultOf) => {
+      whenDone(() => Object.assign(request, { result: resultOf() }).onsuccess());
+      return request;
+    };
+    const store = {
+      put: (value, key) => changes.push({ key, text: key.join("\0"), value }),
+      delete: (key) => changes.push({ text: key.join("\0") }),
+      getAll: (range, limit) =>
+        answer({}, () =>
+          within(rows, range)
+            .slice(0, limit)
+            .map(({ value }) => value),
+        ),
+      openKeyCursor(range) {
+        const request = { onsuccess() {} };
+        const cursorAt = (back) => () => {
+          const { key } = within(rows, range).at(-1 - back) ?? {};
+          return key ? { key, advance: (count) => answer(request, cursorAt(back + count)) } : null;
+        };
+        return answer(request, cursorAt(0));
+      },
+    };
+    return Object.assign(transaction, { objectStore: () => store });
+  }
+
+  #write(changes) {
+    const isLast = this.crash && this.crash.writes-- <= 0;
+    if (!isLast || this.crash.isStored) this.browser.rows = withChanges(this.browser.rows, changes);
+    if (isLast) this.close();
+  }
+}
+
+/** The `AbortController` of Node.js would take a tenth of an order's time. */
+class Aborter {
+  #listeners = new Set();
+  signal = {
+    aborted: false,
+    addEventListener: (_, listener) => this.#listeners.add(listener),
+    removeEventListener: (_, listener) => this.#listeners.delete(listener),
+    throwIfAborted() {
+      if (this.aborted) throw this.reason;
+    },
+  };
+
+  abort() {
+    Object.assign(this.signal, { aborted: true, reason: "aborted" });
+    for (const listener of [...this.#listeners, this.signal.onabort]) listener?.();
+  }
+}
+
+/** Returns globals that belong to the tab in `slot.tab`. One copy of the library thus serves many lives of tabs. */
+export function globalsOf(slot) {
+  const tab = () => slot.tab;
+  const scheduler = () => tab().browser.scheduler;
+  const log = (...parts) => slot.warn(parts.map((part) => part?.stack ?? part).join(" "));
+  const opened = (result) => {
+    const request = { result };
+    queueMicrotask(() => request.onsuccess());
+    return request;
+  };
+  return {
+    setTimeout: (call, ms) => tab().startTimer(call, ms),
+    clearTimeout: (timer) => scheduler().cancelTimer(timer),
+    // Only the search for frozen tabs repeats, and no tab freezes here.
+    setInterval() {},
+    clearInterval() {},
+    AbortController: Aborter,
+    AbortSignal: { timeout: () => ({}) },
+    Date: { now: () => scheduler().now },
+    Math: Object.create(Math, { random: { value: () => scheduler().random() } }),
+    performance: { now: () => scheduler().now },
+    console: { warn: log, error: log, debug() {} },
+    reportError: log,
+    crypto,
+    fetch: (url) => tab().fetch(url),
+    WebSocket: class {
+      constructor() {
+        tab().connect(this);
+      }
+    },
+    BroadcastChannel: class {
+      #tab = tab();
+      constructor(name) {
+        this.name = name;
+        if (!name.endsWith(" files")) this.#tab.channel = this;
+      }
+      postMessage(data) {
+        if (this.#tab.channel === this) this.#tab.broadcast(data);
+      }
+      addEventListener() {}
+      close() {}
+    },
+    navigator: { locks: { request: (...given) => tab().locks.request(...given) } },
+    indexedDB: {
+      open(name) {
+        if (name.endsWith(" files")) throw new Error("an order has no files");
+        const own = tab();
+        return opened({ close() {}, transaction: () => own.transaction() });
+      },
+    },
+    IDBKeyRange,
+    // The library must work without both.
+    localStorage: undefined,
+    sessionStorage: undefined,
+  };
+}

@@ -1,0 +1,164 @@
+// Judge of an order: compares the list, the open chats, a fresh tab and the database with the log of the node.
+//
+// After a restore, the device can have seen the lost entries or not. For what these touch, the views must only agree.
+
+import { DIRECT, GROUP, inOrder, isSilent } from "./node.js";
+
+const CONVS = [DIRECT, GROUP];
+/** Longer than each pause of the library before a new connection, in milliseconds. */
+const REST = 40_000;
+
+const textOf = ({ erased, kind, body }) => (erased ? "(erased)" : kind === "mls" ? "(unreadable)" : body);
+const lineOf = (message) => [textOf(message), ...message.reactions.map(({ emoji }) => emoji).sort()].join("+");
+const contentOf = (messages) => messages.filter(({ change }) => !change);
+
+/** What the log says about each message. */
+class Model {
+  constructor({ node, copied, hasReleasedTabs }) {
+    this.hasReleasedTabs = hasReleasedTabs;
+    this.node = node;
+    this.copied = copied;
+    this.isRestored = node.epoch !== "e0";
+    const deletionsIn = (rows) => rows.flatMap(({ kind, body }) => (kind === ".delete" ? JSON.parse(body) : []));
+    this.deletions = deletionsIn(node.messages);
+    this.lostDeletions = deletionsIn(node.lost.map(({ d }) => d));
+  }
+
+  isDeleted({ conv, mid, n, at }) {
+    const covers = (cut) => cut.conv === conv && n <= cut.n && (cut.epoch === this.node.epoch || at <= cut.at);
+    return this.deletions.some((deletion) => deletion.mid === mid || covers(deletion));
+  }
+
+  isCertain({ conv, mid, at }) {
+    const isCut = (cut) => cut.conv === conv && at <= cut.at;
+    return (
+      !this.node.lost.some(({ d }) => d.mid === mid || d.reply_to === mid) &&
+      !this.lostDeletions.some((deletion) => deletion.mid === mid || isCut(deletion)) &&
+      !(this.isRestored && this.deletions.some(isCut))
+    );
+  }
+
+  messages(conv) {
+    return inOrder(this.node.messages.filter((row) => row.conv === conv && !isSilent(row) && !this.isDeleted(row)));
+  }
+
+  /** Returns the texts that a device may show for a message. */
+  texts(row) {
+    if (this.node.isErased(row.mid)) return ["(erased)"];
+    const { body } = this.#relations(row, ".edit").at(-1) ?? row;
+    if (row.kind !== "mls" || this.copied.surely.has(row.mid)) return [body];
+    return this.copied.maybe.has(row.mid) ? ["(unreadable)", body] : ["(unreadable)"];
+  }
+
+  lines(row) {
+    const reactions = this.node.isErased(row.mid) ? [] : this.#relations(row, ".reaction");
+    const newest = new Map(reactions.map(({ from, body }) => [from, body]));
+    return this.texts(row).map((text) => [text, ...[...newest.values()].sort()].join("+"));
+  }
+
+  #relations({ mid }, kind) {
+    return this.node.messages.filter((row) => row.kind === kind && row.reply_to === mid);
+  }
+
+  timer(conv) {
+    const row = this.node.messages.findLast(
+      (each) => each.conv === conv && each.kind === ".timer" && each.from === "bob",
+    );
+    return row && JSON.parse(row.body).ttl_s;
+  }
+
+  /** Texts that no table may have. */
+  get secrets() {
+    const { node } = this;
+    const isGone = (row) => !isSilent(row) && this.isCertain(row) && (node.isErased(row.mid) || this.isDeleted(row));
+    const gone = new Set(node.messages.filter(isGone).map(({ mid }) => mid));
+    return node.messages.filter(({ mid, reply_to }) => gone.has(mid) || gone.has(reply_to)).map(({ body }) => body);
+  }
+}
+
+/** Ends all troubles, and adds the faults that remain to the order. */
+export async function judge(order) {
+  const { scheduler, browser } = order;
+  const rest = () => scheduler.pass(REST);
+  order.setOffline(false);
+  browser.isFull = false;
+  await scheduler.pass(0);
+  for (const tab of browser.tabs) tab.crash = undefined;
+  if (!browser.tabs.length) order.openTab();
+  await rest();
+  const model = new Model(order);
+  const check = (kind, tab, conv, isRight, text) =>
+    isRight || order.faults.push({ kind, text: `tab ${tab.name} in ${conv}: ${text}` });
+  const each = (action) =>
+    browser.tabs.forEach((tab) =>
+      CONVS.forEach((conv) => action(tab, conv, (kind, ...given) => check(kind, tab, conv, ...given))),
+    );
+
+  // An open chat would load what the list lacks.
+  each((tab, conv, expect) => checkList(model, tab, conv, expect));
+  const fresh = order.openFreshTab();
+  await scheduler.pass(0);
+  for (const conv of CONVS) checkList(model, fresh, conv, (kind, ...given) => check(kind, fresh, conv, ...given));
+  each((tab, conv) => (tab === fresh || tab.watched.has(conv)) && tab.tries(scrollToStart(tab, conv)));
+  await rest();
+  each((tab, conv, expect) => {
+    checkList(model, tab, conv, expect);
+    const [listed, newest] = [entryOf(tab, conv)?.last, contentOf(fresh.shown(conv)).at(-1)].map(
+      (last) => last && textOf(last),
+    );
+    expect("list and chat differ", listed === newest, `${listed} for ${newest}`);
+    if (tab === fresh) return checkChat(model, tab, conv, expect);
+    const [shown, wanted] = [tab, fresh].map((either) => either.shown(conv).map(lineOf).join(" "));
+    expect("open chat differs", !tab.watched.has(conv) || shown === wanted, `"${shown}" for "${wanted}"`);
+  });
+
+  const { secrets } = model;
+  for (const { key, value } of secrets.length ? browser.rows : []) {
+    const text = secrets.find((secret) => JSON.stringify(value).includes(secret));
+    if (text) order.faults.push({ kind: "removed text stored", text: `${text} in ${key[0]}` });
+  }
+
+  for (const conv of CONVS) fresh.chat.talk(conv).read(fresh.shown(conv).at(-1));
+  await scheduler.pass(0);
+  each((tab, conv, expect) => expect("badge stays", !entryOf(tab, conv)?.unread, entryOf(tab, conv)?.unread));
+}
+
+const entryOf = ({ chat }, conv) => chat.conversations.value.find((entry) => entry.conv === conv);
+
+async function scrollToStart(tab, conv) {
+  const talk = tab.chat.talk(tab.watch(conv));
+  while (await talk.earlier());
+}
+
+function checkList(model, tab, conv, expect) {
+  const { last, unread = 0, mentioned = false } = entryOf(tab, conv) ?? {};
+  const row = model.messages(conv).at(-1);
+  const shown = last && textOf(last);
+  if (!model.isRestored || (row && last?.mid === row.mid && model.isCertain(row)))
+    expect(
+      "wrong last message",
+      row ? model.texts(row).includes(shown) : !last,
+      `${shown} for ${row && model.texts(row)}`,
+    );
+  if (model.isRestored) return;
+  const counted = model.node.unread(conv).filter((each) => !model.isDeleted(each));
+  expect("wrong badge", unread === counted.length, `${unread} for ${counted.length}`);
+  // A new device knows only the mentions that it has loaded, and a tab of 0.4.0 records none.
+  const isMentioned = counted.some(({ mid, client }) => client?.mentions && !model.node.isErased(mid));
+  if (mentioned || (tab.watched.has(conv) && !model.hasReleasedTabs))
+    expect("wrong mention", mentioned === isMentioned, `${mentioned}`);
+}
+
+function checkChat(model, tab, conv, expect) {
+  const shown = contentOf(tab.shown(conv));
+  const rows = model.messages(conv).filter((row) => model.isCertain(row));
+  const isCertain = ({ mid, at }) => model.isCertain({ conv, mid, at });
+  const certain = shown.filter(isCertain);
+  const isRight = (row, i) => certain[i].mid === row.mid && model.lines(row).includes(lineOf(certain[i]));
+  const text = `"${certain.map(lineOf).join(" ")}" for "${rows.map((row) => model.lines(row).join("|")).join(" ")}"`;
+  expect("wrong messages", certain.length === rows.length && rows.every(isRight), text);
+  const timer = tab.chat.talk(conv).timer.value;
+  // A cleared chat no longer loads its older pages.
+  if (!model.isRestored && !model.deletions.some((deletion) => deletion.conv === conv && !deletion.mid))
+    expect("wrong timer", timer === model.timer(conv), `${timer} for ${model.timer(conv)}`);
+}

@@ -1,0 +1,209 @@
+// Order: one device of the user Ann, whose tabs run the real library on a simulated browser and node. The backup and the
+// answers of other devices pass through the code of the encryption, without a cipher.
+
+import { libraryOf, releasedLibrary } from "../walk/library.js";
+import { Browser, Tab, globalsOf } from "./browser.js";
+import { judge } from "./judge.js";
+import { Node, SELF, isSilent } from "./node.js";
+import { Scheduler, randomOf } from "./scheduler.js";
+import { ACTIONS } from "./steps.js";
+
+const ENTRY = `
+  export { openChat } from "./client/rookery.js";
+  export { LocalRows } from "./e2ee/backup/local-rows.js";
+  export { AnswerReader } from "./e2ee/earlier-messages/answer-reader.js";`;
+
+/** Number of tabs that can be open: two, and the fresh one of the judge. */
+const SLOTS = 3;
+
+/** The device has no key for messages of the kind `mls`. Only the backup and other devices have their texts. */
+const SEAL = {
+  close: async (_, content) => content,
+  open: async ({ kind, body }) => ({ kind, body: kind === "mls" ? "" : body }),
+};
+const VAULT = { locked: (task) => task(), get: async () => {}, all: async () => [], write: async () => {} };
+
+/** Returns copies of a library, one for each tab that can be open. */
+function slotsOf(load) {
+  return Array.from({ length: SLOTS }, () => {
+    const slot = {};
+    return Object.assign(slot, { library: load(globalsOf(slot)) });
+  });
+}
+
+/** Returns the library of this tree, with a planted `bug` if given. */
+export const present = async (bug) => slotsOf(await libraryOf(undefined, bug, ENTRY));
+
+/** Returns the library of the last release. Undefined in a clone without that commit. */
+export async function released() {
+  const load = await releasedLibrary(undefined, ENTRY);
+  return load && slotsOf(load);
+}
+
+class ChatTab extends Tab {
+  watched = new Set();
+
+  constructor(browser, name, slot, warn) {
+    super(browser);
+    Object.assign(slot, { tab: this, warn });
+    Object.assign(this, { name, library: slot.library });
+    this.chat = slot.library.openChat({ url: "http://node", login: { user: "ann", password: "p" }, seal: SEAL });
+  }
+
+  watch(conv) {
+    if (!this.watched.has(conv)) this.chat.talk(conv).messages.subscribe(() => {});
+    this.watched.add(conv);
+    return conv;
+  }
+
+  shown(conv) {
+    return this.watched.has(conv) ? this.chat.talk(conv).messages.value : [];
+  }
+
+  tries(action) {
+    action.catch(() => {
+      // The network can be off. The judge finds what is missing in the end.
+    });
+  }
+}
+
+export class Order {
+  scheduler = new Scheduler();
+  node = new Node(this.scheduler);
+  browser = new Browser(this.scheduler, this.node);
+  story = [];
+  faults = [];
+  hasReleasedTabs = false;
+  /** Time that passes after the present step, in milliseconds. */
+  pause = 0;
+  /** Ids of the unreadable messages whose texts the device has been given: in a finished step, and in any. */
+  copied = { surely: new Set(), maybe: new Set() };
+  #backup;
+  #libraries;
+  #opened = 0;
+
+  /** `libraries`: the tabs take them in turns. */
+  constructor(libraries) {
+    this.#libraries = libraries;
+  }
+
+  openTab(library = this.#libraries[this.#opened % this.#libraries.length]) {
+    const slot = library.find(({ tab }) => tab?.browser !== this.browser || !tab.isOpen);
+    const warn = (text) =>
+      /cannot be reached|no connection|cannot write to the store/.test(text) ||
+      this.faults.push({ kind: "warning", text });
+    const tab = new ChatTab(this.browser, ++this.#opened, slot, warn);
+    this.hasReleasedTabs ||= !tab.chat.messages;
+    return tab;
+  }
+
+  /** Opens a tab with the first library. */
+  openFreshTab() {
+    return this.openTab(this.#libraries[0]);
+  }
+
+  setFull(isFull) {
+    this.browser.isFull = isFull;
+    return isFull;
+  }
+
+  setOffline(isOffline) {
+    this.browser.isOffline = isOffline;
+    if (isOffline) this.node.disconnect();
+    return isOffline;
+  }
+
+  /** Returns what another device has at this moment. */
+  #readable() {
+    const { node } = this;
+    const rows = node.messages.filter((row) => row.conv !== SELF && !node.isErased(row.reply_to));
+    return rows.map(({ cid, kind, ...row }) => ({
+      ...row,
+      kind: kind === "mls" ? "text" : kind,
+      isErased: node.isErased(row.mid),
+    }));
+  }
+
+  backUp() {
+    const { epoch } = this.node;
+    const rows = this.#readable().filter(
+      ({ ttl_s, reply_to }) => !ttl_s && !this.node.messages.find(({ mid }) => mid === reply_to)?.ttl_s,
+    );
+    this.#backup = rows.map(({ isErased, mid, kind, body, ...row }) =>
+      isErased ? { ...row, erased: mid, epoch } : { ...row, mid, kind, body, epoch },
+    );
+  }
+
+  /** Whether the encryption would work in a tab: it needs the position in the present log. */
+  #isCurrent({ chat }) {
+    return chat.data.position?.epoch === this.node.epoch;
+  }
+
+  /** Gives a tab the last backup, newest lines first. */
+  recover(tab) {
+    if (!this.#backup) this.backUp();
+    if (!this.#isCurrent(tab)) return false;
+    const lines = this.#backup.toReversed();
+    const rows = new tab.library.LocalRows(tab.chat, VAULT, { isErased: () => false }, new AbortController().signal);
+    return this.#copy(tab, lines, async () => {
+      for (let start = 0; start < lines.length; start += 5) await rows.restore(lines.slice(start, start + 5));
+    });
+  }
+
+  answer(tab) {
+    if (!this.#isCurrent(tab)) return false;
+    const messages = this.#readable().filter(({ isErased }) => !isErased);
+    const reader = new tab.library.AnswerReader(tab.chat, VAULT, { now: () => 0 }, "ann");
+    const answer = { from: "ann", body: JSON.stringify({ messages: messages.slice(-20) }) };
+    return this.#copy(tab, messages.slice(-20), () => reader.accept(answer, { wantsAll: true }).next());
+  }
+
+  #copy(tab, lines, store) {
+    const mids = lines.flatMap((line) => (line.mid && !isSilent(line) ? line.mid : []));
+    for (const mid of mids) this.copied.maybe.add(mid);
+    tab.tries(store().then(() => mids.forEach((mid) => this.copied.surely.add(mid))));
+    return true;
+  }
+
+  /** Takes a step, and lets some of the waiting tasks run. Sometimes the socket or the calls are slow. */
+  async take({ id, action, seed }) {
+    const { scheduler } = this;
+    const random = (scheduler.random = randomOf(seed));
+    const story = ACTIONS[action](this, random, id);
+    if (story) this.story.push(`${id}: ${story}`);
+    const [pace, slow] = [random(), random()];
+    const isHeld = ({ isSocket, isNetwork }) => (slow < 0.15 ? isSocket : slow < 0.3 && isNetwork);
+    if (this.pause || pace < 0.15 || (action === "openTab" && pace < 0.8)) await scheduler.pass(this.pause || 400);
+    else await scheduler.run(Math.floor(pace ** 2 * 40), isHeld);
+    this.pause = 0;
+  }
+}
+
+/** Runs steps. Returns their `story`, and the `faults` at their end. */
+export async function run(libraries, steps) {
+  const order = new Order(libraries);
+  try {
+    for (const step of steps) await order.take(step);
+    await judge(order);
+  } catch (error) {
+    order.faults.push({ kind: "error", text: error.stack });
+  }
+  for (const tab of order.browser.tabs) tab.close();
+  return { story: order.story, faults: order.faults };
+}
+
+/** Drops steps as long as a kind of fault stays. Returns the remaining ones. */
+export async function shrink(libraries, all, kind) {
+  let steps = all;
+  for (let length = Infinity; steps.length < length;) {
+    ({ length } = steps);
+    for (const step of steps.toReversed()) {
+      const fewer = steps.filter((other) => other !== step);
+      if ((await run(libraries, fewer)).faults.some((fault) => fault.kind === kind)) steps = fewer;
+    }
+  }
+  return steps;
+}
+
+export const reportOf = ({ story, faults }) =>
+  [...story, ...faults.map(({ kind, text }) => `${kind}: ${text}`)].join("\n");

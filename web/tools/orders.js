@@ -1,0 +1,48 @@
+// Runs seeded orders of a device's messages, and prints the shortest story for each kind of fault.
+//
+//   node tools/orders.js [--from SEED] [--seeds COUNT] [--tabs present|released|mixed]
+
+import { parseArgs } from "node:util";
+
+const { values } = parseArgs({
+  options: {
+    from: { type: "string", default: "1" },
+    seeds: { type: "string", default: "1000" },
+    tabs: { type: "string", default: "present" },
+  },
+});
+const [from, seeds] = [Number(values.from), Number(values.seeds)];
+if (![from, seeds].every(Number.isSafeInteger) || !/^(present|released|mixed)$/.test(values.tabs ?? "")) {
+  console.error("--from and --seeds need a whole number, and --tabs one of present, released and mixed");
+  process.exit(2);
+}
+
+// The judge is test code, whose types are not checked.
+const load = (/** @type {string} */ name) => import(`../tests/orders/${name}.js`);
+const [{ present, released, reportOf, run, shrink }, { stepsOf }] = await Promise.all([load("order"), load("steps")]);
+const libraries = [
+  ...(values.tabs === "released" ? [] : [await present()]),
+  ...(values.tabs === "present" ? [] : [await released()]),
+];
+if (libraries.includes(undefined)) {
+  console.error("this clone lacks the last release: run `git fetch --unshallow`");
+  process.exit(2);
+}
+
+/** Seeds by their kind of fault. @type {Map<string, number[]>} */
+const wrong = new Map();
+const started = performance.now();
+for (let seed = from; seed < from + seeds; seed++) {
+  /** @type {{ faults: { kind: string }[] }} */
+  const { faults } = await run(libraries, stepsOf(seed));
+  for (const kind of new Set(faults.map((fault) => fault.kind))) wrong.set(kind, [...(wrong.get(kind) ?? []), seed]);
+}
+const seconds = Math.round((performance.now() - started) / 1_000);
+for (const [kind, all] of wrong) {
+  const steps = await shrink(libraries, stepsOf(all[0]), kind);
+  console.log(
+    `== ${kind}: ${all.length} orders, with the seeds ${all.slice(0, 5).join(", ")}\n${reportOf(await run(libraries, steps))}\n`,
+  );
+}
+console.log(`${seeds - new Set([...wrong.values()].flat()).size} of ${seeds} orders ended right, in ${seconds} s`);
+if (wrong.size) process.exit(1);
