@@ -1,8 +1,12 @@
-// Linter: the recommended rules of ESLint, the globals of the oldest browsers, and the order of the chat's folders. Types are checked by `tsc`.
+// Linter: the recommended rules of ESLint, the globals of the oldest browsers, and the order of the folders of chat and library. Types are checked by `tsc`.
 
+import { dirname, relative, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
 import js from "@eslint/js";
 import compat from "eslint-plugin-compat";
 import globals from "globals";
+
+const CLIENT = fileURLToPath(new URL("client", import.meta.url));
 
 /** Folders of `chat/`, from top to bottom. A module imports only those of its own folder and of lower rows. */
 const ROWS = [
@@ -29,6 +33,10 @@ const INSIDE = {
   regex: String.raw`\.\x2fclient\x2f(?!(rookery|internal)\.js$)`,
   message: "Import the inside of the library from client/internal.js, and declare the name there.",
 };
+const BEHIND_PORT = {
+  regex: String.raw`\.\x2fclient\x2f(?!(rookery|encryption-port)\.js$)`,
+  message: "Import the inside of the library from client/encryption-port.js, and declare the name there.",
+};
 const LAZY_INSIDE = { selector: `ImportExpression[source.value=/${INSIDE.regex}/]`, message: INSIDE.message };
 
 /** Rules for static imports. `import()` may name any module, because it only loads a screen with its first use. */
@@ -45,6 +53,64 @@ const folderOrder = ROWS.flatMap((row, index) =>
     };
   }),
 );
+
+/** Files and folders of `client/`, from top to bottom. A module imports only from its own folder and from lower rows. */
+const LAYERS = [
+  ["rookery.js", "internal.js", "encryption-port.js", "actions.js"],
+  ["chat.js"],
+  ["lifecycle.js", "leader-tab.js", "talks.js"],
+  ["groups.js", "tabs.js", "account.js", "people.js", "privacy.js", "message-requests.js", "timer-keeper.js"],
+  ["talk.js", "connection.js", "archive.js", "queries.js", "report.js", "search.js", "message-port.js"],
+  ["deletion-actions.js"],
+  ["message-actions.js", "presses.js", "seal.js", "sign-in.js", "erasure.js", "group-readers.js"],
+  ["views/", "media/"],
+  ["sources/"],
+  ["messages/"],
+  ["storage/", "rules/", "dial/"],
+  ["model/"],
+  ["live.js"],
+  ["http.js"],
+];
+
+/** Plugin with one rule: no import of the library runs upward, and no folder names a type above it. @type {import("eslint").ESLint.Plugin} */
+const layers = {
+  rules: {
+    downward: {
+      create(/** @type {import("eslint").Rule.RuleContext} */ context) {
+        const partOf = (/** @type {string} */ path) => relative(CLIENT, path).replace(/[\\/].*/, "/");
+        const rowOf = (/** @type {string} */ part) => LAYERS.findIndex((row) => row.includes(part));
+        const own = partOf(context.filename);
+        /** @param {string} source @param {any} loc */
+        const check = (source, loc) => {
+          const part = partOf(resolve(dirname(context.filename), source));
+          if (source[0] === "." && part !== own && (rowOf(own) < 0 || rowOf(part) <= rowOf(own)))
+            context.report({ loc, message: `${own} may import only lower rows of LAYERS, and not ${part}.` });
+        };
+        return {
+          "ImportDeclaration, ImportExpression, ExportNamedDeclaration[source]": (/** @type {any} */ { source, loc }) =>
+            check(source.value, loc),
+          Program() {
+            // `rookery.js`, `protocol.js` and `effects.js` stand for declarations without code.
+            const TYPES = /(?:from |import\()"(\.[^"]*(?<!rookery|protocol|effects)\.js)"/g;
+            for (const { value, loc } of own.endsWith("/") ? context.sourceCode.getAllComments() : [])
+              for (const [, source] of value.matchAll(TYPES)) check(source, loc);
+          },
+        };
+      },
+    },
+  },
+};
+
+/** Tables of the messages. */
+const TABLE = "/^(messages|notes|erasures|talks|floors|revisions|cuts|deleted)$/";
+const FOREIGN_TABLES = [
+  `Property[key.name='table'] > Literal[value=${TABLE}]`,
+  `BinaryExpression:matches([left.name='table'], [left.property.name='table']) > Literal[value=${TABLE}]`,
+  `CallExpression[callee.property.name='read'] > Literal[value=${TABLE}]`,
+  `MemberExpression:matches([object.name='tables'], [object.property.name='tables'])[property.name=${TABLE}]`,
+  `VariableDeclarator:matches([init.name='tables'], [init.property.name='tables']) Property[key.name=${TABLE}]`,
+  "NewExpression[callee.name='Deletions']",
+].map((selector) => ({ selector, message: "Only client/messages/ knows this table. Use `chat.messages`." }));
 
 /** Syntax that hides a fault. */
 const TRAPS = [
@@ -119,10 +185,21 @@ export default [
   { files: ["**/tests/**"], rules: { "no-restricted-syntax": ["error", ...TRAPS, READ_ONCE, FIXED_WAIT] } },
   { ignores: ["**/tests/**"], plugins: { errors }, rules: { "errors/explained": "error" } },
   {
+    files: ["{client,e2ee,npm}/**"],
+    ignores: ["**/tests/**", "client/messages/**"],
+    rules: { "no-restricted-syntax": ["error", ...TRAPS, ...FOREIGN_TABLES] },
+  },
+  { files: ["client/**"], ignores: ["**/tests/**"], plugins: { layers }, rules: { "layers/downward": "error" } },
+  {
+    files: ["e2ee/**"],
+    ignores: ["**/tests/**"],
+    rules: { "no-restricted-imports": ["error", { patterns: [BEHIND_PORT] }] },
+  },
+  {
     files: ["chat/**"],
     ignores: ["chat/tests/**"],
     rules: {
-      "no-restricted-syntax": ["error", ...TRAPS, ...UNTRANSLATED, LAZY_INSIDE],
+      "no-restricted-syntax": ["error", ...TRAPS, ...FOREIGN_TABLES, ...UNTRANSLATED, LAZY_INSIDE],
       "no-restricted-imports": ["error", { patterns: [INSIDE] }],
     },
   },

@@ -5,14 +5,20 @@ import { Refusal } from "./http.js";
 
 /** @import { Chat, Profile } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
+/**
+ * Part of the chat that this module uses.
+ *
+ * @typedef {Pick<Client, "call" | "data" | "emit" | "lead" | "link" | "me" | "options" | "reconnect"
+ *   | "requestWithRetry" | "revoked" | "signedIn" | "signedOut" | "tables" | "tabs" | "user">} Host
+ */
 
-/** @param {Client} chat */
+/** @param {Host} chat */
 export function takeOver(chat) {
   if (chat.tabs?.isLeader ?? true) chat.lead(true);
   else chat.tabs?.claim(true);
 }
 
-/** @param {Client} chat @param {{ evenUnsent?: boolean }} [options] */
+/** @param {Host} chat @param {{ evenUnsent?: boolean }} [options] */
 export async function signOut(chat, { evenUnsent } = {}) {
   if (!evenUnsent && [...chat.tables.outbox.values()].some((row) => row.read === undefined && !row.refusal)) {
     throw new Refusal({
@@ -35,7 +41,7 @@ export async function signOut(chat, { evenUnsent } = {}) {
   await chat.signedOut(true, undefined, data);
 }
 
-/** @param {Client} chat @param {{ keepData?: boolean }} [options] */
+/** @param {Host} chat @param {{ keepData?: boolean }} [options] */
 export async function logoutEverywhere(chat, { keepData } = {}) {
   await chat.signedIn;
   const { data } = chat;
@@ -43,24 +49,24 @@ export async function logoutEverywhere(chat, { keepData } = {}) {
   await (keepData ? chat.revoked() : chat.signedOut(true, undefined, data));
 }
 
-/** @param {Client} chat */
+/** @param {Host} chat */
 export async function logoutOthers(chat) {
   await chat.call("POST /v1/logout/others", {});
 }
 
-/** @param {Client} chat @param {string} old @param {string} next */
+/** @param {Host} chat @param {string} old @param {string} next */
 export async function changePassword(chat, old, next) {
   await chat.call("POST /v1/password", { old, new: next });
 }
 
-/** @param {Client} chat @param {Partial<Profile>} [changes] @returns {Promise<Profile>} */
+/** @param {Host} chat @param {Partial<Profile>} [changes] @returns {Promise<Profile>} */
 export async function updateProfile(chat, changes) {
   const present = await chat.requestWithRetry("profile", { ...changes });
   await chat.data.commit([{ table: "people", key: chat.user, row: { ...present, at: Date.now() } }]);
   return present;
 }
 
-/** @param {Client} chat @returns {ReturnType<Chat["devices"]>} */
+/** @param {Host} chat @returns {ReturnType<Chat["devices"]>} */
 export async function listDevices(chat) {
   const answer = await chat.call("GET /v1/devices", {});
   return answer.devices.map(({ last_seen_ms: lastSeen, ...device }) => ({
@@ -70,14 +76,14 @@ export async function listDevices(chat) {
   }));
 }
 
-/** @param {Client} chat @param {string} device */
+/** @param {Host} chat @param {string} device */
 export async function removeDevice(chat, device) {
   await chat.call("DELETE /v1/devices/{device}", { device, order: await signOrder(chat, device) });
   // The user may have made room for this device.
   if (chat.link.value.state !== "live") chat.reconnect();
 }
 
-/** @param {Client} chat @param {Parameters<Chat["signal"]>} given @returns {ReturnType<Chat["signal"]>} */
+/** @param {Host} chat @param {Parameters<Chat["signal"]>} given @returns {ReturnType<Chat["signal"]>} */
 export async function sendSignal(chat, ...[to, body, { urgent } = {}]) {
   return (await chat.requestWithRetry("signal", { to, body, urgent })).told;
 }

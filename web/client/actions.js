@@ -5,8 +5,10 @@
 
 import { Client } from "./chat.js";
 import { GroupTalk } from "./groups.js";
+import { timeOf } from "./model/row.js";
+import { searchIn } from "./search.js";
 
-/** @import { Settings } from "./rookery.js" */
+/** @import { Conv, Message, Settings } from "./rookery.js" */
 
 export {
   changePassword,
@@ -26,15 +28,12 @@ export {
   discard,
   edit,
   erase,
-  findMessage as find,
-  loadAround as around,
   react,
   sendAgain as again,
   sendPoll as poll,
   setStarred as star,
   vote,
 } from "./message-actions.js";
-export { search } from "./search.js";
 
 /** @type {any} */
 const oldClient = Client.prototype;
@@ -51,6 +50,59 @@ export async function settings(chat, changes) {
 export async function block(chat, user, on = true) {
   await chat.requestWithRetry(on ? "block" : "unblock", { user });
   await chat.people.loadBlocked();
+}
+
+/** Number of messages that are loaded after a jump. */
+const PAGE = 50;
+
+/** @param {any} talk @param {string} mid */
+async function rowOf(talk, mid) {
+  const stored = talk.known.get(mid)?.row ?? (await talk.storedRow(mid));
+  if (stored) return stored;
+  const row = await talk.chat.call("GET /v1/messages/{mid}", { mid }).catch((/** @type {any} */ error) => {
+    if (error.code !== "not_found") throw error;
+  });
+  return row && (await talk.chat.unseal([row]))[0];
+}
+
+/** @param {any} talk @param {string} mid */
+export async function find(talk, mid) {
+  const row = await rowOf(talk, mid);
+  return row && talk.project(row);
+}
+
+/** @param {any} talk @param {Message} message */
+export async function around(talk, { mid = "" }) {
+  await talk.loading;
+  const { known, gaps } = talk;
+  const row = (!known.has(mid) || gaps.has(mid)) && (await rowOf(talk, mid));
+  if (!row) return;
+  if (!known.has(mid)) talk.insert([...(await talk.rowsBefore(row, PAGE / 2)), row]);
+  const { rows } =
+    row.n < talk.floor
+      ? await talk.fetch({ after: row.n, limit: PAGE })
+      : { rows: await talk.stored({ from: timeOf(mid), limit: PAGE }) };
+  const next = talk.entries[talk.entries.indexOf(known.get(mid)) + 1]?.row.mid;
+  known.get(mid).item = undefined;
+  gaps.delete(mid);
+  if (next && rows.length && !rows.some((/** @type {Message} */ other) => other.mid === next))
+    gaps.add(rows.at(-1).mid);
+  talk.insert(rows);
+}
+
+/** @param {any} chat @param {string} text @param {Conv} [within] */
+export function search(chat, text, within) {
+  const newestFirst = async function* (/** @type {any} */ talk) {
+    /** @type {any[]} */
+    let rows = [];
+    while ((rows = await talk.storedBefore(rows.at(-1), PAGE)).length) yield* rows.map(talk.project, talk);
+  };
+  // eslint-disable-next-line no-restricted-syntax -- The page has no message store.
+  const convs = within ? [within] : [...chat.tables.talks.keys()];
+  return searchIn(
+    convs.map((conv) => newestFirst(chat.talk(conv))),
+    text,
+  );
 }
 
 /** Returns a function that takes the object of a method as its first argument. @param {Function} method */

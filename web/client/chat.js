@@ -1,29 +1,31 @@
 // Chat: the object that an application uses. Holds the session, and connects its parts.
 
 import * as account from "./account.js";
-import { Requests } from "./message-requests.js";
-import { List } from "./conversation-list.js";
-import { Data } from "./data.js";
 import { createGroup, joinGroup } from "./groups.js";
 import { Nodes, Refusal, offline } from "./http.js";
-import { Inbox } from "./inbox.js";
-import { UNSENT, isSilent } from "./kinds.js";
 import { Leader } from "./leader-tab.js";
 import { Lifecycle, endOf } from "./lifecycle.js";
 import { live, register } from "./live.js";
+import { Requests } from "./message-requests.js";
+import { forOlderTabs } from "./messages/older-tabs.js";
+import { MessageStore } from "./messages/store.js";
+import { UNSENT, isSilent } from "./model/row.js";
 import { People } from "./people.js";
 import { Privacy } from "./privacy.js";
 import { search } from "./search.js";
+import { History } from "./sources/history.js";
 import { StorageState } from "./storage/availability.js";
+import { Data } from "./storage/data.js";
 import { Talks } from "./talks.js";
+import { List } from "./views/conversation-list.js";
 
 /** @import * as rookery from "./rookery.js" */
 /** @import { Calls, ChatOptions, Conv, Link, Login, MediaFile, Message, Ops, Profile, Settings } from "./rookery.js" */
 /** @import { Session } from "./connection.js" */
-/** @import { Change, OutboxRow } from "./data.js" */
-/** @import { Row } from "./kinds.js" */
 /** @import { Live } from "./live.js" */
-/** @import { Frame, Letter } from "./rules/effects.js" */
+/** @import { Row } from "./model/row.js" */
+/** @import { Frame, SendRequest } from "./rules/effects.js" */
+/** @import { Change, OutboxRow } from "./storage/data.js" */
 /** @import { Notice, Request, Tabs } from "./tabs.js" */
 
 /** Time in which a request waits for a connection, in milliseconds. */
@@ -40,7 +42,9 @@ export class Client {
   storage = this.storageState.state;
   people = new People(this);
   requests = new Requests(this);
+  history = new History(this);
   list = new List(this);
+  /** @type {Talks} */
   talks = new Talks(this);
   person = this.people.person;
   privacyState = new Privacy(this);
@@ -49,7 +53,8 @@ export class Client {
   conversations = this.list.conversations;
   unread = this.list.unread;
 
-  data = new Data();
+  #data = new Data();
+  #messages = new MessageStore(this.#data, this);
   /** @type {Session | undefined} */
   session;
   /** @type {Tabs | undefined} */
@@ -89,6 +94,20 @@ export class Client {
     });
     if (options.signedOut) this.signedOut();
     else void this.#lifecycle.begin();
+  }
+
+  /** Stored data of the present user. */
+  get data() {
+    return this.#data;
+  }
+
+  set data(data) {
+    this.#data = data;
+    this.#messages = new MessageStore(data, this);
+  }
+
+  get messages() {
+    return this.#messages;
   }
 
   get tables() {
@@ -161,17 +180,39 @@ export class Client {
     if (!isLeader) return;
     const { data } = this;
     // This tab may have missed changes while it was frozen.
-    await data.load().catch((error) => console.warn("rookery: cannot read the stored data again:", error));
+    await this.reload();
     if (data !== this.data || this.leader || this.#lifecycle.signal.aborted || this.tabs?.isLeader === false) return;
     this.session?.resume(data.session);
-    this.privacyState.show();
-    this.list.refresh();
     // These rows move to the database as soon as it has space.
     const kept = data.side?.changes;
     if (kept?.length) void data.commit(kept);
     this.leader = new Leader(this);
     this.storageState.report(LEADER);
     this.storageState.share();
+  }
+
+  /** Reads all stored data again, because this tab may have missed a notice. */
+  async reload() {
+    const { data } = this;
+    const known = new Set(data.tables.outbox.keys());
+    await data.load().catch((error) => console.warn("rookery: cannot read the stored data again:", error));
+    if (data !== this.data) return;
+    this.reloaded();
+    for (const row of data.tables.outbox.values()) if (!known.has(row.cid)) this.leader?.submit(row);
+  }
+
+  /** Shows data that was read again. @param {Conv[]} [convs] Conversations whose messages may have changed. Default: all. */
+  reloaded(convs) {
+    this.privacyState.show();
+    this.talks.refresh(convs);
+    this.leader?.cleanUp();
+  }
+
+  /** Tells the other tabs that a write begins. Returns the function that tells them its changes. */
+  announce() {
+    const id = Math.random();
+    this.post({ writing: id });
+    return (/** @type {Change[]} */ changes) => this.post({ written: id, changes: forOlderTabs(changes) });
   }
 
   /** Another tab or browser has the connection of this device. */
@@ -195,7 +236,7 @@ export class Client {
   async handleNotice(notice) {
     const { changes, frame, link, nodes, storage, isNew, isReload, isEnd } = notice;
     if (changes) {
-      this.data.apply(changes);
+      this.data.apply(this.messages.receive(changes, !notice.written));
       if (changes.some(({ key }) => key === "session")) this.session?.resume(this.data.session);
       for (const { table, row } of changes) if (table === "outbox" && row) this.leader?.submit(row);
     }
@@ -204,6 +245,8 @@ export class Client {
     if (notice.story) this.emit("story", notice.story);
     if (notice.delayed) this.emit("delayed", notice.delayed.conv, new Refusal(notice.delayed.fault));
     if (link) {
+      // Other tabs have written since this one has read the data, and before it has heard them.
+      if (!this.#linkNotice.link && !this.leader) void this.reload();
       this.#linkNotice = notice;
       this.link.set({ ...link, refusal: link.refusal && new Refusal(link.refusal) });
       if (link.state === "live") {
@@ -242,14 +285,9 @@ export class Client {
     return this.#lifecycle.end(...given);
   }
 
-  /** Collects changes of the stored rows. */
-  inbox() {
-    return new Inbox(this.data, this.user);
-  }
-
   /** Decrypts received messages in place. @template {Row | Frame} T @param {T[]} received @param {boolean} [areEvents] */
   async unseal(received, areEvents) {
-    // All pages of the cluster pass here. `Inbox` does the same for events.
+    // All pages of the cluster pass here. `Update` does the same for events.
     if (!areEvents) for (const row of received) Object.assign(row, { era: this.data.era });
     if (this.options.seal) await (await import("./seal.js")).open(this, received, !areEvents);
     return received;
@@ -268,6 +306,7 @@ export class Client {
   stop() {
     this.tabs?.close();
     this.tabs = undefined;
+    this.#linkNotice = {};
     this.lead(false);
     this.people.stop();
     this.requests.stop();
@@ -332,13 +371,13 @@ export class Client {
 
   // Messages
 
-  /** Stores a message and sends it. @param {Letter} letter @returns {Promise<Message>} */
-  send({ to, ttl_s, ...letter }) {
-    const sent = this.talks.waitUntilSent(letter.cid);
+  /** Stores a message and sends it. @param {SendRequest} request @returns {Promise<Message>} */
+  send({ to, ttl_s, ...request }) {
+    const sent = this.talks.waitUntilSent(request.cid);
     sent.catch(() => {
       // The state of the message shows a refusal, so a caller may ignore this promise.
     });
-    const row = { ...letter, conv: /** @type {Conv} */ (to), at: Date.now(), seq: UNSENT };
+    const row = { ...request, conv: /** @type {Conv} */ (to), at: Date.now(), seq: UNSENT };
     const enqueue = () => {
       const ttl = ttl_s ?? (isSilent(row) ? 0 : this.talk(to).timer.value);
       return this.enqueue({ ...row, ...(ttl && { ttl_s: ttl }), from: this.user });
@@ -373,7 +412,7 @@ export class Client {
     if (changes.some(({ key }) => key === "settings" || key === "blocked")) this.privacyState.show();
     this.talks.show(changes);
     this.emit("changed", changes);
-    if (changes.some(({ table, row }) => row && (table === "purges" || row.refusal))) void this.leader?.purger.run();
+    this.leader?.changed(changes);
   }
 
   // Files

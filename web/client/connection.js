@@ -1,17 +1,17 @@
 // Connection: the access token of this device, and the socket, clock and timer that carry out the effects of the rules.
 
-import { Nodes, Refusal } from "./http.js";
-import { letterOf } from "./kinds.js";
-import { Answers } from "./live.js";
 import { race } from "./dial/race.js";
+import { openSocket } from "./dial/socket-attempt.js";
+import { Nodes, Refusal } from "./http.js";
+import { Answers } from "./live.js";
+import { sendRequestOf } from "./model/draft.js";
 import { Rules } from "./rules/rules.js";
 import { Watchdog } from "./rules/watchdog.js";
 import { signIn, withLabel } from "./sign-in.js";
-import { openSocket } from "./dial/socket-attempt.js";
 
 /** @import { Calls, ChatOptions, Connection, ConnectionOptions, Entry, Position } from "./rookery.js" */
 /** @import { Winner } from "./dial/race.js" */
-/** @import { Effect, Fault, Letter } from "./rules/effects.js" */
+/** @import { Effect, Fault, SendRequest } from "./rules/effects.js" */
 
 /** Value of `readyState`. */
 const CLOSING = 2;
@@ -220,10 +220,10 @@ export class Wire {
     this.#socket?.repeat?.();
   }
 
-  /** Sends a message, and repeats it until a node answers. @param {Letter} letter */
-  send(letter) {
-    const answer = this.#answers.wait(letter.cid);
-    this.run((rules) => rules.send(letter));
+  /** Sends a message, and repeats it until a node answers. @param {SendRequest} request */
+  send(request) {
+    const answer = this.#answers.wait(request.cid);
+    this.run((rules) => rules.send(request));
     return answer;
   }
 
@@ -375,7 +375,7 @@ export function openConnection(options) {
     wake();
   });
   return {
-    send: (to, draft) => wire.send(letterOf(to, draft, draft.cid)),
+    send: (to, draft) => wire.send(sendRequestOf(to, draft, draft.cid)),
     ack(n) {
       wire.run((rules) => rules.ack(n));
       return /** @type {Position} */ (wire.rules.position);

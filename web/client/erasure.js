@@ -2,8 +2,9 @@
 
 /** @import { Client } from "./chat.js" */
 /** @import { Frame } from "./rules/effects.js" */
+/** Part of the chat that this module uses. @typedef {Pick<Client, "emit" | "options">} Host */
 
-/** Returns the answers of the encryption to an event. @param {Client} chat @param {string} event @param {unknown} value */
+/** Returns the answers of the encryption to an event. @param {Host} chat @param {string} event @param {unknown} value */
 async function answersTo(chat, event, value) {
   await chat.options.seal?.ready;
   /** @type {Promise<any>[]} */
@@ -12,13 +13,13 @@ async function answersTo(chat, event, value) {
   return Promise.all(tasks);
 }
 
-/** Returns the order for another device, if this one can sign it. @param {Client} chat @param {string} device @returns {Promise<string | undefined>} */
+/** Returns the order for another device, if this one can sign it. @param {Host} chat @param {string} device @returns {Promise<string | undefined>} */
 export const signOrder = async (chat, device) => (await answersTo(chat, "removing", device)).find(Boolean);
 
 /** Returns the order in an event. Nodes send it as a signal, right before the removal. @param {Frame} frame @returns {string | undefined} */
 export const orderIn = ({ ev, d }) => (ev === "signal" && d.body.startsWith("rookery erase 1\n") ? d.body : undefined);
 
-/** Whether this device may erase its data. A failed check keeps them. @param {Client} chat @param {string} [order] */
+/** Whether this device may erase its data. A failed check keeps them. @param {Host} chat @param {string} [order] */
 export const mayErase = (chat, order) =>
   answersTo(chat, "removed", order).then(
     (answers) => answers.every(Boolean),

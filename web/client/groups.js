@@ -1,15 +1,21 @@
 // Groups: the conversation of a group, with its members and settings.
 
 import { readersKey, withReaders } from "./group-readers.js";
-import { newCid } from "./kinds.js";
 import { live } from "./live.js";
+import { newCid } from "./model/draft.js";
 import { Talk } from "./talk.js";
 
 /** @import * as rookery from "./rookery.js" */
 /** @import { Group, Ops, Refusal } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
-/** @import { Change } from "./data.js" */
 /** @import { Live } from "./live.js" */
+/** @import { Touched } from "./messages/notices.js" */
+/** @import { Change } from "./storage/data.js" */
+/**
+ * Part of the chat that this module uses.
+ *
+ * @typedef {Pick<Client, "data" | "options" | "ready" | "requestWithRetry" | "tables" | "talk" | "user">} Host
+ */
 
 /** @implements {rookery.GroupTalk} */
 export class GroupTalk extends Talk {
@@ -84,26 +90,26 @@ export class GroupTalk extends Talk {
     await chat.data.commit([{ table: "people", key: conv, row: next }]);
   }
 
-  /** @override @param {Change[]} changes */
-  changed(changes) {
-    super.changed(changes);
-    if (changes.some(({ key }) => key === readersKey(this.conv)))
+  /** @override @param {Touched | undefined} touched @param {Change[]} changes */
+  changed(touched, changes) {
+    super.changed(touched, changes);
+    if (touched?.isWhole || changes.some(({ key }) => key === readersKey(this.conv)))
       this.group.set(withReaders(this.group.peek(), this.chat.data, this.conv));
     // A restore of the cluster can undo changes of the group.
-    if (!changes.some(({ key, row }) => key === "log" || (row?.change && row.conv === this.conv))) return;
+    if (!touched?.hasGroupChange && !changes.some(({ key }) => key === "log")) return;
     this.changes++;
     if (this.group.isWatched) this.load();
   }
 }
 
-/** @param {Client} chat @param {string} title @param {readonly string[]} members @returns {Promise<GroupTalk>} */
+/** @param {Host} chat @param {string} title @param {readonly string[]} members @returns {Promise<GroupTalk>} */
 export async function createGroup(chat, title, members) {
   const d = { title, members: [...members], cid: newCid() };
   const { group } = await chat.requestWithRetry("group.create", d).catch(rejectWithUser(members));
   return chat.talk(`g:${group}`);
 }
 
-/** @param {Client} chat @param {string} secret @returns {Promise<GroupTalk>} */
+/** @param {Host} chat @param {string} secret @returns {Promise<GroupTalk>} */
 export async function joinGroup(chat, secret) {
   const { group } = await chat.requestWithRetry("group.join", { secret });
   return chat.talk(`g:${group}`);

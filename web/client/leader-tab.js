@@ -1,27 +1,38 @@
 // Leader tab: the tab that has the socket. It receives events, stores them, and sends the messages of all tabs.
 
-import { CatchUp, SHORT_BACKLOG } from "./catch-up.js";
 import { Wire } from "./connection.js";
-import { withoutContentFields } from "./content-fields.js";
-import { repeatDeletions } from "./deletion/actions.js";
-import { Purger } from "./deletion/purger.js";
-import { TimerKeeper } from "./disappearing/timer-keeper.js";
-import { beginEra, overdueErasures, repeatedRow } from "./eras.js";
+import { repeatDeletions } from "./deletion-actions.js";
 import { mayErase, orderIn } from "./erasure.js";
 import { UNBROKEN_LOG } from "./group-readers.js";
 import { Refusal, offline } from "./http.js";
-import { UNSENT, isSilent, isUnencrypted } from "./kinds.js";
-import { noteReaction, reactionsToUser } from "./lists/reactions.js";
+import { loadFiles } from "./media/loaders.js";
 import { completeStates } from "./message-actions.js";
+import { migrate } from "./messages/migration.js";
+import { touchedBy } from "./messages/notices.js";
+import { Purger } from "./messages/purger.js";
+import { withoutContentFields } from "./model/content-fields.js";
+import { UNSENT, attachmentOf, isChange, isSilent, isUnencrypted } from "./model/row.js";
 import { isLatePress } from "./presses.js";
-import { loadConversations } from "./sign-in.js";
-import { Turns } from "./storage/turns.js";
+import { CatchUp, SHORT_BACKLOG } from "./sources/catch-up.js";
+import { beginEra } from "./sources/eras.js";
+import { storeEvents, streamChanges } from "./sources/event-log.js";
+import { ListCompletion } from "./sources/list-completion.js";
+import { loadConversations } from "./sources/node-list.js";
+import { TimerKeeper } from "./timer-keeper.js";
 
 /** @import { Conv } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
-/** @import { Data, OutboxRow } from "./data.js" */
-/** @import { Row } from "./kinds.js" */
-/** @import { Effect, Fault, Frame, Letter } from "./rules/effects.js" */
+/** @import { Row } from "./model/row.js" */
+/** @import { Effect, Fault, Frame, SendRequest } from "./rules/effects.js" */
+/** @import { Change, Data, OutboxRow } from "./storage/data.js" */
+/**
+ * Part of the chat that this module uses.
+ *
+ * @typedef {Pick<Client, "call" | "data" | "emit" | "enqueue" | "history" | "leader" | "link" | "messages" | "name"
+ *   | "nodes" | "options" | "post" | "replaced" | "requestFromLeader" | "requestWithRetry" | "requests" | "revoked"
+ *   | "session" | "share" | "signedIn" | "signedOut" | "storageState" | "tables" | "talk" | "talks" | "unseal"
+ *   | "user">} Host
+ */
 
 /** Pause after an end that needs no login, but that another attempt would probably repeat. All times are in milliseconds. */
 const LONG_PAUSE = 30_000;
@@ -35,9 +46,6 @@ const CLOCK_TOLERANCE = 60_000;
 /** Reason text of close code 4304 for a removal that is final. */
 const REMOVED = "device removed";
 
-/** Whether an event changes a message of an earlier event. @param {Frame} frame */
-const isAboutMessage = ({ ev }) => ev === "erased" || ev === "expired";
-
 export class Leader {
   #chat;
   /** @type {Data} */
@@ -50,12 +58,12 @@ export class Leader {
   #held = new Map();
   /** Set while a long backlog arrives. @type {CatchUp | undefined} */
   catchUp;
-  #turns = new Turns();
   #timers;
+  #listCompletion;
   #isBusy = false;
   #isOver = false;
   #end = new AbortController();
-  /** Write of received events, while it runs. @type {Promise<void> | undefined} */
+  /** Write of received events, while it runs. @type {Promise<unknown> | undefined} */
   #storing;
   #isListed = true;
   /** Last order to erase this device, not checked yet. @type {string | undefined} */
@@ -79,14 +87,18 @@ export class Leader {
       this.#data.commit([{ table: "self", key: "session", row: { ...row, urls } }]);
   };
 
-  /** @param {Client} chat */
+  /** @param {Host} chat */
   constructor(chat) {
     this.#chat = chat;
     this.#data = chat.data;
     this.#timers = new TimerKeeper(chat);
-    this.purger = new Purger(chat, this.#end.signal);
-    this.purger.checkEdits();
-    void this.purger.run();
+    const { signal } = this.#end;
+    this.#listCompletion = new ListCompletion(chat, signal);
+    this.purger = new Purger(chat.messages, chat.data, (rows) => this.#forgetCopies(rows), signal);
+    migrate(chat.messages, chat.data, signal).catch((error) =>
+      console.warn("rookery: cannot update the stored data:", error),
+    );
+    this.cleanUp();
     chat.nodes.listeners.add(this.#shareNodes);
     this.#start();
   }
@@ -99,7 +111,7 @@ export class Leader {
     // Begins at the newest event. Older messages are loaded when the user wants to see them.
     if (!this.#data.position) await this.#loadList();
     // A new connection acknowledges its position.
-    if (this.#storing) await this.#storing;
+    if (this.#storing) await Promise.allSettled([this.#storing]);
     if (this.#isOver || this.#isLost || !session) return;
     this.#wire = new Wire(session, { ...options, resume: this.#data.position }, (effect) => this.#handleEffect(effect));
     this.#reviewClearText();
@@ -114,7 +126,40 @@ export class Leader {
     const rows = [...this.#data.tables.outbox.values()].filter(
       (row) => isClear(row) && !row.mid && !isUnencrypted(row),
     );
-    if (rows.length) this.#data.apply(rows.map(({ sealed, ...row }) => ({ table: "outbox", key: row.cid, row })));
+    if (rows.length) void this.#data.commit(rows.map(({ sealed, ...row }) => ({ table: "outbox", key: row.cid, row })));
+  }
+
+  /** Follows the writes of all tabs. @param {Change[]} changes */
+  changed(changes) {
+    if (changes.some(({ table, row }) => row && (table === "purges" || row.refusal)))
+      queueMicrotask(() => this.cleanUp());
+    if (this.#chat.link.value.state === "live") this.#listCompletion.check(touchedBy(changes).keys());
+  }
+
+  /** Removes deleted and erased messages, and refused changes: the user sees no row from which to send these again. */
+  cleanUp() {
+    if (this.#isOver) return;
+    const refused = [...this.#data.tables.outbox.values()].filter((row) => row.refusal && isChange(row));
+    for (const { cid, conv, sealed } of refused) {
+      if (sealed) this.#chat.emit("discarded", sealed.body);
+      void this.#data.commit([{ table: "outbox", key: cid, conv }], this.#end.signal);
+    }
+    void this.purger.run();
+  }
+
+  /** Deletes the files of removed rows, and what the encryption has of them. @param {Partial<Row>[]} rows */
+  async #forgetCopies(rows) {
+    const chat = this.#chat;
+    const files = async () => {
+      const { filesOf } = await loadFiles();
+      this.#end.signal.throwIfAborted();
+      return filesOf(chat);
+    };
+    const mids = rows.map(({ mid }) => mid);
+    if (rows.some(({ erased }) => erased)) await (await files()).forgetErased(mids);
+    const ids = rows.flatMap((row) => attachmentOf(row)?.id || []);
+    if (ids.length) await (await files()).forget(...ids);
+    if (chat.options.seal) await (await import("./seal.js")).deliver(chat, "deleted", mids);
   }
 
   /** Stops without a trace: another tab has taken over, or the chat was closed. */
@@ -158,26 +203,16 @@ export class Leader {
   }
 
   /** Sends a row of the outbox. @param {OutboxRow} row */
-  submit({ conv, cid, read, seq, refusal, at, from, key, mid, sealed, progress, ...letter }) {
+  submit({ conv, cid, read, seq, refusal, at, from, key, mid, sealed, progress, ...content }) {
     const wire = this.#wire;
     if (!wire || refusal || seq < UNSENT) return;
-    if (read !== undefined) {
-      const inbox = this.#chat.inbox();
-      inbox.read(conv, read);
-      delete inbox.talk(conv).pastUnread;
-      // A request counts as read only on this device, until it is accepted.
-      const isWithheld = this.#chat.requests.has(conv);
-      if (isWithheld) inbox.put("outbox", cid);
-      this.#data.commit(inbox.changes);
-      if (!isWithheld) wire.run((rules) => rules.read(conv, read));
-      return;
-    }
+    if (read !== undefined) return this.#report(wire, conv, cid, read);
     const change = (/** @type {Partial<Row>} */ changes) => {
       const row = this.#data.tables.outbox.get(cid);
       // The event `sent` may have confirmed the message before.
       if (row && !this.#isOver) this.#data.commit([{ table: "outbox", key: cid, row: { ...row, ...changes } }]);
     };
-    if (isLatePress(letter.kind, at)) {
+    if (isLatePress(content.kind, at)) {
       if (sealed) this.#chat.emit("discarded", sealed.body);
       return void this.#data.commit([{ table: "outbox", key: cid, conv }]);
     }
@@ -190,15 +225,30 @@ export class Leader {
     if (this.#chat.link.value.state !== "live" && !this.catchUp?.released.has(cid)) return this.#hold(conv, cid);
     if (this.#chat.options.seal && !sealed)
       return import("./seal.js").then((part) => part.close(this.#chat, cid, this));
-    wire.send(/** @type {Letter} */ ({ to: conv, cid, ...withoutContentFields(letter), ...sealed })).then(
+    wire.send(/** @type {SendRequest} */ ({ to: conv, cid, ...withoutContentFields(content), ...sealed })).then(
       (ok) => change({ mid: ok.mid, seq: ok.seq, at: ok.at, era: this.#data.era }),
       ({ fault }) => change({ refusal: fault }),
     );
   }
 
+  /** Marks messages as read, and tells the nodes. @param {Wire} wire @param {Conv} conv @param {string} cid @param {number} seq */
+  #report(wire, conv, cid, seq) {
+    const { messages, requests } = this.#chat;
+    // A request counts as read only on this device, until it is accepted.
+    const isWithheld = requests.has(conv);
+    const isDone = () => isWithheld && requests.has(conv) && this.#data.tables.outbox.get(cid)?.read === seq;
+    messages
+      .ingest([{ type: "read", conv, seq }], {
+        signal: this.#end.signal,
+        more: () => (isDone() ? [{ table: "outbox", key: cid }] : []),
+      })
+      .catch((error) => console.warn("rookery: cannot mark messages as read:", error));
+    if (!isWithheld) wire.run((rules) => rules.read(conv, seq));
+  }
+
   /** Keeps a message back until the missed messages of its conversation are known. @param {Conv} conv @param {string} cid */
   #hold(conv, cid) {
-    if (!this.#held.has(cid)) this.#held.set(cid, this.#data.talk(conv).timer?.ttl_s);
+    if (!this.#held.has(cid)) this.#held.set(cid, this.#chat.messages.summary(conv).timer?.ttl_s);
     this.catchUp?.want(conv);
   }
 
@@ -209,7 +259,7 @@ export class Leader {
       const before = this.#held.get(cid);
       let row = outbox.get(cid);
       if (!this.#held.delete(cid) || !row) continue;
-      const ttl = this.#data.talk(row.conv).timer?.ttl_s;
+      const ttl = this.#chat.messages.summary(row.conv).timer?.ttl_s;
       if (ttl && ttl !== before && !isSilent(row) && ttl < (row.ttl_s ?? Infinity)) {
         // The encrypted content has the timer, too.
         const { sealed } = row;
@@ -235,7 +285,7 @@ export class Leader {
     const { position, tables } = this.#data;
     if (!position || head - position.n <= SHORT_BACKLOG) return;
     const outbox = { heldIn: this.#heldIn.bind(this), release: this.#release.bind(this) };
-    this.catchUp = new CatchUp(this.#chat, head, outbox, this.#turns, this.#end.signal);
+    this.catchUp = new CatchUp(this.#chat, head, outbox, this.#end.signal);
     for (const { conv, cid } of tables.outbox.values()) if (this.#held.has(cid)) this.catchUp.want(conv);
   }
 
@@ -313,11 +363,7 @@ export class Leader {
     if (this.#isBusy) return;
     this.#isBusy = true;
     try {
-      while (this.#queue.length && !this.#isOver) {
-        const received = [...this.#queue];
-        const convs = [...new Set(received.flatMap(({ n, d }) => (n && d?.conv) || []))];
-        await this.#turns.take(convs, () => this.#data.recent.during(() => this.#storeBatch(received)));
-      }
+      while (this.#queue.length && !this.#isOver) await this.#storeBatch([...this.#queue]);
       if (this.#isLost && !this.#isOver) await this.#changeLog();
     } catch (error) {
       console.warn("rookery: cannot store received events:", error);
@@ -340,68 +386,65 @@ export class Leader {
   /** @param {Frame[]} received First events of the queue. */
   async #storeBatch(received) {
     const chat = this.#chat;
-    // After a logout, any access would create the database again.
-    if (this.#isOver) return;
-    const isCaughtUp = received.some(({ ev }) => ev === "caught_up");
-    const { frames: overdue, changes } = isCaughtUp ? overdueErasures(this.#data) : { frames: [], changes: [] };
-    const batch = [...received, ...overdue];
-    // Events about messages that are already stored.
-    const stored = await Promise.all(
-      batch.map((frame) =>
-        isAboutMessage(frame) ? chat.talk(frame.d.conv).storedRowAlone(frame.d.mid) : repeatedRow(chat, frame),
-      ),
-    );
-    this.#queue.splice(0, received.length);
-    await chat.unseal(
-      batch.filter((frame, i) => !stored[i] || isAboutMessage(frame)),
-      true,
-    );
-    changes.push(...(await chat.requests.findIn(received)));
-    const reactions = await reactionsToUser(
-      chat,
-      this.#isOver ? [] : batch.filter((frame, i) => frame.n && !stored[i]),
-    );
-    // The next leader gets these events again.
-    if (this.#isOver) return;
-    const inbox = chat.inbox();
-    let n = 0;
-    for (const [i, frame] of batch.entries()) {
-      n = frame.n ?? n;
-      let isKnown = false;
-      try {
-        isKnown = (!!frame.n || overdue.includes(frame)) && inbox.add(frame, stored[i]);
-        if (reactions.has(frame)) noteReaction(inbox.talk(frame.d.conv), frame.d, this.#data);
-      } catch {
-        // An event that this version cannot read must not stop those after it.
-      }
-      if (!isKnown && frame.ev !== "caught_up") chat.share({ frame });
-    }
-    for (const { cid, conv, read } of this.#data.tables.outbox.values()) {
-      if (read !== undefined && this.#wire?.rules.isReported(conv, read)) inbox.put("outbox", cid);
-    }
-    // A new device without the conversation list gets the whole log.
-    if (chat.options.stream) inbox.listArrived(this.#isListed || this.#data.position ? undefined : this.#welcome.head);
-    if (n && !this.#isLost) inbox.put("self", "position", { n, epoch: this.#welcome.epoch });
-    await (this.#storing = this.#data.commit([...inbox.changes, ...changes], this.#end.signal));
+    const n = received.findLast((frame) => frame.n)?.n;
+    /** @type {Promise<Row[] | undefined>} */
+    const storing = storeEvents(chat, received, {
+      signal: this.#end.signal,
+      pass: (frame) => chat.share({ frame }),
+      more: (rows) => {
+        // From here on, the position in memory is ahead of the stored one.
+        this.#storing = storing;
+        return this.#changesWith(n, rows);
+      },
+    });
+    const arrived = await storing;
     this.#storing = undefined;
-    if (this.#isOver) return;
+    this.#queue.splice(0, received.length);
+    if (!arrived || this.#isOver) return;
     if (n) this.#wire?.run((rules) => rules.ack(n));
     chat.requests.follow(received);
-    const { state, node } = chat.link.value;
-    for (const row of inbox.unread) if (state === "live" || row.at > Date.now() - FRESH) chat.talks.announce(row);
-    if (isCaughtUp) {
-      this.#endCatchUp();
-      chat.share({ link: { state: "live", node } });
-      if (!this.#isListed) this.#loadList();
-      this.#release([...this.#held.keys()]);
-      this.#timers.checkAll();
-      this.repeatDeletions();
-      void this.purger.run();
-    } else if (state === "live")
-      this.#timers.check(inbox.changes.flatMap(({ table, row }) => (table === "talks" ? row.conv : [])));
+    const isLive = chat.link.value.state === "live";
+    for (const row of arrived) if (isLive || row.at > Date.now() - FRESH) chat.talks.announce(row);
+    const convs = new Set(received.flatMap((frame) => (frame.n && frame.d?.conv) || []));
+    const hasSettings = isLive && convs.has(`u:${chat.user}`);
+    if (received.some(({ ev }) => ev === "caught_up")) await this.#caughtUp();
+    else if (hasSettings) {
+      this.#timers.check(chat.messages.conversations);
+      await completeStates(chat);
+    } else if (isLive) this.#timers.check([...convs]);
     else if (n) this.catchUp?.advanced(received);
-    if (isCaughtUp || (state === "live" && received.some(({ d }) => d?.conv === `u:${chat.user}`)))
-      completeStates(chat);
+  }
+
+  /** Returns the rows that are stored with a batch. @param {number | undefined} n Its newest event. @param {Row[]} arrived @returns {Change[]} */
+  #changesWith(n, arrived) {
+    const data = this.#data;
+    const { head, epoch } = this.#welcome;
+    const isReported = (/** @type {OutboxRow} */ { conv, read }) =>
+      read !== undefined && this.#wire?.rules.isReported(conv, read);
+    // A new device without the conversation list gets the whole log.
+    const older = this.#isListed || data.position ? undefined : head;
+    return [
+      ...[...data.tables.outbox.values()].filter(isReported).map(({ cid }) => ({ table: "outbox", key: cid })),
+      ...(this.#chat.options.stream ? streamChanges(data, arrived, older) : []),
+      ...(n && !this.#isLost ? [{ table: "self", key: "position", row: { n, epoch } }] : []),
+    ];
+  }
+
+  /** All missed events are stored. */
+  async #caughtUp() {
+    const chat = this.#chat;
+    // A program may read an open conversation as soon as the state changes.
+    await chat.talks.idle;
+    if (this.#isOver) return;
+    this.#endCatchUp();
+    chat.share({ link: { state: "live", node: chat.link.value.node } });
+    if (!this.#isListed) this.#loadList();
+    this.#release([...this.#held.keys()]);
+    this.#timers.checkAll();
+    this.#listCompletion.checkAll();
+    this.repeatDeletions();
+    this.cleanUp();
+    await completeStates(chat);
   }
 
   async #changeLog() {

@@ -1,18 +1,28 @@
 // Lifecycle of a chat: opens the stored data of a user at a login, and closes it at the end of the session.
 
 import { Session } from "./connection.js";
-import { Data, indexedDbStore } from "./data.js";
 import { Refusal, offline } from "./http.js";
-import { newCid } from "./kinds.js";
-import { REASON, memoryStore } from "./memory-store.js";
+import { EMPTY_INDEX } from "./messages/kind-index.js";
+import { newCid } from "./model/draft.js";
 import { userOf } from "./sign-in.js";
-import { EMPTY_INDEX } from "./storage/kind-index.js";
+import { Data } from "./storage/data.js";
+import { indexedDbStore } from "./storage/indexed-db.js";
+import { Locks } from "./storage/locks.js";
+import { REASON, memoryStore } from "./storage/memory-store.js";
 import { SideStore } from "./storage/side-store.js";
 import { Tabs } from "./tabs.js";
 
 /** @import { Link, Login } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
-/** @import { SessionRow } from "./data.js" */
+/** @import { SessionRow } from "./storage/data.js" */
+/**
+ * Part of the chat that this module uses.
+ *
+ * @typedef {Pick<Client, "announce" | "changed" | "data" | "handleNotice" | "lead" | "leader" | "link" | "list"
+ *   | "me" | "messages" | "name" | "nodes" | "options" | "post" | "privacyState" | "reload" | "remember"
+ *   | "remembered" | "replaced" | "session" | "stop" | "storage" | "storageState" | "tables" | "tabs" | "talks"
+ *   | "user">} Host
+ */
 
 /** Time in which the stored data can be read. Later, the user can go on without it. All times are in milliseconds. */
 const STORE_WAIT = 5_000;
@@ -56,7 +66,7 @@ export class Lifecycle {
   /** Stored data that is shown without a token, and the unsent messages that it had then. @type {{ data: Data, unsent: Set<string> } | undefined} */
   #offline;
 
-  /** @param {Client} chat */
+  /** @param {Host} chat */
   constructor(chat) {
     this.#chat = chat;
   }
@@ -246,7 +256,7 @@ export class Lifecycle {
       clockAhead: session.clockAhead,
     };
     this.#show(data, session, row);
-    const index = data.tables.self.size || data.tables.talks.size ? [] : EMPTY_INDEX;
+    const index = data.tables.self.size || chat.messages.conversations.length ? [] : EMPTY_INDEX;
     if (isNew || !old) await data.commit([{ table: "self", key: "session", row }, ...index]);
     // The chat may have ended while the store was full.
     if (data !== chat.data || this.signal.aborted) return;
@@ -273,7 +283,7 @@ export class Lifecycle {
     const data = new Data(
       indexedDbStore(name, () => this.#checkStore(data)),
       chat,
-      new SideStore(name),
+      { side: new SideStore(name), locks: globalThis.navigator?.locks && new Locks(name) },
     );
     const loading = data.load();
     const timeout = new Promise((_, reject) => {

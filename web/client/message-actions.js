@@ -1,90 +1,19 @@
-// Message actions: jumps to a message, reactions, edits, polls, stars, and second attempts after a refusal.
+// Message actions: reactions, edits, polls, stars, settings, and second attempts after a refusal.
 
-import { withoutContentFields } from "./content-fields.js";
-import { Deletions } from "./deletion/rules.js";
-import { newCid } from "./kinds.js";
-import { changedStars } from "./lists/settings.js";
+import { withoutContentFields } from "./model/content-fields.js";
+import { newCid } from "./model/draft.js";
+import { changedStars } from "./model/settings.js";
 
 /** @import { ContentFields, Conversation, Message } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
-/** @import { Timer } from "./disappearing/timer.js" */
-/** @import { History } from "./history.js" */
-/** @import { Row } from "./kinds.js" */
-/** @import { Entry, Talk } from "./talk.js" */
-
-/** Number of messages that are loaded after a jump. */
-const PAGE = 50;
-
+/** @import { Timer } from "./model/timer.js" */
+/** @import { Talk } from "./talk.js" */
 /**
- * Returns a message of this device or of the cluster.
+ * Part of the chat that this module uses.
  *
- * @param {History} talk @param {string} mid @returns {Promise<Row | undefined>}
+ * @typedef {Pick<Client, "data" | "emit" | "enqueue" | "messages" | "name" | "nodes" | "options"
+ *   | "requestFromLeader" | "requestWithRetry" | "signedIn" | "storageState" | "tables" | "talk" | "user">} Host
  */
-async function rowOf(talk, mid) {
-  const stored = await talk.storedRow(mid);
-  const { data } = talk.chat;
-  if (stored) return new Deletions(data).has(stored) ? undefined : stored;
-  const deletions = new Deletions(data, { withHints: true });
-  if (deletions.hasId(mid)) return;
-  const rows = await talk.chat.call("GET /v1/messages/{mid}", { mid }).then(
-    (row) => [/** @type {Row} */ (row)],
-    (error) => {
-      if (error.code !== "not_found") throw error;
-      return [];
-    },
-  );
-  return (await talk.chat.unseal(rows.filter((row) => !deletions.has({ ...row, era: data.era }))))[0];
-}
-
-/** @param {Talk} talk @param {string} mid */
-export async function findMessage(talk, mid) {
-  await talk.chat.signedIn;
-  const row = talk.known.get(mid)?.row ?? (await rowOf(talk, mid));
-  return row && talk.project(row);
-}
-
-/** Returns the messages after another one, oldest first. @param {Talk} talk @param {Row} row */
-async function rowsAfter(talk, { n = 0, mid = "" }) {
-  if (n < talk.floor) return (await talk.fetch({ after: n, limit: PAGE })).rows;
-  // The place of a message begins with its time.
-  const rows = await talk.stored({ from: mid.slice(0, 10), limit: PAGE });
-  return rows.slice(rows.findIndex((row) => row.mid === mid) + 1);
-}
-
-/** Loads the newest messages of the gap before a message, if there is one. @param {Talk} talk @param {string} mid */
-async function narrowGapBefore(talk, mid) {
-  const index = talk.entries.findIndex(({ row }) => row.mid === mid);
-  const previous = talk.entries[index - 1];
-  if (!previous || !talk.gaps.has(previous.row.mid)) return;
-  const rows = await talk.rowsBefore(talk.entries[index].row, PAGE);
-  if (rows.some((row) => row.mid === previous.row.mid) || rows.every((row) => talk.known.has(row.mid))) {
-    talk.gaps.delete(previous.row.mid);
-    previous.item = undefined;
-  }
-  talk.insert(rows);
-}
-
-/** @param {Talk} talk @param {Message} message */
-export async function loadAround(talk, { mid = "" }) {
-  await talk.loading;
-  const { known, gaps } = talk;
-  if (!known.has(mid)) {
-    const row = await rowOf(talk, mid);
-    if (!row) return;
-    talk.insert([...(await talk.rowsBefore(row, PAGE / 2)), row]);
-  } else {
-    await narrowGapBefore(talk, mid);
-    if (!gaps.has(mid)) return;
-  }
-  const entry = /** @type {Entry} */ (known.get(mid));
-  const rows = await rowsAfter(talk, entry.row);
-  // The gap moves behind the loaded messages, unless they reach the next loaded one.
-  const next = talk.entries[talk.entries.indexOf(entry) + 1]?.row.mid;
-  entry.item = undefined;
-  gaps.delete(mid);
-  if (next && rows.length && !rows.some((row) => row.mid === next)) gaps.add(rows[rows.length - 1].mid);
-  talk.insert(rows);
-}
 
 /** @param {Talk} talk @param {string} question @param {readonly string[]} options */
 export function sendPoll(talk, question, options, many = false) {
@@ -141,20 +70,21 @@ export async function setState(talk, changes) {
 }
 
 /** @param {Talk} talk @param {Talk["state"]} state @param {string[]} changed */
-function sendState({ chat, conv }, { seq, ...state }, changed) {
-  const client = { base: chat.data.talk(conv).stateAt ?? 0, changed };
+function sendState({ chat, conv, summary }, { seq, ...state }, changed) {
+  // An open page of version 0.2 has no summaries.
+  const client = { base: summary?.stateAt ?? 0, changed };
   return chat.talk(`u:${chat.user}`).post({ kind: ".state", body: JSON.stringify({ conv, ...state }), client });
 }
 
-/** Sends merged settings again, for new devices and earlier releases: these take the newest message whole. @param {Client} chat */
-export function completeStates(chat) {
-  for (const { isStateOwed, ...row } of [...chat.tables.talks.values()]) {
+/** Sends merged settings again, for new devices and earlier releases: these take the newest message whole. @param {Host} chat */
+export async function completeStates(chat) {
+  for (const { conv, isStateOwed } of chat.messages.summaries) {
     if (!isStateOwed) continue;
-    const talk = chat.talk(row.conv);
+    const talk = chat.talk(conv);
     sendState(talk, talk.state, []).catch((/** @type {unknown} */ error) =>
       console.warn("rookery: cannot send the merged settings:", error),
     );
-    void chat.data.commit([{ table: "talks", key: row.conv, row }]);
+    await chat.messages.ingest([{ type: "duties", conv, duties: { isStateOwed: undefined } }]);
   }
 }
 

@@ -5,12 +5,18 @@
 // `Leader.submit` withholds their read receipts. `web/chat/requests/` has the screen.
 
 import { Refusal } from "./http.js";
-import { UNSENT, isSilent } from "./kinds.js";
+import { UNSENT } from "./model/row.js";
 
 /** @import { Conv } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
-/** @import { Change } from "./data.js" */
 /** @import { Frame } from "./rules/effects.js" */
+/** @import { Change } from "./storage/data.js" */
+/**
+ * Part of the chat that this module uses.
+ *
+ * @typedef {Pick<Client, "call" | "data" | "enqueue" | "leader" | "link" | "messages" | "options" | "privacy"
+ *   | "tables" | "user">} Host
+ */
 
 /** Maximum number of users in one call. */
 const USERS_MAX = 100;
@@ -26,7 +32,7 @@ export class Requests {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #retryTimer;
 
-  /** @param {Client} chat */
+  /** @param {Host} chat */
   constructor(chat) {
     this.#chat = chat;
   }
@@ -56,9 +62,9 @@ export class Requests {
 
   /** Returns the rows to store with conversations that may enter the list. @param {readonly Conv[]} convs @returns {Promise<Change[]>} */
   async find(convs, within = ANSWER_WITHIN) {
-    const { options, data, user } = this.#chat;
+    const { options, messages, user } = this.#chat;
     const isNew = (/** @type {Conv} */ conv) =>
-      conv[0] === "u" && conv !== `u:${user}` && !data.talk(conv).at && !this.has(conv);
+      conv[0] === "u" && conv !== `u:${user}` && !messages.summary(conv).at && !this.has(conv);
     const unknown = options.requests ? [...new Set(convs)].filter(isNew) : [];
     if (!unknown.length) return [];
     /** @type {Promise<never>} */
@@ -73,18 +79,14 @@ export class Requests {
     return found.map((conv) => ({ table: "requests", key: conv, conv, row: true }));
   }
 
-  /** The same for decrypted events. @param {readonly Frame[]} events */
-  findIn(events) {
-    return this.find(events.flatMap(({ ev, d }) => (ev === "message" && !isSilent(d) ? d.conv : [])));
-  }
-
   /** Ends the requests that any device has answered or accepted. @param {readonly Frame[]} events Stored events. */
   follow(events) {
-    const { data, user } = this.#chat;
-    for (const { ev, d } of events) if (ev === "sent" && data.talk(d.conv).last?.from === user) void this.#end(d.conv);
-    const isNews = (/** @type {Frame} */ { ev, d }) =>
+    const { messages, user } = this.#chat;
+    for (const { ev, d } of events)
+      if (ev === "sent" && messages.summary(d.conv).last?.from === user) void this.#end(d.conv);
+    const mayEnd = (/** @type {Frame} */ { ev, d }) =>
       ev === "caught_up" || (ev === "changed" && d.what === "contacts") || (ev === "sent" && this.has(d.conv));
-    if (events.some(isNews)) void this.#review();
+    if (events.some(mayEnd)) void this.#review();
   }
 
   stop() {
@@ -129,7 +131,7 @@ export class Requests {
     if (!this.has(conv)) return;
     const changes = [{ table: "requests", key: conv, conv }];
     const cid = `read ${conv}`;
-    const read = Math.max(chat.data.talk(conv).readUpTo, chat.tables.outbox.get(cid)?.read ?? 0);
+    const read = Math.max(chat.messages.summary(conv).readUpTo, chat.tables.outbox.get(cid)?.read ?? 0);
     if (read) await chat.enqueue({ conv, cid, read, seq: UNSENT, at: Date.now(), from: "" }, changes);
     else await chat.data.commit(changes);
   }

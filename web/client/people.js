@@ -6,6 +6,12 @@ import { live } from "./live.js";
 /** @import { Client } from "./chat.js" */
 /** @import { Live } from "./live.js" */
 /** @import { Frame } from "./rules/effects.js" */
+/**
+ * Part of the chat that this module uses.
+ *
+ * @typedef {Pick<Client, "call" | "data" | "emit" | "link" | "me" | "privacyState" | "profile" | "ready" | "request"
+ *   | "tables" | "talk">} Host
+ */
 
 /** Time for which a profile is not loaded again, in milliseconds. */
 const PROFILE_FOR = 600_000;
@@ -23,7 +29,7 @@ export class People {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
 
-  /** @param {Client} chat */
+  /** @param {Host} chat */
   constructor(chat) {
     this.#chat = chat;
   }

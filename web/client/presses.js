@@ -1,10 +1,16 @@
 // Presses: a pressed button goes to its bot in the direct conversation, and the bot can answer with a short text.
 
 import { Refusal, offline } from "./http.js";
-import { letterOf, parse } from "./kinds.js";
+import { sendRequestOf } from "./model/draft.js";
+import { parse } from "./model/row.js";
 
 /** @import { Message, PressAnswer } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
+/**
+ * Part of the chat that this module uses.
+ *
+ * @typedef {Pick<Client, "link" | "on" | "options" | "send" | "tables" | "talk">} Host
+ */
 
 const PRESS = ".press";
 const ANSWER = ".answer";
@@ -19,15 +25,15 @@ const ANSWER_MAX = 1_000;
 /** Returns whether a message is a press that nobody waits for, such as one of a closed tab. @param {string | undefined} kind @param {number} at */
 export const isLatePress = (kind, at) => kind === PRESS && at < Date.now() - ANSWER_WITHIN;
 
-/** @param {Client} chat @param {Message} message @param {string} data @returns {Promise<PressAnswer | undefined>} */
+/** @param {Host} chat @param {Message} message @param {string} data @returns {Promise<PressAnswer | undefined>} */
 export async function press(chat, { conv, from, mid }, data) {
   if (!chat.options.seal) throw new Refusal({ code: "bad_request", message: "buttons need the encryption" });
   // A press that waits in the outbox could open a door hours later.
   if (!["live", "catching-up"].includes(chat.link.value.state)) throw offline();
   const direct = `u:${from}`;
   const body = JSON.stringify({ ...(conv[0] === "g" && { conv }), mid, data });
-  const letter = letterOf(direct, { kind: PRESS, body });
-  const sending = chat.send(letter);
+  const request = sendRequestOf(direct, { kind: PRESS, body });
+  const sending = chat.send(request);
   /** @type {(() => void)[]} */
   const ends = [];
   try {
@@ -48,7 +54,7 @@ export async function press(chat, { conv, from, mid }, data) {
   } finally {
     for (const end of ends) end();
     // The user sees no row from which to send it again.
-    const row = chat.tables.outbox.get(letter.cid);
-    if (row && !row.mid) void chat.talk(direct).discard({ key: letter.cid });
+    const row = chat.tables.outbox.get(request.cid);
+    if (row && !row.mid) void chat.talk(direct).discard({ key: request.cid });
   }
 }

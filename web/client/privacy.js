@@ -4,6 +4,7 @@ import { live } from "./live.js";
 
 /** @import { Settings } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
+/** Part of the chat that this module uses. @typedef {Pick<Client, "data" | "leader" | "requestWithRetry">} Host */
 
 /** @type {Settings} */
 const DEFAULTS = { lastSeen: "everyone", groupAdd: "everyone", readReceipts: true };
@@ -16,7 +17,7 @@ export class Privacy {
   settings = live(DEFAULTS);
   blocked = live(/** @type {ReadonlySet<string>} */ (new Set()));
 
-  /** @param {Client} chat */
+  /** @param {Host} chat */
   constructor(chat) {
     this.#chat = chat;
   }

@@ -1,7 +1,7 @@
 // Report: reveals chosen messages of a conversation to the operator.
 
-import { newCid } from "./kinds.js";
-import { fileOf } from "./media/file.js";
+import { newCid } from "./model/draft.js";
+import { fileOf } from "./model/file.js";
 
 /** @import * as rookery from "./rookery.js" */
 /** @import { Talk } from "./talk.js" */

@@ -238,6 +238,8 @@ export interface Conversation {
   /** Newest reaction of another user to a message `mid` of this user, until a newer message arrives. It counts as read. */
   readonly reaction?: { readonly from: string; readonly emoji: string; readonly mid: string; readonly at: number };
   readonly unread: number;
+  /** Set while an unread message on this device mentions the user. */
+  readonly mentioned?: boolean;
   /** Users who are typing in this conversation now. */
   readonly typing: readonly string[];
   /** Text that was entered and not sent. */

@@ -1,13 +1,13 @@
 // Chat client for browsers, Node.js, Deno and React Native. `rookery.d.ts` describes the interface.
 
-export { openChat } from "./chat.js";
 export { allMessages, sendOnce } from "./archive.js";
+export { openChat } from "./chat.js";
 export { openConnection } from "./connection.js";
-export { indexedDbStore } from "./data.js";
 export { Refusal } from "./http.js";
-export { memoryStore } from "./memory-store.js";
+export { fileOf } from "./model/file.js";
 export { sendReport } from "./report.js";
-export { fileOf } from "./media/file.js";
+export { indexedDbStore } from "./storage/indexed-db.js";
+export { memoryStore } from "./storage/memory-store.js";
 
 /** @import * as rookery from "./rookery.js" */
 

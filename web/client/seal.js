@@ -1,14 +1,20 @@
 // Seal: the places where the application's encryption gets the content of messages, and gives it back.
+//
+// An open page of an earlier release can load this file. Its chat has no `messages`.
 
-import { CONTENT_FIELDS, contentFieldsIn, withoutContentFields } from "./content-fields.js";
-import { DELETE } from "./deletion/rules.js";
-import { isRepetition } from "./inbox.js";
+import { CONTENT_FIELDS, contentFieldsIn, withoutContentFields } from "./model/content-fields.js";
+import { DELETE } from "./model/deletion.js";
 
 /** @import { Events } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
-/** @import { OutboxRow } from "./data.js" */
-/** @import { Row } from "./kinds.js" */
+/** @import { Row } from "./model/row.js" */
 /** @import { Frame } from "./rules/effects.js" */
+/** @import { OutboxRow } from "./storage/data.js" */
+/**
+ * Part of the chat that this module uses.
+ *
+ * @typedef {Pick<Client, "data" | "emit" | "leader" | "link" | "messages" | "options" | "user">} Host
+ */
 /** Event of the log with its data, or a message of the history without `ev`. @typedef {{ entry: Row | Frame, ev?: string, row: any }} Item */
 
 /** Number of messages and events that the encryption gets at once. */
@@ -26,7 +32,7 @@ const STORY_OVER = 23 * 3_600_000;
 /**
  * Last encryption of each conversation of a chat. Its messages are encrypted one after another.
  *
- * @type {WeakMap<Client, Map<string | undefined, Promise<unknown>>>}
+ * @type {WeakMap<Host, Map<string | undefined, Promise<unknown>>>}
  */
 const turns = new WeakMap();
 
@@ -34,7 +40,7 @@ const turns = new WeakMap();
  * Encrypts a message of the outbox, stores the result, and submits it. The caller imports this file for each message, and
  * browsers finish these imports in any order. So each call takes the oldest message that is not encrypted.
  *
- * @param {Client} chat @param {string} cid @param {{ submit(row: OutboxRow): void }} leader
+ * @param {Host} chat @param {string} cid @param {{ submit(row: OutboxRow): void }} leader
  */
 export function close(chat, cid, leader) {
   const conv = chat.data.tables.outbox.get(cid)?.conv;
@@ -55,14 +61,14 @@ export function close(chat, cid, leader) {
   );
 }
 
-/** Returns the oldest message of a conversation that waits for its encryption. @param {Client} chat @param {string} [conv] */
+/** Returns the oldest message of a conversation that waits for its encryption. @param {Host} chat @param {string} [conv] */
 function oldest({ data }, conv) {
   const waits = (/** @type {OutboxRow} */ { conv: other, sealed, refusal, read, progress, mid }) =>
     other === conv && !sealed && !refusal && read === undefined && progress === undefined && !mid;
   return [...data.tables.outbox.values()].find(waits)?.cid;
 }
 
-/** Returns the row to send, if the user has not withdrawn it. @param {Client} chat @param {string} cid */
+/** Returns the row to send, if the user has not withdrawn it. @param {Host} chat @param {string} cid */
 async function encrypt(chat, cid) {
   const {
     options: { seal },
@@ -106,7 +112,7 @@ async function encrypt(chat, cid) {
  * encrypted body of a message that is not sent. `erasedInGroup` has the whole event `erased`, `adding` the members that the
  * user is about to add on this device, and `removedMembers` those that the user has removed here.
  *
- * @param {Client} chat
+ * @param {Host} chat
  * @param {(Row | Frame)[]} received Messages, or events of the log.
  * @param {boolean} [areRows] Whether all are messages. A node can give a message the fields of an event.
  */
@@ -138,7 +144,7 @@ function* batchesOf(items) {
   yield items.slice(start);
 }
 
-/** @param {Client} chat @param {Item[]} batch */
+/** @param {Host} chat @param {Item[]} batch */
 async function openMessages(chat, batch) {
   const { options, data, user } = chat;
   // A message to oneself also arrives as `sent`.
@@ -178,7 +184,7 @@ async function openMessages(chat, batch) {
   }
 }
 
-/** The encryption does not check an erased message, so it must have no content. @param {Client} chat @param {Item} item */
+/** The encryption does not check an erased message, so it must have no content. @param {Host} chat @param {Item} item */
 async function empty(chat, { entry, ev, row }) {
   delete row.kind;
   delete row.body;
@@ -188,7 +194,7 @@ async function empty(chat, { entry, ev, row }) {
   else row.kind = ".erased";
 }
 
-/** Emits the events of each kind together, so that one write can store their consequences. @param {Client} chat @param {Item[]} batch */
+/** Emits the events of each kind together, so that one write can store their consequences. @param {Host} chat @param {Item[]} batch */
 async function notifyOfEvents(chat, batch) {
   const rowsOf = (/** @type {string} */ kind) => batch.filter(({ ev }) => ev === kind).map(({ row }) => row);
   const isInGroup = (/** @type {Row} */ { conv }) => conv[0] === "g";
@@ -198,7 +204,7 @@ async function notifyOfEvents(chat, batch) {
     erasedInGroup: rowsOf("erased").filter(isInGroup),
     // A repeated change has no line in the conversation, so it must explain no reader.
     regrouped: batch.flatMap(({ entry, ev, row }) =>
-      ev === "group" && !isRepetition(chat.data, { ...row, n: entry.n }) ? row : [],
+      ev === "group" && !chat.messages?.isRepetition({ ...row, n: entry.n }) ? row : [],
     ),
   };
   for (const [event, values] of Object.entries(events))
@@ -209,7 +215,7 @@ async function notifyOfEvents(chat, batch) {
  * Tells the encryption of an event of the log, and waits until it has stored the consequences. After the acknowledgement, no
  * node sends the event again.
  *
- * @param {Client} chat @param {string} event @param {unknown} value
+ * @param {Host} chat @param {string} event @param {unknown} value
  */
 export function notify(chat, event, value) {
   return deliver(chat, event, value).catch((error) =>
@@ -217,7 +223,7 @@ export function notify(chat, event, value) {
   );
 }
 
-/** Like `notify`, but rejects if the encryption fails. @param {Client} chat @param {string} event @param {unknown} value */
+/** Like `notify`, but rejects if the encryption fails. @param {Host} chat @param {string} event @param {unknown} value */
 export async function deliver(chat, event, value) {
   await chat.options.seal?.ready;
   /** @type {Promise<unknown>[]} */
@@ -230,12 +236,11 @@ export async function deliver(chat, event, value) {
  * Whether an erased message is probably the trace of a story. Nodes do not tell the kind of an erased message, and stories
  * were never a part of the conversation.
  *
- * @param {Client} chat @param {Row} row
+ * @param {Host} chat @param {Row} row
  */
 async function isTrace(chat, { conv, at, mid = "", cid = "" }) {
-  // The last message in the list is never a silent one.
-  if (conv[0] !== "u" || chat.data.talk(conv).last?.mid === mid) return false;
+  if (conv[0] !== "u" || !chat.messages) return false;
   if (!cid.includes("-story-") && at > Date.now() - STORY_OVER) return false;
   // A known message must lose its content.
-  return !(await chat.talk(conv).storedRow(mid));
+  return !(await chat.messages.find(conv, mid));
 }

@@ -1,11 +1,11 @@
 // Search: finds messages that are stored on this device.
 
-import { fileOf } from "./media/file.js";
+import { fileOf } from "./model/file.js";
+import { timeOf } from "./model/row.js";
 
 /** @import { Conv, Message } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
-/** @import { History } from "./history.js" */
-/** @import { Row } from "./kinds.js" */
+/** Part of the chat that this module uses. @typedef {Pick<Client, "messages" | "signedIn" | "talk">} Host */
 
 /** Number of messages that are read at once. */
 const PAGE = 500;
@@ -54,13 +54,26 @@ export function hasAll(text, words) {
 /**
  * Finds messages that contain all words, newest first.
  *
- * @param {Client} chat @param {string} text @param {Conv} [within] @param {typeof searchedText} [textOf] For an application's own kinds.
+ * @param {Host} chat @param {string} text @param {Conv} [within] @param {typeof searchedText} [textOf] For an application's own kinds.
  */
 export async function* search(chat, text, within, textOf = searchedText) {
   await chat.signedIn;
+  const convs = within ? [within] : chat.messages.conversations;
+  yield* searchIn(
+    convs.map((conv) => storedMessages(chat, conv)),
+    text,
+    textOf,
+  );
+}
+
+/** The same in the messages of some conversations. @param {AsyncIterable<Message>[]} sources Each newest first. @param {string} text */
+export async function* searchIn(sources, text, textOf = searchedText) {
   const words = wordsOf(text);
-  const convs = words.length ? (within ? [within] : [...chat.tables.talks.keys()]) : [];
-  const finds = convs.map((conv) => searchOne(chat.talk(conv), (message) => hasAll(textOf(message), words)));
+  /** @param {AsyncIterable<Message>} messages @returns {AsyncGenerator<Message, undefined>} */
+  const matches = async function* (messages) {
+    for await (const message of messages) if (hasAll(textOf(message), words)) yield message;
+  };
+  const finds = words.length ? sources.map(matches) : [];
   // Merges the findings of all conversations.
   const next = await Promise.all(finds.map((find) => find.next()));
   for (;;) {
@@ -72,15 +85,13 @@ export async function* search(chat, text, within, textOf = searchedText) {
   }
 }
 
-/** @param {History} talk @param {(message: Message) => boolean} isFound @returns {AsyncGenerator<Message, undefined>} */
-async function* searchOne(talk, isFound) {
-  /** @type {Row[]} */
-  let rows = [];
-  while ((rows = await talk.storedBefore(rows.at(-1), PAGE)).length) {
-    for (const row of rows) {
-      const message = talk.project(row);
-      if (isFound(message)) yield message;
-    }
+/** @param {Host} chat @param {Conv} conv @returns {AsyncGenerator<Message>} */
+async function* storedMessages(chat, conv) {
+  const { messages } = chat;
+  const talk = chat.talk(conv);
+  let rows = await messages.before(talk.conv, PAGE);
+  for (; rows.length; rows = await messages.before(talk.conv, PAGE, timeOf(rows.at(-1)?.mid))) {
+    for (const { row, relations } of await messages.withRelations(rows)) yield talk.project(row, relations);
   }
 }
 

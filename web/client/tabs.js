@@ -4,13 +4,19 @@ import { offline } from "./http.js";
 import { Answers } from "./live.js";
 
 /** @import { Client } from "./chat.js" */
-/** @import { Change } from "./data.js" */
 /** @import { Frame } from "./rules/effects.js" */
+/** @import { Change } from "./storage/data.js" */
+/**
+ * Part of the chat that this module uses.
+ *
+ * @typedef {Pick<Client, "handleNotice" | "lead" | "leader" | "reload" | "replaced">} Host
+ */
 
 /**
- * Notice or request to the other tabs of the same user. All values can be cloned.
+ * Notice or request to the other tabs of the same user. All values can be cloned. `writing` announces a write, and `written`
+ * comes with its `changes`.
  *
- * @typedef {{ changes?: Change[], frame?: Frame, link?: any, isNew?: boolean, isEnd?: boolean, isReload?: boolean, claim?: boolean,
+ * @typedef {{ writing?: number, written?: number, changes?: Change[], frame?: Frame, link?: any, isNew?: boolean, isEnd?: boolean, isReload?: boolean, claim?: boolean,
  *   delayed?: { conv: string, fault: import("./http.js").Fault }, story?: object, nodes?: { urls: string[], silent: string[] },
  *   opened?: import("./rookery.js").Conv, storage?: { failure?: "full" | "failing" }, ask?: number,
  *   request?: Request, answer?: number, ok?: unknown, err?: any }} Notice
@@ -24,6 +30,8 @@ const CHECK_EVERY = 3_000;
 const ANSWER_WAIT = 1_000;
 /** Delay of a timer that shows that a tab is frozen. */
 const FROZEN_AFTER = 5_000;
+/** Time after which the notice of an announced write counts as missed: its tab may have closed. */
+const NOTICE_WAIT = 2_000;
 
 export class Tabs {
   #chat;
@@ -31,9 +39,11 @@ export class Tabs {
   #answers = new Answers();
   #abort = new AbortController();
   #timer;
+  /** Announced writes of other tabs. @type {Map<number, ReturnType<typeof setTimeout>>} */
+  #writes = new Map();
   isLeader = false;
 
-  /** @param {Client} chat @param {string} name Unique for the user. */
+  /** @param {Host} chat @param {string} name Unique for the user. */
   constructor(chat, name) {
     this.#chat = chat;
     this.#channel = new BroadcastChannel(name);
@@ -51,10 +61,29 @@ export class Tabs {
         );
         this.post({ answer: notice.ask, ...result });
       } else if (notice.answer) this.#answers.settle(notice.answer, notice);
-      else chat.handleNotice(notice);
+      else if (notice.writing)
+        this.#writes.set(
+          notice.writing,
+          setTimeout(() => this.#missed(notice.writing), NOTICE_WAIT),
+        );
+      else {
+        this.#forget(notice.written);
+        chat.handleNotice(notice);
+      }
     };
     this.#timer = setInterval(() => this.#check(), CHECK_EVERY);
     this.claim();
+  }
+
+  #forget(id = 0) {
+    clearTimeout(this.#writes.get(id));
+    this.#writes.delete(id);
+  }
+
+  /** @param {number} [id] */
+  #missed(id) {
+    this.#forget(id);
+    void this.#chat.reload();
   }
 
   /** @param {Notice} notice */
@@ -120,5 +149,6 @@ export class Tabs {
     this.#abort.abort();
     this.#channel.close();
     clearInterval(this.#timer);
+    for (const id of this.#writes.keys()) this.#forget(id);
   }
 }

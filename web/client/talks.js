@@ -1,17 +1,25 @@
-// Talks: the conversations that the application has used. Passes changed rows on to them and to the conversation list.
+// Talks: the conversations that the application has used. Passes the notices of writes on to them and to the conversation list.
 
-import { isQuiet } from "./conversation-list.js";
-import { Deletions } from "./deletion/rules.js";
 import { GroupTalk } from "./groups.js";
 import { Refusal } from "./http.js";
-import { UNSENT, conversationId, isChange } from "./kinds.js";
 import { Answers } from "./live.js";
+import { EVERYTHING, messageIn, touchedBy } from "./messages/notices.js";
+import { UNSENT, conversationId, isChange } from "./model/row.js";
 import { Talk } from "./talk.js";
+import { isQuiet } from "./views/conversation-list.js";
 
 /** @import { Conv, Message } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
-/** @import { Change } from "./data.js" */
-/** @import { Row } from "./kinds.js" */
+/** @import { Row } from "./model/row.js" */
+/** @import { Change } from "./storage/data.js" */
+/**
+ * Part of the chat that this module uses.
+ *
+ * @typedef {Pick<Client, "call" | "conversations" | "data" | "emit" | "enqueue" | "failure" | "history" | "leader"
+ *   | "link" | "list" | "messages" | "name" | "nodes" | "notify" | "on" | "options" | "people" | "ready"
+ *   | "requestFromLeader" | "requestWithRetry" | "requests" | "send" | "share" | "signedIn" | "storageState"
+ *   | "tables" | "talk" | "talks" | "user">} Host
+ */
 
 /** Time in which any tab or device can mark a message as read, so that no notification is needed. In milliseconds. */
 const NOTICE_AFTER = 300;
@@ -23,7 +31,7 @@ export class Talks {
   /** Results of sent messages, by `cid`. */
   #sends = new Answers();
 
-  /** @param {Client} chat */
+  /** @param {Host} chat */
   constructor(chat) {
     this.#chat = chat;
   }
@@ -49,16 +57,17 @@ export class Talks {
   /** Shows changed rows. @param {Change[]} changes */
   show(changes) {
     const { list, people } = this.#chat;
-    /** @type {Set<Conv>} */
-    const convs = new Set();
-    for (const { table, key, row, sent = row, conv = sent?.conv } of changes) {
+    const touched = touchedBy(changes);
+    const convs = new Set(touched.keys());
+    for (const change of changes) {
+      const { table, key, row, sent = row, conv = sent?.conv } = change;
       const name = /** @type {string} */ (key);
       if (table === "people") {
         people.show(name);
         convs.add(/** @type {Conv} */ (name.startsWith("g:") ? name : `u:${name}`));
       } else if (table === "drafts") convs.add(/** @type {Conv} */ (name));
       else if (conv) convs.add(conv);
-      if (table === "messages" && row) this.get(row.conv).setTyping(row.from, false);
+      if (messageIn(change)) this.get(row.conv).setTyping(row.from, false);
       if (sent?.cid && (sent.refusal || sent.seq < UNSENT)) {
         const isAwaited = this.#sends.settle(sent.cid, { err: sent.refusal, ok: this.get(sent.conv).project(sent) });
         if (!isAwaited && sent.refusal && isChange(sent))
@@ -67,21 +76,32 @@ export class Talks {
     }
     // One conversation holds the settings of all others.
     const isAll = changes.some(({ key, row }) => row?.kind === ".state" || key === "clockAhead" || key === "blocked");
-    for (const [conv, talk] of this.#talks) if (isAll || convs.has(conv)) talk.changed(changes);
+    for (const [conv, talk] of this.#talks) if (isAll || convs.has(conv)) talk.changed(touched.get(conv), changes);
     if (isAll || convs.size) list.refresh(isAll ? undefined : convs);
+  }
+
+  /** Reads all of some conversations again, after a missed notice. @param {readonly Conv[]} [convs] Default: all. */
+  refresh(convs) {
+    for (const [conv, talk] of this.#talks) if (convs?.includes(conv) ?? true) talk.changed(EVERYTHING, []);
+    this.#chat.list.refresh();
+  }
+
+  /** Resolves when all open conversations show the writes so far. */
+  get idle() {
+    return Promise.all([...this.#talks.values()].map(({ view }) => view.timeline?.idle));
   }
 
   /** Emits the event `message` for a received message, unless it is read or muted by then. @param {Row} row */
   announce(row) {
     const chat = this.#chat;
+    const { messages } = chat;
     setTimeout(() => {
-      if (new Deletions(chat.data).has(row)) return;
+      if (messages !== chat.messages || !messages.summary(row.conv).recent.includes(row.seq)) return;
       const item = chat.conversations.value.find(({ conv }) => conv === row.conv);
       const talk = this.get(row.conv);
-      const message = talk.project(row);
-      const isRead = row.seq <= chat.data.talk(row.conv).readUpTo;
+      const message = talk.project(row, talk.view.timeline?.get(row.mid)?.relations);
       const isWanted = item && (!isQuiet(item) || message.mentions.includes(chat.user));
-      if (!isRead && isWanted) chat.emit("message", message, talk);
+      if (isWanted) chat.emit("message", message, talk);
     }, NOTICE_AFTER);
   }
 
@@ -92,7 +112,7 @@ export class Talks {
 
   /** Completes the conversations that were opened without a connection. */
   resume() {
-    for (const talk of this.#talks.values()) talk.resume();
+    for (const talk of this.#talks.values()) talk.view.resume();
   }
 
   /** Forgets all loaded messages. */

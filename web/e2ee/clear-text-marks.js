@@ -1,12 +1,12 @@
 // Clear-text marks: shown on clear text in an encrypted conversation. Nodes choose the dates, numbers and senders of such
 // messages, so only the order of their arrival at this device decides.
 
-import { isEdit, isUnencrypted, sharedBy } from "../client/kinds.js";
-import { isSame, storedRow } from "./chat-rows.js";
+import { fetchPage, isEdit, isUnencrypted, messagesOf, sharedBy } from "../client/encryption-port.js";
+import { isSame } from "./chat-rows.js";
 import { isEncrypted } from "./streams.js";
 
 /** @import { Conv, Events } from "../client/rookery.js" */
-/** @import { Client } from "../client/chat.js" */
+/** @import { ChatPort } from "../client/encryption-port.js" */
 /** @import { EncryptedConversations } from "./encrypted-conversations.js" */
 /** @import { Vault } from "./vault.js" */
 
@@ -20,7 +20,7 @@ export class Marks {
   /** Messages that have arrived before their conversation was encrypted. @type {WeakSet<Events["message"]>} */
   #unmarked = new WeakSet();
 
-  /** @param {Client} chat @param {Vault} vault @param {EncryptedConversations} conversations */
+  /** @param {ChatPort} chat @param {Vault} vault @param {EncryptedConversations} conversations */
   constructor(chat, vault, conversations) {
     this.#chat = chat;
     this.#vault = vault;
@@ -29,13 +29,12 @@ export class Marks {
 
   /** Makes a conversation encrypted. Stores its newest messages first, so that they get no mark. @param {Conv} conv */
   async begin(conv) {
-    const talk = this.#chat.talk(conv);
-    if (talk.floor) {
-      await talk
-        .fetch({ limit: PAGE, ...(talk.floor < Infinity && { before: talk.floor }) })
-        .catch((/** @type {unknown} */ error) =>
+    const before = messagesOf(this.#chat).completeFrom(conv);
+    if (before) {
+      await fetchPage(this.#chat, conv, { limit: PAGE, ...(before < Infinity && { before }) }).catch(
+        (/** @type {unknown} */ error) =>
           console.warn("rookery: cannot load the messages before the encryption:", error),
-        );
+      );
     }
     // The first encrypted message makes another attempt.
     await this.#conversations
@@ -63,7 +62,7 @@ export class Marks {
       return { kind, body };
     const marked = { kind, body, client: { ...client, unencrypted: true } };
     try {
-      const known = await storedRow(this.#chat, { conv, mid, kind, reply_to: target });
+      const known = await messagesOf(this.#chat).findAny({ conv, mid, kind, reply_to: target });
       if (known && !isUnencrypted(known) && !sharedBy(known) && isSame(known, message))
         return { kind, body, client: known.client };
       // Everybody who can write in the name of a user could otherwise replace the text of an encrypted message.
@@ -77,7 +76,7 @@ export class Marks {
   /** Whether this device has a message, and shows it without a mark. @param {Conv} conv @param {string} mid */
   async #hasNoMark(conv, mid) {
     if (await this.#vault.get("mids", mid)) return true;
-    const row = await storedRow(this.#chat, { conv, mid });
+    const row = await messagesOf(this.#chat).findAny({ conv, mid });
     return !!row && !isUnencrypted(row);
   }
 }

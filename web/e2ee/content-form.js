@@ -2,7 +2,7 @@
 //
 // Fields that only other clients know stay with the content as `unknown`, for other devices and for the backup.
 
-import { CONTENT_FIELDS, contentFieldsIn } from "../client/content-fields.js";
+import { CONTENT_FIELDS, contentFieldsIn } from "../client/encryption-port.js";
 import { readEnvelope } from "./envelope.js";
 
 /** @import { ContentFields } from "../client/rookery.js" */

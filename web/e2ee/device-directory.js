@@ -2,17 +2,17 @@
 
 import { hasBeenWriter } from "./bot-chains.js";
 import { ClusterClock } from "./cluster-clock.js";
+import { limiter } from "./concurrency-limit.js";
 import { continues, devicesOf, readEntry } from "./device-chain.js";
 import { hashOf, random, toHex } from "./encoding.js";
 import { SealError } from "./error.js";
-import { limiter } from "./concurrency-limit.js";
 import { step } from "./event-loop-yield.js";
 import { withRemovals } from "./removed-devices.js";
 import { userOf } from "./streams.js";
 import { askInBatches } from "./user-batches.js";
 
 /** @import { Refusal } from "../client/rookery.js" */
-/** @import { Client } from "../client/chat.js" */
+/** @import { ChatPort } from "../client/encryption-port.js" */
 /** @import { Member } from "./mls.js" */
 /** @import { Change, Vault } from "./vault.js" */
 /**
@@ -112,7 +112,7 @@ export class Directory {
   /** Stored chains, and the version of the table when they were read. @type {{ rows: Map<string, ChainRow>, version?: string }} */
   #all = { rows: new Map() };
 
-  /** @param {Vault} vault @param {Client["call"]} call @param {(chain: Devices) => boolean} [isOwn] Whether a chain has this device. */
+  /** @param {Vault} vault @param {ChatPort["call"]} call @param {(chain: Devices) => boolean} [isOwn] Whether a chain has this device. */
   constructor(vault, call, isOwn = () => false) {
     this.#vault = vault;
     this.#isOwn = isOwn;

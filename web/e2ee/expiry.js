@@ -4,7 +4,7 @@ import { forgetUnconfirmed } from "./content-copies.js";
 import { HOUR } from "./earlier-messages/rules.js";
 import { KEEP_FOR, senderKey } from "./streams.js";
 
-/** @import { Client } from "../client/chat.js" */
+/** @import { ChatPort } from "../client/encryption-port.js" */
 /** @import { ClusterClock } from "./cluster-clock.js" */
 /** @import { MembershipRow } from "./earlier-messages/memberships.js" */
 /** @import { OwnDevice } from "./own-device.js" */
@@ -20,7 +20,7 @@ export class Expiry {
   #timer;
   #end;
 
-  /** @param {Client} chat @param {OwnDevice} device @param {Vault} vault @param {ClusterClock} clock */
+  /** @param {ChatPort} chat @param {OwnDevice} device @param {Vault} vault @param {ClusterClock} clock */
   constructor(chat, device, vault, clock) {
     this.#chat = chat;
     this.#device = device;

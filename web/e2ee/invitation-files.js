@@ -1,14 +1,12 @@
 // Invitation files: the Welcome of a large group is in a file of the cluster, because it does not fit into a message.
 
-import { offline } from "../client/http.js";
-import { atNode } from "../client/media/nodes.js";
-import { uploadFile } from "../client/media/upload.js";
+import { atNode, offline, uploadFile } from "../client/encryption-port.js";
 import { fromBase64, hash } from "./encoding.js";
 import { SealError } from "./error.js";
 import { FILE, readWelcome } from "./mls.js";
 
 /** @import { Refusal } from "../client/rookery.js" */
-/** @import { Client } from "../client/chat.js" */
+/** @import { ChatPort } from "../client/encryption-port.js" */
 /** @import { Body } from "./mls.js" */
 /** @import { Vault } from "./vault.js" */
 /** Invitation to the group `id` whose file could not be read at the time `at`. @typedef {{ id: string, file: string, at: number }} InvitationRow */
@@ -29,7 +27,7 @@ export class Invitations {
   #vault;
   #end = new AbortController();
 
-  /** @param {Client} chat @param {Vault} vault */
+  /** @param {ChatPort} chat @param {Vault} vault */
   constructor(chat, vault) {
     this.#chat = chat;
     this.#vault = vault;

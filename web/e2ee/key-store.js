@@ -1,10 +1,9 @@
 // Key store: chooses the place of the keys, and refuses places in which they would be lost.
 
-import { indexedDbStore } from "../client/data.js";
-import { memoryStore } from "../client/memory-store.js";
+import { indexedDbStore, memoryStore } from "../client/encryption-port.js";
 
 /** @import { Store } from "../client/rookery.js" */
-/** @import { Client } from "../client/chat.js" */
+/** @import { ChatPort } from "../client/encryption-port.js" */
 
 export const SHARED_STORE = "the chat uses the store of the keys. Give `openSeal` a store of its own";
 const NO_STORE = "there is no place for the keys: give `openSeal` a store";
@@ -13,7 +12,7 @@ const NO_CHAT_STORE = "the stored keys belong to a device whose data is missing:
 /**
  * Returns the store for the keys of a signed-in user. `sharedAs`: its name for the other tabs, if they use it, too.
  *
- * @param {Client} chat @param {string} name Name of the browser's database. @param {Store} [given] Store of the application.
+ * @param {ChatPort} chat @param {string} name Name of the browser's database. @param {Store} [given] Store of the application.
  * @returns {{ store: Store, sharedAs?: string }}
  */
 export function keyStoreOf({ data, options }, name, given) {

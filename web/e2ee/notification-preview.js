@@ -1,21 +1,18 @@
 // Notification preview: decrypts messages for a notification, outside of any tab. It works on a snapshot of the keys and stores nothing.
 // A tab therefore finds each key unused, and a message that a tab has opened before has its content in the snapshot.
 
-import { live } from "../client/live.js";
-import { opened } from "./opened-message.js";
+import { live } from "../client/encryption-port.js";
 import { Directory } from "./device-directory.js";
 import { hashOf } from "./encoding.js";
 import { Inbound } from "./inbound.js";
 import { Invitations } from "./invitation-files.js";
 import { readBody } from "./mls.js";
+import { opened } from "./opened-message.js";
 import { isEncrypted, streamOf, streamsFor } from "./streams.js";
 import { Vault } from "./vault.js";
 
 /** @import { Conv, Events, Store } from "../client/rookery.js" */
-/** @import { Client } from "../client/chat.js" */
-/** @import { SessionRow } from "../client/data.js" */
-/** @import { Nodes } from "../client/http.js" */
-/** @import { Row } from "../client/kinds.js" */
+/** @import { ChatPort, Nodes, Row, SessionRow } from "../client/encryption-port.js" */
 /** @import { Prefix } from "./row-snapshot.js" */
 
 export class Preview {
@@ -78,13 +75,13 @@ export class Preview {
     const { user, device, token } = this.#session;
     const nodes = this.#nodes;
     const keys = await vault.get("self", "keys");
-    /** @type {Client["call"]} */
+    /** @type {ChatPort["call"]} */
     const call = (name, given) =>
       nodes.call(name, given, token).catch((error) => {
         // `Directory` waits for a connection after a refusal, and a notification cannot wait.
         throw new Error(`${name} has failed`, { cause: error });
       });
-    const chat = /** @type {Client} */ (
+    const chat = /** @type {ChatPort} */ (
       /** @type {unknown} */ ({ nodes, link: live({}), session: { get: async () => token } })
     );
     const inbound = new Inbound(

@@ -3,7 +3,7 @@
 import { fieldsIn } from "./content-form.js";
 import { corrections, envelopeOf } from "./envelope.js";
 
-/** @import { Row } from "../client/kinds.js" */
+/** @import { Row } from "../client/encryption-port.js" */
 /** @import { Content } from "./content-copies.js" */
 /** @import { Header } from "./envelope.js" */
 /** Conversation and sender of a message, by the device that has sent it again. Older clients send none. @typedef {{ conv?: string, from?: string }} Origin */

@@ -1,6 +1,6 @@
 // Outbound messages: encrypts them. The new state of the keys is stored before the message leaves.
 
-import { ENCRYPTED_ONLY } from "../client/presses.js";
+import { ENCRYPTED_ONLY } from "../client/encryption-port.js";
 import { accessOf, isWriter } from "./bot-chains.js";
 import { queue } from "./concurrency-limit.js";
 import { EARLIER, INVITATION, SHARED, contentRows, outboxRow } from "./content-copies.js";
@@ -26,7 +26,7 @@ import {
   writerStreamOf,
 } from "./streams.js";
 
-/** @import { Fault } from "../client/http.js" */
+/** @import { Fault } from "../client/encryption-port.js" */
 /** @import { Conv, Refusal } from "../client/rookery.js" */
 /** @import { Content } from "./content-copies.js" */
 /** @import { Directory } from "./device-directory.js" */

@@ -1,6 +1,6 @@
 // Own device: its keys, its place in the device chain, and the approval of other devices.
 
-import { live } from "../client/live.js";
+import { live } from "../client/encryption-port.js";
 import { offerOf } from "./backup/key-handover.js";
 import { createKeys, devicesOf, digitsOf, isSpare, nextEntry, readEntry, sign } from "./device-chain.js";
 import { withRetry } from "./device-directory.js";

@@ -4,7 +4,7 @@
 
 import { KEEP_FOR, expiredGroupRows } from "./streams.js";
 
-/** @import { Client } from "../client/chat.js" */
+/** @import { ChatPort } from "../client/encryption-port.js" */
 /** @import { Directory } from "./device-directory.js" */
 /** @import { OwnDevice } from "./own-device.js" */
 /** @import { GroupRow } from "./streams.js" */
@@ -24,7 +24,7 @@ export class Restores {
   /** Era of the chat that this tab has handled, and the work for it. @type {{ era: number, done: Promise<void> } | undefined} */
   #followed;
 
-  /** @param {Client} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory */
+  /** @param {ChatPort} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory */
   constructor(chat, device, vault, directory) {
     this.#chat = chat;
     this.#device = device;

@@ -1,6 +1,6 @@
 // Row snapshot: a copy in memory of some rows of a database, all from the same moment. Changes of the copy are never stored.
 
-import { memoryStore } from "../client/memory-store.js";
+import { memoryStore } from "../client/encryption-port.js";
 
 /** @import { Store } from "../client/rookery.js" */
 /** Table and the first parts of a key. @typedef {[table: string, ...key: string[]]} Prefix */

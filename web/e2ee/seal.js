@@ -15,14 +15,12 @@
 //
 // `encrypted-conversations.js` forbids a return to clear text, and `clear-text-marks.js` marks clear text that arrives anyway.
 
-import { DELETE } from "../client/deletion/rules.js";
-import { conversationId } from "../client/kinds.js";
-import { live } from "../client/live.js";
-import { ENCRYPTED_ONLY } from "../client/presses.js";
+import { DELETE, ENCRYPTED_ONLY, conversationId, live } from "../client/encryption-port.js";
 import { Backup } from "./backup/backup.js";
 import { BACKUP } from "./backup/keys.js";
 import { accessOf } from "./bot-chains.js";
 import { Marks } from "./clear-text-marks.js";
+import { queue } from "./concurrency-limit.js";
 import { INVITATION, forgetContent, forgetUnconfirmed, forgetUnsent, newestMid } from "./content-copies.js";
 import { isSpare, safetyNumber } from "./device-chain.js";
 import { Directory } from "./device-directory.js";
@@ -35,7 +33,6 @@ import { Expiry } from "./expiry.js";
 import { SETTING } from "./group-history/rules.js";
 import { Inbound } from "./inbound.js";
 import { Invitations } from "./invitation-files.js";
-import { queue } from "./concurrency-limit.js";
 import { SHARED_STORE, keyStoreOf } from "./key-store.js";
 import { ANSWER, LinkProofs } from "./link-proofs.js";
 import { clusterTime, openedFields } from "./opened-message.js";
@@ -49,8 +46,7 @@ import { isEncrypted } from "./streams.js";
 import { Vault } from "./vault.js";
 
 /** @import { Chat, Conv, Events, Store } from "../client/rookery.js" */
-/** @import { Client } from "../client/chat.js" */
-/** @import { Live } from "../client/live.js" */
+/** @import { ChatPort, Live } from "../client/encryption-port.js" */
 /** @import { SizeLimits } from "./group-size.js" */
 /** @import { Audience } from "./readers.js" */
 /** @import * as seal from "./seal.js" */
@@ -68,7 +64,7 @@ const SHOW_AFTER = 100;
 /** Parts for one signed-in user. */
 class Session {
   /**
-   * @param {Client} chat @param {{ user: string, device: string }} me @param {Store | undefined} given
+   * @param {ChatPort} chat @param {{ user: string, device: string }} me @param {Store | undefined} given
    * @param {() => void} changed @param {Options} options
    */
   constructor(
@@ -201,7 +197,7 @@ class Encryption {
   #ends;
   #isOver = false;
 
-  /** @param {Client} chat @param {Store} [store] @param {seal.SealOptions} [options] */
+  /** @param {ChatPort} chat @param {Store} [store] @param {seal.SealOptions} [options] */
   constructor(chat, store, options = {}) {
     if (store && store === chat.options.store) throw new TypeError(SHARED_STORE);
     this.#chat = chat;
@@ -633,4 +629,4 @@ class Encryption {
 }
 
 /** @param {Chat} chat @param {Store} [store] @param {seal.SealOptions} [options] @returns {seal.Encryption} */
-export const openSeal = (chat, store, options) => new Encryption(/** @type {Client} */ (chat), store, options);
+export const openSeal = (chat, store, options) => new Encryption(/** @type {Chat & ChatPort} */ (chat), store, options);

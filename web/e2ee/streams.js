@@ -1,6 +1,6 @@
 // Streams: one direction of a conversation, with the MLS groups for its messages. Pure rules: no storage and no network.
 
-import { contentFieldsIn } from "../client/content-fields.js";
+import { contentFieldsIn } from "../client/encryption-port.js";
 import { readFields } from "./content-form.js";
 import { random, textOf, toHex, utf8 } from "./encoding.js";
 import { SealError } from "./error.js";

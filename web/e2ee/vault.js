@@ -1,10 +1,10 @@
 // Vault: the stored keys of this device, which all tabs share.
 
-import { WriteQueue } from "../client/storage/write-queue.js";
+import { WriteQueue } from "../client/encryption-port.js";
 import { queue } from "./concurrency-limit.js";
 
 /** @import { Key, Store } from "../client/rookery.js" */
-/** @import { Failure } from "../client/storage/write-queue.js" */
+/** @import { Failure } from "../client/encryption-port.js" */
 /** @typedef {{ table: string, key: Key, row?: unknown }} Change */
 
 /** Larger than all keys. */

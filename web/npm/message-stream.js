@@ -1,7 +1,7 @@
 // Message stream: delivers the messages that the table `stream` lists. The chat adds each one in the transaction that stores it.
 
-import { Deletions } from "../client/deletion/rules.js";
 import { endOf } from "../client/lifecycle.js";
+import { messageIn } from "../client/messages/notices.js";
 
 /** @import { Client } from "../client/chat.js" */
 /** @import { Chat, Conv, Message } from "../client/rookery.js" */
@@ -105,23 +105,24 @@ class Reader {
 
   /** Undefined for a message that the user would not see any more. @param {Entry} entry */
   async #messageOf(entry) {
-    const { data } = this.#chat;
+    const { data, messages } = this.#chat;
     const talk = this.#chat.talk(entry.conv);
     // The content can arrive during the read.
     this.#unreadable.set(entry.mid, entry);
     await data.idle;
-    const row = await talk.storedRow(entry.mid);
+    const stored = await messages.entry(entry.conv, entry.mid);
     /** @type {Message | undefined} */
-    const message = row && !new Deletions(data).has(row) ? talk.project(row) : undefined;
+    const message = stored && talk.project(stored.row, stored.relations);
     if (message?.kind !== "mls") this.#changed = this.#changed.filter((other) => other !== entry);
     const isOver = (message?.expiresAt ?? Infinity) <= Date.now();
     return message?.erased || message?.blocked || isOver ? undefined : message;
   }
 
-  /** @param {import("../client/data.js").Change[]} changes */
+  /** @param {import("../client/storage/data.js").Change[]} changes */
   #follow(changes) {
-    for (const { table, row } of changes) {
-      const entry = table === "messages" && this.#unreadable.get(row?.mid);
+    for (const change of changes) {
+      const { table, row } = change;
+      const entry = this.#unreadable.get(messageIn(change)?.mid ?? "");
       if (entry && this.#unreadable.delete(entry.mid)) this.#changed.push(entry);
       if (entry || (table === "stream" && row)) this.#notify();
     }

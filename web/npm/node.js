@@ -3,7 +3,7 @@
 
 import { mkdir, open, readFile, rename, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import { memoryStore } from "../client/memory-store.js";
+import { memoryStore } from "../client/storage/memory-store.js";
 import { lock } from "./lock-file.js";
 
 /** @import { Key, Store } from "../client/rookery.js" */

@@ -1,8 +1,8 @@
 // Records a small backup that all clients must read alike: `node tools/record-backup.js > ../tests/e2ee/backup.json`.
 
 import { gzip } from "../client/media/compression.js";
-import { toBase64url } from "../client/media/file.js";
 import { SealedFile, importKey } from "../client/media/format.js";
+import { toBase64url } from "../client/model/file.js";
 import { createKey, writeHead } from "../e2ee/backup/head.js";
 import { listOf } from "../e2ee/backup/layout.js";
 import { createKeys, nextEntry, sign } from "../e2ee/device-chain.js";

@@ -48,11 +48,10 @@ export async function* knownIn(chat, talk, archive) {
  */
 export async function isImported(given, conv, withCleared) {
   const chat = /** @type {Client} */ (given);
-  const talk = chat.talk(conv);
   const isOwnImport = (/** @type {Row} */ row) => row.from === chat.user && !!importOf(row);
-  if ((await talk.stored({ limit: START })).some(isOwnImport)) return true;
-  // Without a floor, this device has the whole conversation.
-  if (!talk.floor && !withCleared) return false;
+  if ((await chat.messages.after(conv, START)).some(isOwnImport)) return true;
+  // This device has the whole conversation.
+  if (!chat.messages.completeFrom(conv) && !withCleared) return false;
   const { messages } = await chat.call("GET /v1/conversations/{conv}/messages", { conv, after: 0, limit: START });
   return /** @type {Row[]} */ (messages).some(isOwnImport);
 }

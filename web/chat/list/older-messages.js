@@ -1,6 +1,6 @@
 // Search in messages that only the cluster has: a device stores those that its user has seen there.
 
-import { Deletions, hasAll, isSilent, project, wordsOf } from "../../client/internal.js";
+import { hasAll, isSilent, project, wordsOf } from "../../client/internal.js";
 import { importOf } from "../messages/imported-messages.js";
 import { searchText } from "../messages/kinds/table.js";
 import { authorOf } from "../messages/message-text.js";
@@ -54,8 +54,8 @@ export class OlderMessages {
       const page = await (this.#conv
         ? this.#chat.call("GET /v1/conversations/{conv}/messages", { conv: this.#conv, ...range })
         : this.#chat.call("GET /v1/messages", range));
-      const { data } = /** @type {import("../../client/internal.js").Client} */ (this.#chat);
-      const deletions = new Deletions(data, { withHints: true });
+      const { data, messages } = /** @type {import("../../client/internal.js").Client} */ (this.#chat);
+      const deletions = messages.hintedDeletions();
       for (const row of /** @type {Row[]} */ (page.messages).reverse()) {
         const { mid = "", n, conv: name, from, at, client } = row;
         if (isSilent(row) || deletions.has({ mid, n, conv: name, at, era: data.era })) continue;

@@ -18,7 +18,7 @@ export function disappearing(talk) {
   const seconds = talk.timer.value;
   if (seconds !== undefined) return seconds;
   const newest = talk.messages.value.findLast(({ kind, mid }) => mid && (kind === "text" || kind === "media"));
-  return (newest && !newest.erased && /** @type {Loaded} */ (talk).known.get(newest.mid)?.row.ttl_s) || 0;
+  return (newest && !newest.erased && /** @type {Loaded} */ (talk).view.timeline?.get(newest.mid)?.row.ttl_s) || 0;
 }
 
 /** Makes settings of the stored choices for all listed conversations. @param {Chat} chat */
@@ -45,12 +45,12 @@ const shared = new Set();
  */
 async function shareChoice(chat, conv) {
   const stored = localStorage.getItem(CHOICE + conv);
-  const { last } = chat.data.talk(conv);
+  const { last } = chat.messages.summary(conv);
   if (!stored || !last || shared.has(conv)) return;
   shared.add(conv);
   const { seconds, at } = JSON.parse(stored);
   const talk = /** @type {Loaded} */ (chat.talk(conv));
-  const rows = [...(await talk.stored({ newestFirst: true, limit: RECENT })), last];
+  const rows = [...(await chat.messages.before(conv, RECENT)), last];
   const newest = rows.find(({ kind, ttl_s }) => ttl_s || kind === "text" || kind === "media");
   // A choice ends with the next message that has another time, but its key stays.
   if (!newest || newest.at <= at || (newest.ttl_s ?? 0) === seconds)

@@ -45,8 +45,8 @@ function changedMutes(chat, reported) {
   const changes = [];
   const listed = new Map(chat.conversations.value.map((each) => [`${each.conv}`, each]));
   // A deleted chat leaves the list and the archive, so its next message must cause a push.
-  for (const [conv, { state }] of chat.tables.talks) {
-    const unlisted = state && !listed.has(conv) ? chat.talk(/** @type {Conv} */ (conv)).state : undefined;
+  for (const { conv, state } of chat.messages.summaries) {
+    const unlisted = state && !listed.has(conv) ? chat.talk(conv).state : undefined;
     const { archived = unlisted?.archived, mutedUntil = unlisted?.muted_until ?? 0 } = listed.get(conv) ?? {};
     const end = archived ? Infinity : mutedUntil > Date.now() ? Math.ceil(mutedUntil) : 0;
     const until = Math.min(end, Number.MAX_SAFE_INTEGER);

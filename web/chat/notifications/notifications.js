@@ -217,7 +217,7 @@ async function showNotification(chat, message, silent) {
   const conversation = chat.conversations.value.find((each) => each.conv === conv);
   const nameOf = (/** @type {string} */ user) => fullName(chat, user);
   // The author may have deleted the message since its arrival.
-  if (mid && (await /** @type {Client} */ (chat).talk(conv).storedRow(mid))?.erased) return;
+  if (mid && (await /** @type {Client} */ (chat).messages.find(conv, mid))?.erased) return;
   const text = textIsShown(chat) ? notificationText(message, nameOf, chat.me.value?.user ?? "") : undefined;
   const title = conversation ? fullTitle(chat, conv) : nameOf(from);
   const options = {

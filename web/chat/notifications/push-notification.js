@@ -14,7 +14,7 @@ import { callTag, closeInTray, showBadge, showInTray } from "./tray.js";
 import { cleanName, Namesakes, peopleIn, withUserName } from "../ui/namesakes.js";
 
 /** @import { Conv, Message } from "../../client/rookery.js" */
-/** @import { Cut, Nodes, Row, SessionRow, TalkRow } from "../../client/internal.js" */
+/** @import { Cut, Nodes, Row, SessionRow, Summary } from "../../client/internal.js" */
 /** @import { InTime } from "./deadline.js" */
 
 /**
@@ -31,32 +31,32 @@ const RING_LIFE = 45_000;
 /** Time for which a ring stays on the screen, in milliseconds. Browsers stop an idle service worker after 30 seconds. */
 const RING_SHOWN = 25_000;
 
-/** Content of a push. A test has only `user` and `kind`. @typedef {{ user: string, conv: Conv, unread: number, kind?: string, since_ms?: number }} News */
+/** Content of a push. A test has only `user` and `kind`. @typedef {{ user: string, conv: Conv, unread: number, kind?: string, since_ms?: number }} Push */
 
 /**
  * Shows a notification and leaves it visible: browsers end a subscription whose pushes show nothing.
  *
- * @param {ServiceWorkerRegistration} registration @param {News} news
+ * @param {ServiceWorkerRegistration} registration @param {Push} push
  */
-export const showPush = (registration, news) =>
+export const showPush = (registration, push) =>
   withDeadline(LOAD_WITHIN, async (inTime) => {
-    const settings = readRows(news.user, [
+    const settings = readRows(push.user, [
       ["self", LANGUAGE_SETTING],
       ["self", SOUND_OFF],
     ]);
     const [language, silent = false] = (await inTime(settings)) ?? [];
     const hasLanguage = inTime(useLanguage(chooseLanguage(language)));
-    if (news.kind !== "test") return showNews(registration, news, { isSilenced: silent, hasLanguage }, inTime);
+    if (push.kind !== "test") return showMessages(registration, push, { isSilenced: silent, hasLanguage }, inTime);
     await hasLanguage;
     await showInTray(registration, "Rookery", { body: t("Notifications work on this device."), tag: "test", silent });
   });
 
 /**
- * @param {ServiceWorkerRegistration} registration @param {News} news
+ * @param {ServiceWorkerRegistration} registration @param {Push} push
  * @param {{ isSilenced: boolean, hasLanguage: Promise<unknown> }} settings @param {InTime} inTime
  */
-async function showNews(registration, news, { isSilenced, hasLanguage }, inTime) {
-  const { user, conv, unread, kind, since_ms: since = 0 } = news;
+async function showMessages(registration, push, { isSilenced, hasLanguage }, inTime) {
+  const { user, conv, unread, kind, since_ms: since = 0 } = push;
   const isCall = kind === "signal";
   const name = conv.slice(2);
   const [session, position, isHidden, request] =
@@ -120,7 +120,7 @@ async function showNews(registration, news, { isSilenced, hasLanguage }, inTime)
   await Promise.all([closeOutdated(), updateBadge()]);
 }
 
-/** @param {TalkRow} [talk] */
+/** @param {Summary} [talk] */
 const settingsOf = (talk) => {
   const { archived, muted_until: mutedUntil, unread: markedUnread } = talk?.state ?? {};
   return { archived, mutedUntil, markedUnread };
@@ -129,7 +129,7 @@ const settingsOf = (talk) => {
 /**
  * Counts the unread messages as a tab does. The stored list lacks the earlier pushes, whose notifications have their numbers.
  *
- * @param {ServiceWorkerRegistration} registration @param {Map<string, TalkRow>} talks
+ * @param {ServiceWorkerRegistration} registration @param {Map<string, Summary>} talks
  * @param {{ conv: string, unread: number }[]} fresh Present numbers of some conversations. A later one replaces an earlier one.
  */
 async function countUnread(registration, talks, fresh) {
@@ -194,7 +194,7 @@ async function readList(user) {
   return { talks: await rowsOf("talks"), people: await rowsOf("people") };
 }
 
-/** Returns a function that names people as the tabs do. @param {string} me @param {Map<string, TalkRow>} talks @param {Map<string, any>} people */
+/** Returns a function that names people as the tabs do. @param {string} me @param {Map<string, Summary>} talks @param {Map<string, any>} people */
 function namesIn(me, talks, people) {
   const convs = [...talks].flatMap(([conv, { at }]) => (at ? conv : []));
   const namesakes = new Namesakes(peopleIn([`u:${me}`, ...convs], (key) => people.get(key)));

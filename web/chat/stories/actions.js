@@ -50,12 +50,11 @@ export async function contacts(chat) {
       const user = conv.slice(2);
       if (request || chat.blocked.value.has(user) || chat.person(user).value.bot) return false;
       if (last?.from === me) return true;
-      const rows = await inner(chat).talk(conv).storedBefore(undefined, RECENT);
-      // A device that has just signed in has only the list.
-      return (
-        rows.some((/** @type {{ from: string }} */ { from }) => from === me) ||
-        (!rows.length && inner(chat).data.talk(conv).delivered > 0)
-      );
+      const { messages } = inner(chat);
+      const rows = await messages.before(conv, RECENT);
+      // A device that has just signed in has only the last message of the list.
+      const isListOnly = rows.every(({ mid, n = 0 }) => mid === last?.mid && n < messages.completeFrom(conv));
+      return rows.some(({ from }) => from === me) || (isListOnly && messages.summary(conv).delivered > 0);
     }),
   );
   return others.filter((_, index) => written[index]).map(({ conv }) => conv.slice(2));

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Data } from "../../client/data.js";
+import { storedMessages } from "../../client/tests/stored-messages.js";
 
 // The modules also create elements, whose base class only browsers have.
 Object.assign(globalThis, { HTMLElement: class {} });
@@ -28,7 +28,7 @@ function log() {
     const next = messages[0]?.n ?? 0;
     return { messages, more: next > 1, next };
   };
-  return { chat: /** @type {any} */ ({ call, data: new Data() }), asked };
+  return { chat: /** @type {any} */ ({ call, ...storedMessages() }), asked };
 }
 
 /** @param {InstanceType<typeof OlderMessages>} older @param {string} text */

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 import { Client } from "../../client/chat.js";
-import { Data } from "../../client/data.js";
 import { memoryStore } from "../../client/rookery.js";
+import { Data } from "../../client/storage/data.js";
 import { reportStory } from "../../e2ee/earlier-messages/extras.js";
 import { keepStories, stories } from "../stories/inbox.js";
 

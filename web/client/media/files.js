@@ -1,12 +1,11 @@
 // Files: the media of one user on this device. Written files until they are uploaded, the ids of uploaded ones, and the
 // content of those that the user has opened.
 
-import { indexedDbStore } from "../data.js";
-import { Deletions } from "../deletion/rules.js";
+import { indexedDbStore } from "../storage/indexed-db.js";
 import { isFull } from "../storage/write-queue.js";
 
 /** @import { Chat, Conv, MediaFile, Message, Store } from "../rookery.js" */
-/** @import { Client } from "../chat.js" */
+/** @import { Host } from "./host.js" */
 
 /**
  * Opened file on this device, with the message from which it was opened last. `until`: time at which the message
@@ -32,9 +31,9 @@ const SPACE_SHARE = 0.2;
 /** @type {Map<string, Files>} */
 const all = new Map();
 
-/** Returns the files of the signed-in user. @param {Chat} chat */
+/** Returns the files of the signed-in user. @param {Chat | Host} chat */
 export function filesOf(chat) {
-  const client = /** @type {Client} */ (chat);
+  const client = /** @type {Host} */ (/** @type {unknown} */ (chat));
   const name = `${client.name} ${client.user} files`;
   const files = all.get(name) ?? new Files(client, name);
   all.set(name, files);
@@ -57,7 +56,7 @@ class Files {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #expiryTimer;
 
-  /** @param {Client} chat @param {string} name */
+  /** @param {Host} chat @param {string} name */
   constructor(chat, name) {
     this.#chat = chat;
     this.#user = chat.user;
@@ -217,7 +216,7 @@ class Files {
   async #use(id, content, message, isNew = false) {
     const [old] = await this.#read("used", id);
     // The user can delete a message while its file loads.
-    if (message && new Deletions(this.#chat.data).has(message)) return;
+    if (message && this.#chat.messages?.deletions.has(message)) return;
     const source = message?.mid && { conv: message.conv, mid: message.mid, until: message.expiresAt };
     const used = { table: "used", key: id, row: { ...old, ...source, id, at: Date.now(), size: content.size } };
     await this.#store?.write(isNew ? [used, { table: "opened", key: id, row: { content } }] : [used]).catch(() => {
@@ -255,12 +254,9 @@ class Files {
     const erased = [];
     for (const { conv, mid } of /** @type {OpenedFile[]} */ (await this.#read("used"))) {
       if (!conv || !mid) continue;
-      const row = await this.#chat
-        .talk(conv)
-        .storedRow(mid)
-        .catch(() => {
-          // The next page repeats this check.
-        });
+      const row = await this.#chat.messages?.find(conv, mid).catch(() => {
+        // The next page repeats this check.
+      });
       if (row?.erased) erased.push(mid);
     }
     await this.#clean(erased);

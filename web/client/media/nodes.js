@@ -3,7 +3,7 @@
 import { Nodes, Refusal, offline } from "../http.js";
 
 /** @import { Calls } from "../rookery.js" */
-/** @import { Client } from "../chat.js" */
+/** @import { Host } from "./host.js" */
 
 /** Address and limits of a media service. @typedef {Calls["GET /v1/media"]["ok"]} Service */
 
@@ -14,7 +14,7 @@ const LONGEST_PAUSE = 30_000;
 /** The user learns of a longer wait that a node asks for, such as until the next day. */
 const LONGEST_WAIT = 300_000;
 
-/** Pauses until the time is over, the connection is back, or the signal ends. @param {Client} chat @param {number} time @param {AbortSignal} [signal] */
+/** Pauses until the time is over, the connection is back, or the signal ends. @param {Host} chat @param {number} time @param {AbortSignal} [signal] */
 async function pause({ link }, time, signal) {
   const old = link.value;
   let end = () => {};
@@ -84,14 +84,14 @@ async function refusalOf(response) {
   );
 }
 
-/** Nodes that were asked, with their media services. @type {WeakMap<Client, { turn: number, services: Map<string, Service> }>} */
+/** Nodes that were asked, with their media services. @type {WeakMap<Host, { turn: number, services: Map<string, Service> }>} */
 const known = new WeakMap();
 
 /**
  * Acts at a node. After a failure that may pass, acts again at the next one.
  *
  * @template T
- * @param {Client} chat
+ * @param {Host} chat
  * @param {(node: Node) => Promise<T>} act
  * @param {{ signal?: AbortSignal, isEndless?: boolean }} [options] `isEndless`: goes on until it succeeds, is refused for
  *   good, or is cancelled. Default: each node gets one attempt, and two more follow.

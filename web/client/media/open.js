@@ -1,14 +1,14 @@
 // Open: the decrypted content of a file.
 
 import { Refusal } from "../http.js";
+import { fileOf } from "../model/file.js";
 import { unpack } from "./compression.js";
-import { fileOf } from "./file.js";
 import { filesOf } from "./files.js";
 import { PIECE, importKey, storedRange, unseal } from "./format.js";
 import { atNode } from "./nodes.js";
 
 /** @import { MediaFile, Message } from "../rookery.js" */
-/** @import { Client } from "../chat.js" */
+/** @import { Host } from "./host.js" */
 
 /** Size of a stored piece. */
 const SEALED = storedRange(2 * PIECE, 0, 1).to;
@@ -53,7 +53,7 @@ const messageOf = (file) => ("body" in file ? file : undefined);
 /**
  * Returns the content if it is on this device.
  *
- * @param {Client} chat @param {Message | MediaFile} file @returns {Promise<Blob | undefined>}
+ * @param {Host} chat @param {Message | MediaFile} file @returns {Promise<Blob | undefined>}
  */
 async function contentHere(chat, file) {
   const { id } = infoOf(file);
@@ -66,7 +66,7 @@ async function contentHere(chat, file) {
 }
 
 /**
- * @param {Client} chat @param {Message | MediaFile} file
+ * @param {Host} chat @param {Message | MediaFile} file
  * @param {{ onProgress?: (part: number) => void, signal?: AbortSignal }} [options]
  * @returns {Promise<Blob>}
  */
@@ -76,7 +76,7 @@ export async function openFile(chat, file, { onProgress = () => {}, signal } = {
   return new Blob([content], { type: typeOf(info) });
 }
 
-/** @param {Client} chat @param {Message | MediaFile} file @param {(part: number) => void} onProgress @param {AbortSignal} [signal] */
+/** @param {Host} chat @param {Message | MediaFile} file @param {(part: number) => void} onProgress @param {AbortSignal} [signal] */
 async function load(chat, file, onProgress, signal) {
   const { id = "" } = infoOf(file);
   const listener = (/** @type {number} */ part) => onProgress(part);
@@ -99,7 +99,7 @@ async function load(chat, file, onProgress, signal) {
   }
 }
 
-/** @param {Client} chat @param {Message | MediaFile} file @returns {Load} */
+/** @param {Host} chat @param {Message | MediaFile} file @returns {Load} */
 function start(chat, file) {
   const info = infoOf(file);
   const stop = new AbortController();
@@ -122,7 +122,7 @@ function start(chat, file) {
   return { content: read(), listeners, stop };
 }
 
-/** @param {Client} chat @param {Message | MediaFile} file @returns {Promise<string>} */
+/** @param {Host} chat @param {Message | MediaFile} file @returns {Promise<string>} */
 export async function fileUrl(chat, file) {
   const info = infoOf(file);
   if (
@@ -141,7 +141,7 @@ export async function fileUrl(chat, file) {
 /**
  * Loads a part of the content, and decrypts it as it arrives. Continues after a broken connection.
  *
- * @param {Client} chat @param {MediaFile} file
+ * @param {Host} chat @param {MediaFile} file
  * @param {{ from?: number, to?: number, signal?: AbortSignal }} range Bytes of the content, without the end.
  */
 export async function* contentOf(chat, file, { from = 0, to = file.size, signal }) {

@@ -5,7 +5,7 @@ import { filesOf } from "./files.js";
 import { contentOf, typeOf } from "./open.js";
 
 /** @import { MediaFile, Message } from "../rookery.js" */
-/** @import { Client } from "../chat.js" */
+/** @import { Host } from "./host.js" */
 
 /** Part of a video that is kept while the page is open, in bytes. */
 const BLOCK = 2 ** 18;
@@ -22,7 +22,7 @@ let folder;
 /**
  * Returns an address that plays a video, or undefined without a service worker.
  *
- * @param {Client} chat @param {MediaFile} file @param {Message} [message]
+ * @param {Host} chat @param {MediaFile} file @param {Message} [message]
  */
 export async function playerUrl(chat, file, message) {
   const { serviceWorker } = navigator;
@@ -91,7 +91,7 @@ class Video {
   #blocks = new Map();
   #isKept = false;
 
-  /** @param {Client} chat @param {MediaFile} file @param {Message} [message] */
+  /** @param {Host} chat @param {MediaFile} file @param {Message} [message] */
   constructor(chat, file, message) {
     this.#chat = chat;
     this.#message = message;

@@ -1,7 +1,7 @@
 // Prepare: pictures and videos before they are sent. Needs a browser.
 
-import { AREA_MAX, drawPicture, SIDE_MAX } from "./canvas.js";
-import { toBase64url } from "./file.js";
+import { toBase64url } from "../model/file.js";
+import { AREA_MAX, SIDE_MAX, drawPicture } from "./canvas.js";
 import { mediaEvent } from "./media-event.js";
 import { hasCutPart } from "./metadata/edit-lists.js";
 import { withoutMetadata } from "./metadata/removal.js";

@@ -1,9 +1,9 @@
 // Send: from a file to the message about it. The tab with the socket uploads the files of all tabs.
 
 import { Refusal } from "../http.js";
-import { newCid } from "../kinds.js";
+import { newCid } from "../model/draft.js";
+import { fileOf, toBase64url } from "../model/file.js";
 import { pack } from "./compression.js";
-import { fileOf, toBase64url } from "./file.js";
 import { filesOf } from "./files.js";
 import { SealedFile, importKey, storedLength } from "./format.js";
 import { fingerprint, hashOf, toHex } from "./hash.js";
@@ -13,9 +13,8 @@ import { uploadFile } from "./upload.js";
 import { renamed } from "./visual-type.js";
 
 /** @import { Chat, Conv, FileOptions, MediaFile, Message } from "../rookery.js" */
-/** @import { Client } from "../chat.js" */
-/** @import { OutboxRow } from "../data.js" */
-/** @import { Talk } from "../talk.js" */
+/** @import { Host, Sender } from "./host.js" */
+/** @import { OutboxRow } from "../storage/data.js" */
 
 /** Interval in which the progress is shown, in milliseconds. */
 const SHOW_EVERY = 250;
@@ -59,7 +58,7 @@ function describe(content, { caption, type, name, voice, quality = "standard", w
   };
 }
 
-/** @param {Talk} talk @param {Blob | Message} file @param {FileOptions} [options] @returns {Promise<Message>} */
+/** @param {Sender} talk @param {Blob | Message} file @param {FileOptions} [options] @returns {Promise<Message>} */
 export async function sendFile(talk, file, options = {}) {
   const { chat } = talk;
   const { caption, type, name, voice, quality, w, h, thumb, ms, sticker, mayHaveLocation, hasCutPart, ...draft } =
@@ -84,7 +83,7 @@ export async function sendFile(talk, file, options = {}) {
  * @param {Map<Conv, string>} cids Id of the message for each conversation.
  */
 export async function sendToAll(given, file, { kind, ttl, client, ...options }, cids) {
-  const chat = /** @type {Client} */ (given);
+  const chat = /** @type {Host} */ (/** @type {unknown} */ (given));
   await chat.signedIn;
   const body = JSON.stringify(describe(file, options));
   const key = newCid();
@@ -98,7 +97,7 @@ const isQueued = (row) => !!row?.client?.forwarded && row.progress !== undefined
 /**
  * Uploads the file of an unsent message, and then sends the message. Forwarded messages go one after another.
  *
- * @param {Client} chat @param {string} cid
+ * @param {Host} chat @param {string} cid
  */
 export async function upload(chat, cid) {
   if (!isQueued(chat.tables.outbox.get(cid))) return uploadOne(chat, cid);
@@ -108,7 +107,7 @@ export async function upload(chat, cid) {
     await uploadOne(chat, next);
 }
 
-/** @param {Client} chat @param {string} cid */
+/** @param {Host} chat @param {string} cid */
 async function uploadOne(chat, cid) {
   const files = filesOf(chat);
   if (files.running.has(cid)) return;
@@ -173,7 +172,7 @@ async function uploadOne(chat, cid) {
 /**
  * Prepares, compresses and uploads the content of an unsent message.
  *
- * @param {Client} chat @param {string} key @param {Written} written
+ * @param {Host} chat @param {string} key @param {Written} written
  * @param {{ signal: AbortSignal, onProgress(part: number): void, onChange(info: Written): Promise<void> }} options
  */
 async function storeWritten(chat, key, written, { signal, onProgress, onChange }) {
@@ -223,7 +222,7 @@ async function storeWritten(chat, key, written, { signal, onProgress, onChange }
   return store(chat, content, info, { signal, onProgress: (part) => onProgress(done + part * (1 - done)) });
 }
 
-/** Deletes the content of a message that is not sent. @param {Client} chat @param {string} key */
+/** Deletes the content of a message that is not sent. @param {Host} chat @param {string} key */
 export const dropContent = (chat, key) => filesOf(chat).drop(key);
 
 /** @param {Blob} content @param {Written} info @returns {Promise<{ content: Blob, info: MediaFile }>} */
@@ -240,7 +239,7 @@ const current = new Map();
 /**
  * Uploads a file, unless this device has done so before. Returns its complete description.
  *
- * @param {Client} chat @param {Blob} content @param {MediaFile} info
+ * @param {Host} chat @param {Blob} content @param {MediaFile} info
  * @param {{ signal?: AbortSignal, onProgress?: (part: number) => void }} options
  * @returns {Promise<MediaFile>}
  */
@@ -278,7 +277,7 @@ async function store(chat, content, info, options) {
 }
 
 /**
- * @param {Client} chat @param {Blob} content @param {MediaFile} info
+ * @param {Host} chat @param {Blob} content @param {MediaFile} info
  * @param {{ signal?: AbortSignal, onProgress?: (part: number) => void }} options
  * @returns {Promise<MediaFile>}
  */
@@ -306,17 +305,21 @@ async function seal(chat, content, info, { signal, onProgress = () => {} }) {
  * @param {FileOptions & { onProgress?: (part: number) => void, signal?: AbortSignal }} [options]
  */
 export async function storeFile(chat, file, options = {}) {
-  const client = /** @type {Client} */ (chat);
+  const client = /** @type {Host} */ (/** @type {unknown} */ (chat));
   await client.signedIn;
   const written = describe(file, options);
   const { content, info } = written.prepare ? await prepare(file, written) : { content: file, info: written };
   return JSON.parse(JSON.stringify(await store(client, content, info, options)));
 }
 
-/** @param {Chat} chat @param {MediaFile} file @param {Parameters<typeof atNode>[2]} [options] */
+/** @param {Chat | Host} chat @param {MediaFile} file @param {Parameters<typeof atNode>[2]} [options] */
 export async function keepFile(chat, { id, size }, options) {
   // The file counts for this account, and its sender can have understated the size.
   const condition = size === undefined ? "" : `?size_max=${storedLength(size)}`;
   const path = `/v1/media/${encodeURIComponent(id ?? "")}/keep${condition}`;
-  await atNode(/** @type {Client} */ (chat), (node) => node.ask("POST", path, { signal: options?.signal }), options);
+  await atNode(
+    /** @type {Host} */ (/** @type {unknown} */ (chat)),
+    (node) => node.ask("POST", path, { signal: options?.signal }),
+    options,
+  );
 }

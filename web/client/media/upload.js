@@ -5,7 +5,7 @@ import { Refusal } from "../http.js";
 import { toHex } from "./hash.js";
 import { atNode } from "./nodes.js";
 
-/** @import { Client } from "../chat.js" */
+/** @import { Host } from "./host.js" */
 /** @import { SealedFile } from "./format.js" */
 /** @import { Node } from "./nodes.js" */
 
@@ -22,7 +22,7 @@ const LONG = 8_000;
  * Uploads a file, and returns its id. Tries again until it succeeds, is refused for good, or is cancelled. A cancelled
  * upload is removed from the nodes, unless the reason is `"pause"`.
  *
- * @param {Client} chat
+ * @param {Host} chat
  * @param {SealedFile} file
  * @param {Uint8Array} hash SHA-256 of the stored form.
  * @param {{ signal?: AbortSignal, onProgress?: (part: number) => void }} options

@@ -70,7 +70,7 @@ export interface Fault {
 }
 
 /** Message to send: the parameters of `send`. Every retry uses the same `cid`. */
-export interface Letter {
+export interface SendRequest {
   to: string;
   cid: string;
   kind: string;

@@ -2,7 +2,7 @@
 
 import { Backoff, Pause } from "./reconnect.js";
 
-/** @import { Fault, Letter } from "./effects.js" */
+/** @import { Fault, SendRequest } from "./effects.js" */
 /** @import { Rules } from "./rules.js" */
 
 /** Time without a reply after which a message is repeated, in milliseconds. Nodes reply within a few seconds. */
@@ -13,7 +13,7 @@ const REPLY_WAIT = 10_000;
  *
  * @typedef {object} Pending
  * @property {number} number Position in the order of writing.
- * @property {Letter} letter
+ * @property {SendRequest} params
  * @property {string} [request] Id of the last request with this message on this connection. For older requests, only an
  *   acceptance counts.
  * @property {number} [sentAt] Time of the last request. Undefined if the message has never been sent.
@@ -66,11 +66,11 @@ export class Outbox {
   /**
    * Adds a message at the end of its conversation.
    *
-   * @param {Letter} letter
+   * @param {SendRequest} params
    */
-  push(letter) {
-    const pending = { number: ++this.#count, letter };
-    this.#pending.set(letter.cid, pending);
+  push(params) {
+    const pending = { number: ++this.#count, params };
+    this.#pending.set(params.cid, pending);
     const conversation = this.#of(pending) ?? {
       queue: [],
       inFlight: 0,
@@ -78,7 +78,7 @@ export class Outbox {
       backoff: new Backoff(this.#rules),
     };
     conversation.queue.push(pending);
-    this.#conversations.set(letter.to, conversation);
+    this.#conversations.set(params.to, conversation);
   }
 
   /** Returns the next messages to send, oldest first. @param {Iterable<string>} conversations */
@@ -182,17 +182,17 @@ export class Outbox {
   }
 
   /** @param {Pending} pending */
-  #of({ letter }) {
-    return /** @type {Conversation} */ (this.#conversations.get(letter.to));
+  #of({ params }) {
+    return /** @type {Conversation} */ (this.#conversations.get(params.to));
   }
 
   /** @param {Pending} pending */
   #remove(pending) {
-    this.#pending.delete(pending.letter.cid);
+    this.#pending.delete(pending.params.cid);
     const conversation = this.#of(pending);
     const at = conversation.queue.indexOf(pending);
     conversation.queue.splice(at, 1);
     if (at < conversation.inFlight) conversation.inFlight--;
-    if (!conversation.queue.length) this.#conversations.delete(pending.letter.to);
+    if (!conversation.queue.length) this.#conversations.delete(pending.params.to);
   }
 }

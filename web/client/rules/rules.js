@@ -5,7 +5,7 @@ import { Backoff, Pause } from "./reconnect.js";
 import { ReorderBuffer } from "./reorder.js";
 import { Requests } from "./requests.js";
 
-/** @import { Effect, Fault, Frame, Letter, Position, Settings, Why } from "./effects.js" */
+/** @import { Effect, Fault, Frame, SendRequest, Position, Settings, Why } from "./effects.js" */
 /** @import { Pending } from "./outbox.js" */
 
 /**
@@ -186,8 +186,8 @@ export class Rules {
    * Sends a message, or queues it until it can be sent. Shortens a long pause of the connection or of the conversation.
    * The effect `answer` has the result. Ignores a message whose `cid` is already queued.
    */
-  send(/** @type {Letter} */ letter) {
-    const { to, cid } = letter;
+  send(/** @type {SendRequest} */ params) {
+    const { to, cid } = params;
     if (this.#outbox.get(cid)) return;
     const err = this.#refusal(
       this.#outbox.size >= (this.#settings.outboxMax ?? 10_000),
@@ -196,7 +196,7 @@ export class Rules {
     if (err) return void this.effects.push({ do: "answer", cid, err });
     this.#pause.shorten();
     this.#outbox.shortenPause(to);
-    this.#outbox.push(letter);
+    this.#outbox.push(params);
     this.#sendNext(to);
   }
 
@@ -422,8 +422,8 @@ export class Rules {
 
   #writeSends(/** @type {Pending[]} */ sends) {
     for (const pending of sends) {
-      const { to, cid } = pending.letter;
-      pending.request = this.#requests.write("send", pending.letter, ({ re, ok, err }) => {
+      const { to, cid } = pending.params;
+      pending.request = this.#requests.write("send", pending.params, ({ re, ok, err }) => {
         // Another request may have answered the message before, and the application may have added it again.
         const current = this.#outbox.get(cid);
         if (!re || !current) return;

@@ -3,7 +3,6 @@
 import { live } from "../live.js";
 
 /** @import { StorageState as State } from "../rookery.js" */
-/** @import { Client } from "../chat.js" */
 /** @import { Failure } from "./write-queue.js" */
 
 export class StorageState {
@@ -12,7 +11,7 @@ export class StorageState {
   /** Failures by their source: a store of this tab, or the tab with the socket. @type {Map<unknown, Failure>} */
   #failures = new Map();
 
-  /** @param {Pick<Client, "leader" | "post">} chat */
+  /** @param {{ leader?: unknown, post(notice: { storage: { failure?: Failure } }): void }} chat */
   constructor(chat) {
     this.#chat = chat;
   }

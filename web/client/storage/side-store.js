@@ -1,7 +1,7 @@
 // Side store: a few values in `localStorage` that belong to a database. Browsers count this space apart from IndexedDB, and
 // Chromium keeps it when it evicts the database. It has the name of the device, and what the user wrote while the database was full.
 
-/** @import { Change } from "../data.js" */
+/** @import { Change } from "./data.js" */
 
 /** Whether a change has something that the user has written. Reports of read messages can wait. @param {Change} change */
 export const isWritten = ({ table, row }) =>

@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
 import WebSocket from "ws";
-import { UNSENT } from "../kinds.js";
+import { UNSENT } from "../model/row.js";
 import { memoryStore } from "../rookery.js";
 import { isLive, open, skip, start, until } from "./cluster.js";
 
 /** @import { Chat, ChatOptions, Message } from "../rookery.js" */
-/** @import { Row } from "../kinds.js" */
+/** @import { Row } from "../model/row.js" */
 
 let url = "";
 /** @type {() => Promise<void>} */
@@ -200,7 +200,7 @@ test("after a long absence, the events that the cluster still has arrive in orde
   );
   assert.deepEqual(
     stored.map(({ body }) => body),
-    ["one", "two"],
+    ["before", "one", "two"],
   );
   await until(back.unread, (unread) => unread === 3);
   assert.deepEqual(bodies(await until(back.talk(`u:${ann}`).messages, ({ length }) => length === 3)), [

@@ -3,13 +3,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Disk, IDBKeyRange } from "../../tests/walk/disk.js";
-import { Data, indexedDbStore } from "../data.js";
 import { memoryStore } from "../rookery.js";
+import { Data } from "../storage/data.js";
+import { indexedDbStore } from "../storage/indexed-db.js";
 
-test("a message that is written while a tab loads its tables stays in the outbox", async () => {
-  const data = new Data(memoryStore());
-  await Promise.all([data.load(), data.commit([{ table: "outbox", key: "1", row: { body: "hello" } }])]);
-  assert.deepEqual([...data.tables.outbox.keys()], ["1"]);
+test("a message that is written at any moment of a load stays in the outbox", async () => {
+  for (let turns = 0; turns < 20; turns++) {
+    const data = new Data(memoryStore());
+    const loading = data.load();
+    for (let turn = 0; turn < turns; turn++) await undefined;
+    await Promise.all([loading, data.commit([{ table: "outbox", key: "1", row: { body: "hello" } }])]);
+    assert.deepEqual([...data.tables.outbox.keys()], ["1"], `after ${turns} turns`);
+  }
 });
 
 test("an unsent message that has waited for space keeps its place after a restart", async () => {

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Data } from "../data.js";
-import { Inbox } from "../inbox.js";
-import { memoryStore } from "../rookery.js";
+import { History } from "../sources/history.js";
+import { Data } from "../storage/data.js";
 import { Talk } from "../talk.js";
+import { storedMessages } from "./stored-messages.js";
 
 const conv = "u:bob";
 const midOf = (n) => `${n}`.padStart(10, "0") + "0".repeat(16);
@@ -30,26 +30,17 @@ function talkOf(count, unread = 0, requests = 100) {
     const messages = after ? all.slice(0, limit) : all.slice(-limit);
     return { messages, more: all.length > limit, next: messages.at(after ? -1 : 0)?.n };
   };
-  const data = new Data(memoryStore());
+  const { data, messages } = storedMessages();
   const { tables } = data;
-  tables.talks.set(conv, { ...data.talk(conv), unread, received: count, readUpTo: count - unread });
-  return new Talk(
-    {
-      user: "ann",
-      data,
-      tables,
-      call,
-      link: { value: { state: "live" } },
-      unseal: (rows) => rows,
-      inbox: () => new Inbox(data, "ann"),
-    },
-    conv,
-  );
+  tables.talks.set(conv, { ...messages.summary(conv), unread, received: count, readUpTo: count - unread });
+  const chat = { user: "ann", data, messages, tables, call, link: { value: { state: "live" } } };
+  const history = new History({ ...chat, unseal: (rows) => rows, requests: { find: async () => [] } });
+  return new Talk({ ...chat, history }, conv);
 }
 
 async function open(talk) {
   talk.messages.subscribe(() => {});
-  await talk.loading;
+  await talk.view.loading;
 }
 
 for (const unread of [10, 176, 300, 3_000]) {

@@ -4,13 +4,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 import { Client } from "../chat.js";
-import { Purger } from "../deletion/purger.js";
-import { Data } from "../data.js";
 import { offline } from "../http.js";
-import { timeText } from "../kinds.js";
-import { PINS_MAX } from "../lists/pins.js";
-import { recentCalls, recipientsOf, starredMessages } from "../lists/queries.js";
+import { Purger } from "../messages/purger.js";
+import { timeText } from "../model/row.js";
+import { recentCalls, recipientsOf, starredMessages } from "../queries.js";
 import { memoryStore } from "../rookery.js";
+import { Data } from "../storage/data.js";
+import { PINS_MAX } from "../views/pins.js";
 
 const conv = "g:lake";
 const bodies = (messages) => messages.map(({ body }) => body);
@@ -23,12 +23,10 @@ async function device(options) {
   chat.me.set({ user: "ann", device: "d" });
   chat.call = () => Promise.reject(offline());
   let n = 0;
-  const event = async (ev, given, stored) => {
+  const event = async (ev, given) => {
     const at = ++n * 1_000;
     const d = { conv, mid: timeText(at).padEnd(26, "0"), seq: n, at, from: "bob", kind: "text", ...given };
-    const inbox = chat.inbox();
-    inbox.add({ n, ev, d }, stored);
-    await chat.data.commit(inbox.changes);
+    await chat.messages.ingest([{ type: "event", frame: { n, ev, d } }]);
     return { ...d, n };
   };
   const say = (body, more) => event(more?.from === "ann" ? "sent" : "message", { body, ...more });
@@ -50,7 +48,7 @@ test("a pin follows its message, and ends with it or by any participant", async 
   await say("A", { kind: ".edit", reply_to: a.mid });
   assert.deepEqual(await pinned(), ["c", "A", "b"]);
   await pin(c, "", { from: "eve" });
-  await event("erased", { mid: b.mid }, b);
+  await event("erased", { mid: b.mid });
   assert.deepEqual(await pinned(), ["A"]);
   await chat.talk(conv).deleteForMe(a);
   assert.deepEqual(await pinned(), []);
@@ -110,9 +108,9 @@ test("a history from before the index is read once, and deleted messages leave t
   assert.deepEqual(await lists(), [["a"], ["b", "a"]]);
   assert.ok((await Promise.all(reads.mock.calls.map(({ result }) => result))).flat().length < 20);
 
-  await event("erased", { mid: b.mid }, b);
+  await event("erased", { mid: b.mid });
   await chat.talk(conv).deleteForMe(a);
-  await new Purger(chat, new AbortController().signal).run();
+  await new Purger(chat.messages, chat.data, async () => {}, new AbortController().signal).run();
   assert.deepEqual(await store.read("kinds", { from: ".", to: "~" }), []);
 });
 
@@ -120,7 +118,7 @@ test("storing a draft visits no loaded message", async (t) => {
   const { chat, say } = await device();
   await chat.data.commit([{ table: "floors", key: conv, row: 0 }]);
   await chat.talk(conv).earlier();
-  const { mock } = t.mock.method(chat.talk(conv), "insert");
+  const { mock } = t.mock.method(chat.talk(conv).view, "changed");
   await say("text");
   await chat.data.commit([{ table: "drafts", key: conv, row: "Dear" }]);
   assert.equal(mock.callCount(), 1);

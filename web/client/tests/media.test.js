@@ -5,12 +5,12 @@ import { createHash, randomBytes } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
-import { fileOf, fromBase64url, toBase64url } from "../media/file.js";
 import { SealedFile, importKey, paddedLength, storedLength, unseal } from "../media/format.js";
 import { hashHere, toHex } from "../media/hash.js";
 import { contentOf, openFile } from "../media/open.js";
 import { storeFile } from "../media/send.js";
 import { Sha256 } from "../media/sha256.js";
+import { fileOf, fromBase64url, toBase64url } from "../model/file.js";
 import { chatOf, disk, startNode } from "./media-node.js";
 
 /** @import { MediaFile } from "../rookery.js" */

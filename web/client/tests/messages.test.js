@@ -2,17 +2,19 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Data } from "../data.js";
-import { Inbox, unreadOf } from "../inbox.js";
-import { isBefore, project } from "../kinds.js";
+import { eventually } from "../../tests/support/eventually.js";
 import { live } from "../live.js";
+import { project } from "../model/projection.js";
+import { isBefore } from "../model/row.js";
+import { unreadOf } from "../model/summary.js";
 import { memoryStore, openChat } from "../rookery.js";
 import { close, open } from "../seal.js";
-import { eventually } from "../../tests/support/eventually.js";
+import { Data } from "../storage/data.js";
 import { until } from "./cluster.js";
+import { storedMessages } from "./stored-messages.js";
 
 /** @import { Conv } from "../rookery.js" */
-/** @import { Row } from "../kinds.js" */
+/** @import { Row } from "../model/row.js" */
 
 const context = { me: "ann", delivered: 0, read: 0, starred: [] };
 
@@ -76,7 +78,7 @@ test("the newest reaction and the newest edit count, in any order of arrival", (
   assert.deepEqual([message.body, message.edited, message.reactions], ["third", true, []]);
 });
 
-test("clear text edits no encrypted message, and its reactions and votes have a mark", () => {
+test("clear text edits no encrypted message, and its reactions and votes have a mark", async () => {
   const client = { unencrypted: true };
   const notes = [
     row({ kind: ".edit", body: "forged", client }),
@@ -91,10 +93,9 @@ test("clear text edits no encrypted message, and its reactions and votes have a 
       ?.unencrypted,
     true,
   );
-  const inbox = new Inbox(new Data(), "ann");
-  inbox.message(row({}));
-  inbox.message({ ...notes[0], mid: "edit", reply_to: row({}).mid });
-  assert.equal(inbox.talk("u:bob").last?.body, "hi");
+  const { messages, receive } = storedMessages();
+  await receive(row({}), { ...notes[0], mid: "edit", reply_to: row({}).mid });
+  assert.equal(messages.summary("u:bob").last?.body, "hi");
 });
 
 test("a message with the cid of an unsent one does not get past the encryption", async () => {
@@ -119,7 +120,7 @@ test("no field of a received message takes its content past the encryption", asy
   const chat = /** @type {any} */ ({
     options: { seal },
     user: "ann",
-    data: { tables: { outbox }, talk: () => ({}) },
+    data: { tables: { outbox } },
     emit() {},
   });
   const page = [{ ev: "other" }, { ev: "sent", cid: "c" }, { d: {} }, { kind: undefined }].map((fields) => ({
@@ -180,8 +181,8 @@ test("a story leaves no trace in the conversation, and other erased messages do"
   const chat = /** @type {any} */ ({
     options: { seal: {} },
     user: "ann",
-    data: { tables: { outbox: new Map() }, talk: () => ({ last: { mid: "last" } }) },
-    talk: () => ({ storedRow: async (/** @type {string} */ mid) => (mid === "known" ? row({ mid }) : undefined) }),
+    data: { tables: { outbox: new Map() } },
+    messages: { find: async (_, mid) => (mid === "known" ? row({ mid }) : undefined) },
   });
   const erased = (/** @type {Partial<Row>} */ given) =>
     row({ kind: undefined, body: undefined, erased: true, at: now - 86_400_000, ...given });
@@ -189,7 +190,6 @@ test("a story leaves no trace in the conversation, and other erased messages do"
     erased({ mid: "story" }),
     erased({ mid: "deleted story of today", from: "ann", at: now, cid: "q-story-0" }),
     erased({ mid: "known" }),
-    erased({ mid: "last" }),
     erased({ mid: "today", at: now }),
     erased({ mid: "group", conv: "g:lake" }),
   ];
@@ -198,11 +198,11 @@ test("a story leaves no trace in the conversation, and other erased messages do"
   await open(chat, events);
   assert.deepEqual(
     page.map(({ kind }) => kind === ".erased"),
-    [true, true, false, false, false, false],
+    [true, true, false, false, false],
   );
   assert.deepEqual(
     events.map(({ ev }) => ev === "none"),
-    [true, true, false, false, false, false],
+    [true, true, false, false, false],
   );
 });
 
@@ -212,23 +212,26 @@ test("both users see the same order", () => {
   assert.ok(isBefore(rows[2], rows[0]));
 });
 
-test("unread messages are counted after each kind of event", () => {
-  const data = new Data(memoryStore());
-  const inbox = new Inbox(data, "ann");
-  /** @type {Conv} */
+test("unread messages are counted after each kind of event", async () => {
+  const { messages, event } = storedMessages();
   const conv = "u:bob";
-  Object.assign(inbox.talk(conv), { unread: 3, received: 4, readUpTo: 1 });
-  const count = () => unreadOf(inbox.talk(conv));
+  const marks = { received: 4, readUpTo: 1, delivered: 0, read: 0 };
+  await messages.ingest([{ type: "listed", conv, marks, start: { at: 1, unread: 3 } }]);
+  const count = () => unreadOf(messages.summary(conv));
   for (const seq of [5, 6, 6, 7])
-    inbox.add({ n: seq, ev: "message", d: row({ seq, kind: seq === 7 ? ".reaction" : "text", reply_to: "x" }) });
+    await event(
+      "message",
+      row({ mid: `${seq}`.padStart(26, "0"), n: seq, seq, kind: seq === 7 ? ".reaction" : "text", reply_to: "x" }),
+    );
   assert.equal(count(), 5);
-  inbox.read(conv, 3);
-  assert.equal(count(), 3);
-  inbox.add({ n: 9, ev: "read", d: { conv, seq: 5 } });
-  assert.equal(count(), 1);
-  inbox.read(conv, 7);
-  assert.equal(count(), 0);
-  assert.equal(inbox.add({ n: 10, ev: "later", d: {} }), false);
+  for (const [seq, expected] of [
+    [3, 3],
+    [5, 1],
+    [7, 0],
+  ]) {
+    await event("read", { conv, seq }, 9);
+    assert.equal(count(), expected);
+  }
 });
 
 test("an error of one subscriber does not keep a value from the others", (context) => {

@@ -2,11 +2,10 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { Data } from "../data.js";
-import { Inbox } from "../inbox.js";
-import { memoryStore, sendOnce } from "../rookery.js";
 import { eventually } from "../../tests/support/eventually.js";
+import { memoryStore, sendOnce } from "../rookery.js";
 import { isLive, open, skip, start, until } from "./cluster.js";
+import { storedMessages } from "./stored-messages.js";
 
 /** @import { Chat, Conv, Store } from "../rookery.js" */
 
@@ -24,21 +23,21 @@ const change = (from, at, body, more) => ({
 });
 
 /** Returns the seconds after some messages, and the number of lines. @param {ReturnType<typeof change>[]} rows */
-function outcome(...rows) {
-  const inbox = new Inbox(new Data(), "ann");
-  for (const row of rows) inbox.message(row);
-  return [inbox.talk("u:bob").timer?.ttl_s, inbox.changes.filter(({ table }) => table === "messages").length];
+async function outcome(...rows) {
+  const { messages, receive } = storedMessages();
+  await receive(...rows);
+  return [messages.summary("u:bob").timer?.ttl_s, (await messages.before("u:bob", 9)).length];
 }
 
-test("changes converge in any order of arrival", () => {
+test("changes converge in any order of arrival", async () => {
   const pairs = [
     [change("bob", 1, { ttl_s: 60 }), change("ann", 2, { ttl_s: 5 })],
     [change("ann", 2, { ttl_s: 60 }), change("bob", 2, { ttl_s: 5 }, { n: 3 })],
-    [change("bob", 2, { ttl_s: 60 }), change("bob", 2, { ttl_s: 5 }, { n: 3, seq: 2 })],
+    [change("bob", 2, { ttl_s: 60 }), change("bob", 2, { ttl_s: 5 }, { mid: "0000000002second", n: 3, seq: 2 })],
   ];
   for (const [first, last] of pairs)
     assert.deepEqual(
-      [outcome(first, last), outcome(last, first)],
+      [await outcome(first, last), await outcome(last, first)],
       [
         [5, 2],
         [5, 2],
@@ -46,37 +45,38 @@ test("changes converge in any order of arrival", () => {
     );
 });
 
-test("a repetition has a line only if it changes the setting, and cannot claim the future", () => {
+test("a repetition has a line only if it changes the setting, and cannot claim the future", async () => {
   const set = change("ann", 2, { ttl_s: 60 });
   const repeated = (/** @type {object} */ body) => change("bob", 3, { ttl_s: 60, at: 2, by: "ann", seq: 1, ...body });
-  assert.deepEqual(outcome(set, repeated({})), [60, 1]);
-  assert.deepEqual(outcome(set, repeated({ ttl_s: 0, at: 1 })), [60, 1]);
-  assert.deepEqual(outcome(set, repeated({ ttl_s: 0, at: 9e15 })), [0, 2]);
-  assert.deepEqual(outcome(repeated({ ttl_s: 0, at: 9e15 }), change("ann", 4, { ttl_s: 60 })), [60, 1]);
+  assert.deepEqual(await outcome(set, repeated({})), [60, 1]);
+  assert.deepEqual(await outcome(set, repeated({ ttl_s: 0, at: 1 })), [60, 1]);
+  assert.deepEqual(await outcome(set, repeated({ ttl_s: 0, at: 9e15 })), [0, 2]);
+  assert.deepEqual(await outcome(repeated({ ttl_s: 0, at: 9e15 }), change("ann", 4, { ttl_s: 60 })), [60, 1]);
 });
 
-test("damaged settings, and clear text in an encrypted conversation, change nothing", () => {
+test("damaged settings, and clear text in an encrypted conversation, change nothing", async () => {
   const wrong = [1, -5, 7.5, 2_592_001, "60", null].map((ttl) => change("bob", 1, { ttl_s: ttl }));
   wrong.push(
     change("bob", 1, {}, { body: "{" }),
     change("bob", 1, { ttl_s: 60, at: "1" }),
     change("bob", 1, { ttl_s: 60 }, { client: { unencrypted: true } }),
   );
-  assert.deepEqual(outcome(...wrong), [undefined, 0]);
+  assert.deepEqual(await outcome(...wrong), [undefined, 0]);
 });
 
-test("a clear-text note replaces no setting, gives way to each one, and is never repeated", () => {
+test("a clear-text note replaces no setting, gives way to each one, and is never repeated", async () => {
   const note = (/** @type {number} */ at, /** @type {number} */ ttl_s) =>
     change("ann", at, { conv: "u:bob", timer: { ttl_s, at, by: "ann", seq: 1 } }, { conv: "u:ann", kind: ".state" });
-  assert.deepEqual(outcome(change("bob", 1, { ttl_s: 60 }), note(2, 5)), [60, 1]);
-  assert.deepEqual(outcome(note(2, 60), note(3, 5)), [5, 0]);
-  assert.deepEqual(outcome(note(2, 5), change("bob", 3, { ttl_s: 60, at: 1, by: "bob", seq: 1 })), [60, 1]);
-  const owedAfter = (/** @type {ReturnType<typeof change>} */ setting) => {
-    const inbox = new Inbox(new Data(), "ann");
-    for (const row of [setting, change("bob", 1e6, {}, { kind: "text" })]) inbox.message(row);
-    return inbox.talk("u:bob").owedBy;
+  assert.deepEqual(await outcome(change("bob", 1, { ttl_s: 60 }), note(2, 5)), [60, 1]);
+  assert.deepEqual(await outcome(note(2, 60), note(3, 5)), [5, 0]);
+  assert.deepEqual(await outcome(note(2, 5), change("bob", 3, { ttl_s: 60, at: 1, by: "bob", seq: 1 })), [60, 1]);
+  const owedAfter = async (setting) => {
+    const { messages, receive } = storedMessages();
+    await receive(setting, change("bob", 1e6, {}, { kind: "text" }));
+    return messages.summary("u:bob").owedBy;
   };
-  assert.deepEqual([note(2, 5), change("ann", 2, { ttl_s: 5 })].map(owedAfter), [undefined, "ann"]);
+  assert.equal(await owedAfter(note(2, 5)), undefined);
+  assert.equal(await owedAfter(change("ann", 2, { ttl_s: 5 })), "ann");
 });
 
 /** @type {ReturnType<typeof start> | undefined} */
@@ -161,7 +161,7 @@ test("new members of a group get the timer, and messages disappear without a tra
   const { mid = "", at, expiresAt } = await eve.talk(group.conv).send("soon gone");
   assert.equal(expiresAt, at + 5_000);
 
-  const stored = () => /** @type {any} */ (group).storedRow(mid);
+  const stored = () => group.chat.messages.find(group.conv, mid);
   await eventually(async () => (await stored())?.erased);
   // The page shows nothing in the place of an erased message whose time is over.
   assert.equal((await group.find(mid))?.expiresAt, expiresAt);

@@ -5,9 +5,7 @@
 // them, and `keys.js` has its key. This file decides when `sync.js` runs. There, `reader.js` stores unknown segments and notes
 // them in `inventory.js`. Then `writer.js` adds the lines that `local-rows.js` and `records.js` miss in the inventory.
 
-import { DELETE } from "../../client/deletion/rules.js";
-import { isSilent } from "../../client/kinds.js";
-import { live } from "../../client/live.js";
+import { DELETE, changedConversation, isSilent, live, messageIn } from "../../client/encryption-port.js";
 import { queue } from "../concurrency-limit.js";
 import { isSpare } from "../device-chain.js";
 import { SealError } from "../error.js";
@@ -17,8 +15,7 @@ import { Status } from "./status.js";
 import { Sync } from "./sync.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
-/** @import { Change } from "../../client/data.js" */
+/** @import { Change, ChatPort } from "../../client/encryption-port.js" */
 /** @import { Content } from "../content-copies.js" */
 /** @import { Directory } from "../device-directory.js" */
 /** @import { EncryptedConversations } from "../encrypted-conversations.js" */
@@ -30,7 +27,7 @@ import { Sync } from "./sync.js";
 /**
  * Other parts of the encryption. `post` encrypts and sends a message.
  *
- * @typedef {{ chat: Client, device: OwnDevice, vault: Vault, directory: Directory, conversations: EncryptedConversations,
+ * @typedef {{ chat: ChatPort, device: OwnDevice, vault: Vault, directory: Directory, conversations: EncryptedConversations,
  *   spares: { records(): Promise<SpareRecord[]> }, settings?: SealOptions["settings"],
  *   post: (conv: Conv, content: Content) => Promise<void> }} Parts
  */
@@ -61,17 +58,14 @@ function reasonFor(cause) {
   return new SealError("backup_unreachable", `the backup was not stored: ${cause?.message ?? cause}`, { cause });
 }
 
-/** Whether a change can give the backup another line of its conversation. @param {Change} change */
-const isAboutLines = ({ table, row }) => !!row && ["messages", "notes", "purges"].includes(table);
-
 /** Returns the time from a change of the chat to its write. @param {Change} change @param {string} user */
 function waitAfter(change, user) {
-  const { table, row, sent, isLocal, isOld } = change;
+  const { table, row, sent, isLocal } = change;
   // A backup has no disappearing message.
-  const isOwnErasure = table === "messages" && row?.erased && row.from === user && !row.ttl_s && !isOld;
+  const isOwnErasure = messageIn(change)?.erased && row.from === user && !row.ttl_s;
   if (isOwnErasure || (table === "outbox" && row?.kind === DELETE && !row.sealed && !row.refusal)) return 0;
   if (isLocal && sent && !sent.ttl_s && (!isSilent(sent) || sent.reply_to)) return OWN_AFTER;
-  return isAboutLines(change) ? WRITE_AFTER : Infinity;
+  return changedConversation(change) ? WRITE_AFTER : Infinity;
 }
 
 export class Backup {
@@ -165,7 +159,8 @@ export class Backup {
   /** @param {Change[]} changes */
   #noteChanges(changes) {
     for (const change of changes) {
-      if (isAboutLines(change)) this.#changed?.add(change.row.conv);
+      const conv = changedConversation(change);
+      if (conv) this.#changed?.add(conv);
       if (!this.#failures) this.#schedule(waitAfter(change, this.#parts.device.user));
     }
   }

@@ -1,12 +1,10 @@
 // Follow-up: slow work after a synchronisation, which must not delay the next one.
 
-import { storedRow } from "../chat-rows.js";
+import { attachmentOf, fetchPage, messagesOf } from "../../client/encryption-port.js";
 import { withRetry } from "../device-directory.js";
 import { Inventory } from "./inventory.js";
-import { attachmentOf } from "../../client/kinds.js";
 import { RemoteFiles } from "./remote-files.js";
 
-/** @import { History } from "../../client/history.js" */
 /** @import { Parts } from "./backup.js" */
 /** @import { Status } from "./status.js" */
 
@@ -23,7 +21,7 @@ export async function uploadMissing({ chat, vault }, status, signal) {
   for (const { key: mid, conv, about, file } of inventory.entries.values()) {
     if (!conv || !file || !ids.has(file.id)) continue;
     signal.throwIfAborted();
-    const attachment = attachmentOf((await storedRow(chat, { conv, mid, reply_to: about })) ?? {});
+    const attachment = attachmentOf((await messagesOf(chat).findAny({ conv, mid, reply_to: about })) ?? {});
     if (attachment) await files.uploadAgain(attachment);
   }
   await status.update(({ missing }) => ({ missing: missing?.filter((id) => !ids.has(id)) }));
@@ -37,15 +35,13 @@ export async function uploadMissing({ chat, vault }, status, signal) {
 export async function compareWithHistory({ chat }, status, signal) {
   if (!(await status.read()).isHistoryDue) return;
   for (const { conv } of chat.conversations.value) {
-    /** @type {History} */
-    const history = chat.talk(conv);
     /** @type {{ more: boolean, next?: number }} */
     let page = { more: true };
     while (page.more) {
       const range = { limit: PAGE, before: page.next };
       page = await withRetry(() => {
         signal.throwIfAborted();
-        return history.fetch(range);
+        return fetchPage(chat, conv, range);
       });
     }
   }

@@ -4,7 +4,7 @@ import { hashOf } from "../encoding.js";
 import { batchesOf, entryOf, erasureKey } from "./lines.js";
 import { findIn, pack, unpack } from "./packed-entries.js";
 
-/** @import { Deletions } from "../../client/deletion/rules.js" */
+/** @import { Deletions } from "../../client/encryption-port.js" */
 /** @import { Vault } from "../vault.js" */
 /** @import { Entry, Line, Log } from "./lines.js" */
 /** @import { Pack } from "./packed-entries.js" */

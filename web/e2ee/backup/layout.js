@@ -1,6 +1,6 @@
 // Layout of a backup: which segments are merged, and which files the nodes keep. Pure rules: no storage and no network.
 
-import { storedLength } from "../../client/media/format.js";
+import { storedLength } from "../../client/encryption-port.js";
 
 /**
  * Compressed and encrypted file. `list`: id of the list of all files that it needs. `kept`: their size with that list, in bytes.

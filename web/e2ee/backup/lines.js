@@ -1,16 +1,12 @@
 // Lines of a backup: their form for the stored rows of a chat, and the reverse. Pure rules: no storage and no network.
 
-import { readDeletion } from "../../client/deletion/rules.js";
-import { TIMER } from "../../client/disappearing/timer.js";
-import { attachmentOf, isSilent } from "../../client/kinds.js";
-import { storedLength } from "../../client/media/format.js";
+import { TIMER, attachmentOf, isSilent, readDeletion, storedLength } from "../../client/encryption-port.js";
 import { writtenFields } from "../content-form.js";
 import { isInternal, readEarlier } from "../earlier-messages/rules.js";
 import { isReaderLine } from "../reader-watch/rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
-/** @import { Deletion } from "../../client/deletion/rules.js" */
-/** @import { Row } from "../../client/kinds.js" */
+/** @import { Deletion, Row } from "../../client/encryption-port.js" */
 /** JSON object. `docs/clients/backup-format.md` has the kinds. @typedef {Record<string, any>} Line */
 /** Present log of a device. @typedef {{ epoch?: string, era: number }} Log */
 /**

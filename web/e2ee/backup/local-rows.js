@@ -1,17 +1,14 @@
 // Local rows: finds the messages of this device that a backup lacks, and stores those of a backup. A stored content is never
 // replaced, except by its erasure.
 
-import { Deletions } from "../../client/deletion/rules.js";
-import { TIMER } from "../../client/disappearing/timer.js";
-import { isSilent, isUnreadable, placeOf, timeOf } from "../../client/kinds.js";
-import { erase, show, storedChange, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
+import { TIMER, isSilent, isUnreadable, messagesOf, timeOf } from "../../client/encryption-port.js";
+import { erase, storeCopies, unmarked } from "../chat-rows.js";
 import { opened } from "../opened-message.js";
 import { SEGMENT_LENGTH } from "./layout.js";
 import { deletionOf, keyOf, lineOf, rowOf } from "./lines.js";
 
-/** @import { Conv, Store } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
-/** @import { Row } from "../../client/kinds.js" */
+/** @import { Conv } from "../../client/rookery.js" */
+/** @import { ChatPort, Row } from "../../client/encryption-port.js" */
 /** @import { Earlier } from "../earlier-messages/rules.js" */
 /** @import { Vault } from "../vault.js" */
 /** @import { Inventory } from "./inventory.js" */
@@ -20,13 +17,11 @@ import { deletionOf, keyOf, lineOf, rowOf } from "./lines.js";
 /** Number of rows that are read at once: a screen of each conversation first, and then more. */
 const FIRST_PAGE = 50;
 const PAGE = 200;
-/** End of the range of all texts. */
-const LAST = "\uffff";
 
 /** Target of the silent messages that are about a whole conversation. */
 const NO_MESSAGE = "0".repeat(26);
 
-const isNote = (/** @type {Row} */ row) => isSilent(row) && row.kind !== TIMER;
+const isRelation = (/** @type {Row} */ row) => isSilent(row) && row.kind !== TIMER;
 
 export class LocalRows {
   /** Ids of messages that a scan has found unreadable, although the backup has them. @type {Set<string>} */
@@ -38,7 +33,7 @@ export class LocalRows {
   #inventory;
   #signal;
 
-  /** @param {Client} chat @param {Vault} vault @param {Inventory} inventory @param {AbortSignal} signal */
+  /** @param {ChatPort} chat @param {Vault} vault @param {Inventory} inventory @param {AbortSignal} signal */
   constructor(chat, vault, inventory, signal) {
     this.#client = chat;
     this.#vault = vault;
@@ -57,18 +52,17 @@ export class LocalRows {
     return { epoch: position?.epoch, era };
   }
 
+  get #messages() {
+    return messagesOf(this.#chat);
+  }
+
   get deletions() {
-    return new Deletions(this.#chat.data);
+    return this.#messages.deletions;
   }
 
   /** @param {Conv} conv */
   isRequest(conv) {
     return this.#chat.tables.requests.has(conv);
-  }
-
-  /** @param {Parameters<Store["read"]>} given */
-  async #read(...given) {
-    return /** @type {Row[]} */ ((await this.#chat.data.store?.read(...given)) ?? []);
   }
 
   /**
@@ -77,20 +71,19 @@ export class LocalRows {
    * @param {Iterable<Conv>} [convs] Default: all. @returns {AsyncGenerator<Line[]>}
    */
   async *unsaved(convs) {
-    const { data, tables } = this.#chat;
-    await data.idle;
+    await this.#chat.data.idle;
     yield this.deletions.all.map((deleted) => ({ deleted })).filter((line) => this.#isUnsaved(line));
-    const all = /** @type {Conv[]} */ ([...(convs ?? [...tables.talks.keys(), ...tables.floors.keys()])]);
-    const ends = new Map(all.sort((a, b) => data.talk(b).at - data.talk(a).at).map((conv) => [conv, LAST]));
+    const at = (/** @type {Conv} */ conv) => this.#messages.summary(conv).at;
+    const all = [...(convs ?? this.#messages.conversations)].sort((a, b) => at(b) - at(a));
+    /** Time of the oldest message that was read. @type {Map<Conv, string | undefined>} */
+    const ends = new Map(all.map((conv) => [conv, undefined]));
     for (let count = FIRST_PAGE; ends.size; count = PAGE) {
       for (const [conv, end] of ends) {
-        const range = { from: [conv, ""], to: [conv, end], newestFirst: true, limit: count + 1 };
-        const rows = await this.#read("messages", range);
-        const [next] = rows.splice(count);
-        if (next) ends.set(conv, placeOf(next));
+        const rows = await this.#messages.before(conv, count, end);
+        if (rows.length) ends.set(conv, timeOf(rows[rows.length - 1].mid));
         else ends.delete(conv);
-        if (end === LAST) yield this.#missing(await this.#notesAbout(conv, NO_MESSAGE));
-        if (rows.length) yield await this.#unsavedOf(conv, rows);
+        if (!end) yield this.#missing(await this.#messages.relations(conv, NO_MESSAGE));
+        if (rows.length) yield await this.#unsavedOf(rows);
       }
     }
   }
@@ -100,24 +93,16 @@ export class LocalRows {
     return !this.#inventory.find(keyOf(line) ?? "", line.conv);
   }
 
-  /** Returns the missing lines of some messages and of the silent ones about them. @param {Conv} conv @param {Row[]} rows */
-  async #unsavedOf(conv, rows) {
-    const { deletions } = this;
+  /** Returns the missing lines of some messages and of their relations. @param {Row[]} rows */
+  async #unsavedOf(rows) {
     const kept = [];
     for (const row of rows) {
       if (!row.erased && this.#inventory.isErased(row.mid ?? "")) await erase(this.#chat, this.#vault, row);
-      else if (!deletions.has(row)) kept.push(row);
+      else kept.push(row);
     }
     // An edit has the text of its message, so it stays out whenever that message does.
-    const targets = new Set(kept.filter((row) => !row.erased && !row.ttl_s).map(({ mid }) => mid));
-    const range = { from: [conv, timeOf(rows[rows.length - 1].mid)], to: [conv, timeOf(rows[0].mid) + LAST] };
-    const notes = (await this.#read("notes", range)).filter((note) => targets.has(note.reply_to));
-    return this.#missing([...kept, ...notes]);
-  }
-
-  /** @param {Conv} conv @param {string} mid */
-  #notesAbout(conv, mid) {
-    return this.#read("notes", { from: [conv, mid], to: [conv, mid, LAST] });
+    const entries = await this.#messages.withRelations(kept.filter((row) => !row.erased && !row.ttl_s));
+    return this.#missing([...kept, ...entries.flatMap(({ relations }) => relations)]);
   }
 
   /** @param {Row[]} rows */
@@ -135,28 +120,17 @@ export class LocalRows {
 
   /** Stores the messages, erasures and deletions of a segment. @param {readonly Line[]} lines */
   async restore(lines) {
-    const inbox = this.#chat.inbox();
     const { log } = this;
     for (const { erased } of lines) if (erased) this.#erased.add(erased);
-    /** @type {Map<Conv, Row[]>} */
-    const convs = new Map();
-    for (const line of lines) {
-      const deletion = deletionOf(line);
-      if (deletion) inbox.delete(deletion);
-      const row = rowOf(line, log);
-      if (!row) continue;
-      const mid = (isNote(row) ? row.reply_to : row.mid) ?? "";
-      if (!row.erased && (this.#erased.has(mid) || this.#inventory.isErased(mid))) continue;
-      if (!convs.has(row.conv)) convs.set(row.conv, []);
-      convs.get(row.conv)?.push(row);
-    }
-    if (inbox.changes.length) await this.#chat.data.commit(inbox.changes);
-    for (const [conv, rows] of convs) await withRecentRows(this.#chat, () => this.#restoreRows(conv, rows));
-  }
-
-  /** @param {Conv} conv @param {Row[]} rows */
-  async #restoreRows(conv, rows) {
-    const stored = await this.#findStored(conv, rows);
+    const deletions = lines.flatMap((line) => deletionOf(line) ?? []);
+    if (deletions.length) await this.#messages.ingest(deletions.map((deletion) => ({ type: "deletion", deletion })));
+    const rows = lines
+      .flatMap((line) => rowOf(line, log) ?? [])
+      .filter((row) => {
+        const mid = (isRelation(row) ? row.reply_to : row.mid) ?? "";
+        return row.erased || !(this.#erased.has(mid) || this.#inventory.isErased(mid));
+      });
+    const stored = await this.#messages.findAll(rows);
     const found = [];
     for (const [i, row] of rows.entries()) {
       const old = stored[i];
@@ -165,34 +139,6 @@ export class LocalRows {
       else if (row.erased && !old.erased) await erase(this.#chat, this.#vault, old);
       else if (!row.erased && !row.change) found.push(opened(old, message) ?? unmarked(old, message) ?? []);
     }
-    const added = found.flat();
-    const changes = added.filter((row) => row.change && !this.deletions.has(row));
-    if (changes.length)
-      await this.#chat.data.commit(changes.map((row) => ({ table: "messages", key: [conv, placeOf(row)], row })));
-    await this.#show(added.filter((row) => !row.change));
-    // The list shows the newest edit of the last message, in whichever order the segments bring them.
-    const { mid } = this.#chat.data.talk(conv).last ?? {};
-    if (mid && added.some((row) => row.mid === mid || row.reply_to === mid))
-      await this.#show(await this.#notesAbout(conv, mid));
-  }
-
-  /** Stores rows. An open conversation shows them unless they are older than its loaded part. @param {Row[]} rows */
-  #show(rows) {
-    const found = rows.map((row) => ({ row, isNew: false }));
-    return show(this.#chat, found);
-  }
-
-  /** Returns the stored form of each row, mostly with one read for all. @param {Conv} conv @param {Row[]} rows */
-  async #findStored(conv, rows) {
-    const times = rows.map(({ mid }) => timeOf(mid)).sort();
-    const limit = rows.length + FIRST_PAGE;
-    const page = await this.#read("messages", { from: [conv, times[0]], to: [conv, times.at(-1) + LAST], limit });
-    const byId = new Map(page.map((row) => [row.mid, row]));
-    return Promise.all(
-      rows.map((row) => {
-        if (row.change) return storedChange(this.#chat, row);
-        return byId.get(row.mid) ?? (isNote(row) || page.length === limit ? storedRow(this.#chat, row) : undefined);
-      }),
-    );
+    await storeCopies(this.#chat, found.flat());
   }
 }

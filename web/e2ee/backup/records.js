@@ -3,7 +3,7 @@
 // Devices can differ for good, for example in their colours. So a device writes a record only if the backup lacks it, or if its
 // value differs from its *base*: the value that this device had after its last comparison with the backup.
 
-import { readTimer, replaces } from "../../client/disappearing/timer.js";
+import { messagesOf, readTimer } from "../../client/encryption-port.js";
 import { contactRecord, takeContacts } from "../contact-records.js";
 import { hashOfRecord } from "./inventory.js";
 import { keyOf } from "./lines.js";
@@ -33,7 +33,7 @@ export class Records {
     const { chat, device, directory, vault, settings = {} } = this.#parts;
     const chains = [...(await directory.rows()).values()].filter(({ user }) => user !== device.user);
     const encrypted = new Set((await vault.all("conversations")).map(({ conv }) => conv));
-    const talks = [...chat.tables.talks.values()].map(({ conv, title, state, stateAt, timer }) => ({
+    const talks = messagesOf(chat).summaries.map(({ conv, title, state, stateAt, timer }) => ({
       talk: conv,
       title: title ?? undefined,
       state: state && { ...state, seq: undefined },
@@ -90,16 +90,10 @@ export class Records {
     const conv = /** @type {Conv} */ (name);
     if (encrypted) await conversations.add(conv);
     if (device.isOver) return;
-    const inbox = chat.inbox();
-    const talk = inbox.talk(conv);
-    if (typeof title === "string") talk.title ??= title;
-    // Settings without a number give way to later ones by their time.
-    if (state && (!talk.state || stateAt > (talk.stateAt ?? Infinity)))
-      Object.assign(talk, { state: { ...state, seq: 0 }, stateAt });
-    const timer = readTimer(saved, Infinity);
-    if (timer && (saved.isCopy ? !talk.timer : replaces(conv, timer, talk.timer)))
-      talk.timer = { ...timer, ...(saved.isCopy && { isCopy: true }) };
-    await chat.data.commit(inbox.changes);
+    const read = readTimer(saved, Infinity);
+    const timer = read && { ...read, ...(saved.isCopy && { isCopy: true }) };
+    const settings = { title: typeof title === "string" ? title : undefined, state, stateAt, timer };
+    await messagesOf(chat).ingest([{ type: "settings", conv, ...settings }]);
   }
 
   /** @param {Line} line */

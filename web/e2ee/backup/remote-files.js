@@ -1,16 +1,20 @@
 // Remote files: uploads and downloads the files of a backup.
 
-import { gzip, unpack } from "../../client/media/compression.js";
-import { toBase64url } from "../../client/media/file.js";
-import { SealedFile, importKey } from "../../client/media/format.js";
-import { hashHere } from "../../client/media/hash.js";
-import { atNode } from "../../client/media/nodes.js";
-import { contentOf } from "../../client/media/open.js";
-import { uploadFile } from "../../client/media/upload.js";
+import {
+  SealedFile,
+  atNode,
+  contentOf,
+  gzip,
+  hashHere,
+  importKey,
+  toBase64url,
+  unpack,
+  uploadFile,
+} from "../../client/encryption-port.js";
 import { hash, random, toHex, utf8 } from "../encoding.js";
 
 /** @import { MediaFile } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { ChatPort } from "../../client/encryption-port.js" */
 /** @import { Part } from "./layout.js" */
 
 /** Longest segment or index after unpacking, in bytes. */
@@ -26,7 +30,7 @@ export class RemoteFiles {
   #chat;
   #signal;
 
-  /** @param {Client} chat @param {AbortSignal} signal */
+  /** @param {ChatPort} chat @param {AbortSignal} signal */
   constructor(chat, signal) {
     this.#chat = chat;
     this.#signal = signal;

@@ -1,6 +1,6 @@
 // Writer: uploads the files for the next head. A line leaves the backup only if it is erased, deleted or replaced by a newer one.
 
-import { storedLength } from "../../client/media/format.js";
+import { storedLength } from "../../client/encryption-port.js";
 import { SealError } from "../error.js";
 import { SEGMENT_LENGTH, countToMerge, isIndexDue, listOf, selectAttachments, smallSegments } from "./layout.js";
 import { entryOf, parseLines } from "./lines.js";

@@ -1,15 +1,19 @@
 // Answer files: answers that are too long for a message. They are encrypted and uploaded like photos.
 
-import { pack } from "../../client/media/compression.js";
-import { fileOf, toBase64url } from "../../client/media/file.js";
-import { SealedFile, importKey } from "../../client/media/format.js";
-import { hashHere } from "../../client/media/hash.js";
-import { contentOf } from "../../client/media/open.js";
-import { uploadFile } from "../../client/media/upload.js";
+import {
+  SealedFile,
+  contentOf,
+  fileOf,
+  hashHere,
+  importKey,
+  pack,
+  toBase64url,
+  uploadFile,
+} from "../../client/encryption-port.js";
 import { random, toHex } from "../encoding.js";
 
 /** @import { MediaFile } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { ChatPort } from "../../client/encryption-port.js" */
 
 const TYPE = "application/jsonl";
 /** Longest line, in characters. A content of 20 KiB can be longer as JSON. */
@@ -17,7 +21,7 @@ const LINE_MAX = 2 ** 18;
 /** Number of lines that are handed over at once. */
 const LINES = 200;
 
-/** Encrypts and uploads a text. Returns the description of the file. @param {Client} chat @param {Blob} text @returns {Promise<MediaFile>} */
+/** Encrypts and uploads a text. Returns the description of the file. @param {ChatPort} chat @param {Blob} text @returns {Promise<MediaFile>} */
 export async function storeText(chat, text) {
   const key = toBase64url(random(32));
   const packed = await pack(text, TYPE);
@@ -31,7 +35,7 @@ export async function storeText(chat, text) {
  * Loads a text, and returns its lines in parts. A small file can be made to unpack to any size, so only the present part is
  * in memory.
  *
- * @param {Client} chat @param {unknown} described @param {number} longest Longest text, in bytes. @returns {AsyncGenerator<string[]>}
+ * @param {ChatPort} chat @param {unknown} described @param {number} longest Longest text, in bytes. @returns {AsyncGenerator<string[]>}
  */
 export async function* linesOf(chat, described, longest) {
   const file = fileOf({ kind: "media", body: JSON.stringify(described) });

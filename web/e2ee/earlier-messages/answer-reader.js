@@ -1,9 +1,7 @@
-// Answer reader: stores messages that other devices have sent again, and shows them.
+// Answer reader: stores messages that other devices have sent again.
 
-import { Deletions } from "../../client/deletion/rules.js";
-import { TIMER } from "../../client/disappearing/timer.js";
-import { isSilent, isUnreadable } from "../../client/kinds.js";
-import { erase, loadAll, rowOf, show, storedRow, unmarked, withRecentRows } from "../chat-rows.js";
+import { TIMER, isSilent, isUnreadable, messagesOf } from "../../client/encryption-port.js";
+import { erase, loadAll, rowOf, storeCopies, unmarked } from "../chat-rows.js";
 import { takeContacts } from "../contact-records.js";
 import { endRow, forgetContent } from "../content-copies.js";
 import { fieldsIn } from "../content-form.js";
@@ -15,8 +13,7 @@ import { reportStory, storeGroupChange } from "./extras.js";
 import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier } from "./rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
-/** @import { Row } from "../../client/kinds.js" */
+/** @import { ChatPort, Row } from "../../client/encryption-port.js" */
 /** @import { ClusterClock } from "../cluster-clock.js" */
 /** @import { Content } from "../content-copies.js" */
 /** @import { Handed } from "../opened-message.js" */
@@ -35,7 +32,7 @@ export class AnswerReader {
   #clock;
   #me;
 
-  /** @param {Client} chat @param {Vault} vault @param {ClusterClock} clock @param {string} me */
+  /** @param {ChatPort} chat @param {Vault} vault @param {ClusterClock} clock @param {string} me */
   constructor(chat, vault, clock, me) {
     this.#chat = chat;
     this.#vault = vault;
@@ -61,7 +58,7 @@ export class AnswerReader {
     for await (const part of file ? earlierIn(linesOf(this.#chat, file, longest)) : [messages]) {
       const contacts = isNew ? part.flatMap(({ extra }) => extra?.contact ?? []) : [];
       await takeContacts({ vault: this.#vault, clock: this.#clock, me: this.#me }, contacts);
-      await withRecentRows(this.#chat, () => this.#take(part.slice(0, left), from, wanted, wantsAll));
+      await this.#take(part.slice(0, left), from, wanted, wantsAll);
       if (from === this.#me) for (const { extra } of part) if (extra) await this.#takeExtra(extra);
       yield part.map(({ mid }) => mid);
       left -= part.length;
@@ -71,7 +68,7 @@ export class AnswerReader {
 
   /** @param {NonNullable<Earlier["extra"]>} extra */
   async #takeExtra({ group, story, erased }) {
-    const stored = erased && (await storedRow(this.#chat, { conv: erased.conv, mid: `${erased.mid}` }));
+    const stored = erased && (await messagesOf(this.#chat).findAny({ conv: erased.conv, mid: `${erased.mid}` }));
     if (stored && !stored.erased) await erase(this.#chat, this.#vault, stored);
     if (story) await reportStory(this.#chat, story);
     const conv = group && (await storeGroupChange(this.#chat, group));
@@ -81,11 +78,11 @@ export class AnswerReader {
   /** @param {readonly Earlier[]} messages @param {string} from @param {ReadonlyMap<string, Wanted>} asked @param {boolean} [wantsAll] */
   async #take(messages, from, asked, wantsAll) {
     const isOwn = from === this.#me;
-    /** @type {{ row: Row, isNew: boolean }[]} */
+    /** @type {Row[]} */
     const found = [];
     /** @type {Change[]} */
     const changes = [];
-    const deletions = new Deletions(this.#chat.data);
+    const { deletions } = messagesOf(this.#chat);
     await Promise.all(
       messages.map(async (message) => {
         const { mid, kind, body } = message;
@@ -96,13 +93,13 @@ export class AnswerReader {
           : isOwn && message.conv
             ? /** @type {Row} */ (message)
             : undefined;
-        const stored = place && (await storedRow(this.#chat, place));
+        const stored = place && (await messagesOf(this.#chat).findAny(place));
         if (stored) {
           const row =
             opened(stored, message, clusterTime(this.#chat)) ?? (isOwn ? unmarked(stored, message) : undefined);
-          if (row) found.push({ row, isNew: false });
+          if (row) found.push(row);
         } else if (isOwn && message.conv && (kind[0] !== "." || kind === TIMER || message.reply_to)) {
-          found.push({ row: rowOf(message, this.#chat.data.era), isNew: true });
+          found.push(rowOf(message, this.#chat.data.era));
           this.#grown.add(message.conv);
         } else if (wanted && kind === ".story") {
           await reportStory(this.#chat, { mid, body, conv: wanted.conv, from: wanted.from });
@@ -122,7 +119,7 @@ export class AnswerReader {
         if (wanted) changes.push({ table: "wanted", key: mid });
       }),
     );
-    await show(this.#chat, found);
+    await storeCopies(this.#chat, found);
     if (changes.length) await this.#vault.write(changes);
   }
 
@@ -160,20 +157,20 @@ export class AnswerReader {
    */
   async showLate(wanted) {
     const { conv, mid, target } = wanted;
-    const { data } = this.#chat;
-    const { last } = data.talk(conv);
-    const stored =
-      (await storedRow(this.#chat, { conv, mid, reply_to: target })) ?? (last?.mid === mid ? last : undefined);
+    const messages = messagesOf(this.#chat);
+    const { last } = messages.summary(conv);
+    // Older libraries keep the last message of a new device in the list alone.
+    const stored = (await messages.findAny({ conv, mid, reply_to: target })) ?? (last?.mid === mid ? last : undefined);
     const content = await this.content({ ...wanted, ...stored });
     const isAboutErased = async () =>
-      !!target && !!content && isSilent(content) && !!(await storedRow(this.#chat, { conv, mid: target }))?.erased;
-    if (!stored && (new Deletions(data).mayHave(target ?? mid, conv) || (await isAboutErased()))) {
+      !!target && !!content && isSilent(content) && !!(await messages.find(conv, target))?.erased;
+    if (!stored && (messages.deletions.mayHave(target ?? mid, conv) || (await isAboutErased()))) {
       await forgetContent(this.#vault, mid);
       return "done";
     }
     if (!stored) return content ? "answered" : "missing";
     const row = content && opened(stored, content, clusterTime(this.#chat));
-    if (row) await show(this.#chat, [{ row, isNew: false }]);
+    if (row) await storeCopies(this.#chat, [row]);
     return content || !isUnreadable(stored) ? "done" : "missing";
   }
 }

@@ -1,6 +1,6 @@
 // Answer writer: sends messages to devices that cannot read them.
 
-import { DELETE, Deletions } from "../../client/deletion/rules.js";
+import { DELETE, messagesOf } from "../../client/encryption-port.js";
 import { hasBeenWriter } from "../bot-chains.js";
 import { readable } from "../chat-rows.js";
 import { writtenFields } from "../content-form.js";
@@ -11,7 +11,7 @@ import { contactEntries, readableWithExtras } from "./extras.js";
 import { AGAIN, EARLIER, isFor, isShort, originOf, readQuestion, shortAnswers, turnOf } from "./rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { ChatPort } from "../../client/encryption-port.js" */
 /** @import { Content, ContentRow } from "../content-copies.js" */
 /** @import { Directory } from "../device-directory.js" */
 /** @import { OwnDevice } from "../own-device.js" */
@@ -34,7 +34,7 @@ export class AnswerWriter {
   #sent = new Map();
 
   /**
-   * @param {Client} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory
+   * @param {ChatPort} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory
    * @param {(conv: Conv, content: Content) => Promise<void>} post Encrypts and sends a message.
    */
   constructor(chat, device, vault, directory, post) {
@@ -141,7 +141,7 @@ export class AnswerWriter {
     // The device asks after the upload of its key packages. Earlier messages may have left it out.
     await this.#vault.write([{ table: "absent", key: `${me}/${device}` }]);
     // Without the deletions, the new device would ask the senders for these messages.
-    const deletions = new Deletions(this.#chat.data).all;
+    const deletions = messagesOf(this.#chat).deletions.all;
     while (deletions.length)
       await this.#post(`u:${me}`, { kind: DELETE, body: JSON.stringify(deletions.splice(0, DELETIONS)) });
     // The keys of the contacts come first, because the new device may be about to write to them.

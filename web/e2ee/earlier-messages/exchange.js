@@ -3,8 +3,7 @@
 // `rules.js` decides who asks and who may get an answer, with the help of `memberships.js` in groups. `answer-writer.js`
 // sends messages again, `answer-reader.js` stores them, and `answer-files.js` carries long answers as files.
 
-import { DELETE } from "../../client/deletion/rules.js";
-import { live } from "../../client/live.js";
+import { DELETE, live } from "../../client/encryption-port.js";
 import { isWriter } from "../bot-chains.js";
 import { readableContent } from "../chat-rows.js";
 import { isSpare, readEntry } from "../device-chain.js";
@@ -20,7 +19,7 @@ import { Memberships } from "./memberships.js";
 import { EARLIER, HOUR, MISSING, isWanted, questionsOf, readAnswer, readQuestion } from "./rules.js";
 
 /** @import { Conv, Events, Refusal } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { ChatPort } from "../../client/encryption-port.js" */
 /** @import { Content } from "../content-copies.js" */
 /** @import { Directory } from "../device-directory.js" */
 /** @import { Member } from "../mls.js" */
@@ -80,7 +79,7 @@ export class EarlierMessages {
   #dueAt = Infinity;
   #isWorking = false;
 
-  /** @param {Client} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Outbound} outbound */
+  /** @param {ChatPort} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Outbound} outbound */
   constructor(chat, device, vault, directory, outbound) {
     this.#chat = chat;
     this.#device = device;

@@ -2,27 +2,25 @@
 //
 // An extra has an empty body and an id that no message has. A program that does not know it thus keeps no text of a story.
 
-import { Deletions } from "../../client/deletion/rules.js";
-import { placeOf } from "../../client/kinds.js";
+import { messagesOf } from "../../client/encryption-port.js";
 import { lineOf, rowOf } from "../backup/lines.js";
-import { readable, storedChange } from "../chat-rows.js";
+import { readable, storeCopies } from "../chat-rows.js";
 import { contactRecord } from "../contact-records.js";
 import { hashOf } from "../encoding.js";
 import { EXTRA } from "./rules.js";
 
-/** @import { Client } from "../../client/chat.js" */
-/** @import { Row } from "../../client/kinds.js" */
+/** @import { ChatPort, Row } from "../../client/encryption-port.js" */
 /** @import { Line } from "../backup/lines.js" */
 /** @import { Directory } from "../device-directory.js" */
 /** @import { Earlier } from "./rules.js" */
 
-/** @param {Client} chat */
+/** @param {ChatPort} chat */
 const logOf = ({ data }) => ({ epoch: data.position?.epoch, era: data.era });
 
 /** @param {Row} row @param {Earlier["extra"]} extra @returns {Earlier} */
 const entryOf = ({ mid, conv }, extra) => ({ mid: `${mid} ${conv}`, kind: EXTRA, body: "", extra });
 
-/** Returns all readable messages and all extras, page by page. @param {Client} chat @param {number} now */
+/** Returns all readable messages and all extras, page by page. @param {ChatPort} chat @param {number} now */
 export async function* readableWithExtras(chat, now) {
   yield* readable(chat, now, (row) => {
     // A device that returns after a long absence can still have the text.
@@ -45,14 +43,11 @@ export async function contactEntries(directory, me) {
   );
 }
 
-/** Stores the change of a group. Returns its conversation if the chat lacked the change. @param {Client} chat @param {Line} line */
+/** Stores the change of a group. Returns its conversation. @param {ChatPort} chat @param {Line} line */
 export async function storeGroupChange(chat, line) {
   const row = rowOf(line, logOf(chat));
-  if (!row?.change || new Deletions(chat.data).has(row) || (await storedChange(chat, row))) return undefined;
-  // The user's own addition comes before the first row of an open conversation.
-  const { change } = row;
-  const hasOlder = change.change === "created" || (change.change === "added" && change.users.includes(chat.user));
-  await chat.data.commit([{ table: "messages", key: [row.conv, placeOf(row)], row, hasOlder }]);
+  if (!row?.change || messagesOf(chat).deletions.has(row)) return undefined;
+  await storeCopies(chat, [row]);
   return row.conv;
 }
 
@@ -60,7 +55,7 @@ export async function storeGroupChange(chat, line) {
  * Reports a story as the event `story`, for the application that keeps stories. Its author can have erased it since the
  * answer was written, so the nodes are asked first.
  *
- * @param {Client} chat @param {Pick<Earlier, "mid" | "conv" | "from" | "body">} story
+ * @param {ChatPort} chat @param {Pick<Earlier, "mid" | "conv" | "from" | "body">} story
  */
 export async function reportStory(chat, story) {
   const header = await chat.call("GET /v1/messages/{mid}", { mid: story.mid }).catch((error) => {

@@ -4,7 +4,7 @@
 // arrival, which can be days later. A user who has joined in between cannot decrypt it, but has a right to its content.
 // A user whose last event is a removal gets no keys, whatever the nodes list.
 
-import { UNBROKEN_LOG } from "../../client/group-readers.js";
+import { UNBROKEN_LOG } from "../../client/encryption-port.js";
 import { random, toHex } from "../encoding.js";
 import { expiredGroupRows, streamsFor } from "../streams.js";
 import { VaultBatch } from "../vault-batch.js";
@@ -12,8 +12,7 @@ import { VaultBatch } from "../vault-batch.js";
 /** @import { Events } from "../../client/rookery.js" */
 /** @import { ContentRow } from "../content-copies.js" */
 /** @import { Change, Vault } from "../vault.js" */
-/** @import { Client } from "../../client/chat.js" */
-/** @import { Data } from "../../client/data.js" */
+/** @import { ChatPort, Data } from "../../client/encryption-port.js" */
 /**
  * Last change of a user's membership. `seen`: time of this device then. `log`: result of `unbrokenLog` then.
  * `era`: that of the chat then.
@@ -37,7 +36,7 @@ export class Memberships {
   #vault;
   #me;
 
-  /** @param {Client} chat @param {Vault} vault @param {string} me */
+  /** @param {ChatPort} chat @param {Vault} vault @param {string} me */
   constructor({ data }, vault, me) {
     this.#data = data;
     this.#vault = vault;

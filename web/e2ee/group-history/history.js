@@ -4,12 +4,11 @@
 // device: adding a member under the user's own setting, or agreeing to an offer. `newcomers.js` stores it, and `settings.js`
 // the setting. `sender.js` and `receiver.js` transfer the messages that `rules.js` allows, through `channel.js`.
 
-import { Refusal } from "../../client/http.js";
+import { Refusal, messagesOf } from "../../client/encryption-port.js";
 import { hasBeenWriter } from "../bot-chains.js";
-import { storedRow } from "../chat-rows.js";
+import { usersOf } from "../earlier-messages/memberships.js";
 import { SealError } from "../error.js";
 import { KEEP_FOR } from "../streams.js";
-import { usersOf } from "../earlier-messages/memberships.js";
 import { Channel } from "./channel.js";
 import { Newcomers } from "./newcomers.js";
 import { Receiver } from "./receiver.js";
@@ -18,7 +17,7 @@ import { Sender } from "./sender.js";
 import { Settings } from "./settings.js";
 
 /** @import { Conv, Events } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { ChatPort } from "../../client/encryption-port.js" */
 /** @import { Directory } from "../device-directory.js" */
 /** @import { Outbound } from "../outbound.js" */
 /** @import { OwnDevice } from "../own-device.js" */
@@ -46,7 +45,7 @@ export class GroupHistory {
   #schedule;
 
   /**
-   * @param {Client} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Outbound} outbound
+   * @param {ChatPort} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Outbound} outbound
    * @param {() => void} schedule Plans a call of `work`.
    */
   constructor(chat, device, vault, directory, outbound, schedule) {
@@ -151,7 +150,7 @@ export class GroupHistory {
 
   /** @param {{ conv: Conv, mid: string }} event */
   async erased({ conv, mid }) {
-    const row = (await this.#newcomers.all(conv)).length && (await storedRow(this.#chat, { conv, mid }));
+    const row = (await this.#newcomers.all(conv)).length && (await messagesOf(this.#chat).findAny({ conv, mid }));
     if (!row || row.ttl_s) return;
     await this.#newcomers.erase(row);
     this.#schedule();

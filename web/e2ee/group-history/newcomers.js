@@ -1,7 +1,7 @@
 // Newcomers: the members to whom this device may send a history, and its progress. Only an action of the user on this device agrees.
 
 /** @import { Conv } from "../../client/rookery.js" */
-/** @import { Row } from "../../client/kinds.js" */
+/** @import { Row } from "../../client/encryption-port.js" */
 /** @import { Vault } from "../vault.js" */
 /**
  * @typedef {object} Newcomer

@@ -1,15 +1,13 @@
 // History receiver: stores the earlier messages that an admin has sent. It never changes a message that came another way.
 
-import { sharedBy } from "../../client/kinds.js";
-import { erase, loadAll, readable, show, storedRow } from "../chat-rows.js";
+import { messagesOf, sharedBy } from "../../client/encryption-port.js";
+import { erase, loadAll, readable, storeCopies } from "../chat-rows.js";
 import { linesOf } from "../earlier-messages/answer-files.js";
 import { IDS } from "../earlier-messages/rules.js";
 import { HISTORY_MAX, PART_LENGTH, fieldsOf, readSetting, rowsOf } from "./rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
-/** @import { History } from "../../client/history.js" */
-/** @import { Row } from "../../client/kinds.js" */
+/** @import { ChatPort, Row } from "../../client/encryption-port.js" */
 /** @import { Vault } from "../vault.js" */
 /** @import { Channel } from "./channel.js" */
 /** @import { Newcomers } from "./newcomers.js" */
@@ -29,7 +27,7 @@ export class Receiver {
   #settings;
   #newcomers;
 
-  /** @param {Client} chat @param {Vault} vault @param {Channel} channel @param {Settings} settings @param {Newcomers} newcomers */
+  /** @param {ChatPort} chat @param {Vault} vault @param {Channel} channel @param {Settings} settings @param {Newcomers} newcomers */
   constructor(chat, vault, channel, settings, newcomers) {
     this.#chat = chat;
     this.#vault = vault;
@@ -70,20 +68,19 @@ export class Receiver {
         known,
       );
     }
-    await data.commit([{ table: "floors", key: conv, row: 0, conv, hasOlder: true }]);
   }
 
   /** Whether a user has added this one. After a link, and on a device that has not seen the addition, any admin counts. @param {Conv} conv @param {string} user */
   async #maySend(conv, user) {
-    const { data, user: me } = this.#chat;
-    const by = data.talk(conv).joined?.by ?? me;
+    const { user: me } = this.#chat;
+    const by = messagesOf(this.#chat).summary(conv).joined?.by ?? me;
     return by === me ? (await this.#channel.roleOf(conv, user)) === "admin" : by === user;
   }
 
   /** Returns the start of the membership, or else the place of its first message. @param {Conv} conv @param {number} at Time of the part. @returns {Promise<Start>} */
   async #startOf(conv, at) {
     const chat = this.#chat;
-    const { joined } = chat.data.talk(conv);
+    const { joined } = messagesOf(chat).summary(conv);
     if (joined) return joined;
     const { messages } = await chat.call("GET /v1/groups/{group}/messages", {
       group: conv.slice(2),
@@ -113,7 +110,7 @@ export class Receiver {
       if (known.has(row.mid)) return false;
       known.add(row.mid);
       // The ids lack erased and unreadable messages.
-      return !(await storedRow(this.#chat, row));
+      return !(await messagesOf(this.#chat).findAny(row));
     };
     const found = await Promise.all(
       lines.map(async (line) => {
@@ -125,18 +122,13 @@ export class Receiver {
     const length = ((await this.#vault.get("history-lengths", from)) ?? 0) + JSON.stringify(rows).length;
     if (length > SENDER_MAX) throw new Error(`${from} has sent too many earlier messages`);
     await this.#vault.write([{ table: "history-lengths", key: from, row: length }]);
-    await show(
-      this.#chat,
-      rows.map((row) => ({ row, isNew: true })),
-    );
+    await storeCopies(this.#chat, rows);
   }
 
   /** Erases messages that a user has shared. @param {Conv} conv @param {string} from @param {unknown[]} mids */
   async #erase(conv, from, mids) {
-    /** @type {History} */
-    const talk = this.#chat.talk(conv);
     for (const mid of mids.filter((each) => typeof each === "string")) {
-      const row = await talk.storedRow(mid);
+      const row = await messagesOf(this.#chat).find(conv, mid);
       if (!row || sharedBy(row) !== from) continue;
       await this.#newcomers.erase(row);
       await erase(this.#chat, this.#vault, row);

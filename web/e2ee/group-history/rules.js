@@ -1,12 +1,22 @@
 // Rules for the history of a group: which messages an admin passes on, and which ones a new member accepts. No storage and no network.
 
-import { editedFields, withoutContentFields } from "../../client/content-fields.js";
-import { LATE_FILE, changesText, isEdit, isMid, isSilent, isValidEdit, timeOf, timeText } from "../../client/kinds.js";
+import {
+  LATE_FILE,
+  changesText,
+  editedFields,
+  isEdit,
+  isMid,
+  isSilent,
+  isValidEdit,
+  timeOf,
+  timeText,
+  withoutContentFields,
+} from "../../client/encryption-port.js";
 import { earlierOf, rowOf } from "../chat-rows.js";
 import { readEarlier } from "../earlier-messages/rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
-/** @import { Row } from "../../client/kinds.js" */
+/** @import { Row } from "../../client/encryption-port.js" */
 /** Setting of a group, with the admin who has chosen it and the time. @typedef {{ on: boolean, by: string, at: number }} Setting */
 /** Start of a membership in the order of the group. @typedef {{ seq: number, at: number }} Start */
 

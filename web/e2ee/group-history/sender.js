@@ -1,15 +1,14 @@
 // History sender: sends the earlier messages of a group to a new member in parts, the newest first.
 
-import { SHARED } from "../content-copies.js";
+import { messagesOf, timeOf } from "../../client/encryption-port.js";
 import { loadAll } from "../chat-rows.js";
+import { SHARED } from "../content-copies.js";
 import { storeText } from "../earlier-messages/answer-files.js";
 import { IDS, shortAnswers } from "../earlier-messages/rules.js";
 import { CONTENT_MAX } from "../streams.js";
 import { HISTORY_MAX, PART_LENGTH, lineOf } from "./rules.js";
 
-/** @import { Client } from "../../client/chat.js" */
-/** @import { History } from "../../client/history.js" */
-/** @import { Row } from "../../client/kinds.js" */
+/** @import { ChatPort, Row } from "../../client/encryption-port.js" */
 /** @import { Channel } from "./channel.js" */
 /** @import { Newcomer, Newcomers } from "./newcomers.js" */
 /** @import { Setting } from "./rules.js" */
@@ -26,7 +25,7 @@ export class Sender {
   #channel;
   #newcomers;
 
-  /** @param {Client} chat @param {Channel} channel @param {Newcomers} newcomers */
+  /** @param {ChatPort} chat @param {Channel} channel @param {Newcomers} newcomers */
   constructor(chat, channel, newcomers) {
     this.#chat = chat;
     this.#channel = channel;
@@ -70,15 +69,21 @@ export class Sender {
 
   /** Returns the lines of the next part. `oldest` is missing in the last one. @param {Newcomer} newcomer */
   async #readPart({ conv, oldest, joinedAt = 0 }) {
-    /** @type {History} */
-    const talk = this.#chat.talk(conv);
+    const messages = messagesOf(this.#chat);
     let text = "";
-    let page = await talk.storedBefore(/** @type {Row | undefined} */ (oldest), PAGE);
-    for (; page.length; page = await talk.storedBefore(page.at(-1), PAGE)) {
-      for (const row of page.filter(({ at }) => at <= joinedAt)) {
-        const notes = talk.notesOf(row).sort((a, b) => a.at - b.at || a.seq - b.seq);
-        text += lineOf(row, notes, this.#chat.data.era);
-        if (text.length >= PART_LENGTH) return { text, oldest: { mid: row.mid, n: row.n, seq: row.seq } };
+    // A part ends between two times, so that the next one begins before the time of its oldest message.
+    let page = await messages.before(conv, PAGE, oldest && timeOf(oldest.mid));
+    for (; page.length; page = await messages.before(conv, PAGE, timeOf(page.at(-1)?.mid))) {
+      const entries = await messages.withRelations(page.filter(({ at }) => at <= joinedAt));
+      for (const [i, { row, relations }] of entries.entries()) {
+        text += lineOf(
+          row,
+          relations.sort((a, b) => a.at - b.at || a.seq - b.seq),
+          this.#chat.data.era,
+        );
+        const isLastOfTime = timeOf(entries[i + 1]?.row.mid) !== timeOf(row.mid);
+        if (text.length >= PART_LENGTH && isLastOfTime)
+          return { text, oldest: { mid: row.mid, n: row.n, seq: row.seq } };
       }
     }
     return { text };

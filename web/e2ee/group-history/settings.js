@@ -1,25 +1,24 @@
 // Settings for the history of groups, as this device knows them.
 
-import { timeText } from "../../client/kinds.js";
+import { messagesOf, timeText } from "../../client/encryption-port.js";
 import { SETTING, fieldsOf, readSetting, replaces } from "./rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
-/** @import { Row } from "../../client/kinds.js" */
+/** @import { ChatPort } from "../../client/encryption-port.js" */
 /** @import { Vault } from "../vault.js" */
 /** @import { Setting } from "./rules.js" */
 /** `isOwn`: the encryption has proved that this user chose the setting. @typedef {Setting & { isOwn?: boolean }} SettingRow */
 
-/** Target of the notes that copy the setting into the data of the chat. Later devices of the user get them with the messages. */
+/** Target of the relations that copy the setting into the data of the chat. Later devices of the user get them with the messages. */
 const NO_MESSAGE = "0".repeat(26);
 
 export class Settings {
-  #data;
+  #messages;
   #vault;
 
-  /** @param {Client} chat @param {Vault} vault */
-  constructor({ data }, vault) {
-    this.#data = data;
+  /** @param {ChatPort} chat @param {Vault} vault */
+  constructor(chat, vault) {
+    this.#messages = messagesOf(chat);
     this.#vault = vault;
   }
 
@@ -27,9 +26,8 @@ export class Settings {
   async get(conv) {
     const stored = await this.#vault.get("history-settings", conv);
     if (stored) return stored;
-    const range = { from: [conv, NO_MESSAGE], to: [conv, NO_MESSAGE, "\uffff"] };
-    const notes = /** @type {Row[]} */ ((await this.#data.store?.read("notes", range)) ?? []);
-    const copy = notes.findLast(({ kind, n }) => kind === SETTING && n === 0);
+    const relations = await this.#messages.relations(conv, NO_MESSAGE);
+    const copy = relations.findLast(({ kind, n }) => kind === SETTING && n === 0);
     return copy && readSetting(fieldsOf(copy.body ?? ""), copy.at);
   }
 
@@ -41,8 +39,8 @@ export class Settings {
       const { on, by, at } = row;
       const mid = timeText(at) + conv.slice(2, 18);
       const body = JSON.stringify({ on, by, at });
-      const note = { conv, mid, n: 0, seq: 0, at, from: by, kind: SETTING, body, reply_to: NO_MESSAGE };
-      await this.#data.commit([{ table: "notes", key: [conv, NO_MESSAGE, mid], row: note }]);
+      const copy = { conv, mid, n: 0, seq: 0, at, from: by, kind: SETTING, body, reply_to: NO_MESSAGE };
+      await this.#messages.ingest([{ type: "copy", row: copy }]);
     });
   }
 

@@ -1,14 +1,11 @@
 // Lines of the reader watch: shows its results in the conversation and in the list of members. They stay on this device.
 
-import { readersKey } from "../../client/group-readers.js";
-import { placeOf, timeOf, timeText } from "../../client/kinds.js";
-import { random, toHex } from "../encoding.js";
+import { messagesOf, readersKey, timeOf, timeText } from "../../client/encryption-port.js";
 import { unbrokenLog } from "../earlier-messages/memberships.js";
+import { random, toHex } from "../encoding.js";
 
 /** @import { Conv, ReaderChange } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
-/** @import { ReadersRow } from "../../client/group-readers.js" */
-/** @import { Row } from "../../client/kinds.js" */
+/** @import { ChatPort, ReadersRow, Row } from "../../client/encryption-port.js" */
 
 /** Name in the place of a stream, for the users who have a line. */
 const REPORTED = "reported";
@@ -16,9 +13,10 @@ const REPORTED = "reported";
 /** Time of the last line, so that no two have the same place. */
 let lastAt = 0;
 
-/** Adds a line after the last message. @param {Client} chat @param {Conv} conv @param {ReaderChange["change"]} kind @param {string[]} users */
-export async function addLine({ data, user }, conv, kind, users) {
-  const { last, received } = data.talk(conv);
+/** Adds a line after the last message. @param {ChatPort} chat @param {Conv} conv @param {ReaderChange["change"]} kind @param {string[]} users */
+export async function addLine(chat, conv, kind, users) {
+  const { data, user } = chat;
+  const { last, received } = messagesOf(chat).summary(conv);
   const at = (lastAt = Math.max(Date.now() - data.clockAhead, (last?.at ?? 0) + 1, lastAt + 1));
   // Between two people, each has numbers of their own.
   const from = conv[0] === "g" ? user : conv.slice(2);
@@ -27,10 +25,10 @@ export async function addLine({ data, user }, conv, kind, users) {
   const change = { conv, seq, at, by: user, change: kind, users };
   const place = { conv, mid: `${time}.${toHex(random(4))}`, n: data.position?.n || 1, seq, era: data.era, at, from };
   const row = /** @type {Row} */ (/** @type {unknown} */ ({ ...place, kind: "group", change }));
-  await data.commit([{ table: "messages", key: [conv, placeOf(row)], row }]);
+  await messagesOf(chat).ingest([{ type: "line", row }]);
 }
 
-/** Stores the users who have the present keys of a stream. @param {Client} chat @param {Conv} conv @param {string} stream @param {string[]} users */
+/** Stores the users who have the present keys of a stream. @param {ChatPort} chat @param {Conv} conv @param {string} stream @param {string[]} users */
 export async function listReaders(chat, conv, stream, users) {
   const [{ era }, log] = [chat.data, await unbrokenLog(chat.data)];
   const old = storedReaders(chat, conv);
@@ -39,11 +37,11 @@ export async function listReaders(chat, conv, stream, users) {
     await store(chat, conv, { era, log, streams: { ...streams, [stream]: users } });
 }
 
-/** Lists users until their removal: the next keys can lack them, and those after them have them again. @param {Client} chat @param {Conv} conv @param {string[]} users */
+/** Lists users until their removal: the next keys can lack them, and those after them have them again. @param {ChatPort} chat @param {Conv} conv @param {string[]} users */
 export const keepListed = (chat, conv, users) =>
   listReaders(chat, conv, REPORTED, [...new Set([...(storedReaders(chat, conv)?.streams[REPORTED] ?? []), ...users])]);
 
-/** @param {Client} chat @param {Conv} conv @param {(user: string) => boolean} stays */
+/** @param {ChatPort} chat @param {Conv} conv @param {(user: string) => boolean} stays */
 export async function unlistReaders(chat, conv, stays) {
   const old = storedReaders(chat, conv);
   if (!old) return;
@@ -51,8 +49,8 @@ export async function unlistReaders(chat, conv, stays) {
   await store(chat, conv, stays(chat.user) ? { ...old, streams: Object.fromEntries(streams) } : undefined);
 }
 
-/** @param {Client} chat @param {Conv} conv @returns {ReadersRow | undefined} */
+/** @param {ChatPort} chat @param {Conv} conv @returns {ReadersRow | undefined} */
 const storedReaders = ({ data }, conv) => data.tables.self.get(readersKey(conv));
 
-/** @param {Client} chat @param {Conv} conv @param {ReadersRow} [row] */
+/** @param {ChatPort} chat @param {Conv} conv @param {ReadersRow} [row] */
 const store = ({ data }, conv, row) => data.commit([{ table: "self", key: readersKey(conv), row, conv }]);

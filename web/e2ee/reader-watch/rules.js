@@ -1,7 +1,7 @@
 // Rules of the reader watch: when an MLS group is compared, and which of its members need a line. No storage and no network.
 
 /** @import { Conv } from "../../client/rookery.js" */
-/** @import { Row } from "../../client/kinds.js" */
+/** @import { Row } from "../../client/encryption-port.js" */
 /** @import { ChainRow } from "../device-directory.js" */
 /** @import { MembershipRow } from "../earlier-messages/memberships.js" */
 /** @import { Member } from "../mls.js" */

@@ -10,7 +10,7 @@ import { addLine, keepListed, listReaders, unlistReaders } from "./lines.js";
 import { dueAt, isExplainedBy, isForeign, mayBeBack, uncheckedRow } from "./rules.js";
 
 /** @import { Conv, Events } from "../../client/rookery.js" */
-/** @import { Client } from "../../client/chat.js" */
+/** @import { ChatPort } from "../../client/encryption-port.js" */
 /** @import { Directory } from "../device-directory.js" */
 /** @import { Memberships } from "../earlier-messages/memberships.js" */
 /** @import { Member } from "../mls.js" */
@@ -18,7 +18,7 @@ import { dueAt, isExplainedBy, isForeign, mayBeBack, uncheckedRow } from "./rule
 /** @import { Readers } from "../readers.js" */
 /** @import { Vault } from "../vault.js" */
 /** @import { KnownReaders, Unchecked } from "./rules.js" */
-/** @typedef {{ chat: Client, device: OwnDevice, vault: Vault, directory: Directory, readers: Readers, memberships: Memberships }} Parts */
+/** @typedef {{ chat: ChatPort, device: OwnDevice, vault: Vault, directory: Directory, readers: Readers, memberships: Memberships }} Parts */
 
 /** Time until another attempt after an error, in milliseconds. */
 const RETRY_AFTER = 60_000;

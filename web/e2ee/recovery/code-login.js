@@ -1,6 +1,6 @@
 // Login by a recovery code: its spare key signs a challenge. The code itself stays on the device.
 
-import { Nodes } from "../../client/http.js";
+import { Nodes } from "../../client/encryption-port.js";
 import { sign } from "../device-chain.js";
 import { seedOf } from "./spare-code.js";
 import { deriveSpare } from "./spare-key.js";

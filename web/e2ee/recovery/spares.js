@@ -3,7 +3,7 @@
 // The checked chain decides which spare keys exist. This device keeps a copy of their records, and gives it back to nodes that
 // have lost one. It stores no seed and no private key of a spare key.
 
-import { live } from "../../client/live.js";
+import { live } from "../../client/encryption-port.js";
 import { queue } from "../concurrency-limit.js";
 import { isSpare, nextEntry, readEntry, sign } from "../device-chain.js";
 import { hashOf, random, toHex } from "../encoding.js";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { placeOf } from "../../client/kinds.js";
+import { placeOf } from "../../client/model/row.js";
 import { memoryStore } from "../../client/rookery.js";
 import { eventually } from "../../tests/support/eventually.js";
 import { unmarked } from "../chat-rows.js";

@@ -2,14 +2,14 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { contentFieldsIn } from "../../client/content-fields.js";
-import { project, withEdit } from "../../client/kinds.js";
+import { contentFieldsIn } from "../../client/model/content-fields.js";
+import { latestVersion, project } from "../../client/model/projection.js";
 import { lineOf, rowOf } from "../backup/lines.js";
 import { earlierOf } from "../chat-rows.js";
-import { corrections, envelopeOf } from "../envelope.js";
-import { opened } from "../opened-message.js";
 import { readEarlier } from "../earlier-messages/rules.js";
+import { corrections, envelopeOf } from "../envelope.js";
 import { lineOf as sharedLine, rowsOf } from "../group-history/rules.js";
+import { opened } from "../opened-message.js";
 import { CONTENT_MAX, pack, unpack } from "../streams.js";
 
 const texts = { url: "https://birds.example/", title: "Rooks" };
@@ -95,7 +95,7 @@ test("an edit replaces spans and buttons, and marks only another text, also in a
     const edit = { ...header, mid: `${"0".repeat(25)}1`, seq: 2, kind: ".edit", reply_to: row.mid, ...changes };
     const place = { conv: row.conv, admin: "cat", start: { seq: 9, at: 9 }, era: 0 };
     const [shared, ...notes] = rowsOf(JSON.parse(sharedLine(row, [edit], 0)), place);
-    for (const message of [project(row, [edit], context), withEdit(row, edit), project(shared, notes, context)])
+    for (const message of [project(row, [edit], context), latestVersion(row, [edit]), project(shared, notes, context)])
       assert.deepEqual(summary(message), { ...expected, preview: 0 });
   }
 });

@@ -82,9 +82,9 @@ test("a new device gets the stored messages of another one, also those that no n
     stored,
     [old, timer].map((row) => ({ ...row, era: -1 })),
   );
-  assert.equal(laptop.data.talk("u:bob").timer?.ttl_s, 60);
+  assert.equal(laptop.stored.summary("u:bob").timer?.ttl_s, 60);
   assert.deepEqual(await laptop.data.store?.read("notes", { from: "", to: "\uffff" }), [{ ...reaction, era: -1 }]);
-  assert.equal(laptop.data.talk("u:bob").last?.body, "last year");
+  assert.equal(laptop.stored.summary("u:bob").last?.body, "last year");
 });
 
 test("a story is passed on only until it ends or is erased, and never as a body", async () => {

@@ -3,11 +3,11 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { allMessages } from "../../client/archive.js";
-import { timeText } from "../../client/kinds.js";
+import { timeText } from "../../client/model/row.js";
 import { memoryStore } from "../../client/rookery.js";
 import { isLive, open, skip, start, until } from "../../client/tests/cluster.js";
 import { eventually } from "../../tests/support/eventually.js";
-import { show } from "../chat-rows.js";
+import { storeCopies } from "../chat-rows.js";
 import { openSeal } from "../seal.js";
 import { pack, unpack } from "../streams.js";
 
@@ -174,10 +174,7 @@ test("a long history waits for the member's keys and for the admin's return", { 
     const place = { conv: group.conv, mid: timeText(at) + `${9_999 - i}`.padStart(16, "0"), n: i + 1, seq: i + 1 };
     return { ...place, era: -1, at, from: bob.user, kind: "text", body: `${i}`.padEnd(2_000) };
   });
-  await show(
-    ann.chat,
-    rows.map((row) => ({ row, isNew: true })),
-  );
+  await storeCopies(ann.chat, rows);
   const user = nameFor("cat");
   await ann.chat.nodes.call("POST /v1/register", { user, password: "correct horse" });
   await group.add(user);
@@ -188,7 +185,7 @@ test("a long history waits for the member's keys and for the admin's return", { 
 
   const back = await enter(ann.user, ann.stores);
   await sees(cat, group, "Before");
-  await eventually(() => cat.chat.talk(group.conv).storedRow(rows[0].mid));
+  await eventually(() => cat.chat.messages.find(group.conv, rows[0].mid));
   const all = [];
   for await (const message of allMessages(cat.chat.talk(group.conv))) all.unshift(message);
   assert.deepEqual(
@@ -223,7 +220,7 @@ test("a history changes no real message, and counts only from the adding admin",
   await group.remove(cat.user);
   await group.role(bob.user, "admin");
   await group.add(cat.user);
-  await eventually(() => cat.chat.data.talk(conv).joined);
+  await eventually(() => cat.chat.messages.summary(conv).joined);
   let count = 0;
   const line = (fields) => {
     const mid = timeText(real.at) + `${++count}`.padStart(16, "0");

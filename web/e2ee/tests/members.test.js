@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { after, before, test } from "node:test";
-import { isLive, open, skip, start, until } from "../../client/tests/cluster.js";
 import { memoryStore } from "../../client/rookery.js";
+import { isLive, open, skip, start, until } from "../../client/tests/cluster.js";
 import { eventually } from "../../tests/support/eventually.js";
 import { openSeal } from "../seal.js";
 
 /** @import { Chat, Conv, Store } from "../../client/rookery.js" */
-/** @import { Row } from "../../client/kinds.js" */
+/** @import { Row } from "../../client/model/row.js" */
 
 const SEEDS = Number(process.env.SEEDS ?? 2);
 const STEPS = 16;

@@ -2,12 +2,11 @@
 
 import assert from "node:assert/strict";
 import { after, afterEach, before, test } from "node:test";
-import { Data } from "../../client/data.js";
-import { History } from "../../client/history.js";
-import { placeOf } from "../../client/kinds.js";
+import { placeOf } from "../../client/model/row.js";
+import { Data } from "../../client/storage/data.js";
 import { isLive, open, skip, start, until } from "../../client/tests/cluster.js";
 import { eventually } from "../../tests/support/eventually.js";
-import { show } from "../chat-rows.js";
+import { storeCopies } from "../chat-rows.js";
 import { Device } from "./backup/devices.js";
 
 let cluster;
@@ -21,6 +20,8 @@ after(() => cluster?.stop());
 const pair = () =>
   Promise.all(["ann", "bob"].map((name) => new Device(cluster.urls[0], `${name}-${crypto.randomUUID()}`).start()));
 const talkOf = (device, { conv }) => device.chat.talk(conv);
+const stored = (device, { conv }, mid) => device.chat.messages.find(conv, mid);
+const fetchPage = (device, { conv }) => device.chat.history.fetch(conv, { limit: 50 });
 const textOf = ({ erased, body }) => (erased ? "(erased)" : body);
 const textsOf = (messages) => messages.filter(({ change }) => !change).map(textOf);
 const shows = (device, peer, ...texts) =>
@@ -61,9 +62,9 @@ test("a conversation whose history cannot be loaded shows later messages", { ski
   await talkOf(bob, ann).send("one");
   await lists(ann, "one");
   const talk = talkOf(ann, bob);
-  t.mock.method(talk, "fetch", () => Promise.reject(new Error("no network")));
+  t.mock.method(ann.chat.history, "fetch", () => Promise.reject(new Error("no network")));
   talk.messages.subscribe(() => {});
-  await talk.loading;
+  await talk.view.loading;
   await talkOf(bob, ann).send("two");
   await shows(ann, bob, "one", "two");
 });
@@ -79,7 +80,7 @@ test("a message that is erased while the store reads it is shown as erased", { s
   await talkOf(bob, ann).erase(sent);
   await lists(ann, "(erased)");
   release();
-  await talkOf(ann, bob).loading;
+  await talkOf(ann, bob).view.loading;
   assert.deepEqual(textsOf(talkOf(ann, bob).messages.value), ["(erased)"]);
 });
 
@@ -88,7 +89,7 @@ test("a late page of the history brings no erased text back", { skip }, async ()
   const sent = await talkOf(bob, ann).send("secret");
   await lists(ann, "secret");
   const held = delay(ann.chat, "unseal", (_, areEvents) => !areEvents);
-  const page = talkOf(ann, bob).fetch({ limit: 50 });
+  const page = fetchPage(ann, bob);
   const release = await held;
   await talkOf(bob, ann).erase(sent);
   await lists(ann, "(erased)");
@@ -107,7 +108,7 @@ test("a late page of the history hides no message that another device has sent a
   const release = await held;
   await approve(ann, laptop);
   release();
-  await talkOf(laptop, bob).loading;
+  await talkOf(laptop, bob).view.loading;
   assert.deepEqual(textsOf(talkOf(laptop, bob).messages.value), ["one", "two"]);
   assert.deepEqual(await laptop.texts(bob), ["one", "two"]);
 });
@@ -132,12 +133,12 @@ test("a conversation opens whole while another task stores a page of its history
   const talk = talkOf(laptop, bob);
   const held = delay(laptop.store, "read", (table, { newestFirst }) => table === "messages" && newestFirst);
   await talkOf(bob, ann).send("three");
-  await eventually(() => talk.floor < Infinity);
+  await eventually(() => laptop.chat.messages.completeFrom(bob.conv) < Infinity);
   talk.messages.subscribe(() => {});
   const release = await held;
-  await talk.fetch({ limit: 50 });
+  await fetchPage(laptop, bob);
   release();
-  await talk.loading;
+  await talk.view.loading;
   assert.equal(talk.messages.value.length, 3);
 });
 
@@ -147,17 +148,17 @@ test("an old message that changes during the first read hides no later one", { s
   for (const text of ["two", "three"]) await talkOf(bob, ann).send(text);
   await lists(ann, "three");
   await ann.chat.data.idle;
-  const row = await talkOf(ann, bob).storedRow(mid);
+  const row = await stored(ann, bob, mid);
   const laptop = await ann.another();
   const talk = talkOf(laptop, bob);
   const last = await talkOf(bob, ann).send("four");
-  await eventually(() => talk.storedRow(last.mid));
+  await eventually(() => stored(laptop, bob, last.mid));
   const held = delay(laptop.store, "read", (table, { newestFirst }) => table === "messages" && newestFirst);
   talk.messages.subscribe(() => {});
   const release = await held;
-  await show(laptop.chat, [{ row, isNew: false }]);
+  await storeCopies(laptop.chat, [row]);
   release();
-  await talk.loading;
+  await talk.view.loading;
   assert.equal(talk.messages.value.length, 4);
 });
 
@@ -167,18 +168,16 @@ test("a page of the history that waits for space is read with its edits", { skip
   await talkOf(bob, ann).send("two");
   await talkOf(bob, ann).edit(first, "first");
   await shows(ann, bob, "first", "two");
-  const { data } = ann.chat;
+  const { data, messages } = ann.chat;
   await data.idle;
-  const talk = talkOf(ann, bob);
-  const rows = await talk.storedBefore(undefined, 50);
-  const changes = rows.map((row) => ({ table: "messages", key: [row.conv, placeOf(row)], row, isOld: true }));
-  await ann.store.write(changes.map(({ table, key }) => ({ table, key })));
+  const rows = await messages.before(bob.conv, 50);
+  await ann.store.write(rows.map((row) => ({ table: "messages", key: [row.conv, placeOf(row)] })));
   t.mock.method(console, "warn", () => {});
   t.mock.method(ann.store, "write", () => Promise.reject(new Error("full")));
-  void data.commit(changes);
-  const history = new History(ann.chat, bob.conv);
-  const read = await history.rowsBefore(undefined, 50);
-  assert.deepEqual(textsOf(read.map((row) => history.project(row))), ["two", "first"]);
+  void fetchPage(ann, bob);
+  await eventually(() => data.unstored.size);
+  talkOf(ann, bob).reset();
+  await shows(ann, bob, "first", "two");
 });
 
 test("edits leave all devices with their message, also late ones, and no new device gets them", { skip }, async () => {
@@ -203,7 +202,7 @@ test("a device that has missed an erasure carries it out at its approval", { ski
   const [ann, bob] = await pair();
   const sent = await talkOf(bob, ann).send("secret");
   await lists(ann, "secret");
-  const row = await eventually(() => talkOf(ann, bob).storedRow(sent.mid));
+  const row = await eventually(() => stored(ann, bob, sent.mid));
   await talkOf(bob, ann).erase(sent);
   await lists(ann, "(erased)");
   const laptop = await ann.another();
@@ -316,7 +315,7 @@ test("a setting that was changed without a connection leaves the other settings 
   // A device has no stored settings until it has received its own first change.
   const isMerged = ({ pinned, archived, starred } = {}) =>
     pinned && !archived && `${starred?.toSorted()}` === `${[one.mid, two.mid].sort()}`;
-  for (const device of [ann, laptop]) await eventually(() => isMerged(device.chat.data.talk(bob.conv).state));
+  for (const device of [ann, laptop]) await eventually(() => isMerged(device.chat.messages.summary(bob.conv).state));
   // Earlier releases take the newest message whole.
   await eventually(async () => {
     const { messages } = await ann.chat.call("GET /v1/conversations/{conv}/messages", { conv: ann.conv });
@@ -332,7 +331,7 @@ test("the line about the history of a group stays a line on a new device", { ski
   await group.send("hello");
   await flush(ann);
   const laptop = await approve(ann, await ann.another());
-  await talkOf(laptop, group).fetch({ limit: 50 });
+  await fetchPage(laptop, group);
   assert.deepEqual(textsOf(await laptop.messages(group)), ["hello"]);
 });
 
@@ -360,7 +359,7 @@ test("the line about the history of a group is no last message of a new device a
   await cluster.restore(await cluster.backup());
   await talkOf(bob, ann).send("marker");
   await lists(laptop, "marker");
-  assert.equal(laptop.chat.data.talk(group.conv).last.body, "hello");
+  assert.equal(laptop.chat.messages.summary(group.conv).last.body, "hello");
 });
 
 test("a late answer with the edit of an erased message is deleted", { skip }, async () => {
@@ -397,17 +396,16 @@ test("a message that another device sends again appears with its stored reaction
   const [ann, bob] = await pair();
   const [one, two] = [await talkOf(bob, ann).send("one"), await talkOf(bob, ann).send("two")];
   await talkOf(bob, ann).react(two, "👍");
-  const talk = talkOf(ann, bob);
   // The log must have stored the message. Otherwise it repeats it after the restart.
   await lists(ann, "two");
   await eventually(async () => (await ann.messages(bob)).at(-1)?.reactions.length);
   await ann.chat.data.idle;
-  const row = await talk.storedRow(two.mid);
+  const row = await stored(ann, bob, two.mid);
   await ann.stop();
   await ann.store.write([{ table: "messages", key: [bob.conv, placeOf(row)] }]);
   await ann.start();
   await until(talkOf(ann, bob).messages, (all) => all.at(-1)?.mid === one.mid);
-  await show(ann.chat, [{ row, isNew: true }]);
+  await storeCopies(ann.chat, [row]);
   await until(talkOf(ann, bob).messages, (all) => all.at(-1).reactions.length);
 });
 
@@ -421,15 +419,9 @@ test("a new device has a message that a restore has lost, and the change that go
   await bob.sees(group, "lost");
   await cluster.restore(backup);
   await eventually(() => bob.chat.data.era);
-  const { data } = bob.chat;
-  const inbox = bob.chat.inbox();
-  const { n, seq, at } = data.talk(group.conv).last;
-  inbox.add({
-    n,
-    ev: "group",
-    d: { conv: group.conv, seq, at: at + 9, by: ann.user, change: "updated", title: "Band" },
-  });
-  await data.commit(inbox.changes);
+  const { n, seq, at } = bob.chat.messages.summary(group.conv).last;
+  const d = { conv: group.conv, seq, at: at + 9, by: ann.user, change: "updated", title: "Band" };
+  await bob.chat.messages.ingest([{ type: "event", frame: { n, ev: "group", d } }]);
   const laptop = await approve(bob, await bob.another());
   assert.deepEqual(textsOf(await laptop.messages(group)), ["kept", "lost"]);
   assert.ok((await laptop.messages(group)).some(({ change }) => change?.title === "Band"));
@@ -462,11 +454,14 @@ test("the list shows a last message that a page of the history has made readable
   const [ann, bob] = await pair();
   await talkOf(bob, ann).send("one");
   await lists(ann, "one");
-  const talk = ann.chat.data.talk(bob.conv);
-  const last = { ...talk.last, kind: "mls", body: "" };
-  ann.chat.data.apply([{ table: "talks", key: bob.conv, row: { ...talk, last } }]);
-  await talkOf(ann, bob).fetch({ limit: 50 });
-  assert.equal(ann.chat.data.talk(bob.conv).last.body, "one");
+  const summary = ann.chat.messages.summary(bob.conv);
+  const last = { ...summary.last, kind: "mls", body: "" };
+  await ann.chat.data.commit([
+    { table: "talks", key: bob.conv, row: { ...summary, last } },
+    { table: "messages", key: [bob.conv, placeOf(last)], row: last },
+  ]);
+  await fetchPage(ann, bob);
+  assert.equal(ann.chat.messages.summary(bob.conv).last.body, "one");
 });
 
 /** Lets the new device of a user get the answer about one text, while a page of the history with its message is on its way. */
@@ -478,7 +473,7 @@ async function answerBeforePage() {
   const next = await ann.recovered();
   await lists(next, "last");
   const held = delay(next.chat, "unseal", ([row]) => row?.conv === bob.conv);
-  const page = talkOf(next, bob).fetch({ limit: 50 });
+  const page = fetchPage(next, bob);
   const release = await held;
   await eventually(() => stores(next, "secret"));
   return { next, bob, store: () => (release(), page) };

@@ -2,10 +2,11 @@
 
 import { createHash } from "node:crypto";
 import { createServer } from "node:http";
-import { Data } from "../../client/data.js";
 import { Nodes } from "../../client/http.js";
 import { live } from "../../client/live.js";
+import { MessageStore } from "../../client/messages/store.js";
 import { memoryStore } from "../../client/rookery.js";
+import { Data } from "../../client/storage/data.js";
 import { eventually } from "../../tests/support/eventually.js";
 import { createKeys, nextEntry, sign } from "../device-chain.js";
 import { createPackage } from "../mls.js";
@@ -202,6 +203,7 @@ export class Device {
   #isStopped = false;
   /** Messages that the chat has stored. */
   data = new Data(memoryStore());
+  stored = new MessageStore(this.data, this);
   /** Encrypted bodies that this device has sent. */
   #own = new Set();
   /** Listeners for the events of the chat. @type {Record<string, (value: any) => unknown>} */
@@ -232,6 +234,8 @@ export class Device {
       name: "test",
       options: { store: main },
       data: this.data,
+      messages: this.stored,
+      history: { fetch: async () => ({ rows: [], more: false }) },
       ready: Promise.resolve(),
       nodes,
       session: { get: async () => `${user}/${device}` },

@@ -235,7 +235,7 @@ const SITUATIONS = {
     await reads(phone, bob.conv, mid, "Hello");
     const laptop = await another(WebDevice, phone);
     await reads(laptop, bob.conv, mid, "Hello");
-    assert.deepEqual((await laptop.chat.talk(bob.conv).storedRow(mid)).unknown, { sticker: { id: 7 } });
+    assert.deepEqual((await laptop.chat.messages.find(bob.conv, mid)).unknown, { sticker: { id: 7 } });
   },
 };
 

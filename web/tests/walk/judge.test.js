@@ -10,13 +10,13 @@ import { reportOf, shrink, walk } from "./walk.js";
 
 const BUGS = {
   "open view differs": {
-    file: "client/data.js",
-    from: "post({ changes });",
-    to: "post({ changes: changes.filter(({ row }) => !row?.erased) });",
+    file: "client/chat.js",
+    from: "forOlderTabs(changes)",
+    to: "changes.filter(({ row }) => !row?.erased)",
     steps: stepsFrom("send", "openTab", "look", "erase").map((step) => ({ ...step, tab: Number(step.id === 2) })),
   },
   "erased text stored": {
-    file: "client/deletion/purger.js",
+    file: "client/messages/purger.js",
     from: 'cause === "erased" || erased.includes(`${conv} ${reply_to}`)',
     to: "false",
     steps: stepsFrom("send", "edit", "erase"),

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { after, afterEach, before, test } from "node:test";
-import { placeOf } from "../../../client/kinds.js";
+import { placeOf } from "../../../client/model/row.js";
 import { skip, start, until } from "../../../client/tests/cluster.js";
 import { filesWith } from "../../../tests/support/disk-search.js";
 import { eventually } from "../../../tests/support/eventually.js";
@@ -218,7 +218,7 @@ test("an approved device writes nothing without the key, and reads no head after
   await laptop.stop();
   await phone.encryption.approve(laptop.name, digits);
   // Only the backup has the message.
-  const [row] = await phone.chat.talk(OLD.conv).stored({});
+  const [row] = await phone.chat.messages.after(OLD.conv, 1);
   await phone.store.write([{ table: "messages", key: [OLD.conv, placeOf(row)] }]);
   await phone.stop();
   await (await laptop.start()).reaches("locked");
@@ -561,10 +561,7 @@ test("shared messages from a backup appear in the open view, also between the us
   await bob.sees(OLD, "first");
   const row = { ...shared.row, n: 0 };
   await bob.chat.data.commit([{ table: "messages", key: [OLD.conv, placeOf(row)], row }]);
-  assert.deepEqual(
-    talk.messages.value.map(({ body }) => body),
-    ["first", "shared", "last"],
-  );
+  await until(talk.messages, (all) => `${all.map(({ body }) => body)}` === "first,shared,last");
 });
 
 test(

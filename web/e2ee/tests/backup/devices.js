@@ -15,6 +15,8 @@ export class Device {
   store = memoryStore();
   vault = memoryStore();
   theme;
+  /** Opens the chat. A test can use that of another library. */
+  open = open;
 
   constructor(url, user, code) {
     Object.assign(this, { url, user, code, conv: `u:${user}` });
@@ -29,7 +31,7 @@ export class Device {
       open: (message) => this.encryption.open(message).catch(() => ({ kind: message.kind, body: "" })),
     };
     const settings = { theme: { get: () => this.theme, set: (value) => (this.theme = value) } };
-    this.chat = open(this.url, this.user, { store: this.store, seal });
+    this.chat = this.open(this.url, this.user, { store: this.store, seal });
     this.encryption = openSeal(this.chat, this.vault, { settings });
   }
 

@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { Data } from "../../../client/data.js";
 import { memoryStore, openChat } from "../../../client/rookery.js";
+import { Data } from "../../../client/storage/data.js";
 import { chatOf, disk, startNode } from "../../../client/tests/media-node.js";
 import { checkHead, openRoot, unwrapKey } from "../../backup/head.js";
-import { selectAttachments } from "../../backup/layout.js";
 import { Inventory } from "../../backup/inventory.js";
+import { selectAttachments } from "../../backup/layout.js";
 import { entryOf, lineOf, rowOf } from "../../backup/lines.js";
 import { LocalRows } from "../../backup/local-rows.js";
 import { Reader } from "../../backup/reader.js";

@@ -1,7 +1,7 @@
 // Invented history: stored messages that no node has, as after years of use.
 
 import { randomBytes, randomInt } from "node:crypto";
-import { placeOf } from "../../../client/kinds.js";
+import { placeOf } from "../../../client/model/row.js";
 
 const DIGITS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 const START = Date.UTC(2020, 0);

@@ -1,0 +1,92 @@
+// Deletion actions: delete a message, clear a conversation or delete it, for the user alone.
+
+import { Refusal, offline } from "./http.js";
+import { discard, setState } from "./message-actions.js";
+import { DELETE } from "./model/deletion.js";
+import { newCid } from "./model/draft.js";
+import { UNSENT, isSameEra, isSilent } from "./model/row.js";
+
+/** @import { Message } from "./rookery.js" */
+/** @import { Client } from "./chat.js" */
+/** @import { Deletion } from "./model/deletion.js" */
+/** @import { OutboxRow } from "./storage/data.js" */
+/** @import { Talk } from "./talk.js" */
+/**
+ * Part of the chat that this module uses.
+ *
+ * @typedef {Pick<Client, "data" | "enqueue" | "leader" | "link" | "messages" | "signedIn" | "tables" | "talks"
+ *   | "user">} Host
+ */
+
+/** Number of the newest messages among which the latest time is looked for. */
+const NEWEST = 50;
+
+/** @param {Talk} talk @param {Message} message */
+export async function deleteMessage(talk, { mid, conv, change }) {
+  if (!mid) throw new Refusal({ code: "bad_request", message: "the message is not sent yet: use `discard`" });
+  if (conv !== talk.conv) throw new Refusal({ code: "bad_request", message: `the message belongs to ${conv}` });
+  // Each device has its own id for the change of a group.
+  if (change) throw new Refusal({ code: "bad_request", message: "a line about a change is no message: use `clear`" });
+  await talk.chat.signedIn;
+  const { starred = [] } = talk.state;
+  if (starred.includes(mid)) changeState(talk, { starred: starred.filter((other) => other !== mid) });
+  await publish(talk.chat, { conv, mid });
+}
+
+/** Deletes all messages that this device has received. @param {Talk} talk @param {boolean} remove Whether the conversation leaves the list. */
+export async function clear(talk, remove) {
+  const { chat, conv } = talk;
+  await chat.signedIn;
+  const { data } = chat;
+  // A new device shows its list shortly before it has a position.
+  for await (const { state } of chat.link) {
+    if (data !== chat.data || state === "closed") throw offline();
+    if (data.position || state === "live") break;
+  }
+  const { epoch = "", n: position = 0 } = data.position ?? {};
+  const { last, received: seq } = talk.summary;
+  const shown = talk.view.timeline?.entries.slice(-NEWEST).map(({ row }) => row) ?? [];
+  // A page of the history can be ahead of the log.
+  const n = Math.max(position, ...[...shown, last].map((row) => (row && isSameEra(row, data) && row.n) || 0));
+  const written = [...data.tables.outbox.values()].filter((row) => row.conv === conv && !isSilent(row));
+  const stored = await chat.messages.before(conv, NEWEST);
+  const at = Math.max(last?.at ?? 0, ...[...shown, ...stored].map((row) => row.at));
+
+  const { starred, pinned, archived, unread } = talk.state;
+  if (remove && (pinned || archived || unread))
+    changeState(talk, { starred: [], pinned: false, archived: false, unread: undefined });
+  else if (starred?.length) changeState(talk, { starred: [] });
+  if (remove) talk.write("");
+  await Promise.all([
+    publish(chat, { conv, epoch, n, at, seq, remove }),
+    // A confirmed message may have no place in the log yet. A waiting one stays, so that its recipient gets it.
+    ...written.map((row) =>
+      row.mid ? publish(chat, { conv, mid: row.mid }) : row.refusal && discard(talk, talk.project(row)),
+    ),
+  ]);
+}
+
+/** Changes settings without waiting for a connection. @param {Talk} talk @param {Record<string, unknown>} changes */
+function changeState(talk, changes) {
+  setState(talk, changes).catch((error) => console.warn("rookery: cannot remove the stars of messages:", error));
+}
+
+/** Stores a deletion together with its message to the other devices. @param {Host} chat @param {Deletion} deletion */
+async function publish(chat, deletion) {
+  const { user } = chat;
+  const content = { kind: DELETE, body: JSON.stringify([deletion]), client: { deletion } };
+  /** @type {OutboxRow} */
+  const row = { ...content, conv: `u:${user}`, cid: newCid(), from: user, at: Date.now(), seq: UNSENT };
+  const more = () => [{ table: "outbox", key: row.cid, row }];
+  if (!(await chat.messages.ingest([{ type: "deletion", deletion }], { more }))) throw offline();
+  chat.leader?.submit(row);
+  await Promise.all([chat.leader?.purger.run(), chat.talks.idle]);
+}
+
+/** Sends refused deletions again, for example after the approval of this device. @param {Host} chat */
+export function repeatDeletions(chat) {
+  for (const { refusal, cid, sealed, ...row } of [...chat.tables.outbox.values()]) {
+    if (refusal && row.kind === DELETE)
+      void chat.enqueue({ ...row, cid: newCid(), at: Date.now() }, [{ table: "outbox", key: cid }]);
+  }
+}

@@ -1,0 +1,56 @@
+// Encryption port: all that `web/e2ee` uses of the library's inside. This list can change with each version.
+//
+// The encryption imports no other inner module, which ESLint checks. It reaches stored messages only by `messagesOf`.
+
+export { UNBROKEN_LOG, readersKey } from "./group-readers.js";
+export { Nodes, Refusal, offline } from "./http.js";
+export { live } from "./live.js";
+export { gzip, pack, unpack } from "./media/compression.js";
+export { SealedFile, importKey, storedLength } from "./media/format.js";
+export { hashHere } from "./media/hash.js";
+export { atNode } from "./media/nodes.js";
+export { contentOf } from "./media/open.js";
+export { uploadFile } from "./media/upload.js";
+export { fetchPage, messagesOf } from "./message-port.js";
+export { changedConversation, messageIn } from "./messages/notices.js";
+export { CONTENT_FIELDS, contentFieldsIn, editedFields, withoutContentFields } from "./model/content-fields.js";
+export { DELETE, readDeletion } from "./model/deletion.js";
+export { fileOf, toBase64url } from "./model/file.js";
+export {
+  LATE_FILE,
+  attachmentOf,
+  changesText,
+  conversationId,
+  isEdit,
+  isMid,
+  isSilent,
+  isUnencrypted,
+  isUnreadable,
+  isValidEdit,
+  sharedBy,
+  timeOf,
+  timeText,
+} from "./model/row.js";
+export { TIMER, readTimer } from "./model/timer.js";
+export { ENCRYPTED_ONLY } from "./presses.js";
+export { indexedDbStore } from "./storage/indexed-db.js";
+export { memoryStore } from "./storage/memory-store.js";
+export { WriteQueue } from "./storage/write-queue.js";
+
+/** @typedef {import("./storage/data.js").Change} Change */
+/**
+ * Part of the chat that the encryption uses.
+ *
+ * @typedef {Pick<import("./chat.js").Client, "call" | "conversations" | "data" | "leader" | "link" | "me" | "name"
+ *   | "nodes" | "on" | "openFile" | "options" | "remembered" | "requestWithRetry" | "requests" | "share" | "signedIn"
+ *   | "storageState" | "tables" | "talk" | "user">} ChatPort
+ */
+/** @typedef {import("./storage/data.js").Data} Data */
+/** @typedef {import("./model/deletion.js").Deletion} Deletion */
+/** @typedef {import("./messages/deletions.js").Deletions} Deletions */
+/** @typedef {import("./storage/write-queue.js").Failure} Failure */
+/** @typedef {import("./http.js").Fault} Fault */
+/** @template T @typedef {import("./live.js").Live<T>} Live */
+/** @typedef {import("./group-readers.js").ReadersRow} ReadersRow */
+/** @typedef {import("./model/row.js").Row} Row */
+/** @typedef {import("./storage/data.js").SessionRow} SessionRow */

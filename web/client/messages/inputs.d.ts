@@ -1,0 +1,57 @@
+// Inputs: all that can change the stored messages. A source makes them, and gives them to `MessageStore.ingest`.
+
+import type { Conv } from "../rookery.js";
+import type { Deletion } from "../model/deletion.js";
+import type { Row } from "../model/row.js";
+import type { Summary } from "../model/summary.js";
+import type { Frame } from "../rules/effects.js";
+
+export type Input =
+  /** Decrypted event of the log. */
+  | { type: "event"; frame: Frame }
+  | Page
+  | Listed
+  /** Message of a backup, of another device of the user, or of an admin. It sets no mark and no setting but the timer. */
+  | { type: "copy"; row: Row }
+  /** Line that only this device has, such as a warning of the encryption. */
+  | { type: "line"; row: Row }
+  /** Erasure whose event this device has missed. */
+  | { type: "erasure"; conv: Conv; mid: string }
+  | { type: "deletion"; deletion: Deletion }
+  /** The user has read a conversation on this device. */
+  | { type: "read"; conv: Conv; seq: number }
+  | SavedSettings
+  /** Notes of the tab with the socket about messages that it has to send. */
+  | { type: "duties"; conv: Conv; duties: Pick<Summary, "owedBy" | "isStateOwed"> }
+  /** The log ends. `at`: time of the newest row. `stateAt`: time for settings that have none. */
+  | { type: "era"; conv: Conv; at: number; stateAt: number }
+  /** Derives the summary again. With `mid` or `isCut`, after a deletion that an older tab has recorded. */
+  | { type: "refresh"; conv: Conv; mid?: string; isCut?: boolean };
+
+/** Messages of the nodes' history. With `from`, the nodes have no others from this number on, and before `to`. */
+export interface Page {
+  type: "page";
+  conv: Conv;
+  rows: Row[];
+  from?: number;
+  to?: number;
+  /** Whether the user has deleted all older messages. */
+  isCleared?: boolean;
+}
+
+/** Entry of the nodes' list of conversations. */
+export interface Listed {
+  type: "listed";
+  conv: Conv;
+  title?: string;
+  marks: Pick<Summary, "received" | "readUpTo" | "delivered" | "read">;
+  /** For a conversation of which this device has no events. */
+  start?: Pick<Summary, "at" | "unread" | "last" | "deletedLast" | "isEstimate"> & { completeFrom?: number };
+}
+
+/** Settings from a backup. */
+export interface SavedSettings extends Pick<Summary, "title" | "stateAt" | "timer"> {
+  type: "settings";
+  conv: Conv;
+  state?: Omit<NonNullable<Summary["state"]>, "seq">;
+}

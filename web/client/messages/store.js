@@ -1,0 +1,181 @@
+// Message store: the only writer of a device's messages and summaries. `docs/internals/client-storage.md` explains it.
+//
+// Promises: an input is merged with the rows as they are at its write, also if several tabs write. One write has the messages,
+// the summary that is derived from them, and the caller's own rows.
+
+import { indexChanges } from "./kind-index.js";
+import { deriveLast } from "./last-message.js";
+import { Lookups } from "./lookups.js";
+import { erasuresIn } from "./older-tabs.js";
+import { MessageReader } from "./reader.js";
+import { isEqual } from "./row-changes.js";
+import { Update } from "./update.js";
+
+/** @import { Conv } from "../rookery.js" */
+/** @import { Row } from "../model/row.js" */
+/** @import { Change } from "../storage/data.js" */
+/** @import { Storage } from "./tables.js" */
+/** @import { Input } from "./inputs.js" */
+/**
+ * @typedef {object} Options
+ * @property {AbortSignal} [signal] Gives up a write that has not begun, or that waits for space.
+ * @property {(arrived: Row[]) => Change[]} [more] Returns rows of other tables for the same write, at its start.
+ */
+/** Result of an attempt. @typedef {{ arrived: Row[], isStored: Promise<boolean> }} Write */
+
+/** Tables that an update reads from memory. */
+const IN_MEMORY = ["talks", "floors", "revisions", "deleted", "cuts", "purges", "self"];
+
+export class MessageStore extends MessageReader {
+  #owner;
+  /** End of the last attempt of this tab. An attempt ends when its write begins: later reads include its rows. @type {Promise<unknown>} */
+  #turn = Promise.resolve();
+
+  /** @param {Storage} data @param {{ user: string, reloaded?(convs: Conv[]): void }} owner `reloaded`: this tab has missed changes of conversations. */
+  constructor(data, owner) {
+    super(data);
+    this.#owner = owner;
+    data.indexChanges = indexChanges;
+  }
+
+  /**
+   * Stores inputs of any source, all or none. Waits while the store is full.
+   *
+   * @param {readonly Input[]} inputs @param {Options} [options]
+   * @returns {Promise<Row[] | undefined>} New messages of other users in the log. Undefined if the write was given up.
+   */
+  async ingest(inputs, { signal, more } = {}) {
+    const { data } = this;
+    /** @type {Set<Conv>} */
+    const convs = new Set(data.locks ? this.#update(inputs, new Lookups(data)).conversations.keys() : []);
+    // An attempt fails if another tab takes its lock, or if a tab of 0.4.0 writes meanwhile.
+    while (data.store && !data.isClosed && !signal?.aborted) {
+      const end = new AbortController();
+      const abort = () => end.abort();
+      signal?.addEventListener("abort", abort);
+      const attempt = async () => {
+        const write = await this.#inTurn(() => this.#begin(inputs, convs, { signal: end.signal, more }));
+        if (!write || (await write.isStored)) return write?.arrived;
+        // The tab has shown changes that the store lacks, also of the outbox.
+        await this.#inTurn(() => this.#reload([...convs], Object.keys(data.tables)));
+      };
+      const running = data.locks?.hold(convs, end, attempt) ?? attempt();
+      const arrived = await running.finally(() => signal?.removeEventListener("abort", abort));
+      if (arrived) return arrived;
+    }
+  }
+
+  /**
+   * Returns the changes of another tab without summaries that are older than those in memory.
+   *
+   * @param {Change[]} changes @param {boolean} isOlder Whether they are from a tab of 0.4.0.
+   */
+  receive(changes, isOlder) {
+    const erasures = isOlder ? erasuresIn(changes) : [];
+    if (erasures.length) this.ingest(erasures).catch((error) => console.warn("rookery: cannot store erasures:", error));
+    const { revisions } = this.data.tables;
+    const steps = new Map(
+      changes.flatMap(({ table, key, row }) =>
+        table === "revisions" ? [[key, row - (revisions.get(`${key}`) ?? 0)]] : [],
+      ),
+    );
+    const missed = /** @type {Conv[]} */ ([...steps].flatMap(([conv, step]) => (step > 1 ? conv : [])));
+    if (missed.length) {
+      this.#inTurn(() => this.#reload(missed)).catch((error) =>
+        console.warn("rookery: cannot read missed changes:", error),
+      );
+    }
+    const isOutdated = (/** @type {Change} */ { table, key }) =>
+      ["talks", "floors", "revisions", "cuts"].includes(table) && (steps.get(key) ?? 1) < 1;
+    return changes.filter((change) => !isOutdated(change));
+  }
+
+  /** @template T @param {() => Promise<T>} task */
+  #inTurn(task) {
+    const result = this.#turn.then(task);
+    this.#turn = Promise.allSettled([result]);
+    return result;
+  }
+
+  /** @param {readonly Input[]} inputs @param {Lookups} lookups */
+  #update(inputs, lookups) {
+    return new Update(inputs, { data: this.data, stored: this, lookups, me: this.#owner.user });
+  }
+
+  /** Begins the write, unless the attempt must be repeated. @param {readonly Input[]} inputs @param {Set<Conv>} locked @param {Options} options @returns {Promise<Write | undefined>} */
+  async #begin(inputs, locked, { signal, more }) {
+    const { data } = this;
+    const update = await this.#prepare(inputs, locked);
+    const { conversations, changes, deletions, arrived } = update;
+    const bases = [...conversations.keys()].map((conv) => data.tables.talks.get(conv));
+    const due = [...conversations.values()].filter(({ isLastDue }) => isLastDue);
+    await Promise.all(
+      due.map(({ summary }) => deriveLast(summary, { data, changes, deletions, me: this.#owner.user })),
+    );
+    const { size } = locked;
+    for (const conv of conversations.keys()) locked.add(conv);
+    const isOvertaken = [...conversations.keys()].some((conv, i) => !isEqual(data.tables.talks.get(conv), bases[i]));
+    if (signal?.aborted || data.isClosed || isOvertaken || (data.locks && locked.size > size)) return;
+    const all = [...changes, ...this.#summaryChanges(update), ...(more?.(arrived) ?? [])];
+    return { arrived, isStored: all.length ? data.commit(all, signal) : Promise.resolve(true) };
+  }
+
+  /** Returns the update for the present rows. @param {readonly Input[]} inputs @param {Set<Conv>} locked */
+  async #prepare(inputs, locked) {
+    const lookups = new Lookups(this.data);
+    let update = this.#update(inputs, lookups);
+    if (this.data.locks) {
+      const [missed] = await Promise.all([this.#findMissed([...locked]), lookups.load()]);
+      if (missed.length) await this.#reload(missed);
+      update = this.#update(inputs, lookups);
+    }
+    while (!lookups.isComplete) {
+      await lookups.load();
+      update = this.#update(inputs, lookups);
+    }
+    return update;
+  }
+
+  /** Returns the conversations that another tab has written, and whose notice has not arrived. @param {Conv[]} convs */
+  async #findMissed(convs) {
+    const { store, tables, unstored, isClosed } = this.data;
+    // This tab has had the lock since its running write began.
+    const own = new Set([...unstored].flat().flatMap(({ table, key }) => (table === "revisions" ? key : [])));
+    const differs = async (/** @type {"talks" | "revisions"} */ table, /** @type {Conv} */ conv) => {
+      const [entry] = /** @type {unknown[][]} */ ((await store?.read(table, { from: conv, to: conv })) ?? []);
+      return !isEqual(entry?.[1], tables[table].get(conv));
+    };
+    // A tab of 0.4.0 counts no revisions.
+    const isMissed = async (/** @type {Conv} */ conv) =>
+      !isClosed &&
+      !own.has(conv) &&
+      (await Promise.all([differs("revisions", conv), differs("talks", conv)])).includes(true);
+    const areMissed = await Promise.all(convs.map(isMissed));
+    return convs.filter((_, i) => areMissed[i]);
+  }
+
+  /** @param {Conv[]} convs */
+  async #reload(convs, tables = IN_MEMORY) {
+    const { revisions, talks } = this.data.tables;
+    const [before, summaries] = [new Map(revisions), new Map(talks)];
+    await this.data.load(tables);
+    const isChanged = (/** @type {Conv} */ conv) =>
+      before.get(conv) !== revisions.get(conv) || !isEqual(summaries.get(conv), talks.get(conv));
+    this.#owner.reloaded?.([...new Set([...convs, ...this.conversations.filter(isChanged)])]);
+  }
+
+  /** @param {Update} update @returns {Change[]} */
+  #summaryChanges({ conversations, changes }) {
+    const { tables, locks } = this.data;
+    const written = new Set(changes.map(({ key, row }) => row?.conv ?? [key].flat()[0]));
+    return [...conversations].flatMap(([conv, { base, summary, completeFrom }]) => {
+      /** @type {Change[]} */
+      const own = [];
+      if (!isEqual(summary, base)) own.push({ table: "talks", key: conv, row: summary });
+      if (completeFrom !== this.completeFrom(conv)) own.push({ table: "floors", key: conv, row: completeFrom });
+      if (locks && (own.length || written.has(conv)))
+        own.push({ table: "revisions", key: conv, row: (tables.revisions.get(conv) ?? 0) + 1 });
+      return own;
+    });
+  }
+}

@@ -1,0 +1,57 @@
+// Unread messages of a summary. Each stored message is judged by itself, so the count depends neither on the order of the
+// sources nor on repetitions. Only the messages that a new device lacks are a number, which pages of the history replace.
+
+import { hasReceivedSeq, isBlocked, isContent } from "../model/row.js";
+
+/** @import { Row } from "../model/row.js" */
+/** @import { Summary } from "../model/summary.js" */
+/** @typedef {"none" | "message" | "mention"} Weight */
+
+/** Returns what a message adds to the badge while it is not read. @param {Row} row @param {string} me @param {{ blocked: readonly string[] }} data @returns {Weight} */
+export function weightOf(row, me, data) {
+  if (row.from === me || !isContent(row) || isBlocked(row, data)) return "none";
+  const { mentions } = row.client ?? {};
+  return Array.isArray(mentions) && mentions.includes(me) ? "mention" : "message";
+}
+
+/** Returns `countedUpTo`, also for a summary of an earlier release. @param {Summary} summary */
+export const countedUpToOf = ({ countedUpTo, recent, received }) => countedUpTo ?? (recent[0] ?? received + 1) - 1;
+
+/** Stores the weights of messages, and drops those that are read. @param {Summary} summary @param {ReadonlyMap<number, Weight>} weights By `seq`. */
+export function countUnread(summary, weights) {
+  const { readUpTo, received } = summary;
+  const counted = countedUpToOf(summary);
+  const seqsOf = (/** @type {number[]} */ old, /** @type {(weight: Weight) => boolean} */ counts) =>
+    [...old.filter((seq) => !weights.has(seq)), ...[...weights].flatMap(([seq, weight]) => (counts(weight) ? seq : []))]
+      .filter((seq) => seq > readUpTo && seq > counted && seq <= received)
+      .sort((a, b) => a - b);
+  const mentions = seqsOf(summary.mentions ?? [], (weight) => weight === "mention");
+  summary.recent = seqsOf(summary.recent, (weight) => weight !== "none");
+  summary.mentions = mentions.length ? mentions : undefined;
+  summary.unread = Math.max(0, Math.min(summary.unread, counted - readUpTo));
+  if (!summary.unread) summary.isEstimate = undefined;
+}
+
+/** Marks messages as read. @param {Summary} summary @param {number} seq */
+export function markRead(summary, seq) {
+  if (seq <= summary.readUpTo) return;
+  summary.readUpTo = seq;
+  // The cluster's count does not tell which of the numbers are those of silent messages.
+  summary.isEstimate = true;
+}
+
+/**
+ * Takes the messages of a page out of the cluster's count. They are then judged like all stored ones.
+ *
+ * @param {Summary} summary @param {{ rows: Row[], from: number, to: number }} page All messages with these numbers `n`.
+ * @param {string} me
+ */
+export function uncountPage(summary, { rows, from, to }, me) {
+  const { unread, countedBefore = Infinity, readUpTo } = summary;
+  if (!unread || from >= countedBefore || to < countedBefore) return;
+  const counted = countedUpToOf(summary);
+  const found = rows.filter((row) => hasReceivedSeq(row, me) && row.seq <= counted);
+  summary.unread -= found.filter((row) => row.from !== me && isContent(row) && row.seq > readUpTo).length;
+  summary.countedUpTo = from ? Math.min(counted, ...found.map(({ seq }) => seq - 1)) : 0;
+  summary.countedBefore = from;
+}

@@ -1,0 +1,170 @@
+// Projection: the message that the user sees, computed from its row and its relations.
+
+import { Refusal } from "../http.js";
+import { contentFieldsIn, editedFields, withoutContentFields } from "./content-fields.js";
+import { fileOf } from "./file.js";
+import {
+  LATE_FILE,
+  UNSENT,
+  bySeq,
+  changesText,
+  isBlocked,
+  isSameEra,
+  isShownReaction,
+  isUnencrypted,
+  isUnreadable,
+  isValidEdit,
+  keyOf,
+  parse,
+  sharedBy,
+} from "./row.js";
+import { timerIn } from "./timer.js";
+
+/** @import { Message } from "../rookery.js" */
+/** @import { Row } from "./row.js" */
+/** @import { Past } from "./summary.js" */
+
+/**
+ * Positions in a conversation that decide about check marks, and the messages that the user has starred. `past` has the
+ * positions of the eras before `era`. `clockAhead`: time by which this device's clock is ahead of the cluster's.
+ *
+ * @typedef {{ me: string, delivered: number, read: number, starred: readonly string[], era?: number, past?: Past,
+ *   clockAhead?: number, blocked?: readonly string[] }} Context
+ */
+
+/** @param {unknown} value @returns {string[]} */
+const texts = (value) => (Array.isArray(value) ? value.filter((item) => typeof item === "string") : []);
+
+/**
+ * Groups users by the choice that each made last.
+ *
+ * @template T
+ * @param {Iterable<[string, T[]]>} choices
+ * @returns {Map<T, string[]>}
+ */
+function group(choices) {
+  /** @type {Map<T, string[]>} */
+  const groups = new Map();
+  for (const [user, chosen] of choices) {
+    for (const choice of new Set(chosen)) groups.set(choice, [...(groups.get(choice) ?? []), user]);
+  }
+  return groups;
+}
+
+/** Returns the mark of a reaction or a poll, if one of its silent messages has it. @param {Row[]} relations */
+const markOf = (relations) => (relations.some(isUnencrypted) ? { unencrypted: true } : {});
+
+/** @param {string} body @param {Row[]} votes */
+function pollOf(body, votes) {
+  const { question, options, many } = Object(parse(body));
+  if (typeof question !== "string" || !Array.isArray(options)) return;
+  const users = group(votes.map((vote) => [vote.from, [parse(vote.body)].flat().slice(0, many ? options.length : 1)]));
+  return {
+    question,
+    many: !!many,
+    options: texts(options).map((text, i) => ({ text, users: users.get(i) ?? [] })),
+    ...markOf(votes),
+  };
+}
+
+/** @param {Row} row @param {Context} context @returns {Message["state"]} */
+export function stateOf(row, context) {
+  const { conv, from, seq, era = 0, refusal } = row;
+  const { me, past } = context;
+  const { delivered = 0, read = 0 } = (isSameEra(row, context) ? context : past?.[era]) ?? {};
+  if (from !== me) return "received";
+  if (refusal) return "refused";
+  if (seq === UNSENT) return "waiting";
+  return seq <= read || conv === `u:${me}` ? "read" : seq <= delivered ? "delivered" : "sent";
+}
+
+/** @param {Row} row @param {Context} context */
+export const isStarred = ({ mid = "" }, { starred }) => starred.includes(mid);
+
+/** Returns the line for a message about disappearing messages. @param {Row} row @returns {Message["change"]} */
+function timerChangeOf(row) {
+  const { conv, seq, at, from: by } = row;
+  const found = timerIn(row);
+  return found && { conv, seq, at, by, change: "timer", ttl_s: found.timer.ttl_s, repeated: found.isRepeated };
+}
+
+/** Returns a message with the content of its newest valid edit. @param {Row} row @param {readonly Row[]} relations @returns {Row} */
+export function latestVersion(row, relations) {
+  const edits = relations.filter((relation) => isValidEdit(relation, row)).sort(bySeq);
+  const hasFile = edits.some((relation) => relation.kind === LATE_FILE);
+  // A client that still shows the placeholder edits it as a text.
+  const edit = edits.findLast((relation) => !hasFile || fileOf({ kind: "media", body: relation.body ?? "" }));
+  const version = hasFile ? { ...row, kind: "media" } : row;
+  if (!edit) return version;
+  const isMarked = edit.kind === ".edit" && edits.some((relation) => changesText(relation, row));
+  return {
+    ...withoutContentFields(version),
+    ...editedFields(row, edit),
+    body: edit.body ?? row.body,
+    ...(isMarked && { edited: true }),
+  };
+}
+
+/**
+ * Returns the message for the user.
+ *
+ * @param {Row} row
+ * @param {readonly Row[]} relations
+ * @param {Context} context
+ * @returns {Message}
+ */
+export function project(row, relations, context) {
+  const { conv, from, at, mid, refusal, ttl_s } = row;
+  const change = row.change ?? timerChangeOf(row);
+  // The time of an unsent message has not begun.
+  const start = row.seq === UNSENT ? Math.max(at, Date.now()) : at + (context.clockAhead ?? 0);
+  const expiresAt = ttl_s && !change ? start + ttl_s * 1_000 : undefined;
+  const erased = !!row.erased || (expiresAt ?? Infinity) <= Date.now();
+  /** @type {Partial<Row>} */
+  const content = erased ? { kind: row.kind } : latestVersion(row, relations);
+  const { kind = "", body = "", client, reply_to: replyTo, edited } = content;
+  // A user's own messages are numbered in their order.
+  const sorted = erased ? [] : [...relations].sort(bySeq);
+  /** Returns the last message of each user. */
+  const newest = (/** @type {string} */ silent) => [
+    ...new Map(
+      sorted.filter((relation) => relation.kind === silent).map((relation) => [relation.from, relation]),
+    ).values(),
+  ];
+  const reactions = newest(".reaction").filter(
+    (relation) => isShownReaction(relation.body) && !isBlocked(relation, context),
+  );
+  return {
+    key: keyOf(row),
+    conv,
+    from,
+    at,
+    kind,
+    body: change ? "" : body,
+    state: stateOf(row, context),
+    reactions: [...group(reactions.map((relation) => [relation.from, [relation.body ?? ""]]))].map(
+      ([emoji, users]) => ({
+        emoji,
+        users,
+        ...markOf(reactions.filter((relation) => relation.body === emoji)),
+      }),
+    ),
+    edited: !!edited,
+    erased,
+    mentions: texts(client?.mentions),
+    ...contentFieldsIn(content),
+    ...(!erased && isUnreadable(row) && { unreadable: true }),
+    starred: isStarred(row, context),
+    blocked: !change && isBlocked(row, context),
+    gapAfter: false,
+    sharedBy: sharedBy(row),
+    mid,
+    client,
+    replyTo,
+    expiresAt,
+    progress: row.progress,
+    poll: kind === "poll" ? pollOf(erased ? "" : (row.body ?? ""), newest(".vote")) : undefined,
+    refusal: refusal && new Refusal(refusal),
+    change,
+  };
+}

@@ -1,0 +1,61 @@
+// Summary: the state of a conversation on this device.
+
+/** @import { Conv, Conversation } from "../rookery.js" */
+/** @import { Row } from "./row.js" */
+/** @import { Timer } from "./timer.js" */
+
+/**
+ * State of a conversation, which the list shows without a read. `last`, `recent` and `mentions` are derived from the
+ * stored messages.
+ *
+ * @typedef {object} Summary
+ * @property {Conv} conv
+ * @property {number} at Time of the newest message. 0 for a conversation that is not in the list.
+ * @property {string} [title]
+ * @property {Row} [last] Newest message, with its edits.
+ * @property {Conversation["reaction"]} [reaction] Newest reaction of another user to a message of this one.
+ * @property {string} [deletedLast] Largest `mid` that `last` had when the user deleted it.
+ * @property {number} unread Unread messages up to `countedUpTo`, which only the cluster has counted.
+ * @property {number} [countedUpTo] Newest `seq` for which `unread` counts. It falls with each page of the history.
+ * @property {number} [countedBefore] Number `n` before which these messages lie. Default: unknown.
+ * @property {boolean} [isEstimate] Whether `unread` can include read or deleted messages.
+ * @property {number[]} recent `seq` of all other unread messages, ascending.
+ * @property {number[]} [mentions] `seq` of those that mention the user.
+ * @property {number} received Newest `seq` from the others.
+ * @property {number} readUpTo Newest `seq` that the user has read.
+ * @property {number} delivered Newest own `seq` that reached the others.
+ * @property {number} read Newest own `seq` that the others have read.
+ * @property {{ seq: number, muted_until?: number, pinned?: boolean, archived?: boolean, unread?: boolean, starred?: string[], timer?: Timer }} [state]
+ * @property {Timer} [timer] Setting for disappearing messages.
+ * @property {string} [owedBy] Set while a participant lacks the timer: the user who repeats it first.
+ * @property {number} [missedAt] Time of the last message that has caused a repetition of the timer.
+ * @property {number} [stateAt] Time of the message that has set `state`.
+ * @property {boolean} [isStateOwed] Whether `state` differs from the last message of this device about it.
+ * @property {{ by: string, seq: number, at: number }} [joined] Last addition of the user to the group.
+ * @property {Past} [past] Positions in earlier eras.
+ * @property {number} [pastUnread] Messages that were unread at the end of their era.
+ */
+
+/**
+ * Last positions of a conversation in each earlier era. `at`: time of its newest message or change then.
+ *
+ * @typedef {Record<number, { at: number, readUpTo: number, delivered: number, read: number } | undefined>} Past
+ */
+
+/** @param {Conv} conv @returns {Summary} */
+export const emptySummary = (conv) => ({
+  conv,
+  at: 0,
+  unread: 0,
+  recent: [],
+  received: 0,
+  readUpTo: 0,
+  delivered: 0,
+  read: 0,
+});
+
+/** Returns the number of unread messages. @param {Summary} summary */
+export const unreadOf = ({ unread, recent, pastUnread = 0 }) => unread + recent.length + pastUnread;
+
+/** Whether an unread message mentions the user. A tab of 0.4.0 changes only `recent`. @param {Summary} summary */
+export const isMentioned = ({ mentions = [], recent }) => mentions.some((seq) => recent.includes(seq));

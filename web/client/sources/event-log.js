@@ -1,0 +1,59 @@
+// Event log: decrypts and stores a batch of the events that the socket has brought. Runs in the tab with the socket.
+
+import { isStoredEvent } from "../messages/update.js";
+import { isContent, isSilent } from "../model/row.js";
+import { overdueErasures, repeatedRow } from "./eras.js";
+
+/** @import { Row } from "../model/row.js" */
+/** @import { Frame } from "../rules/effects.js" */
+/** @import { Change } from "../storage/data.js" */
+/** @import { Host } from "./host.js" */
+
+/**
+ * Returns the new messages of other users. Undefined if nothing was stored, so that the next leader gets the events again.
+ *
+ * @param {Host} host @param {readonly Frame[]} received
+ * @param {object} options
+ * @param {AbortSignal} options.signal
+ * @param {(frame: Frame) => void} options.pass Gets the events for the application, before the write begins.
+ * @param {(arrived: Row[]) => Change[]} options.more Returns the position, and other rows of the same write.
+ */
+export async function storeEvents(host, received, { signal, pass, more }) {
+  const { data, messages, user } = host;
+  const isCaughtUp = received.some(({ ev }) => ev === "caught_up");
+  const overdue = isCaughtUp ? overdueErasures(data) : { frames: [], changes: [] };
+  // The key of a repeated message is used up, so its stored content takes the numbers of the event.
+  const repeated = await Promise.all(received.map((frame) => repeatedRow(messages, data, frame)));
+  if (signal.aborted) return;
+  await host.unseal([...received.filter((_, i) => !repeated[i]), ...overdue.frames], true);
+  const frames = received.map((frame, i) =>
+    repeated[i] ? { ...frame, d: { ...repeated[i], seq: frame.d.seq, ...erasureOf(frame.d, repeated[i]) } } : frame,
+  );
+  const written = frames.flatMap(({ ev, d }) => (ev === "message" && isContent(d) ? d.conv : []));
+  const requests = await host.requests.find(written);
+  if (signal.aborted) return;
+  for (const frame of frames) if (frame.ev !== "caught_up" && !isStoredEvent(frame, data, user)) pass(frame);
+  const events = [...frames.filter(({ n }) => n), ...overdue.frames];
+  return messages.ingest(
+    events.map((frame) => ({ type: "event", frame })),
+    { signal, more: (arrived) => [...requests, ...overdue.changes, ...more(arrived)] },
+  );
+}
+
+/** @param {Row} repetition @param {Row} stored */
+const erasureOf = ({ erased }, stored) => erased && !isSilent(stored) && { erased };
+
+/**
+ * Returns the rows that add new messages to the table `stream`, in the order of their arrival.
+ *
+ * @param {Host["data"]} data @param {Row[]} arrived @param {number} [head] Newest event that is older than this device.
+ * @returns {Change[]}
+ */
+export function streamChanges({ tables }, arrived, head) {
+  const after = head ?? tables.self.get("streamAfter") ?? 0;
+  const entries = arrived.flatMap(({ conv, mid, at, era = 0, n = 0 }) => {
+    const key = [era, n].map((number) => `${number}`.padStart(16, "0")).join(" ");
+    return era || n > after ? { table: "stream", key, row: { key, conv, mid, at } } : [];
+  });
+  return head ? [{ table: "self", key: "streamAfter", row: head }, ...entries] : entries;
+}

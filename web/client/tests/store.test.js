@@ -1,0 +1,63 @@
+// Tests of the message store with hostile events, and with the data of earlier releases. `tests/orders` has the races.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { migrate } from "../messages/migration.js";
+import { placeOf, timeText } from "../model/row.js";
+import { emptySummary, unreadOf } from "../model/summary.js";
+import { storedMessages } from "./stored-messages.js";
+
+const conv = "g:lake";
+const rowOf = (n, more) => {
+  const at = n * 1_000;
+  return { conv, mid: timeText(at).padEnd(26, "0"), n, seq: n, at, from: "bob", kind: "text", body: `${n}`, ...more };
+};
+const changeOf = (row) => ({ table: "messages", key: [conv, placeOf(row)], row });
+
+test("a node can hide no change of a group, by its number or by a message in its place", async () => {
+  const { messages, event, receive } = storedMessages();
+  await receive(rowOf(1));
+  const change = { conv, seq: 2, at: 2_000, by: "bob" };
+  await event("group", { ...change, change: "updated", title: "Sea" }, 2);
+  await event("group", { ...change, change: "added", users: ["mallory"] }, 3);
+  await messages.ingest([{ type: "page", conv, rows: [rowOf(1, { mid: timeText(1_000).padEnd(26, "1"), n: 3 })] }]);
+  const lines = (await messages.after(conv, 9)).map((row) => row.change?.change ?? row.body);
+  assert.deepEqual(lines, ["1", "updated", "added"]);
+});
+
+test("an erasure counts for a message that arrives after it, and for its edit", async () => {
+  const { data, messages, event } = storedMessages();
+  const row = rowOf(1);
+  await event("erased", { conv, mid: row.mid }, 3);
+  await messages.ingest([row, rowOf(2, { kind: ".edit", reply_to: row.mid })].map((row) => ({ type: "copy", row })));
+  assert.deepEqual([(await messages.find(conv, row.mid)).body, messages.summary(conv).last.erased], [undefined, true]);
+  assert.deepEqual([...data.tables.purges.values()], [{ conv, mid: row.mid, cause: "erased" }]);
+});
+
+test("the badge of 0.4.0 stays right when older pages are loaded, and becomes exact with the newest", async () => {
+  const { data, messages, event } = storedMessages();
+  const rows = [1, 2, 3, 4, 5, 6].map((n) => rowOf(n));
+  const summary = { ...emptySummary(conv), at: 1, unread: 3, received: 6, readUpTo: 3, last: rows[5] };
+  const stored = [
+    { table: "talks", key: conv, row: summary },
+    { table: "floors", key: conv, row: 3 },
+  ];
+  await data.commit([...stored, ...rows.slice(2).map(changeOf)]);
+  await event("read", { conv, seq: 4 }, 7);
+  await messages.ingest([{ type: "page", conv, rows: rows.slice(0, 2), from: 0, to: 3 }]);
+  assert.equal(unreadOf(messages.summary(conv)), 2);
+  await messages.ingest([{ type: "page", conv, rows, from: 0 }]);
+  assert.deepEqual([messages.summary(conv).unread, messages.summary(conv).recent], [0, [5, 6]]);
+});
+
+test("the last message that 0.4.0 had only in its list is stored, and gets its edit", async () => {
+  const { data, messages } = storedMessages();
+  const last = rowOf(1);
+  const edit = rowOf(2, { kind: ".edit", reply_to: last.mid, body: "edited" });
+  await data.commit([
+    { table: "talks", key: conv, row: { ...emptySummary(conv), at: 1, last } },
+    { table: "notes", key: [conv, last.mid, edit.mid], row: edit },
+  ]);
+  await migrate(messages, data, new AbortController().signal);
+  assert.deepEqual([(await messages.find(conv, last.mid)).body, messages.summary(conv).last.body], ["1", "edited"]);
+});

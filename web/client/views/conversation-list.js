@@ -1,0 +1,89 @@
+// Conversation list: its entries, and the number of unread messages.
+
+import { live } from "../live.js";
+import { isBlocked, isSilent } from "../model/row.js";
+import { isMentioned, unreadOf } from "../model/summary.js";
+import { Projector } from "./projector.js";
+
+/** @import { Conv, Conversation } from "../rookery.js" */
+/** @import { Row } from "../model/row.js" */
+/** @import { Summary } from "../model/summary.js" */
+/** @import { Local } from "./projector.js" */
+
+export class List {
+  #host;
+  /** @type {Map<string, Conversation>} */
+  #items = new Map();
+  conversations = live(/** @type {readonly Conversation[]} */ ([]));
+  unread = live(0);
+
+  /** @param {Local & { requests: { has(conv: Conv): boolean }, talk(conv: Conv): { typing: { peek(): readonly string[] } } }} host */
+  constructor(host) {
+    this.#host = host;
+  }
+
+  /** @param {Conv} conv @param {Row} [unsent] @returns {Conversation} */
+  #item(conv, unsent) {
+    const { data } = this.#host;
+    const { people, drafts } = data.tables;
+    const projector = new Projector(this.#host, conv);
+    const { summary, state } = projector;
+    const last = unsent ?? summary.last;
+    const { muted_until: mutedUntil = 0, pinned = false, archived = false } = state;
+    const reaction = unsent ? undefined : shownReaction(summary, data);
+    const name = conv.slice(2);
+    const person = people.get(conv[0] === "g" ? conv : name);
+    return {
+      conv,
+      title: summary.title ?? person?.name ?? name,
+      unread: unreadOf(summary),
+      ...(isMentioned(summary) && { mentioned: true }),
+      typing: this.#host.talk(conv).typing.peek(),
+      draft: drafts.get(conv) ?? "",
+      mutedUntil,
+      pinned,
+      archived,
+      ...(state.unread && { markedUnread: true }),
+      avatar: person?.avatar ?? person?.icon,
+      last: last && projector.project(last),
+      ...(reaction && { reaction }),
+      ...(this.#host.requests.has(conv) && { request: true, avatar: undefined }),
+    };
+  }
+
+  /** Computes entries again. @param {Iterable<Conv>} [convs] Default: all. */
+  refresh(convs) {
+    const { data, messages } = this.#host;
+    const { deletions } = messages;
+    /** @type {Map<Conv, Row>} */
+    const unsent = new Map();
+    for (const row of data.tables.outbox.values())
+      if (!isSilent(row) && !deletions.hasId(row.mid ?? "")) unsent.set(row.conv, row);
+    if (!convs) {
+      this.#items.clear();
+      convs = [...messages.conversations, ...unsent.keys()];
+    }
+    for (const conv of convs) {
+      if (messages.summary(conv).at || unsent.has(conv)) this.#items.set(conv, this.#item(conv, unsent.get(conv)));
+      else this.#items.delete(conv);
+    }
+    const items = [...this.#items.values()];
+    const at = (/** @type {Conversation} */ { conv, last }) => Math.max(messages.summary(conv).at, last?.at ?? 0);
+    items.sort((a, b) => +b.pinned - +a.pinned || at(b) - at(a));
+    this.conversations.set(items);
+    this.unread.set(totalUnread(items));
+  }
+}
+
+/** Returns the reaction of a summary while no message is newer. @param {Summary} summary @param {Local["data"]} data */
+function shownReaction({ conv, reaction, last }, data) {
+  const isNewest = reaction && last && reaction.at >= last.at;
+  return isNewest && !isBlocked({ conv, from: reaction.from }, data) ? reaction : undefined;
+}
+
+/** Whether messages of a conversation are no reason to disturb the user. @param {Partial<Conversation>} item */
+export const isQuiet = ({ archived, mutedUntil = 0 }) => !!archived || mutedUntil > Date.now();
+
+/** Returns the number for the title and the icon of an app. @param {readonly Partial<Conversation>[]} items */
+export const totalUnread = (items) =>
+  items.reduce((sum, item) => sum + (isQuiet(item) ? 0 : item.unread || (item.markedUnread ? 1 : 0)), 0);

@@ -1,0 +1,72 @@
+// The judge of the orders repeats a seed exactly, finds planted bugs and those of 0.4.0, and shrinks them.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { present, released, run, shrink } from "./order.js";
+import { assertRight } from "./orders.js";
+import { stepsOf } from "./steps.js";
+
+const [now, old] = [await present(), await released()];
+const skip = !old && "the clone lacks the last release";
+
+/** Returns the steps of the first seed with a kind of fault. */
+async function find(libraries, kind) {
+  for (let seed = 1; seed <= 3_000; seed++) {
+    const steps = stepsOf(seed);
+    if ((await run(libraries, steps)).faults.some((fault) => fault.kind === kind)) return steps;
+  }
+  assert.fail(`no order has the fault "${kind}"`);
+}
+
+const BUGS = {
+  "a late page undoes an erasure": [
+    "removed text stored",
+    "messages/merge.js",
+    "if (row.erased) return 3;",
+    "if (row.erased) return 0;",
+  ],
+  "the list lacks edits": ["wrong last message", "messages/last-message.js", "latestVersion(last, relations)", "last"],
+  "a view ignores relations": [
+    "open chat differs",
+    "messages/notices.js",
+    'table === "messages" || table === "notes"',
+    'table === "messages"',
+  ],
+  "a missed notice is not noticed": ["open chat differs", "client/tabs.js", "void this.#chat.reload();", ""],
+  "tabs take no lock": [
+    "wrong badge",
+    "client/lifecycle.js",
+    "globalThis.navigator?.locks && new Locks(name)",
+    "undefined",
+  ],
+  "a deleted message stays unread": ["wrong badge", "messages/update.js", "!this.deletions.has(row) && !this", "!this"],
+};
+
+for (const [name, [kind, file, from, to]] of Object.entries(BUGS))
+  test(`the judge finds a planted bug: ${name}`, async () =>
+    void (await find([await present({ file, from, to })], kind)));
+
+test("a seed repeats exactly, and shrinks to the steps that its fault needs", async () => {
+  const [kind, file, from, to] = BUGS["the list lacks edits"];
+  const libraries = [await present({ file, from, to })];
+  const steps = await find(libraries, kind);
+  assert.deepEqual(await run(libraries, steps), await run(libraries, steps));
+  assert.deepEqual(
+    (await shrink(libraries, steps, kind)).map(({ action }) => action),
+    ["message", "edit"],
+  );
+});
+
+test("the judge finds the faults of 0.4.0", { skip }, async () => {
+  for (const kind of ["wrong last message", "wrong badge", "badge stays", "open chat differs", "wrong messages"])
+    await find([old], kind);
+});
+
+test("a tab of 0.4.0 shares the database with a present one, and either can have the socket", { skip }, async () => {
+  for (let seed = 1; seed <= 200; seed++) {
+    // 0.4.0 alone goes wrong with these steps, and with a history from before its sign-in.
+    const all = stepsOf(seed).filter(({ action }) => !["crash", "full", "recover", "answer"].includes(action));
+    const [open, ...steps] = all.slice(all.findIndex(({ action }) => action === "openTab"));
+    await assertRight(seed % 2 ? [now, old] : [old, now], [open, { ...open, id: -1 }, ...steps], seed);
+  }
+});
