@@ -96,6 +96,7 @@ const chat = openChat({
     await untilNodeAnswers(options.signal);
     return (await import("./media/video-compression.js")).compressVideo(file, options);
   },
+  keepFiles: async (file) => (await import("./media/file-space.js")).isWanted(chat, file),
   signedOut: isBackFromProvider,
   seal: {
     close: async (...given) => (await encryption()).close(...given),
@@ -121,6 +122,7 @@ function layout() {
   const notice = (Notice) => Object.assign(new Notice(), { chat });
   // Most visits see none of these notices. A phone shows only the first one, so the most urgent comes first.
   const lines = Promise.all([
+    add(viewing.then(() => import("./media/player-line.js")).then(({ PlayerLine }) => new PlayerLine())),
     add(firstPage.then(() => import("./list/connection-line.js")).then(({ LinkLine }) => notice(LinkLine))),
     add(viewing.then(() => import("./list/storage-line.js")).then(({ StorageLine }) => notice(StorageLine))),
     add(viewing.then(() => import("./account/account-line.js")).then(({ AccountLine }) => notice(AccountLine))),
@@ -367,6 +369,7 @@ async function loadModules() {
   await Promise.all([
     stories,
     import("./list/first-steps.js"),
+    import("./ui/focus-keeper.js").then(({ keepFocus }) => keepFocus()),
     // Deletes the opened files of erased messages, even if the user opens no other file.
     loadFiles().then(({ filesOf }) =>
       chat.me.subscribe((me) => {

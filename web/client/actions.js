@@ -6,7 +6,7 @@
 import { Client } from "./chat.js";
 import { GroupTalk } from "./groups.js";
 import { timeOf } from "./model/row.js";
-import { searchIn } from "./search.js";
+import { hasAll, searchedText, wordsOf } from "./search.js";
 
 /** @import { Conv, Message, Settings } from "./rookery.js" */
 
@@ -91,18 +91,18 @@ export async function around(talk, { mid = "" }) {
 }
 
 /** @param {any} chat @param {string} text @param {Conv} [within] */
-export function search(chat, text, within) {
-  const newestFirst = async function* (/** @type {any} */ talk) {
-    /** @type {any[]} */
-    let rows = [];
-    while ((rows = await talk.storedBefore(rows.at(-1), PAGE)).length) yield* rows.map(talk.project, talk);
-  };
+export async function* search(chat, text, within) {
+  const words = wordsOf(text);
+  /** @type {Message[]} */
+  const found = [];
   // eslint-disable-next-line no-restricted-syntax -- The page has no message store.
-  const convs = within ? [within] : [...chat.tables.talks.keys()];
-  return searchIn(
-    convs.map((conv) => newestFirst(chat.talk(conv))),
-    text,
-  );
+  for (const conv of words.length ? (within ? [within] : chat.tables.talks.keys()) : []) {
+    const talk = chat.talk(conv);
+    /** @type {Message[]} */
+    const all = (await talk.stored({})).map(talk.project, talk);
+    found.push(...all.filter((message) => hasAll(searchedText(message), words)));
+  }
+  yield* found.sort((a, b) => b.at - a.at);
 }
 
 /** Returns a function that takes the object of a method as its first argument. @param {Function} method */

@@ -404,7 +404,7 @@ export class Client {
 
   /** @param {string} words @param {Conv} [within] @returns {AsyncGenerator<Message>} */
   search(words, within) {
-    return search(this, words, within);
+    return search(this, words, { within });
   }
 
   /** Shows changed rows. @param {Change[]} changes */

@@ -1,6 +1,7 @@
 // Deletion actions: delete a message, clear a conversation or delete it, for the user alone.
 
 import { Refusal, offline } from "./http.js";
+import { loadFiles } from "./media/loaders.js";
 import { discard, setState } from "./message-actions.js";
 import { DELETE } from "./model/deletion.js";
 import { newCid } from "./model/draft.js";
@@ -56,7 +57,12 @@ export async function clear(talk, remove) {
   if (remove && (pinned || archived || unread))
     changeState(talk, { starred: [], pinned: false, archived: false, unread: undefined });
   else if (starred?.length) changeState(talk, { starred: [] });
-  if (remove) talk.write("");
+  if (remove) {
+    talk.write("");
+    loadFiles()
+      .then(({ filesOf }) => filesOf(chat).keepRecording(conv))
+      .catch((error) => console.warn("rookery: cannot delete a recording:", error));
+  }
   await Promise.all([
     publish(chat, { conv, epoch, n, at, seq, remove }),
     // A confirmed message may have no place in the log yet. A waiting one stays, so that its recipient gets it.

@@ -31,6 +31,7 @@ export { asciiDigits, fold, hasAll, search, wordsOf } from "./search.js";
 export { withLabel } from "./sign-in.js";
 export { isQuiet, totalUnread } from "./views/conversation-list.js";
 export { mayPin } from "./views/pins.js";
+export { findMessages, firstMessageFrom } from "./views/query.js";
 
 /** @typedef {import("./chat.js").Client} Client */
 /** @typedef {import("./storage/data.js").Change} Change */

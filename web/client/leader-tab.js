@@ -41,6 +41,8 @@ const DAY = 86_400_000;
 const RENEW_EVERY = 60_000;
 /** Age of a message that is still worth a notification. */
 const FRESH = 60_000;
+/** Time from a new connection to the search for files that this device lacks. The start of the page comes first. */
+const FILES_AFTER = 10_000;
 /** Difference of clocks that the network or a busy device can cause. */
 const CLOCK_TOLERANCE = 60_000;
 /** Reason text of close code 4304 for a removal that is final. */
@@ -60,6 +62,8 @@ export class Leader {
   catchUp;
   #timers;
   #listCompletion;
+  /** @type {Promise<import("./file-keeper.js").FileKeeper | void> | undefined} */
+  #fileKeeper;
   #isBusy = false;
   #isOver = false;
   #end = new AbortController();
@@ -131,18 +135,35 @@ export class Leader {
 
   /** Follows the writes of all tabs. @param {Change[]} changes */
   changed(changes) {
+    if (changes.some(({ row }) => row?.mid && attachmentOf(row)) || this.#fileKeeper)
+      this.#keepFiles((keeper) => keeper.changed(changes));
     if (changes.some(({ table, row }) => row && (table === "purges" || row.refusal)))
       queueMicrotask(() => this.cleanUp());
     if (this.#chat.link.value.state === "live") this.#listCompletion.check(touchedBy(changes).keys());
+  }
+
+  /** @param {(keeper: import("./file-keeper.js").FileKeeper) => void} use */
+  #keepFiles(use) {
+    if (!this.#chat.options.keepFiles || this.#isOver) return;
+    this.#fileKeeper ??= import("./file-keeper.js").then(
+      ({ FileKeeper }) => (this.#isOver ? undefined : new FileKeeper(this.#chat, this.#end.signal)),
+      (error) => console.warn("rookery: cannot load the files of messages:", error),
+    );
+    void this.#fileKeeper.then((keeper) => keeper && use(keeper));
   }
 
   /** Removes deleted and erased messages, and refused changes: the user sees no row from which to send these again. */
   cleanUp() {
     if (this.#isOver) return;
     const refused = [...this.#data.tables.outbox.values()].filter((row) => row.refusal && isChange(row));
-    for (const { cid, conv, sealed } of refused) {
+    for (const { cid, conv, sealed, kind, reply_to: mid, body } of refused) {
       if (sealed) this.#chat.emit("discarded", sealed.body);
-      void this.#data.commit([{ table: "outbox", key: cid, conv }], this.#end.signal);
+      // The text of an edit returns to the draft.
+      const draft =
+        kind === ".edit" && !this.#data.tables.edits.has(conv)
+          ? [{ table: "edits", key: conv, row: { mid, body } }]
+          : [];
+      void this.#data.commit([{ table: "outbox", key: cid, conv }, ...draft], this.#end.signal);
     }
     void this.purger.run();
   }
@@ -156,8 +177,16 @@ export class Leader {
       return filesOf(chat);
     };
     const mids = rows.map(({ mid }) => mid);
-    if (rows.some(({ erased }) => erased)) await (await files()).forgetErased(mids);
+    const edits = [...this.#data.tables.edits].filter(([, { mid }]) => mids.includes(mid));
+    if (edits.length)
+      void this.#data.commit(
+        edits.map(([key]) => ({ table: "edits", key })),
+        this.#end.signal,
+      );
     const ids = rows.flatMap((row) => attachmentOf(row)?.id || []);
+    // The file of an import can belong to a relation of its message.
+    const owners = rows.map((row) => (isSilent(row) && attachmentOf(row) ? row.reply_to : row.mid));
+    if (ids.length || rows.some(({ erased }) => erased)) await (await files()).forgetMessages(owners);
     if (ids.length) await (await files()).forget(...ids);
     if (chat.options.seal) await (await import("./seal.js")).deliver(chat, "deleted", mids);
   }
@@ -442,6 +471,7 @@ export class Leader {
     this.#release([...this.#held.keys()]);
     this.#timers.checkAll();
     this.#listCompletion.checkAll();
+    if (chat.options.keepFiles) setTimeout(() => this.#keepFiles((keeper) => keeper.checkAll()), FILES_AFTER);
     this.repeatDeletions();
     this.cleanUp();
     await completeStates(chat);

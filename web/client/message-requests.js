@@ -71,7 +71,7 @@ export class Requests {
     const timeout = new Promise((_, reject) => {
       AbortSignal.timeout(within).onabort = reject;
     });
-    const found = await Promise.race([this.#strangersAmong(unknown), timeout]).catch(() => {
+    const found = await Promise.race([this.strangersAmong(unknown), timeout]).catch(() => {
       // A wrong request can be ended later. A read receipt cannot be taken back.
       this.#reviewLater();
       return unknown;
@@ -96,7 +96,7 @@ export class Requests {
   async #review() {
     const { data } = this.#chat;
     const convs = [...data.tables.requests.keys()];
-    const left = await this.#strangersAmong(convs).catch(() => this.#reviewLater());
+    const left = await this.strangersAmong(convs).catch(() => this.#reviewLater());
     if (!left || data !== this.#chat.data) return;
     for (const conv of convs) if (!left.includes(conv)) void this.#end(conv);
   }
@@ -111,7 +111,7 @@ export class Requests {
   }
 
   /** @param {readonly Conv[]} convs */
-  async #strangersAmong(convs) {
+  async strangersAmong(convs) {
     /** @type {Set<string>} */
     const strangers = new Set();
     for (let from = 0; from < convs.length; from += USERS_MAX) {

@@ -62,6 +62,12 @@ export interface ChatOptions {
   store?: Store;
   /** Encrypts and decrypts the content of messages. Without it, the content is sent as it is. */
   seal?: Seal;
+  /**
+   * With this option, the browser keeps each file as long as its message: sent ones at once, and received ones as soon as they
+   * are loaded. The library loads them in the background, if this function agrees. It asks again later for refused ones, and never
+   * for those of message requests and blocked users. Default: a cache of opened files.
+   */
+  keepFiles?(file: MediaFile): boolean | Promise<boolean>;
   /** Compresses each video of `sendFile` before its upload. The library itself has no codecs. */
   compressVideo?: CompressVideo;
   /**
@@ -355,6 +361,11 @@ export interface Talk {
   readonly draft: string;
   /** `mid` of the message that the draft answers. The application sets and clears it, and this device stores it. */
   draftReplyTo: string | undefined;
+  /**
+   * Begun edit of the message `mid`. The application sets and clears it, and this device stores it. A refused edit returns
+   * here, and the erasure or deletion of its message clears it.
+   */
+  draftEdit: { readonly mid: string; readonly body: string } | undefined;
 }
 
 export interface GroupTalk extends Talk {
@@ -704,6 +715,7 @@ export type ReasonCode =
   | "file_not_uploaded"
   | "file_lost" // the file of an unsent message has left this device
   | "file_unreadable"
+  | "file_expired" // no node has the file any more
   | "file_damaged"
   | "file_too_large"
   | "unpacked_too_large"

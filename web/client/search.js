@@ -1,14 +1,10 @@
 // Search: finds messages that are stored on this device.
 
 import { fileOf } from "./model/file.js";
-import { timeOf } from "./model/row.js";
+import { findMessages } from "./views/query.js";
 
 /** @import { Conv, Message } from "./rookery.js" */
-/** @import { Client } from "./chat.js" */
-/** Part of the chat that this module uses. @typedef {Pick<Client, "messages" | "signedIn" | "talk">} Host */
-
-/** Number of messages that are read at once. */
-const PAGE = 500;
+/** @import { Host } from "./views/query.js" */
 
 /** Letters that Unicode does not decompose, and Arabic letters that people write for each other. @type {Record<string, string>} */
 const LETTERS = {
@@ -54,51 +50,19 @@ export function hasAll(text, words) {
 /**
  * Finds messages that contain all words, newest first.
  *
- * @param {Host} chat @param {string} text @param {Conv} [within] @param {typeof searchedText} [textOf] For an application's own kinds.
+ * @param {Host} chat @param {string} text
+ * @param {{ within?: Conv, textOf?: typeof searchedText, signal?: AbortSignal }} [options] `textOf`: for an application's own kinds.
  */
-export async function* search(chat, text, within, textOf = searchedText) {
-  await chat.signedIn;
-  const convs = within ? [within] : chat.messages.conversations;
-  yield* searchIn(
-    convs.map((conv) => storedMessages(chat, conv)),
-    text,
-    textOf,
-  );
-}
-
-/** The same in the messages of some conversations. @param {AsyncIterable<Message>[]} sources Each newest first. @param {string} text */
-export async function* searchIn(sources, text, textOf = searchedText) {
+export async function* search(chat, text, { within, textOf = searchedText, signal } = {}) {
   const words = wordsOf(text);
-  /** @param {AsyncIterable<Message>} messages @returns {AsyncGenerator<Message, undefined>} */
-  const matches = async function* (messages) {
-    for await (const message of messages) if (hasAll(textOf(message), words)) yield message;
-  };
-  const finds = words.length ? sources.map(matches) : [];
-  // Merges the findings of all conversations.
-  const next = await Promise.all(finds.map((find) => find.next()));
-  for (;;) {
-    const at = (/** @type {number} */ i) => (next[i].value ? next[i].value.at : 0);
-    const newest = next.reduce((best, _, i) => (at(i) > at(best) ? i : best), 0);
-    if (!next[newest]?.value) return;
-    yield next[newest].value;
-    next[newest] = await finds[newest].next();
-  }
-}
-
-/** @param {Host} chat @param {Conv} conv @returns {AsyncGenerator<Message>} */
-async function* storedMessages(chat, conv) {
-  const { messages } = chat;
-  const talk = chat.talk(conv);
-  let rows = await messages.before(talk.conv, PAGE);
-  for (; rows.length; rows = await messages.before(talk.conv, PAGE, timeOf(rows.at(-1)?.mid))) {
-    for (const { row, relations } of await messages.withRelations(rows)) yield talk.project(row, relations);
-  }
+  await chat.signedIn;
+  if (words.length) yield* findMessages(chat, { within, signal, matches: (message) => hasAll(textOf(message), words) });
 }
 
 /** Returns the text of a message without names of fields and encrypted data. @param {Message} message */
-function searchedText(message) {
+export function searchedText(message) {
   const { change, kind, poll, body } = message;
-  if (change || kind === "call" || kind === "mls") return "";
+  if (change || message.blocked || kind === "call" || kind === "mls") return "";
   if (poll) return [poll.question, ...poll.options.map(({ text }) => text)].join(" ");
   const file = fileOf(message);
   return file ? `${file.text ?? ""} ${file.name ?? ""}` : body;

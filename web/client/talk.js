@@ -126,7 +126,7 @@ export class Talk {
   /** Follows a write. @param {Touched | undefined} touched Its messages. @param {Change[]} changes For all other tables. */
   changed(touched, changes) {
     // Typing must not take longer with many loaded messages.
-    if (!touched && changes.every(({ table }) => table === "drafts")) return;
+    if (!touched && changes.every(({ table }) => table === "drafts" || table === "edits")) return;
     this.#pins.changed(touched, changes);
     if (this.timer.isWatched) this.#showTimer();
     this.view.changed(
@@ -307,6 +307,16 @@ export class Talk {
 
   set draftReplyTo(mid) {
     if (mid !== this.draftReplyTo) void this.chat.data.commit([{ table: "replies", key: this.conv, row: mid }]);
+  }
+
+  get draftEdit() {
+    return this.chat.tables.edits.get(this.conv);
+  }
+
+  set draftEdit(edit) {
+    const { conv, draftEdit: old } = this;
+    if (edit?.mid !== old?.mid || edit?.body !== old?.body)
+      void this.chat.data.commit([{ table: "edits", key: conv, conv, row: edit }]);
   }
 
   /** @param {string} text */

@@ -226,6 +226,8 @@ export interface EarlierState {
   readonly state: "none" | "asked" | "loading" | "done";
   /** Time of the question. */
   readonly since?: number;
+  /** While a large answer is `loading`: number of its entries that are stored. */
+  readonly count?: number;
 }
 
 export interface ConversationState {

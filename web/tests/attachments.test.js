@@ -39,7 +39,7 @@ browserTest("photos that are sent together arrive as one album, and open in the 
   await dora.keyboard.press("Escape");
 
   // Pictures that were seen come from this device.
-  await keeps(dora, "opened", 2);
+  await keeps(dora, "copies", 2);
   let loaded = 0;
   dora.on("request", (request) => {
     if (/\/v1\/media\/\w{32}/.test(request.url())) loaded += 1;
@@ -57,13 +57,13 @@ browserTest("a photo that is deleted for everyone leaves the device of its reade
   await dialog.getByRole("button", { name: "Send", exact: true }).click();
   await emil.getByRole("link", { name: /Ann/ }).filter({ hasText: "Photo" }).click();
   await messages(emil).locator("media-picture.loaded").waitFor();
-  await keeps(emil, "opened", 1);
+  await keeps(emil, "copies", 1);
   await messages(ann).getByRole("img", { name: TICK }).waitFor();
   await messages(ann).last().click({ button: "right" });
   await ann.getByRole("menuitem", { name: "Delete for everyone" }).click();
   await ann.getByRole("button", { name: "Delete", exact: true }).click();
   await messages(emil).getByText("This message was deleted").waitFor();
-  await keeps(emil, "opened", 0);
+  await keeps(emil, "copies", 0);
 });
 
 browserTest("a voice message is recorded and played", async (visit) => {

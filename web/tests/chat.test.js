@@ -1,5 +1,7 @@
 // Tests of the chat as two people use it.
 
+import assert from "node:assert/strict";
+import { until } from "../client/tests/cluster.js";
 import { assertAbsent, browserTest, keeps, makeContacts, messages, say, talkTo, TICK } from "./support/browser.js";
 import { becomes, eventually } from "./support/eventually.js";
 
@@ -65,8 +67,11 @@ browserTest("a mention finds names with accents, and inside Chinese text", async
     // The profiles of the members can arrive after the first letters.
     await eventually(() => input.fill(before + typed).then(() => option.isVisible()));
     await option.click();
-    await becomes(() => input.inputValue(), `${before}@${bob.user} `);
+    await becomes(() => input.inputValue(), `${before}@王小明 Álvarez `);
   }
+  await input.press("Enter");
+  const [{ last }] = await until(bob.conversations, ([first]) => first?.last?.mentions.length);
+  assert.deepEqual([last.body, last.mentions], [`你好@${bob.user}`, [bob.user]]);
 });
 
 browserTest(

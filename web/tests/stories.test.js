@@ -164,7 +164,7 @@ browserTest(
     await viewer.waitFor({ state: "detached" });
     await bob.getByRole("list", { name: "Stories" }).waitFor({ state: "hidden" });
     await eventually(async () => !(await isStored(bob, "Swimming season")));
-    await keeps(bob, "opened", 0);
+    for (const table of ["opened", "copies"]) await keeps(bob, table, 0);
   },
   { allowed: UNREACHABLE, hasServiceWorker: true },
 );

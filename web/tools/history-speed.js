@@ -6,6 +6,7 @@ import { chromium } from "playwright-core";
 import { isLive, open, PRODUCT, start } from "../client/tests/cluster.js";
 import { oldMessages, randomText } from "../e2ee/tests/backup/history.js";
 import { program, QUIET } from "../tests/support/chromium.js";
+import { PAUSE, threadClock } from "./thread-clock.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -14,8 +15,6 @@ const SIZES = process.argv.length > 2 ? process.argv.slice(2).map(Number) : [500
 const PARTS = 20;
 const RUNS = 3;
 const WORDS = ["typing ", "stays ", "smooth "];
-/** Pause after each step and word, in milliseconds. The chat stores its draft meanwhile. */
-const PAUSE = 500;
 const CONV = "u:friend";
 const CHAT = `document.querySelector("talk-list").chat`;
 
@@ -53,18 +52,7 @@ async function storeHistory(page, size) {
 async function measure(page) {
   await page.goto(cluster.urls[0]);
   await ready(page);
-  const session = await page.context().newCDPSession(page);
-  await session.send("Performance.enable", { timeDomain: "threadTicks" });
-  const now = async () => {
-    await setTimeout(PAUSE);
-    const { metrics } = await session.send("Performance.getMetrics");
-    return (metrics.find(({ name }) => name === "ThreadTime")?.value ?? NaN) * 1_000;
-  };
-  const timeOf = async (/** @type {() => Promise<unknown>} */ step) => {
-    const before = await now();
-    await step();
-    return (await now()) - before;
-  };
+  const timeOf = await threadClock(page);
   const show = (/** @type {string} */ event, /** @type {object} */ detail, /** @type {string} */ selector) =>
     timeOf(async () => {
       await page.evaluate(`document.dispatchEvent(new CustomEvent("${event}", ${JSON.stringify({ detail })}))`);
@@ -84,7 +72,7 @@ async function measure(page) {
     await page.keyboard.press("Escape");
   }
   while (await page.evaluate(`${CHAT}.talk("${CONV}").earlier(25_000)`));
-  await session.send("HeapProfiler.collectGarbage");
+  await page.requestGC();
   return { ...times, "key, all messages loaded": await type() };
 }
 

@@ -22,11 +22,12 @@ import { openPrivacyPage } from "./privacy-page.js";
 import { openProfilePage } from "./profile-page.js";
 import { logoutRow, pageRow } from "./settings-controls.js";
 import { SignIn } from "./sign-in.js";
+import { openStoragePage } from "./storage-page.js";
 
 export class SettingsSheet extends LiveElement {
   /** @type {import("../../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
-  /** @type {{ page?: "devices" | "backup" | "profile" | "notifications" | "theft" }} */
+  /** @type {{ page?: "devices" | "backup" | "profile" | "notifications" | "storage" | "theft" }} */
   detail = {};
   #body = el("div", { class: "sheet-body" });
 
@@ -40,6 +41,7 @@ export class SettingsSheet extends LiveElement {
     if (this.detail.page === "notifications") openNotificationsPage(this);
     if (this.detail.page === "devices") openDevicesPage(this);
     if (this.detail.page === "backup") this.#openBackupPage();
+    if (this.detail.page === "storage") openStoragePage(this);
     if (this.detail.page === "theft") this.openTheftPage();
   }
 
@@ -79,6 +81,7 @@ export class SettingsSheet extends LiveElement {
         ),
         pageRow("device", t("Devices"), "", () => openDevicesPage(this)),
         !isPublicAccount(user) && pageRow("archive", t("Backup"), backupAge(), () => this.#openBackupPage()),
+        pageRow("file", t("Storage"), "", () => openStoragePage(this)),
         pageRow("key", t("Account"), "", () => openAccountPage(this)),
         pageRow("bot", t("Bots"), "", () => emit(this, "open-sheet", { name: "bots" })),
         pageRow("globe", t("Language"), languageName(language), () => openLanguagePage(this)),

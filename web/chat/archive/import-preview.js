@@ -6,8 +6,9 @@ import { factItem } from "./fact-item.js";
 import { warningItems } from "./import-warnings.js";
 import { periodOf } from "./message-match.js";
 import { targetChoice } from "./target-choice.js";
+import { freeSpace } from "../media/file-space.js";
 import { avatar } from "../ui/avatar.js";
-import { bdi, el } from "../ui/element.js";
+import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { isFilled } from "../ui/sheet.js";
 import { t, tNodes } from "../i18n/translation.js";
@@ -87,7 +88,7 @@ function factList(archive, isUndated) {
     Telegram: t("Choose the whole folder. Telegram exports only the kinds and sizes of files that you select."),
     Rookery: t("They are not in this export."),
   };
-  return el(
+  const list = el(
     "ul",
     { class: "facts" },
     factItem("message", messagesText(messages.length), isUndated ? "" : periodText(first, last)),
@@ -113,6 +114,19 @@ function factList(archive, isUndated) {
         )
       : "",
     ...warningItems(warnings),
+  );
+  void freeSpace().then((free) => size > Math.max(0, free) && list.append(spaceWarning()));
+  return list;
+}
+
+function spaceWarning() {
+  const onclick = () => emit(document.body, "open-sheet", { name: "settings", page: "backup" });
+  return factItem(
+    "info",
+    t("This device is short of space, and cannot keep all files."),
+    t("The server deletes files after some weeks. Keep your export, or turn on the backup."),
+    " ",
+    el("button", { type: "button", class: "link", text: t("Backup"), onclick }),
   );
 }
 

@@ -70,10 +70,13 @@ export const RING_LOST = 12_000;
 
 export class Call {
   shown;
-  media = new CallMedia((kind, track) => {
-    for (const pair of this.pairs.values()) pair.replace(kind, track);
-    this.mediaChanged();
-  });
+  media = new CallMedia(
+    (kind, track) => {
+      for (const pair of this.pairs.values()) pair.replace(kind, track);
+      this.mediaChanged();
+    },
+    () => this.update({}),
+  );
   /** Connections, by the leg of the other device. @type {Map<string, CallPair>} */
   pairs = new Map();
   leg = crypto.randomUUID();

@@ -10,6 +10,8 @@ import { isInFront } from "../ui/platform.js";
 import { CallView } from "./view.js";
 import { soundIsOn } from "../notifications/notifications.js";
 import { callTag, ICONS, showInTray } from "../notifications/tray.js";
+import { takeSoundForCall } from "../ui/sound-owner.js";
+import { keepScreenAwake } from "../ui/wake-lock.js";
 import { toast, toastError } from "../ui/toast.js";
 import { bdi } from "../ui/element.js";
 import { t, tNodes } from "../i18n/translation.js";
@@ -78,8 +80,11 @@ export class CallControl {
     this.#view = new CallView(call);
     const quiet = call.isCaller ? () => {} : this.#announce(call);
     const endBusy = beginBusy();
+    /** Functions that give back the sound and the screen. @type {(() => void)[]} */
+    const taken = [];
     call.shown.subscribe(({ phase, others }) => {
-      if (phase === "ended") endBusy();
+      if (phase === "ended") for (const end of [endBusy, ...taken.splice(0)]) end();
+      else if (phase !== "incoming" && !taken.length) taken.push(takeSoundForCall(), keepScreenAwake());
       if (phase !== "incoming") {
         quiet();
         this.#handled.add(call.id);

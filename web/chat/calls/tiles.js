@@ -104,7 +104,7 @@ export class CallTiles {
       camera,
       muted,
       screen: media.isSharing,
-      isMirrored: !media.isSharing,
+      isMirrored: media.isMirrored,
     });
     this.element.dataset.count = `${others.length + 1}`;
     this.element.classList.toggle(

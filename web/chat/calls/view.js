@@ -83,6 +83,7 @@ export class CallView {
   #controls = el("div", { class: "call-controls" });
   #mute = button("mic", t("Mute", {}, "microphone"), () => this.#call.mute(!this.#call.shown.peek().muted));
   #camera = button("video", t("Camera"), () => this.#toggleCamera());
+  #turn = button("camera-turn", t("Switch camera"), () => void this.#call.media.turnCamera().catch(toastError));
   #screen = button("screen", t("Share screen"), () => this.#toggleScreenShare());
   #resize = button("collapse", t("Minimise the call"), () => this.#place(!this.#isSmall), "quiet");
   #isSmall = false;
@@ -98,6 +99,7 @@ export class CallView {
     this.#controls.append(
       this.#mute,
       this.#camera,
+      this.#turn,
       ...(canShare ? [this.#screen] : []),
       button("settings", t("Microphone, camera and speaker"), () => void this.#openDeviceMenu().catch(toastError)),
       button("phone", t("Hang up"), () => call.hangUp(), "end"),
@@ -239,7 +241,8 @@ export class CallView {
 
   /** @param {Shown} shown */
   #statusOf({ phase, isRinging, since, outcome, others: [other, ...more] }) {
-    const { video, isGroup, chat, from } = this.#call;
+    const { video, isGroup, chat, from, media } = this.#call;
+    if (media.lacksMicrophone && phase !== "ended") return t("No microphone was found.");
     const caller = isGroup && from ? fullName(chat, from) : undefined;
     const count = t("{count, plural, other {# people}}", { count: more.length + 2 });
     return {
@@ -265,13 +268,14 @@ export class CallView {
   }
 
   /** @param {Shown} shown */
-  #showControls({ camera, muted }) {
+  #showControls({ muted }) {
     const { media } = this.#call;
     this.#press(this.#mute, muted, muted ? "mic-off" : "mic");
-    const isCameraOn = camera && !media.isSharing;
+    const { isCameraOn } = media;
     this.#press(this.#camera, !isCameraOn, isCameraOn ? "video" : "video-off");
     this.#camera.ariaLabel = this.#camera.title = isCameraOn ? t("Turn off camera") : t("Turn on camera");
     this.#camera.removeAttribute("aria-pressed");
+    this.#turn.hidden = !isCameraOn || media.cameras < 2;
     this.#press(this.#screen, media.isSharing, "screen");
   }
 
@@ -282,7 +286,7 @@ export class CallView {
     this.#dialog.classList.toggle("with-picture", other?.camera === true && phase !== "ended");
     this.#dialog.classList.toggle("with-screen", other?.screen === true);
     this.#own.hidden = !camera;
-    this.#own.classList.toggle("mirrored", !media.isSharing);
+    this.#own.classList.toggle("mirrored", media.isMirrored);
     const { video: track } = media.tracks;
     const [shown] = /** @type {MediaStream | null} */ (this.#own.srcObject)?.getTracks() ?? [];
     if (shown !== track) this.#own.srcObject = track ? new MediaStream([track]) : null;
@@ -325,15 +329,14 @@ export class CallView {
   // Actions
 
   #toggleCamera() {
-    const { shown, media } = this.#call;
-    media
-      .setCamera(!shown.peek().camera || media.isSharing)
-      .catch(() => toastError(new Error(t("The browser does not allow the camera."))));
+    const { media } = this.#call;
+    media.setCamera(!media.isCameraOn).catch(() => toastError(new Error(t("The browser does not allow the camera."))));
   }
 
   #toggleScreenShare() {
     const { media } = this.#call;
-    (media.isSharing ? media.setCamera(false) : media.share()).catch(() => {
+    if (media.isSharing) return media.stopSharing();
+    media.share().catch(() => {
       // The browser also rejects when the user closes its question.
     });
   }

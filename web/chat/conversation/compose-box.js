@@ -9,7 +9,8 @@ import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { CompletionList } from "../messages/completion-list.js";
-import { mentionSource, mentionsIn } from "../messages/mention-list.js";
+import { membersOf, mentionSource, mentionsIn } from "../messages/mention-list.js";
+import { withNames, withUserNames } from "../messages/mention-names.js";
 import { previewNodes } from "../messages/message-nodes.js";
 import { duration } from "../messages/duration.js";
 import { bodyWith, mediaOf, writtenText } from "../messages/message-text.js";
@@ -46,6 +47,8 @@ export class ComposeBox extends LiveElement {
   #completions;
   /** @type {import("../media/voice-recorder.js").VoiceRecorder | undefined} */
   #recorder;
+  /** A new recording would replace one that is about to be shown. @type {Promise<void> | undefined} */
+  #restoring;
   #form = el("form");
   #previews = new PreviewBar(this);
 
@@ -65,12 +68,12 @@ export class ComposeBox extends LiveElement {
         icon(name),
       );
     const commands = new CommandSource(this, talk.conv, () => this.#completions?.update());
-    const members = mentionSource(() => group?.value.members.filter(({ user }) => user !== this.context.me) ?? []);
+    const members = mentionSource(() => membersOf(talk), this.context.me);
     this.#completions = new CompletionList(this.#input, [commands, members]);
     const form = this.#form;
     form.addEventListener("submit", (event) => {
       event.preventDefault();
-      if (this.#recorder) void this.#recorder.send();
+      if (this.#recorder && this.#isVoice) void this.#recorder.send();
       else if (this.#isVoice) void this.#record(false);
       else this.#submit();
     });
@@ -159,6 +162,20 @@ export class ComposeBox extends LiveElement {
       this.#resize();
     });
     void this.#restoreReply();
+    void this.#restoreEdit();
+    this.#restoring = this.#restoreRecording().catch(console.warn);
+    // A refusal brings an edit back, and another tab can begin or end one.
+    const followEdit = () => {
+      if (this.#about?.edit && !talk.draftEdit) this.#end();
+      else if (!this.#input.value && !this.#about) void this.#restoreEdit();
+    };
+    const chat = /** @type {import("../../client/internal.js").Client} */ (this.chat);
+    this.onDisconnect(
+      chat.on(
+        "changed",
+        (/** @type {{ table: string }[]} */ changes) => changes.some(({ table }) => table === "edits") && followEdit(),
+      ),
+    );
     this.watch(talk.messages, () => {
       void this.#refreshBanner();
       this.#label();
@@ -176,6 +193,34 @@ export class ComposeBox extends LiveElement {
     if (this.#about || mid !== talk.draftReplyTo) return;
     if (message && !message.erased) this.#showBanner(asWritten(message), false);
     else talk.draftReplyTo = undefined;
+  }
+
+  /** Shows a begun edit again. */
+  async #restoreEdit() {
+    const { talk } = this.context;
+    const edit = talk.draftEdit;
+    // Without a connection, the edit of a message that is not stored waits.
+    const message = edit && (await talk.find(edit.mid).catch(() => null));
+    if (!edit || message === null || this.#about?.edit || edit.mid !== talk.draftEdit?.mid) return;
+    if (message && !message.erased) this.#showEdit(message, talk.draftEdit.body);
+    else talk.draftEdit = undefined;
+  }
+
+  /** @param {Message} message @param {string} body */
+  #showEdit(message, body) {
+    this.#before = this.#input.value;
+    this.#input.value = withNames(membersOf(this.context.talk), writtenText({ ...message, body }));
+    this.#showBanner(message, true);
+  }
+
+  /** Shows an unsent recording again. */
+  async #restoreRecording() {
+    const { VoiceRecorder } = await import("../media/voice-recorder.js");
+    const recorder = this.isConnected && (await VoiceRecorder.restore(this.context));
+    if (!recorder || !this.isConnected || this.#recorder) return;
+    // The user can write while it waits.
+    this.#form.before(recorder);
+    this.#useRecorder(recorder);
   }
 
   /** Follows edits, deletion and expiry of the message in the banner. */
@@ -196,21 +241,22 @@ export class ComposeBox extends LiveElement {
   /** @param {Message} message */
   reply(message) {
     this.#end();
-    this.#begin(message, false);
+    this.context.talk.draftReplyTo = message.mid;
+    this.#showBanner(message, false);
+    this.focus();
   }
 
   /** @param {Message} message */
   correct(message) {
     this.#end();
-    this.#before = this.#input.value;
-    this.#begin(message, true);
-    this.#input.value = writtenText(message);
-    this.#resize();
+    this.#showEdit(message, message.body);
+    this.#keepEdit(message);
+    this.focus();
   }
 
   /** Whether the user can send something here. */
   get isOpen() {
-    return !this.#form.hidden && !this.#recorder;
+    return !this.#form.hidden && !this.matches(".recording");
   }
 
   /**
@@ -254,9 +300,9 @@ export class ComposeBox extends LiveElement {
     emit(this, "message-sent");
   }
 
-  /** Whether the button records, because there is no text to send. */
+  /** Whether the button is for a recording, because there is no text to send. */
   get #isVoice() {
-    return !this.#about?.edit && !this.#input.value.trim();
+    return this.matches(".recording") || (!this.#about?.edit && !this.#input.value.trim());
   }
 
   /** A finger holds the button: it records until it leaves. A short touch is a click. @param {PointerEvent} down */
@@ -292,26 +338,40 @@ export class ComposeBox extends LiveElement {
   /** @param {boolean} held Whether a finger holds the button. */
   async #record(held) {
     const { VoiceRecorder } = await import("../media/voice-recorder.js");
-    if (this.#recorder) return;
-    const recorder = Object.assign(new VoiceRecorder(), { context: this.context, held, replyTo: this.#about?.message });
+    await this.#restoring;
+    if (this.#recorder || !this.isConnected) return;
+    const recorder = Object.assign(new VoiceRecorder(), { context: this.context, held });
+    this.classList.add("recording");
+    this.#send.before(recorder);
+    this.#useRecorder(recorder);
+    await recorder.begin();
+  }
+
+  /** @param {import("../media/voice-recorder.js").VoiceRecorder} recorder */
+  #useRecorder(recorder) {
     this.#recorder = recorder;
+    recorder.takeReply = () => {
+      const replyTo = this.#about?.edit ? undefined : this.#about?.message;
+      if (replyTo) this.#end();
+      return replyTo;
+    };
     recorder.addEventListener("recorded", () => {
       this.#recorder = undefined;
       this.classList.remove("recording");
       this.#showButton();
+      if (recorder.contains(document.activeElement)) this.#send.focus();
     });
-    this.classList.add("recording");
-    this.#send.before(recorder);
+    recorder.addEventListener("refused", () => void (this.#restoring = this.#restoreRecording().catch(toastError)));
     this.#showButton();
-    await recorder.begin();
   }
 
   #showButton() {
-    const [name, label] = this.#about?.edit
-      ? ["check", t("Save")]
-      : this.#recorder || !this.#isVoice
-        ? ["send", t("Send")]
-        : ["mic", t("Record a voice message")];
+    const [name, label] =
+      this.#about?.edit && !this.#isVoice
+        ? ["check", t("Save")]
+        : this.#recorder || !this.#isVoice
+          ? ["send", t("Send")]
+          : ["mic", t("Record a voice message")];
     if (this.#send.ariaLabel === label) return;
     this.#send.replaceChildren(icon(name));
     this.#send.ariaLabel = this.#send.title = label;
@@ -328,14 +388,14 @@ export class ComposeBox extends LiveElement {
     return active;
   }
 
-  /**
-   * @param {Message} message
-   * @param {boolean} edit
-   */
-  #begin(message, edit) {
-    if (!edit) this.context.talk.draftReplyTo = message.mid;
-    this.#showBanner(message, edit);
-    this.focus();
+  /** Text of the input, as a message has it. */
+  get #text() {
+    return withUserNames(membersOf(this.context.talk), this.#input.value);
+  }
+
+  /** @param {Message} message */
+  #keepEdit(message) {
+    this.context.talk.draftEdit = { mid: message.mid ?? "", body: bodyWith(message, this.#text) };
   }
 
   /** @param {Message} message @param {boolean} edit */
@@ -377,22 +437,31 @@ export class ComposeBox extends LiveElement {
   #end() {
     this.context.talk.draftReplyTo = undefined;
     if (!this.#about) return;
-    if (this.#about.edit) this.#input.value = this.#before;
+    const { edit } = this.#about;
     this.#about = undefined;
+    if (edit) {
+      this.#input.value = this.#before;
+      this.context.talk.draftEdit = undefined;
+    }
     this.#banner.hidden = true;
     this.#resize();
   }
 
   #submit() {
     const { talk } = this.context;
-    const body = this.#input.value.trim();
+    const body = this.#text.trim();
     const about = this.#about;
     // A picture can lose its caption, but a message cannot lose its text.
     if (!body && !(about?.edit && mediaOf(about.message))) return;
     if (about?.edit) {
       const { message } = about;
-      if (body !== writtenText(message)) talk.edit(message, bodyWith(message, body)).catch(toastError);
+      const edit = { mid: message.mid ?? "", body: bodyWith(message, body) };
       this.#end();
+      if (body === writtenText(message)) return;
+      talk.edit(message, edit.body).catch((error) => {
+        talk.draftEdit ??= edit;
+        toastError(error);
+      });
       return;
     }
     const mentions = mentionsIn(talk, body);
@@ -414,6 +483,7 @@ export class ComposeBox extends LiveElement {
       this.#input.value = "";
       this.context.talk.write("");
       this.#end();
+      void this.#restoreEdit();
     }
     this.#resize();
   }
@@ -427,7 +497,8 @@ export class ComposeBox extends LiveElement {
   #changed() {
     this.#typed = true;
     this.#completions?.update();
-    if (!this.#about?.edit) this.context.talk.write(this.#input.value);
+    if (this.#about?.edit) this.#keepEdit(this.#about.message);
+    else this.context.talk.write(this.#input.value);
     this.#resize();
   }
 

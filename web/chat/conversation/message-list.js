@@ -5,6 +5,7 @@ import { formatNumber, t } from "../i18n/translation.js";
 import { clockTime, sameDay } from "../ui/dates.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { isInFront } from "../ui/platform.js";
+import { Announcer } from "./announcer.js";
 import { gestures } from "./gestures.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
@@ -39,7 +40,8 @@ export class MessageList extends LiveElement {
   /** Index in the list of each `mid`, for quotes. Made when it is needed. @type {Map<string, number> | undefined} */
   #byMid;
 
-  #log = el("div", { role: "log", "aria-label": t("Messages"), "aria-busy": true });
+  #log = el("div", { role: "log", "aria-label": t("Messages"), "aria-live": "off", "aria-busy": true });
+  #announcer = new Announcer();
   #list = el("div", { role: "list", class: "rows" });
   #head = el("div", { class: "beginning", hidden: true });
   #scroll = el("div", { class: "scroll", tabIndex: 0 });
@@ -56,7 +58,7 @@ export class MessageList extends LiveElement {
   #seen;
   /** Whether the first unread message is being loaded, while the view shows the newest ones. */
   #isSeeking = false;
-  /** The line above the first unread message. @type {{ key: string, count: number } | undefined} */
+  /** The line above the first unread message. `isFirst`: set at the opening. @type {{ key: string, count: number, isFirst?: boolean } | undefined} */
   #line;
   /** Messages from which the user has jumped to their quotes. @type {string[]} */
   #returns = [];
@@ -215,7 +217,10 @@ export class MessageList extends LiveElement {
       this.#changed(this.#context.talk.messages.value);
       return;
     }
-    if (!first || this.#touched || this.#line) return;
+    if (!first || this.#touched) return;
+    // A new device has only the last message at first, and then finds earlier unread ones.
+    if (this.#line?.isFirst && this.#line.key !== first.key) this.#line = undefined;
+    if (this.#line) return;
     const index = indexOf(this.#window.list, first.key);
     if (index < 0) {
       this.#isSeeking = true;
@@ -231,7 +236,7 @@ export class MessageList extends LiveElement {
       return;
     }
     const { list } = this.#window;
-    this.#line = { key: first.key, count: list.slice(index).filter(countsAsUnread).length };
+    this.#line = { key: first.key, count: list.slice(index).filter(countsAsUnread).length, isFirst: true };
     this.#seen = list[index - 1]?.key;
     if (!this.#rows.has(first.key)) this.#window.around(index);
     this.#render();
@@ -256,6 +261,7 @@ export class MessageList extends LiveElement {
     const list = stored.map(asWritten);
     const before = this.#window.list;
     this.#byMid = undefined;
+    this.#announcer.follow(list, this.#context, this.#log.ariaBusy === "true" || !(this.#opened || this.#complete));
     if (list[0]?.sharedBy && list[0].key !== before[0]?.key) this.#complete = false;
     if (!this.#opened && list.length) {
       if (this.#awaitsUnread()) return;
@@ -293,6 +299,12 @@ export class MessageList extends LiveElement {
     const keys = new Set(visible.map(({ key }) => key));
     for (const [key, row] of this.#rows) {
       if (keys.has(key)) continue;
+      if (row.contains(document.activeElement)) {
+        const heir = row.nextElementSibling ?? row.previousElementSibling;
+        const isStaying = heir instanceof MessageRow && keys.has(heir.message.key) && !heir.matches(".inside");
+        if (isStaying) heir.enter();
+        else this.#scroll.focus({ preventScroll: true });
+      }
       row.remove();
       this.#rows.delete(key);
     }
@@ -373,7 +385,7 @@ export class MessageList extends LiveElement {
   #more(direction) {
     // Loaded messages do not wait for those of the cluster.
     if (this.#window[direction]()) {
-      this.#quietly(() => this.#place.keep(() => this.#render()));
+      this.#place.keep(() => this.#render());
       return;
     }
     if (this.#loading) return;
@@ -400,16 +412,6 @@ export class MessageList extends LiveElement {
         }, 2_000);
       },
     );
-  }
-
-  /** Changes the rows without a report of screen readers. @param {() => void} change */
-  #quietly(change) {
-    const busy = this.#log.ariaBusy;
-    this.#log.ariaBusy = "true";
-    change();
-    setTimeout(() => {
-      this.#log.ariaBusy = busy;
-    }, 100);
   }
 
   /** Scrolls to the newest message, but never past a line that the user has not seen. */

@@ -14,7 +14,7 @@ import { EncryptionNote, KeyNotice } from "../encryption/encryption-card.js";
 import { HistoryNote, HistoryNotice } from "../encryption/group-history.js";
 import { LeftOutNotice } from "../encryption/left-out-notice.js";
 import { icon } from "../ui/icon.js";
-import { fullName, isRequest, namesakesOf, needsUserName, shortName } from "../ui/names.js";
+import { fullName, importedName, isRequest, namesakesOf, needsUserName, shortName } from "../ui/names.js";
 import { cleanName } from "../ui/namesakes.js";
 import { toastError } from "../ui/toast.js";
 import { RequestCard } from "../requests/request-card.js";
@@ -86,7 +86,7 @@ export class TalkView extends LiveElement {
     /** Shown names. The rows render again only if one of them changes. @type {Map<string, string>} */
     const names = new Map();
     const nameOf = (/** @type {string} */ each) => {
-      const name = each.startsWith("~") ? each.slice(1) : fullName(chat, each, members.get(each));
+      const name = each.startsWith("~") ? importedName(each) : fullName(chat, each, members.get(each));
       names.set(each, name);
       return name;
     };

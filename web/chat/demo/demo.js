@@ -26,9 +26,13 @@ export function recordLogin({ user, password }) {
 export const isPublicAccount = (user) =>
   PUBLIC.users.includes(user) && localStorage.getItem(storageKeyOf(user)) !== null;
 
+/** Whether a visitor sees an invented person, who may never have signed in. @param {string} user @param {string} other */
+export const isInvented = (user, other) =>
+  isPublicAccount(user) && (PUBLIC.users.includes(other) || OTHERS.includes(other));
+
 /** Whether a visitor sees a group of invented people only. @param {string} user @param {readonly string[]} members */
 export const isInventedGroup = (user, members) =>
-  isPublicAccount(user) && members.every((member) => PUBLIC.users.includes(member) || OTHERS.includes(member));
+  isPublicAccount(user) && members.every((member) => isInvented(user, member));
 
 /** @returns {Promise<readonly Account[]>} Empty where there is no demonstration. */
 export async function demoAccounts() {

@@ -88,8 +88,10 @@ export class DeviceLine extends LiveElement {
    * @returns {[text?: string, label?: string, run?: () => void]}
    */
   #earlierMessagesLine(earlier) {
-    const { state, since = 0 } = earlier;
+    const { state, since = 0, count } = earlier;
     const { user = "", device = "" } = this.chat.me.value ?? {};
+    if (state === "loading" && count)
+      return [t("Your earlier messages are on their way: {count, number} so far.", { count })];
     if (state === "loading") return [t("Your earlier messages are on their way.")];
     // The backup brings them, also while it cannot be written, and has a line of its own.
     const backup = encryption.value?.backup.value;

@@ -1,5 +1,6 @@
 // Notice above the input: members of an encrypted group cannot read its new messages.
 
+import { isInvented } from "../demo/demo.js";
 import { listNodes, t, tNodes } from "../i18n/translation.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -17,7 +18,8 @@ export class LeftOutNotice extends LiveElement {
 
   connectedCallback() {
     this.role = "status";
-    this.watch(encryptionOf(this.conv), ({ leftOut }) => {
+    this.watch(encryptionOf(this.conv), (state) => {
+      const leftOut = state.leftOut.filter((user) => !isInvented(this.chat.me.value?.user ?? "", user));
       if (leftOut.join() === this.#shown) return;
       this.#shown = leftOut.join();
       this.replaceChildren(...(leftOut.length ? [icon("key"), this.#sentence(leftOut)] : []));

@@ -48,6 +48,7 @@ const CAUSES = {
   invitations: t("You have too many open invitations."),
   passkeys: t("You have too many passkeys. Remove one first."),
   file_damaged: t("This file is damaged."),
+  file_expired: t("This file has expired on the server, and this device has no copy."),
   file_lost: t("This file is no longer on this device."),
   file_too_large: t("This file is larger than the server allows."),
 };

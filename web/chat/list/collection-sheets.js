@@ -9,7 +9,7 @@ import { talkAvatar } from "../ui/avatar.js";
 import { exactTime, shortTime } from "../ui/dates.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { fullName, fullTitle } from "../ui/names.js";
+import { fullName, fullTitle, importedName } from "../ui/names.js";
 import { closeSheet, sheetBar } from "../ui/sheet.js";
 import { toastError } from "../ui/toast.js";
 import { emptyState, skeleton } from "../ui/placeholders.js";
@@ -94,7 +94,7 @@ class CollectionSheet extends LiveElement {
     const { chat } = this;
     const { conv, mid, from, at } = asWritten(message);
     const me = chat.me.value?.user ?? "";
-    const nameOf = (/** @type {string} */ user) => (user.startsWith("~") ? user.slice(1) : fullName(chat, user));
+    const nameOf = (/** @type {string} */ user) => (user.startsWith("~") ? importedName(user) : fullName(chat, user));
     const title = conv === `u:${me}` ? t("Notes to yourself") : fullTitle(chat, conv);
     const picture = chat.conversations.value.find((each) => each.conv === conv)?.avatar;
     const author = conv === `u:${from}` ? [] : authorPrefix(from === me ? t("You") : nameOf(from));

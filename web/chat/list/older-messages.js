@@ -36,10 +36,11 @@ export class OlderMessages {
    * Finds texts that contain all words, newest first.
    *
    * @param {string} text
+   * @param {AbortSignal} [signal]
    */
-  async *search(text) {
+  async *search(text, signal) {
     const words = wordsOf(text);
-    for (let index = 0; ; index++) {
+    for (let index = 0; !signal?.aborted; index++) {
       if (index === this.#read.length && !(await this.#readPage())) return;
       const message = this.#read[index];
       if (message && hasAll(message.body, words)) yield message;
@@ -58,7 +59,8 @@ export class OlderMessages {
       const deletions = messages.hintedDeletions();
       for (const row of /** @type {Row[]} */ (page.messages).reverse()) {
         const { mid = "", n, conv: name, from, at, client } = row;
-        if (isSilent(row) || deletions.has({ mid, n, conv: name, at, era: data.era })) continue;
+        if (isSilent(row) || data.blocked.includes(from) || deletions.has({ mid, n, conv: name, at, era: data.era }))
+          continue;
         const place = { conv: name, from, at, client: client ?? undefined };
         const text = searchText(project(row, [], { me: "", delivered: 0, read: 0, starred: [] }));
         if (text) {

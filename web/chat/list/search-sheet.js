@@ -1,13 +1,13 @@
 // Sheet that searches conversations, people and messages. Without a connection, it finds those stored on this device.
 
-import { hasAll, isDeletion, isEdit, search, wordsOf } from "../../client/internal.js";
+import { firstMessageFrom, hasAll, isDeletion, isEdit, search, wordsOf } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { avatar, talkAvatar } from "../ui/avatar.js";
 import { shortTime } from "../ui/dates.js";
 import { botMarkOf } from "../ui/bot-mark.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { asWritten } from "../messages/imported-messages.js";
+import { asWritten, importOf } from "../messages/imported-messages.js";
 import { authorPrefix } from "../messages/message-nodes.js";
 import { preview, searchText } from "../messages/kinds/table.js";
 import { OlderMessages } from "./older-messages.js";
@@ -15,23 +15,26 @@ import { knownPeople } from "../people/people-picker.js";
 import { hasWords, isNamed, searchWords } from "../people/search-words.js";
 import { excerptOf, isSearchable } from "./search-excerpt.js";
 import { closeSheet, moveInList, sheetBar } from "../ui/sheet.js";
-import { fullName, fullTitle, isRequest } from "../ui/names.js";
+import { fullName, fullTitle, importedName, isRequest } from "../ui/names.js";
 import { emptyState } from "../ui/placeholders.js";
 import { refill } from "../ui/sheet-page.js";
+import { toast, toastError } from "../ui/toast.js";
 import { HitStepper } from "./hit-stepper.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 /** @typedef {import("../../client/rookery.js").Message} Message */
-/** @typedef {{ conv: Conv, from: string, at: number, mid?: string, text: string, expiresAt?: number }} Hit */
+/** @typedef {{ conv: Conv, from: string, at: number, mid?: string, text: string, expiresAt?: number, row?: HTMLElement }} Hit */
 /** @import { Client } from "../../client/internal.js" */
 /** @typedef {import("../../client/internal.js").Change} Change */
 
-/** Found messages that are shown at once. */
+/** Found messages that are added at once. */
 const PAGE = 50;
 /** Time without a key after which the messages are searched. */
 const PAUSE_MS = 150;
 /** Further time after which the cluster is asked. */
 const LONG_PAUSE_MS = 350;
+/** Time for which hits are collected before they are shown. */
+const SHOW_AFTER_MS = 30;
 
 export class SearchSheet extends LiveElement {
   /** @type {import("../../client/rookery.js").Chat} */
@@ -52,10 +55,12 @@ export class SearchSheet extends LiveElement {
   #timer = 0;
   /** @type {OlderMessages} */
   #older = /** @type {any} */ (undefined);
-  /** Number of the search whose results are shown. */
-  #turn = 0;
+  /** Ends the search whose results are shown. */
+  #cancel = new AbortController();
   /** Found messages by their ids. @type {Map<string | undefined, Hit>} */
   #hits = new Map();
+  /** Ids of the messages that have changed during the search. It may have read them before. @type {Set<string | undefined>} */
+  #outdated = new Set();
 
   connectedCallback() {
     const { conv, words = "" } = this.detail;
@@ -83,6 +88,7 @@ export class SearchSheet extends LiveElement {
       const isPurged = changes.some(isDeletion);
       const mids = changes.flatMap(({ row }) => (row?.erased ? row.mid : row && isEdit(row) ? row.reply_to : []));
       if (isPurged || mids.length) this.#older = new OlderMessages(chat, this.detail.conv);
+      for (const mid of mids) this.#outdated.add(mid);
       if (isPurged || mids.some((mid) => this.#hits.has(mid))) this.#search();
     });
     this.repeat(1_000, () => {
@@ -96,7 +102,7 @@ export class SearchSheet extends LiveElement {
   disconnectedCallback() {
     super.disconnectedCallback();
     clearTimeout(this.#timer);
-    this.#turn++;
+    this.#cancel.abort();
   }
 
   get #isDocked() {
@@ -105,6 +111,8 @@ export class SearchSheet extends LiveElement {
 
   /** @param {KeyboardEvent} event */
   #key(event) {
+    // The arrow keys change a date.
+    if (/** @type {Element} */ (event.target).matches("[type=date]")) return;
     if (event.key === "Enter" && event.target === this.#input && this.#isDocked && !this.#places.firstChild)
       return this.#stepper.step(event.shiftKey ? -1 : 1);
     /** @type {NodeListOf<HTMLElement>} */
@@ -119,19 +127,61 @@ export class SearchSheet extends LiveElement {
 
   #search() {
     const text = this.#input.value.trim();
-    const turn = ++this.#turn;
+    this.#cancel.abort();
+    const { signal } = (this.#cancel = new AbortController());
     this.#hits = new Map();
+    this.#outdated.clear();
     clearTimeout(this.#timer);
     this.#places.replaceChildren(...(this.detail.conv ? [] : this.#findPlaces(text)));
     this.#status.textContent = "";
     if (!isSearchable(text)) {
       this.#stepper.show([]);
+      const { conv } = this.detail;
       this.#messages.replaceChildren(
-        this.detail.conv ? emptyState("search", "", t("Type a word to find it in this chat.")) : "",
+        ...(conv ? [emptyState("search", "", t("Type a word to find it in this chat.")), this.#dateButton(conv)] : []),
       );
       return;
     }
-    this.#timer = window.setTimeout(() => void this.#findMessages(text, turn), PAUSE_MS);
+    this.#timer = window.setTimeout(() => void this.#showResults(text, signal).catch(toastError), PAUSE_MS);
+  }
+
+  /** @param {Conv} conv */
+  #dateButton(conv) {
+    const onclick = () => {
+      this.#messages.replaceChildren(this.#dateForm(conv));
+      this.#messages.querySelector("input")?.focus();
+    };
+    return el(
+      "div",
+      { class: "inset" },
+      el("button", { type: "button", class: "button plain", text: t("Go to a date"), onclick }),
+    );
+  }
+
+  /** Returns a form that opens the first message of a day. @param {Conv} conv */
+  #dateForm(conv) {
+    const day = el("input", { type: "date", required: true, min: "1970-01-01", max: "9999-12-31" });
+    const jump = async () => {
+      const at = new Date(`${day.value}T00:00`).getTime();
+      const mid = await firstMessageFrom(
+        /** @type {Client} */ (this.chat),
+        conv,
+        at,
+        (row) => (importOf(row) ?? row).at,
+      );
+      if (!mid) toast(t("No messages yet"));
+      else if (this.isConnected) this.#open({ conv, mid });
+    };
+    const onsubmit = (/** @type {Event} */ event) => {
+      event.preventDefault();
+      jump().catch(toastError);
+    };
+    return el(
+      "form",
+      { class: "inset", onsubmit },
+      el("label", { class: "field" }, el("span", { text: t("Go to a date") }), day),
+      el("button", { class: "button plain wide", text: t("Show in chat") }),
+    );
   }
 
   /** @param {string} text */
@@ -175,54 +225,78 @@ export class SearchSheet extends LiveElement {
     );
   }
 
-  /**
-   * @param {string} text
-   * @param {number} turn
-   */
-  async #findMessages(text, turn) {
+  /** Finds the messages of this device, and then those that only the nodes have. @param {string} text @param {AbortSignal} signal @returns {AsyncGenerator<Hit>} */
+  async *#findHits(text, signal) {
     const { chat } = this;
     const me = chat.me.value?.user ?? "";
-    const isOver = () => turn !== this.#turn;
-    const hits = this.#hits;
-    for await (const message of search(/** @type {Client} */ (chat), text, this.detail.conv, searchText)) {
-      if (isOver()) return;
+    for await (const message of search(/** @type {Client} */ (chat), text, {
+      within: this.detail.conv,
+      textOf: searchText,
+      signal,
+    })) {
       const { conv, from, at, mid } = asWritten(message);
       const beginning = preview(message, (user) => this.#nameOf(user), me);
       const shown = hasAll(beginning, wordsOf(text)) ? beginning : searchText(message);
-      hits.set(mid, { conv, from, at, mid, text: shown, expiresAt: message.expiresAt });
-      if (hits.size === PAGE) break;
+      yield { conv, from, at, mid, text: shown, expiresAt: message.expiresAt };
     }
-    if (isOver()) return;
-    this.#showHits(hits, text);
+    if (signal.aborted) return;
     this.#status.textContent = t("Searching older messages …");
     await new Promise((resolve) => setTimeout(resolve, LONG_PAUSE_MS));
-    if (isOver()) return;
+    for await (const message of this.#older.search(text, signal))
+      yield { ...message, text: message.body.replace(/\s+/g, " ") };
+  }
+
+  /** Shows hits as they come, and waits for the user after each page. @param {string} text @param {AbortSignal} signal */
+  async #showResults(text, signal) {
+    const hits = this.#hits;
+    let timer = 0;
     let missing = "";
+    const show = () => {
+      clearTimeout(timer);
+      timer = 0;
+      if (!signal.aborted) this.#showHits(hits, text);
+    };
+    show();
+    this.#status.textContent = t("Searching …");
     try {
-      for await (const message of this.#older.search(text)) {
-        if (isOver()) return;
-        if (hits.size >= PAGE) break;
-        if (hits.has(message.mid)) continue;
-        hits.set(message.mid, { ...message, text: message.body.replace(/\s+/g, " ") });
-        this.#showHits(hits, text);
+      for await (const hit of this.#findHits(text, signal)) {
+        if (signal.aborted) return;
+        if (hits.has(hit.mid)) continue;
+        const isNextPage = hits.size > 0 && hits.size % PAGE === 0;
+        if (isNextPage) {
+          show();
+          await this.#untilMoreIsWanted();
+        }
+        if (this.#outdated.has(hit.mid)) return this.#search();
+        hits.set(hit.mid, hit);
+        timer ||= window.setTimeout(show, SHOW_AFTER_MS);
+        if (!isNextPage) continue;
+        show();
+        hit.row?.focus({ preventScroll: true });
       }
     } catch {
       missing = t("Without a connection, only messages on this device are found.");
     }
-    if (isOver()) return;
+    if (signal.aborted) return;
+    show();
+    const isEmpty = !hits.size && !this.#places.firstChild;
     this.#status.replaceChildren(
-      missing ||
-        (hits.size >= PAGE
-          ? t("{count, plural, other {The newest # messages are shown.}}", { count: PAGE })
-          : hits.size || this.#places.firstChild
-            ? ""
-            : emptyState("search", "", t("Nothing found for “{text}”.", { text }))),
+      missing || (isEmpty ? emptyState("search", "", t("Nothing found for “{text}”.", { text })) : ""),
     );
+  }
+
+  async #untilMoreIsWanted() {
+    await new Promise((onclick) => {
+      this.#status.replaceChildren(
+        el("button", { type: "button", class: "button plain wide", text: t("Show more"), onclick }),
+      );
+    });
+    this.#status.textContent = t("Searching …");
   }
 
   /** @param {string} user */
   #nameOf(user) {
-    return user.startsWith("~") ? user.slice(1) : fullName(this.chat, user);
+    return user.startsWith("~") ? importedName(user) : fullName(this.chat, user);
   }
 
   /**
@@ -232,7 +306,7 @@ export class SearchSheet extends LiveElement {
   #showHits(hits, text) {
     const words = wordsOf(text);
     const sorted = [...hits.values()].sort((a, b) => b.at - a.at);
-    const rows = sorted.map((hit) => this.#found(hit, words));
+    const rows = sorted.map((hit) => (hit.row ??= this.#found(hit, words)));
     refill(this.#messages, ...section(this.detail.conv ? "" : t("Messages"), rows));
     this.#stepper.show(rows);
   }

@@ -1,8 +1,10 @@
-// A line above the conversations while the browser cannot store messages, or may delete them. Also asks the browser to keep them.
+// A line above the conversations while the browser cannot store messages, is short of space, or may delete them.
+// Also asks the browser to keep them.
 
 import { t } from "../i18n/translation.js";
 import { isPublicAccount } from "../demo/demo.js";
-import { el, LiveElement } from "../ui/element.js";
+import { deviceFiles, freeSpace } from "../media/file-space.js";
+import { el, emit, LiveElement } from "../ui/element.js";
 import { isInstalled, isIos } from "../ui/platform.js";
 import { reloadAfterLostStorage } from "./storage-reload.js";
 
@@ -11,6 +13,8 @@ import { reloadAfterLostStorage } from "./storage-reload.js";
 
 /** Set when the user has read the advice to install the app. */
 const ADVISED = "install-advised";
+/** Interval in which the free space is checked, in milliseconds. */
+const CHECK_EVERY = 30_000;
 
 /** @type {Partial<Record<Chat["storage"]["value"], string>>} */
 const FAILURES = {
@@ -22,6 +26,7 @@ export class StorageLine extends LiveElement {
   /** Set before the element is connected. @type {Chat} */
   chat = /** @type {any} */ (undefined);
   #advice = "";
+  #isShort = false;
 
   connectedCallback() {
     const { chat } = this;
@@ -34,6 +39,20 @@ export class StorageLine extends LiveElement {
     });
     this.listen(window, "appinstalled", () => void this.#persist());
     if (!isPublicAccount(chat.me.value?.user ?? "")) void this.#persist();
+    deviceFiles(chat).then(({ lacksSpace }) => this.#watchSpace(lacksSpace), console.warn);
+  }
+
+  /** @param {import("../../client/rookery.js").Live<boolean>} lacksSpace Whether a file has found no space. */
+  #watchSpace(lacksSpace) {
+    if (!this.isConnected) return;
+    const check = async () => {
+      const isShort = (await freeSpace()) < 0 || lacksSpace.value;
+      if (isShort === this.#isShort) return;
+      this.#isShort = isShort;
+      this.#show();
+    };
+    this.watch(lacksSpace, () => void check());
+    this.repeat(CHECK_EVERY, () => void check());
   }
 
   async #persist() {
@@ -45,13 +64,21 @@ export class StorageLine extends LiveElement {
 
   #show() {
     const failure = FAILURES[this.chat.storage.value];
-    const text = failure ?? this.#advice;
+    const text =
+      failure ?? (this.#isShort ? t("This device is short of space, and cannot keep all files.") : this.#advice);
     this.classList.toggle("shown", !!text);
-    this.classList.toggle("advice", !failure);
+    this.classList.toggle("advice", !failure && !this.#isShort);
     this.replaceChildren(...(text ? [el("span", { text })] : []));
     const reload = () => location.reload();
     if (failure === FAILURES.failing) this.append(el("button", { type: "button", text: t("Reload"), onclick: reload }));
     if (failure || !text) return;
+    const link = (/** @type {string} */ label, /** @type {string} */ page) =>
+      el("button", {
+        type: "button",
+        text: label,
+        onclick: () => emit(this, "open-sheet", { name: "settings", page }),
+      });
+    if (this.#isShort) return this.append(link(t("Storage"), "storage"), link(t("Backup"), "backup"));
     this.append(
       el("button", {
         type: "button",

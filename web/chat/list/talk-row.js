@@ -9,7 +9,7 @@ import { shortTime } from "../ui/dates.js";
 import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
 import { authorOf } from "../messages/message-text.js";
 import { labelled, TICKS } from "../messages/message-row.js";
-import { namesakesOf, needsUserName, shortName } from "../ui/names.js";
+import { importedName, namesakesOf, needsUserName, shortName } from "../ui/names.js";
 import { cleanName } from "../ui/namesakes.js";
 
 /** @import { Chat, Conversation } from "../../client/rookery.js" */
@@ -120,7 +120,8 @@ export class TalkRow extends LiveElement {
     } = this.conversation;
     const me = this.#chat.me.value?.user ?? "";
     const group = conv.startsWith("g:");
-    const nameOf = (/** @type {string} */ user) => (user.startsWith("~") ? user.slice(1) : shortName(this.#chat, user));
+    const nameOf = (/** @type {string} */ user) =>
+      user.startsWith("~") ? importedName(user) : shortName(this.#chat, user);
     const tag = tagOf(this.#chat, this.conversation);
     const muted = mutedUntil > Date.now();
     const image = talkAvatar(this.#chat, { conv, title, avatar: picture });
@@ -154,6 +155,7 @@ export class TalkRow extends LiveElement {
     const marks = el("span", { class: "marks" });
     if (muted) marks.append(labelled("bell-off", t("Muted")));
     if (pinned) marks.append(labelled("pin", t("Pinned")));
+    if (unread && this.conversation.mentioned) marks.append(labelled("mention", t("Mentions you")));
     if (unread) {
       marks.append(
         el(

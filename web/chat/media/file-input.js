@@ -2,6 +2,7 @@
 
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { toast } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 
 /** Places in which files can be chosen. */
@@ -38,7 +39,15 @@ export function chooseFiles(source, run) {
  */
 export function filesOf(data) {
   const isOffice = data?.types.includes("text/plain") && data.types.includes("text/html");
-  return isOffice ? [] : [...(data?.files ?? [])];
+  return isOffice ? [] : withoutFolders(data);
+}
+
+/** Browsers list a folder as a file that cannot be read. @param {DataTransfer | null} data */
+function withoutFolders(data) {
+  const items = [...(data?.items ?? [])].filter(({ kind }) => kind === "file");
+  const areFolders = items.map((item) => item.webkitGetAsEntry()?.isDirectory);
+  if (areFolders.includes(true)) toast(t("A folder cannot be sent. Choose the files in it."));
+  return [...(data?.files ?? [])].filter((_, index) => !areFolders[index]);
 }
 
 /**
@@ -77,7 +86,7 @@ export function onDrop(area, { canDrop, run }) {
     event.preventDefault();
     const isInside = target.isConnected && area.contains(/** @type {Node} */ (event.target));
     hide();
-    if (isInside) run([...(event.dataTransfer?.files ?? [])].filter(({ size, type }) => size > 0 || type));
+    if (isInside) run(withoutFolders(event.dataTransfer).filter(({ size, type }) => size > 0 || type));
   };
   window.addEventListener("dragover", over, { signal: end.signal });
   window.addEventListener("drop", drop, { signal: end.signal });

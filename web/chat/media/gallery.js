@@ -1,6 +1,7 @@
 // Gallery of a conversation, as a page of the sheet about a person or group: pictures and videos, files, and links.
 
-import { shortTime } from "../ui/dates.js";
+import { findMessages, isDeletion, isEdit } from "../../client/internal.js";
+import { dateFormat, shortTime } from "../ui/dates.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
@@ -9,25 +10,46 @@ import { factsOf, saveFile } from "./media-files.js";
 import { MediaPicture } from "./media-picture.js";
 import { formOf, isSticker, mediaOf } from "../messages/message-text.js";
 import { webLinksIn } from "../messages/preview-card.js";
-import { showPage } from "../ui/sheet-page.js";
+import { refill, showPage } from "../ui/sheet-page.js";
 import { isVisual } from "./viewer.js";
-import { locale, t } from "../i18n/translation.js";
+import { t } from "../i18n/translation.js";
 import { emptyState } from "../ui/placeholders.js";
 
+/** @import { Change, Client } from "../../client/internal.js" */
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../messages/message-row.js").Context} Context */
 
 /** Pictures in the sheet itself. */
 const FIRST = 4;
-/** Messages that are loaded at once. */
-const PAGE = 200;
+/** Entries that are added at once. */
+const PAGE = 60;
+/** Interval in which the results of an incomplete page are shown, in milliseconds. */
+const SHOW_EVERY = 200;
 
-const month = new Intl.DateTimeFormat(locale, { month: "long", year: "numeric" });
+const month = dateFormat({ month: "long", year: "numeric" });
 
 const VIEWS = /** @type {const} */ ({
-  media: { label: t("Media"), image: "photo", empty: t("Photos and videos from this chat appear here.") },
-  files: { label: t("Files"), image: "file", empty: t("Files from this chat appear here.") },
-  links: { label: t("Links"), image: "link", empty: t("Links from this chat appear here.") },
+  media: {
+    kind: "visual",
+    has: isVisual,
+    label: t("Media"),
+    image: "photo",
+    empty: t("Photos and videos from this chat appear here."),
+  },
+  files: {
+    kind: "file",
+    has: isDocument,
+    label: t("Files"),
+    image: "file",
+    empty: t("Files from this chat appear here."),
+  },
+  links: {
+    kind: "link",
+    has: hasLinks,
+    label: t("Links"),
+    image: "link",
+    empty: t("Links from this chat appear here."),
+  },
 });
 
 /** The newest pictures, and a button that opens the gallery. */
@@ -84,91 +106,138 @@ class Gallery extends LiveElement {
   #end = el("div", { class: "note padded", role: "status" });
   /** Elements stay while older messages are added below them. @type {Map<string, HTMLElement>} */
   #entries = new Map();
-  #isComplete = false;
-  #isLoading = false;
-  #isNear = false;
+  /** Results of the query, newest first. @type {Message[]} */
+  #found = [];
+  /** Missing after the last result. @type {AsyncGenerator<Message> | undefined} */
+  #query;
+  #cancel = new AbortController();
+  /** @type {Promise<boolean> | undefined} */
+  #loading;
+  #near = new IntersectionObserver((entries) => entries.at(-1)?.isIntersecting && void this.#loadOlder(), {
+    rootMargin: "600px",
+  });
+  /** @type {import("./viewer.js").Series} */
+  #series = { list: () => this.#messages(), earlier: () => this.#loadOlder() };
 
   connectedCallback() {
+    const { chat, talk } = this.context;
     this.replaceChildren(el("div", { class: "gallery-tabs" }, this.#tabs), this.#content, this.#end);
-    this.watch(this.context.talk.messages, () => this.#show());
-    const near = new IntersectionObserver(
-      (entries) => {
-        this.#isNear = entries.at(-1)?.isIntersecting === true;
-        void this.#loadOlder();
-      },
-      { rootMargin: "600px" },
+    this.#open(this.#view);
+    this.watch(talk.messages, () => this.#show());
+    const isOutdating = (/** @type {Change} */ change) =>
+      change.row?.conv === talk.conv && (isDeletion(change) || change.row.erased || isEdit(change.row));
+    this.onDisconnect(
+      /** @type {Client} */ (chat).on("changed", (changes) => changes.some(isOutdating) && this.#open(this.#view)),
     );
-    near.observe(this.#end);
+    this.onDisconnect(() => {
+      this.#cancel.abort();
+      this.#near.disconnect();
+    });
   }
 
-  /** Loads older messages as long as the end of the page is near. */
-  async #loadOlder() {
-    if (this.#isLoading || this.#isComplete) return;
-    this.#isLoading = true;
-    while (this.#isNear && !this.#isComplete && this.isConnected) {
-      this.#end.textContent = t("Loading older messages …");
-      try {
-        this.#isComplete = !(await this.context.talk.earlier(PAGE));
-      } catch {
-        this.#end.textContent = t("Without a connection, only messages on this device are shown.");
-        break;
-      }
-      // The page grows, and the browser then tells whether its end is still near.
-      await new Promise((resolve) => setTimeout(resolve, 100));
+  /** Begins a query. @param {keyof typeof VIEWS} view */
+  #open(view) {
+    const { chat, talk } = this.context;
+    const { kind, has } = VIEWS[view];
+    this.#cancel.abort();
+    this.#cancel = new AbortController();
+    this.#view = view;
+    this.#found = [];
+    this.#loading = undefined;
+    this.#entries.clear();
+    this.#query = findMessages(/** @type {Client} */ (chat), {
+      within: talk.conv,
+      kind,
+      matches: has,
+      signal: this.#cancel.signal,
+    });
+    this.#showTabs();
+    this.#show();
+    void this.#loadOlder();
+  }
+
+  /** Adds a page of results. Resolves with whether there were any. */
+  #loadOlder() {
+    return (this.#loading ??= this.#query ? this.#load(this.#query, this.#cancel.signal) : Promise.resolve(false));
+  }
+
+  /** @param {AsyncGenerator<Message>} query @param {AbortSignal} signal */
+  async #load(query, signal) {
+    const found = this.#found;
+    const before = found.length;
+    let failure = "";
+    this.#end.textContent = t("Loading older messages …");
+    // The next result can need a node.
+    const timer = setInterval(() => found.length > before && this.#show(), SHOW_EVERY);
+    try {
+      for (let next; found.length < before + PAGE && !(next = await query.next()).done;) found.push(next.value);
+    } catch {
+      failure = t("Without a connection, only messages on this device are shown.");
     }
-    this.#isLoading = false;
-    if (this.#isComplete) this.#show();
+    clearInterval(timer);
+    if (signal.aborted) return false;
+    if (found.length < before + PAGE) this.#query = undefined;
+    this.#loading = undefined;
+    this.#show();
+    const { image, empty } = VIEWS[this.#view];
+    this.#end.replaceChildren(failure || (this.#entries.size ? "" : emptyState(image, "", empty)));
+    // The browser tells again whether the end of the page is near.
+    this.#near.disconnect();
+    if (this.#query) this.#near.observe(this.#end);
+    return found.length > before;
+  }
+
+  /** Returns the results, oldest first. The open chat adds new and unsent messages. */
+  #messages() {
+    const all = [...this.#found.toReversed(), ...this.context.talk.messages.value];
+    const distinct = new Map(all.map((message) => [message.mid ?? message.key, message]));
+    return [...distinct.values()].filter(VIEWS[this.#view].has).sort((a, b) => a.at - b.at);
+  }
+
+  #showTabs() {
+    const tabs = Object.entries(VIEWS).map(([name, { label }]) =>
+      el("button", {
+        type: "button",
+        text: label,
+        "aria-pressed": name === this.#view,
+        "data-for": name,
+        onclick: () => this.#open(/** @type {keyof typeof VIEWS} */ (name)),
+      }),
+    );
+    refill(this.#tabs, ...tabs);
   }
 
   #show() {
-    this.#tabs.replaceChildren(
-      ...Object.entries(VIEWS).map(([name, { label }]) =>
-        el("button", {
-          type: "button",
-          text: label,
-          "aria-pressed": name === this.#view,
-          "data-for": name,
-          onclick: () => {
-            this.#view = /** @type {keyof typeof VIEWS} */ (name);
-            this.#entries.clear();
-            this.#show();
-            /** @type {HTMLElement | null} */ (this.#tabs.querySelector("[aria-pressed=true]"))?.focus();
-          },
-        }),
-      ),
-    );
     /** @type {Map<string, HTMLElement[]>} */
     const months = new Map();
-    for (const message of this.context.talk.messages.value.map(asWritten).reverse()) {
+    for (const message of this.#messages().map(asWritten).reverse()) {
       const known = this.#entries.get(message.key);
-      if (known instanceof MediaPicture) known.show(message, this.context);
+      if (known instanceof MediaPicture && known.message !== message) known.show(message, this.context);
       const entry = known ?? this.#entryOf(message);
-      if (!entry || message.erased) continue;
       this.#entries.set(message.key, entry);
       const name = month.format(message.at);
-      months.set(name, [...(months.get(name) ?? []), entry]);
+      if (!months.get(name)?.push(entry)) months.set(name, [entry]);
     }
+    const focused = this.#content.contains(document.activeElement) && document.activeElement;
     this.#content.replaceChildren(
       ...[...months].flatMap(([name, entries]) => [
         el("h3", { class: "heading", text: name }),
         el("div", { class: this.#view === "media" ? "gallery-grid" : "list" }, ...entries),
       ]),
     );
-    const { image, empty } = VIEWS[this.#view];
-    if (this.#isComplete) this.#end.replaceChildren(months.size ? "" : emptyState(image, "", empty));
+    if (focused instanceof HTMLElement) focused.focus({ preventScroll: true });
+    if (months.size) this.#end.querySelector(".empty")?.remove();
   }
 
   /** @param {Message} message */
   #entryOf(message) {
-    if (message.blocked) return undefined;
-    if (this.#view === "media") return isVisual(message) ? pictureOf(message, this.context) : undefined;
+    if (this.#view === "media") return Object.assign(pictureOf(message, this.context), { series: this.#series });
     return this.#view === "files" ? this.#fileOf(message) : this.#linksOf(message);
   }
 
   /** @param {Message} message */
   #fileOf(message) {
-    const file = mediaOf(message);
-    if (!file || isVisual(message) || isSticker(message) || formOf(file) === "voice") return undefined;
+    const file = /** @type {import("../../client/rookery.js").MediaFile} */ (mediaOf(message));
     return el(
       "button",
       { type: "button", class: "item", title: t("Save"), onclick: () => void saveFile(this.context.chat, message) },
@@ -184,14 +253,12 @@ class Gallery extends LiveElement {
 
   /** @param {Message} message */
   #linksOf(message) {
-    const links = message.kind === "text" ? webLinksIn(message.body) : [];
-    if (!links.length) return undefined;
     const { nameOf, me } = this.context;
     const author = message.from === me ? t("You") : nameOf(message.from);
     return el(
       "div",
       {},
-      ...links.map((text) =>
+      ...webLinksIn(message.body).map((text) =>
         el(
           "a",
           { class: "item", href: text, target: "_blank", rel: "noopener noreferrer" },
@@ -217,4 +284,15 @@ function pictureOf(message, context) {
   const picture = Object.assign(new MediaPicture(), { isSmall: true });
   picture.show(message, context);
   return picture;
+}
+
+/** @param {Message} message */
+function isDocument(message) {
+  const file = !message.blocked && mediaOf(message);
+  return !!file && !isVisual(message) && !isSticker(message) && formOf(file) !== "voice";
+}
+
+/** @param {Message} message */
+function hasLinks({ kind, body, blocked, erased }) {
+  return kind === "text" && !blocked && !erased && webLinksIn(body).length > 0;
 }

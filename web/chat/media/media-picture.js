@@ -40,6 +40,8 @@ export class MediaPicture extends HTMLElement {
   message = /** @type {any} */ (undefined);
   /** Whether the thumbnail is enough, as in a gallery. */
   isSmall = false;
+  /** Pictures among which the viewer moves. Default: those of the open chat. @type {import("./viewer.js").Series | undefined} */
+  series;
   /** @type {Context} */
   #context = /** @type {any} */ (undefined);
   #picture = el("img", { class: "full", alt: "", decoding: "async", draggable: false });
@@ -121,6 +123,7 @@ export class MediaPicture extends HTMLElement {
   async load() {
     const loading = (this.#loading = new AbortController());
     this.classList.remove("failed", "stopped");
+    this.querySelector(".unshown")?.remove();
     let part = 0;
     const timer = setTimeout(() => {
       this.#setRing("close", t("Stop loading"), () => loading.abort());
@@ -139,7 +142,7 @@ export class MediaPicture extends HTMLElement {
       if (loading.signal.aborted) this.#offer("save", t("Load photo"), "stopped");
       // `decode()` also fails for lack of memory. The picture then has a size, and another attempt can succeed.
       else if (isUndecodable(error) && !this.#picture.naturalWidth) this.#offerToSave();
-      else this.#offer("refresh", t("Try again. {reason}", { reason: reasonOf(error) }), "failed");
+      else this.#showFailure(error);
     } finally {
       clearTimeout(timer);
       this.#loading = undefined;
@@ -152,6 +155,13 @@ export class MediaPicture extends HTMLElement {
     this.#picture.src = address;
     await this.#picture.decode();
     this.classList.add("loaded");
+  }
+
+  /** @param {any} error */
+  #showFailure(error) {
+    const reason = reasonOf(error);
+    if (error?.reasonCode === "file_expired") this.append(el("span", { class: "unshown", text: reason }));
+    this.#offer("refresh", t("Try again. {reason}", { reason }), "failed");
   }
 
   #offerToSave() {
@@ -207,7 +217,15 @@ export class MediaPicture extends HTMLElement {
   async #openViewer() {
     const { chat, talk, nameOf, me } = this.#context;
     const { openViewer } = await import("./viewer.js");
-    openViewer({ chat, talk, nameOf, me, message: this.message, from: this.closest("talk-view") ? this : undefined });
+    openViewer({
+      chat,
+      talk,
+      nameOf,
+      me,
+      message: this.message,
+      series: this.series,
+      from: this.closest("talk-view") ? this : undefined,
+    });
   }
 }
 customElements.define("media-picture", MediaPicture);

@@ -2,6 +2,7 @@
 
 import { mediaEvent } from "../../client/internal.js";
 import { beginBusy } from "../ui/busy-tabs.js";
+import { keepScreenAwake } from "../ui/wake-lock.js";
 import { t } from "../i18n/translation.js";
 import { WebmIndexer } from "./webm-indexer.js";
 
@@ -32,6 +33,15 @@ export class Recording {
   #pieces = [];
   #timer;
   #endBusy;
+  #endAwake = keepScreenAwake();
+  #hasAllData = false;
+  /** Last request for the data so far. @type {Promise<void> | undefined} */
+  #listening;
+  isPaused = false;
+  /** Whether the microphone is still there. */
+  canResume = true;
+  /** Called when the microphone has gone away. */
+  onLost = () => {};
   /** Loads while the user speaks. @type {WebmIndexer | undefined} */
   #indexer;
   /** Recorded time before the last pause, and the time at which the present part began. */
@@ -55,6 +65,17 @@ export class Recording {
     this.#recorder.addEventListener("dataavailable", ({ data }) => {
       if (data.size) this.#pieces.push(data);
     });
+    const lose = () => {
+      if (!this.canResume) return;
+      this.pause();
+      this.canResume = false;
+      this.onLost();
+    };
+    for (const track of stream.getTracks()) track.addEventListener("ended", lose);
+    this.#recorder.addEventListener("stop", () => {
+      this.#hasAllData = true;
+      lose();
+    });
     this.#meter = new AnalyserNode(this.#audio, { fftSize: 2048 });
     this.#audio.createMediaStreamSource(stream).connect(this.#meter);
     void this.#audio.resume();
@@ -69,33 +90,36 @@ export class Recording {
     return Math.round(this.#before + (this.isPaused ? 0 : performance.now() - this.#since));
   }
 
-  get isPaused() {
-    return this.#recorder.state !== "recording";
-  }
-
   pause() {
     if (this.isPaused) return;
     this.#before = this.ms;
-    this.#recorder.pause();
+    this.isPaused = true;
+    if (this.#recorder.state === "recording") this.#recorder.pause();
   }
 
   resume() {
     if (this.#recorder.state !== "paused") return;
     this.#since = performance.now();
+    this.isPaused = false;
     this.#recorder.resume();
   }
 
   /** Returns the part that is recorded so far. */
   async listen() {
-    await this.#next(() => this.#recorder.requestData());
+    await (this.#listening = Promise.allSettled([this.#listening]).then(() =>
+      this.#collect(() => this.#recorder.requestData()),
+    ));
     return this.#blob();
   }
 
-  /** Ends the recording. */
+  /** Ends the recording, and returns it. */
   async finish() {
     this.pause();
+    this.canResume = false;
     try {
-      if (this.#recorder.state !== "inactive") await this.#next(() => this.#recorder.stop());
+      // Otherwise its data would pass for the last piece.
+      await Promise.allSettled([this.#listening]);
+      await this.#collect(() => this.#recorder.stop());
     } catch (error) {
       // A recorder that fails gives the data that it has.
       await mediaEvent(this.#recorder, "dataavailable", AFTER_ERROR).catch(console.warn);
@@ -107,7 +131,7 @@ export class Recording {
     this.#releaseMicrophone();
     const file = (await this.#indexer?.index(this.#blob())) ?? this.#blob();
     this.stop();
-    return { file, ms: this.ms, wave: shorten(this.levels, WAVE_PARTS) };
+    return file;
   }
 
   /** Ends all work on the recording. */
@@ -118,7 +142,9 @@ export class Recording {
   }
 
   #releaseMicrophone() {
+    this.canResume = false;
     clearInterval(this.#timer);
+    this.#endAwake();
     for (const track of this.#stream.getTracks()) track.stop();
     void this.#audio.close().catch(() => {
       // An earlier call has closed it.
@@ -126,9 +152,12 @@ export class Recording {
   }
 
   /** @param {() => void} ask Makes the recorder give its data. */
-  async #next(ask) {
-    const data = mediaEvent(this.#recorder, "dataavailable", DATA_WITHIN);
-    ask();
+  async #collect(ask) {
+    if (this.#hasAllData) return;
+    // A recorder that has stopped by itself is about to give the rest.
+    const isActive = this.#recorder.state !== "inactive";
+    const data = mediaEvent(this.#recorder, isActive ? "dataavailable" : "stop", DATA_WITHIN);
+    if (isActive) ask();
     await data;
   }
 

@@ -10,7 +10,8 @@ import { disappearing } from "../messages/disappearing.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { extensionOf, onUnplayable, sizeOf } from "./media-files.js";
-import { mentionsIn } from "../messages/mention-list.js";
+import { membersOf, mentionsIn } from "../messages/mention-list.js";
+import { withUserNames } from "../messages/mention-names.js";
 import { pdfThumbOf } from "./pdf-thumb.js";
 import { toast, toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
@@ -308,7 +309,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
     done();
     dialog.close();
     for (const [index, { file, ready, caption: written }] of items.entries()) {
-      const words = written.trim();
+      const words = withUserNames(membersOf(talk), written.trim());
       const mentions = mentionsIn(talk, words);
       const { file: smaller, isFinal, ...about } = ready ?? { file };
       talk

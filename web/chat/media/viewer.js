@@ -24,7 +24,8 @@ import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
 /** @typedef {import("../messages/message-row.js").Context} Context */
-/** @typedef {Pick<Context, "chat" | "talk" | "nameOf" | "me"> & { message: Message, from?: Element }} Opening */
+/** Loaded messages, oldest first. `earlier` loads more, and resolves with whether there were any. @typedef {{ list(): readonly Message[], earlier(): Promise<boolean> }} Series */
+/** @typedef {Pick<Context, "chat" | "talk" | "nameOf" | "me"> & { message: Message, series?: Series, from?: Element }} Opening */
 
 /** Pages of older messages that are searched for the previous picture. */
 const PAGES = 10;
@@ -34,7 +35,8 @@ const PATIENCE_MS = 250;
 /**
  * @param {Opening} opening `from` is the element of the message in the conversation, where the user can reply.
  */
-export function openViewer({ chat, talk, nameOf, me, message, from }) {
+export function openViewer({ chat, talk, nameOf, me, message, series, from }) {
+  const source = series ?? { list: () => talk.messages.value, earlier: () => talk.earlier(100) };
   let now = message;
   /** Number of the shown picture, so that a late one does not replace it. */
   let turn = 0;
@@ -79,7 +81,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
     caption,
   );
 
-  const list = () => rowsOf(talk.messages.value.filter(isVisual).map(asWritten)).flatMap(inOrder);
+  const list = () => rowsOf(source.list().filter(isVisual).map(asWritten)).flatMap(inOrder);
   const place = () => list().findIndex(({ key }) => key === now.key);
   const { zoom, reset } = stage(area, {
     picture: () => area.querySelector("img.full, video"),
@@ -93,7 +95,7 @@ export function openViewer({ chat, talk, nameOf, me, message, from }) {
     let target = list()[place() + by];
     for (let page = 0; !target && by < 0 && page < PAGES; page += 1) {
       // Without a connection, the oldest picture on this device is the first one.
-      if (!(await talk.earlier(100).catch(() => false))) break;
+      if (!(await source.earlier().catch(() => false))) break;
       target = list()[place() + by];
     }
     if (target && dialog.open) show(target);

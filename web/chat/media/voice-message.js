@@ -31,6 +31,9 @@ export class VoiceMessage extends LiveElement {
     this.listen(player, "change", () => this.#update());
     this.listen(player, "tick", () => player.isAt(this.#message) && this.#move());
     this.#update();
+    const tell = () => player.dispatchEvent(new Event("rows"));
+    tell();
+    this.onDisconnect(tell);
   }
 
   /**
@@ -80,6 +83,7 @@ export class VoiceMessage extends LiveElement {
       this.prepend(ring);
     }
     const isHere = player.isAt(this.#message);
+    this.classList.toggle("current", isHere);
     const name = isHere && player.isPlaying ? "pause" : "play";
     this.#play.classList.toggle("loading", isHere && player.isLoading);
     if (name !== this.#icon) {

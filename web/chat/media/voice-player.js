@@ -1,7 +1,8 @@
 // Player for recordings: one of the page plays at a time, and the next one follows.
 
-import { mediaEvent } from "../../client/internal.js";
+import { isDeletion, mediaEvent } from "../../client/internal.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
+import { takeSound } from "../ui/sound-owner.js";
 import { toast, toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 
@@ -21,6 +22,8 @@ class Player extends EventTarget {
   /** @type {Context | undefined} */
   #context;
   #frame = 0;
+  /** Ends the watch for the deletion of the message. */
+  #unwatch = () => {};
   isLoading = false;
 
   constructor() {
@@ -39,6 +42,11 @@ class Player extends EventTarget {
   /** @param {Message} message */
   isAt({ key }) {
     return this.#message?.key === key;
+  }
+
+  /** The recording that plays or waits, and its conversation. */
+  get current() {
+    return this.#message && this.#context && { message: this.#message, context: this.#context };
   }
 
   get isPlaying() {
@@ -77,6 +85,7 @@ class Player extends EventTarget {
    * @param {number} [at] Position in milliseconds at which to begin.
    */
   async play(message, context, at) {
+    takeSound(this);
     if (this.isAt(message) && !this.isLoading) {
       if (at !== undefined) this.#audio.currentTime = at / 1_000;
       else if (this.isPlaying) this.#audio.pause();
@@ -86,6 +95,7 @@ class Player extends EventTarget {
     this.#unload();
     this.#message = message;
     this.#context = context;
+    this.#watchDeletion(message, context);
     this.isLoading = true;
     this.#changed();
     try {
@@ -95,7 +105,7 @@ class Player extends EventTarget {
       await mediaEvent(this.#audio, "loadedmetadata", LOAD_WITHIN).catch((cause) => {
         throw new Error(UNPLAYABLE, { cause });
       });
-      // A recording that begins has stopped the player.
+      // Another owner of the sound has stopped the player.
       if (!this.isAt(message)) return;
       if (at) this.#audio.currentTime = at / 1_000;
       this.#audio.playbackRate = this.rate;
@@ -108,7 +118,28 @@ class Player extends EventTarget {
     }
   }
 
+  /** @param {Message} message @param {Context} context */
+  #watchDeletion(message, { chat, talk }) {
+    const { mid } = message;
+    this.#unwatch();
+    this.#unwatch = /** @type {import("../../client/internal.js").Client} */ (chat).on(
+      "changed",
+      async (/** @type {import("../../client/internal.js").Change[]} */ changes) => {
+        if (!mid || !changes.some((change) => isDeletion(change) || change.row?.erased)) return;
+        // A stored message is found without a connection.
+        const found = await talk.find(mid).catch(() => undefined);
+        if ((!found || found.erased) && this.isAt(message)) this.stop();
+      },
+    );
+  }
+
+  pause() {
+    if (this.isLoading) this.stop();
+    else this.#audio.pause();
+  }
+
   stop() {
+    this.#unwatch();
     this.#audio.pause();
     this.#message = undefined;
     this.isLoading = false;
@@ -128,7 +159,8 @@ class Player extends EventTarget {
     this.stop();
     if (!message || !context) return;
     const list = context.talk.messages.value;
-    const next = list[list.findIndex(({ key }) => key === message.key) + 1];
+    const index = list.findIndex(({ key }) => key === message.key);
+    const next = index < 0 ? undefined : list[index + 1];
     const file = next && !next.blocked && mediaOf(next);
     if (next && file && formOf(file) === "voice") void this.play(next, context);
   }

@@ -1,13 +1,15 @@
 // Bar that replaces the input while a voice message is recorded: time, waveform, pause, listening and cancelling.
+// The recording is stored as a draft while it runs, and stays one until the user sends or deletes it.
 
-import { beginBusy } from "../ui/busy-tabs.js";
+import { busyWith } from "../ui/busy-tabs.js";
 import { disappearing } from "../messages/disappearing.js";
 import { el, emit, isRightToLeft } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { lengthOf } from "../messages/message-text.js";
-import { microphoneHelp, Recording } from "./recording.js";
+import { microphoneHelp, Recording, shorten, WAVE_PARTS } from "./recording.js";
+import { StoredRecording, withDraft } from "./recording-draft.js";
+import { isInCall, takeSound } from "../ui/sound-owner.js";
 import { toast, toastError } from "../ui/toast.js";
-import { player } from "./voice-player.js";
 import { barsOf, boxOf, waveform } from "./waveform.js";
 import { t } from "../i18n/translation.js";
 
@@ -16,6 +18,8 @@ import { t } from "../i18n/translation.js";
 
 /** Shorter recordings are mistakes. */
 const LEAST_MS = 700;
+/** A running recording is stored when it has grown by this time, and by this share of its length. */
+const STORE_AFTER = { ms: 2_000, share: 0.05 };
 /** Distances in pixels at which a finger cancels or locks the recording. */
 const CANCEL = 110;
 const LOCK = 70;
@@ -25,20 +29,33 @@ const BAR = 5;
 export class VoiceRecorder extends HTMLElement {
   /** Set before the element is connected. @type {Context} */
   context = /** @type {any} */ (undefined);
-  /** @type {Message | undefined} */
-  replyTo;
+  /** Ends the begun reply, and returns its message. @type {() => Message | undefined} */
+  takeReply = () => undefined;
   /** Whether a finger holds the button. Its release sends the message. */
   held = false;
-  /** @type {Recording | undefined} */
+  /** @type {Recording | StoredRecording | undefined} */
   #recording;
+  /** Length of the stored draft, in milliseconds. */
+  #storedMs = 0;
+  /** Ends the listeners of the window. */
+  #listeners = new AbortController();
   #timer = 0;
   #clock = el("time", { text: "0:00" });
   #wave = el("span", { class: "wave live" });
   #pause = this.#button("pause", t("Pause"), () => this.#togglePause());
   #listen = this.#button("play", t("Listen"), () => void this.#play().catch(toastError));
   #preview = new Audio();
-  /** Whether the recording was sent or cancelled. */
+  /** Whether the recording was sent, cancelled or left. */
   #over = false;
+
+  /** Returns a bar for the stored draft of a conversation, if there is one. @param {Context} context */
+  static async restore(context) {
+    const draft = await withDraft(context, ({ read }) => read());
+    if (!draft) return undefined;
+    const recorder = Object.assign(new VoiceRecorder(), { context });
+    recorder.#recording = new StoredRecording(draft);
+    return recorder;
+  }
 
   connectedCallback() {
     this.role = "group";
@@ -63,25 +80,67 @@ export class VoiceRecorder extends HTMLElement {
       event.stopPropagation();
       this.cancel();
     });
+    const warn = (/** @type {Event} */ event) => {
+      if (!(this.#recording instanceof Recording)) return;
+      event.preventDefault();
+      this.#store();
+    };
+    window.addEventListener("beforeunload", warn, { signal: this.#listeners.signal });
+    this.#timer = window.setInterval(() => this.#show(), 60);
+    this.#showState();
   }
 
+  /** The user has opened another conversation. */
   disconnectedCallback() {
-    // The user has opened another conversation.
-    if (!this.#over) this.cancel();
+    const recording = this.#recording;
+    if (this.#over) return;
+    this.#end();
+    if (!(recording instanceof Recording)) return;
+    if (recording.ms < LEAST_MS) return recording.stop();
+    const finishing = finish(recording);
+    busyWith(withDraft(this.context, async ({ write }) => write(await finishing))).catch(toastError);
+  }
+
+  /** Pauses the recording, and the listening to it. */
+  pause() {
+    if (this.#over) return;
+    this.#preview.pause();
+    if (this.held) this.#lock();
+    if (this.#recording instanceof Recording) this.#recording.pause();
+    this.#store();
+    this.#showState();
+  }
+
+  #store() {
+    const recording = this.#recording;
+    if (!(recording instanceof Recording) || recording.ms < LEAST_MS || recording.ms <= this.#storedMs) return;
+    const { ms, levels } = recording;
+    this.#storedMs = ms;
+    withDraft(this.context, async ({ write }) => {
+      if (!this.#over) await write({ file: await recording.listen(), ms, levels });
+    }).catch((error) => console.warn("cannot store a recording:", error));
+  }
+
+  /** Takes the microphone, unless a call has it. */
+  #takeMicrophone() {
+    if (isInCall()) toast(t("You are in a call."));
+    else takeSound(this);
+    return !isInCall();
   }
 
   async begin() {
-    player.stop();
+    if (!this.#takeMicrophone()) return this.#end();
     try {
       const recording = await Recording.begin();
       // The answer to the question of the browser can come late.
       if (this.#over) return recording.stop();
       this.#recording = recording;
+      recording.onLost = () => this.pause();
+      if (isInCall()) this.pause();
       navigator.vibrate?.(15);
-      this.#timer = window.setInterval(() => this.#show(), 60);
       if (!this.held) this.#pause.focus({ preventScroll: true });
     } catch (error) {
-      this.cancel();
+      this.#end();
       toast(microphoneHelp(error));
     }
   }
@@ -118,38 +177,43 @@ export class VoiceRecorder extends HTMLElement {
 
   cancel() {
     this.#end();
-    this.#recording?.stop();
+    if (this.#recording instanceof Recording) this.#recording.stop();
+    withDraft(this.context, ({ write }) => write()).catch(toastError);
   }
 
   async send() {
     const recording = this.#recording;
     if (this.#over || !recording) return;
-    const isShort = recording.ms < LEAST_MS;
-    this.#end();
-    if (isShort) {
-      recording.stop();
+    if (recording.ms < LEAST_MS) {
+      this.cancel();
       toast(t("Hold the button to record, and release it to send."));
       return;
     }
-    const endBusy = beginBusy();
-    try {
-      const { file, ...voice } = await recording.finish();
-      const { talk } = this.context;
+    const { talk } = this.context;
+    const replyTo = this.takeReply();
+    this.#end();
+    const finishing = finish(recording);
+    const sending = withDraft(this.context, async ({ write }) => {
+      const draft = await finishing;
+      const voice = { ms: draft.ms, wave: shorten(draft.levels, WAVE_PARTS) };
       const ttl = disappearing(talk);
-      await untilQueued(
-        talk,
-        talk.sendFile(file, { voice, ...(this.replyTo && { replyTo: this.replyTo }), ...(ttl && { ttl }) }),
-      );
-    } catch (error) {
+      const sent = talk.sendFile(draft.file, { voice, ...(replyTo && { replyTo }), ...(ttl && { ttl }) });
+      await untilQueued(talk, sent).catch(async (error) => {
+        await write(draft);
+        throw error;
+      });
+      await write();
+    });
+    await busyWith(sending).catch((error) => {
       toastError(error);
-    } finally {
-      endBusy();
-    }
+      emit(this, "refused");
+    });
   }
 
   #end() {
     this.#over = true;
     clearInterval(this.#timer);
+    this.#listeners.abort();
     this.#preview.pause();
     URL.revokeObjectURL(this.#preview.src);
     emit(this, "recorded");
@@ -158,13 +222,19 @@ export class VoiceRecorder extends HTMLElement {
 
   #togglePause() {
     const recording = this.#recording;
-    if (!recording) return;
+    if (!(recording instanceof Recording)) return;
+    if (!recording.isPaused) return this.pause();
+    if (!this.#takeMicrophone()) return;
     this.#preview.pause();
-    if (recording.isPaused) recording.resume();
-    else recording.pause();
-    const { isPaused } = recording;
+    recording.resume();
+    this.#showState();
+  }
+
+  #showState() {
+    const { isPaused = false, canResume = true } = this.#recording ?? {};
     this.classList.toggle("paused", isPaused);
     this.#listen.hidden = !isPaused;
+    this.#pause.hidden = !canResume;
     this.#pause.replaceChildren(icon(isPaused ? "mic" : "pause"));
     this.#pause.ariaLabel = this.#pause.title = isPaused ? t("Continue recording") : t("Pause");
     this.#show();
@@ -173,6 +243,7 @@ export class VoiceRecorder extends HTMLElement {
   async #play() {
     if (!this.#preview.paused) return this.#preview.pause();
     const recording = /** @type {Recording} */ (this.#recording);
+    takeSound(this);
     URL.revokeObjectURL(this.#preview.src);
     this.#preview.src = URL.createObjectURL(await recording.listen());
     await this.#preview.play();
@@ -189,6 +260,7 @@ export class VoiceRecorder extends HTMLElement {
   #show() {
     const recording = this.#recording;
     if (!recording) return;
+    if (recording.ms - this.#storedMs > Math.max(STORE_AFTER.ms, recording.ms * STORE_AFTER.share)) this.#store();
     const isListening = !this.#preview.paused;
     const text = lengthOf(isListening ? this.#preview.currentTime * 1_000 : recording.ms);
     if (this.#clock.textContent !== text) this.#clock.textContent = text;
@@ -215,6 +287,12 @@ export class VoiceRecorder extends HTMLElement {
   }
 }
 customElements.define("voice-recorder", VoiceRecorder);
+
+/** @param {Recording | StoredRecording} recording @returns {Promise<import("./recording-draft.js").Draft>} */
+async function finish(recording) {
+  const file = await recording.finish();
+  return { file, ms: recording.ms, levels: recording.levels, isFinished: true };
+}
 
 /**
  * Waits until a file is in the outbox. From then on, its upload keeps the tab busy, and its row shows a failure.

@@ -41,6 +41,12 @@ export function changeNodes(change, nameOf, me) {
     case "left":
       return tNodes("{isMe, select, true {You left the group} other {{name} left the group}}", author);
     case "role":
+      // The node names the successor of the last admin as the author.
+      if (change.user === change.by) {
+        return change.role === "admin"
+          ? tNodes("{isMe, select, true {You are now an admin} other {{name} is now an admin}}", author)
+          : tNodes("{isMe, select, true {You are no longer an admin} other {{name} is no longer an admin}}", author);
+      }
       if (!isOnlyMe([change.user])) return roleNodes(author, listOf([change.user]), change.role === "admin");
       return change.role === "admin"
         ? tNodes("{name} made you an admin", author)

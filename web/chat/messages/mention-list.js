@@ -4,8 +4,10 @@ import { fold } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { bdi, el } from "../ui/element.js";
+import { labelOf } from "./mention-names.js";
 
-/** @typedef {{ user: string, name?: string }} Member */
+/** @import { GroupTalk, Talk } from "../../client/rookery.js" */
+/** @import { Member } from "./mention-names.js" */
 
 const MOST = 6;
 /** Unfinished mention. Chinese and Japanese have no space before it, and their keyboards write a wide `@`. */
@@ -17,18 +19,22 @@ function beginsName(typed, { user, name = "" }) {
   return fold(` ${user} ${name}`).includes(/^[\p{sc=Han}\p{sc=Hiragana}]/u.test(text) ? text : ` ${text}`);
 }
 
-/** Suggests members. @param {() => readonly Member[]} members @returns {import("./completion-list.js").Source} */
-export const mentionSource = (members) => ({
+/** @param {Talk} talk @returns {readonly Member[]} */
+export const membersOf = (talk) => /** @type {Partial<GroupTalk>} */ (talk).group?.value.members ?? [];
+
+/** Suggests members other than the user. @param {() => readonly Member[]} members @param {string} me @returns {import("./completion-list.js").Source} */
+export const mentionSource = (members, me) => ({
   label: t("Members"),
   suggest(before) {
     const begun = BEGUN.exec(before);
-    const found = begun ? members().filter((member) => beginsName(begun[1], member)) : [];
+    const found = begun ? members().filter((member) => member.user !== me && beginsName(begun[1], member)) : [];
     return found.slice(0, MOST).map(({ user, name = user }) => ({
       nodes: [
         avatar({ title: name, id: user, size: 32 }),
         el("span", { class: "item-text" }, el("b", {}, bdi(name)), el("small", {}, bdi(`@${user}`))),
       ],
-      take: (input) => input.setRangeText(`@${user} `, begun?.index ?? 0, before.length, "end"),
+      take: (input) =>
+        input.setRangeText(`@${labelOf({ user, name }, members())} `, begun?.index ?? 0, before.length, "end"),
     }));
   },
 });
@@ -36,13 +42,12 @@ export const mentionSource = (members) => ({
 /**
  * Members that a text mentions.
  *
- * @param {import("../../client/rookery.js").Talk} talk
+ * @param {Talk} talk
  * @param {string} text
  */
 export function mentionsIn(talk, text) {
-  const { group } = /** @type {Partial<import("../../client/rookery.js").GroupTalk>} */ (talk);
   const words = text.toLowerCase().split(/[^\w@.-]+/u);
-  return (group?.value.members ?? [])
+  return membersOf(talk)
     .map(({ user }) => user)
     .filter((user) => words.some((word) => word.replace(/[._-]+$/, "") === `@${user}` || word === `@${user}`));
 }

@@ -9,9 +9,6 @@ import { audienceOf, cidsOf, ownOf, peopleOf, receivers } from "./rules.js";
 /** @import { Story } from "./inbox.js" */
 /** @import { Audience, OwnStory, Person } from "./rules.js" */
 
-/** Messages in which the user's own ones are looked for. */
-const RECENT = 100;
-
 /** @param {Chat} chat */
 const inner = (chat) => /** @type {Client} */ (chat);
 
@@ -38,26 +35,22 @@ export function people(chat) {
 export const mute = (chat, user, on) => changeSettings(chat, `u:${user}`, { stories_muted: on });
 
 /**
- * Users to whom the user has written. Somebody who only writes to the user gets no stories, and neither does a bot.
+ * The user's contacts, as the nodes know them. Somebody who only writes to the user gets no stories, and neither does a bot.
  *
  * @param {Chat} chat
  */
 export async function contacts(chat) {
-  const me = inner(chat).user;
-  const others = chat.conversations.value.filter(({ conv }) => conv.startsWith("u:") && conv !== `u:${me}`);
-  const written = await Promise.all(
-    others.map(async ({ conv, last, request }) => {
-      const user = conv.slice(2);
-      if (request || chat.blocked.value.has(user) || chat.person(user).value.bot) return false;
-      if (last?.from === me) return true;
-      const { messages } = inner(chat);
-      const rows = await messages.before(conv, RECENT);
-      // A device that has just signed in has only the last message of the list.
-      const isListOnly = rows.every(({ mid, n = 0 }) => mid === last?.mid && n < messages.completeFrom(conv));
-      return rows.some(({ from }) => from === me) || (isListOnly && messages.summary(conv).delivered > 0);
-    }),
+  const { user: me, requests } = inner(chat);
+  const isPerson = (/** @type {string} */ user) =>
+    user !== me && !chat.blocked.value.has(user) && !chat.person(user).value.bot;
+  const listed = chat.conversations.value.filter(
+    ({ conv, request }) => conv[0] === "u" && !request && isPerson(conv.slice(2)),
   );
-  return others.filter((_, index) => written[index]).map(({ conv }) => conv.slice(2));
+  const convs = listed.map(({ conv }) => conv);
+  // Without a connection, a chat with messages counts: that of a stranger would be a request.
+  const guess = () => listed.flatMap(({ conv, last }) => (last ? [] : conv));
+  const strangers = chat.link.value.state === "live" ? await requests.strangersAmong(convs).catch(guess) : guess();
+  return convs.filter((conv) => !strangers.includes(conv)).map((conv) => conv.slice(2));
 }
 
 /** The contacts that the user has chosen last. @param {Chat} chat @returns {Audience} */

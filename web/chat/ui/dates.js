@@ -7,12 +7,32 @@ const DAY = 86_400_000;
 // The hour follows the user's system, with 12 or 24 hours.
 const { hourCycle } = new Intl.DateTimeFormat(undefined, { hour: "numeric" }).resolvedOptions();
 
+/** Returns a value that changes with the time zone, also between two zones that differ only in summer. */
+function zoneOf() {
+  const now = Date.now();
+  return `${new Date(now).getTimezoneOffset()} ${new Date(now - 182 * DAY).getTimezoneOffset()}`;
+}
+
+/** Returns a format that follows the time zone. Those of `Intl` keep the zone in which they were made. @param {Intl.DateTimeFormatOptions} options */
+export function dateFormat(options) {
+  /** @type {{ zone: string, format: Intl.DateTimeFormat } | undefined} */
+  let made;
+  return {
+    /** @param {number | Date} at */
+    format(at) {
+      const zone = zoneOf();
+      if (made?.zone !== zone) made = { zone, format: new Intl.DateTimeFormat(locale, options) };
+      return made.format.format(at);
+    },
+  };
+}
+
 const hour = hourCycle === "h23" ? "2-digit" : "numeric";
-const clock = new Intl.DateTimeFormat(locale, { hour, minute: "2-digit", hourCycle });
-const weekday = new Intl.DateTimeFormat(locale, { weekday: "long" });
-const dayOfYear = new Intl.DateTimeFormat(locale, { weekday: "short", day: "numeric", month: "long" });
-const fullDay = new Intl.DateTimeFormat(locale, { day: "numeric", month: "long", year: "numeric" });
-const shortDay = new Intl.DateTimeFormat(locale, { day: "2-digit", month: "2-digit", year: "2-digit" });
+const clock = dateFormat({ hour, minute: "2-digit", hourCycle });
+const weekday = dateFormat({ weekday: "long" });
+const dayOfYear = dateFormat({ weekday: "short", day: "numeric", month: "long" });
+const fullDay = dateFormat({ day: "numeric", month: "long", year: "numeric" });
+const shortDay = dateFormat({ day: "2-digit", month: "2-digit", year: "2-digit" });
 
 /** Day, month and year, also for a time in the future. @param {number} at */
 export const fullDate = (at) => fullDay.format(at);

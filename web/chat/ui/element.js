@@ -88,12 +88,13 @@ export class LiveElement extends HTMLElement {
     this.#ends.push(() => clearInterval(timer));
   }
 
-  /** Calls `run` when the date has changed. A timer for midnight would miss sleep and a new time zone. @param {() => void} run */
+  /** Calls `run` when the date or the time zone has changed. A timer for midnight would miss sleep. @param {() => void} run */
   onNewDay(run) {
-    let day = new Date().toDateString();
+    const today = () => `${new Date().toDateString()} ${new Date().getTimezoneOffset()}`;
+    let day = today();
     this.repeat(10_000, () => {
       const before = day;
-      day = new Date().toDateString();
+      day = today();
       if (day !== before) run();
     });
   }

@@ -1,9 +1,14 @@
 // Names of people on the screen. Display names are not unique, so strangers and namesakes also show their user names.
 
+import { t } from "../i18n/translation.js";
 import { cleanName, firstName, Namesakes, peopleIn, withUserName } from "./namesakes.js";
 
 /** @import { Chat, Conversation } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/internal.js" */
+
+/** The page's words for the reader count as the names of a person, so that nobody passes for the reader. */
+const READER = [t("You"), t("you"), t("you", {}, "object")].map((name) => ({ user: "", name }));
+const readerNames = new Namesakes(READER);
 
 /** Index, with the list and the stored profiles from which it was built. */
 let cached = { list: {}, rows: new Set(), index: new Namesakes([]) };
@@ -19,10 +24,13 @@ export function namesakesOf(chat) {
   cached = {
     list,
     rows,
-    index: isSame ? cached.index : new Namesakes(peopleIn(convs, (key) => tables.people.get(key))),
+    index: isSame ? cached.index : new Namesakes([...READER, ...peopleIn(convs, (key) => tables.people.get(key))]),
   };
   return cached.index;
 }
+
+/** Returns the name of an imported author, such as `~Gran`. It keeps its sign if it could pass for the reader. @param {string} author */
+export const importedName = (author) => (readerNames.isShared(author, author.slice(1)) ? author : author.slice(1));
 
 /** Whether a conversation is a message request. @param {Chat} chat @param {Conversation["conv"]} conv */
 export const isRequest = (chat, conv) => /** @type {Client} */ (chat).requests.has(conv);

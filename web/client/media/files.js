@@ -1,8 +1,10 @@
-// Files: the media of one user on this device. Written files until they are uploaded, the ids of uploaded ones, and the
-// content of those that the user has opened.
+// Files: the media of one user on this device. Written files until they are uploaded, the ids of uploaded ones, unsent
+// recordings, and a cache of opened files. With the option `keepFiles`, the files of messages go to `copies.js` instead.
 
+import { live } from "../live.js";
 import { indexedDbStore } from "../storage/indexed-db.js";
 import { isFull } from "../storage/write-queue.js";
+import { Copies } from "./copies.js";
 
 /** @import { Chat, Conv, MediaFile, Message, Store } from "../rookery.js" */
 /** @import { Host } from "./host.js" */
@@ -41,6 +43,10 @@ export function filesOf(chat) {
 }
 
 class Files {
+  /** Set when a copy has found no space. The application resets it. */
+  lacksSpace = live(false);
+  /** Recordings that the storage has refused. @type {Map<Conv, object>} */
+  #unstored = new Map();
   #chat;
   #user;
   /** Content of unsent messages by their keys. @type {Map<string, Blob>} */
@@ -69,8 +75,9 @@ class Files {
         const content = this.#written.get(wanted);
         if (content) this.#channel?.postMessage({ key: wanted, content });
       });
-      void this.#findErased();
     }
+    this.copies = new Copies(this.#store, chat);
+    if (this.#store) void this.#findErased();
     this.ready = this.#load();
   }
 
@@ -165,6 +172,21 @@ class Files {
     void this.#write("written", key);
   }
 
+  // Recordings
+
+  /** Returns the unsent recording of a conversation. @param {Conv} conv @returns {Promise<any>} */
+  async recording(conv) {
+    return this.#unstored.get(conv) ?? (await this.#read("recordings", conv))[0];
+  }
+
+  /** Stores such a recording, or deletes it. @param {Conv} conv @param {object} [recording] */
+  async keepRecording(conv, recording) {
+    if (this.#chat.user !== this.#user) return;
+    const failure = await this.#write("recordings", conv, recording);
+    if (recording && (failure || !this.#store)) this.#unstored.set(conv, recording);
+    else this.#unstored.delete(conv);
+  }
+
   // Uploaded files
 
   /** Returns an uploaded file with the same content. @param {string} print */
@@ -184,9 +206,28 @@ class Files {
 
   /** @param {string} id @param {Message} [message] @returns {Promise<Blob | undefined>} */
   async opened(id, message) {
-    const [row] = await this.#read("opened", id);
-    if (row) void this.#use(id, row.content, message);
-    return row?.content;
+    // Without its storage, this device has to load files again.
+    const [copy, [row]] = await Promise.all([this.copies.content(id).catch(() => undefined), this.#read("opened", id)]);
+    const content = copy ?? row?.content;
+    if (!content) return;
+    const isCopied = message && (await this.keepCopy(id, content, message));
+    if (!isCopied && row) void this.#use(id, content, message);
+    if (!isCopied || !row) return content;
+    await this.#forget(id);
+    // The content of a deleted row can become unreadable.
+    return this.copies.content(id);
+  }
+
+  /** Makes a content last as long as its message. Returns whether it does. @param {string} id @param {Blob} content @param {Message} [message] Missing before it is sent. */
+  async keepCopy(id, content, message) {
+    if (!this.#chat.options.keepFiles) return false;
+    const isKept = await this.copies.add(id, content, message).catch((error) => {
+      // The file is loaded again the next time.
+      if (isFull(error)) this.lacksSpace.set(true);
+      return false;
+    });
+    if (isKept && message?.expiresAt) await this.#clean();
+    return isKept;
   }
 
   /**
@@ -197,6 +238,7 @@ class Files {
   async keep(id, content, message) {
     // No event could delete the file of a message that has no id yet.
     if (!this.#store || (message && !message.mid)) return;
+    if (message && (await this.keepCopy(id, content, message))) return;
     const { quota = 0 } = (await navigator.storage?.estimate?.()) ?? {};
     const limit = Math.min(KEPT_MAX, quota * SPACE_SHARE);
     const { size } = content;
@@ -206,6 +248,8 @@ class Files {
     let total = used.reduce((sum, row) => sum + row.size, size);
     for (const old of used.sort((a, b) => a.at - b.at)) {
       if (total <= limit) break;
+      // An earlier release has cached what may be the last copy. It moves to the copies.
+      if (old.mid && !old.until && this.#chat.options.keepFiles) continue;
       total -= old.size;
       await this.#forget(old.id);
     }
@@ -225,6 +269,15 @@ class Files {
     if (message?.expiresAt) await this.#clean();
   }
 
+  /** @param {Parameters<Copies["forget"]>[0]} isGone */
+  #forgetCopies(isGone) {
+    return this.copies.forget(isGone).catch((error) => {
+      // The daily check repeats it.
+      if (this.#chat.options.keepFiles) console.warn("rookery: cannot delete the copy of a file:", error);
+      return [];
+    });
+  }
+
   /** Deletes an opened file. @param {string} id */
   async #forget(id) {
     await this.#store
@@ -240,11 +293,12 @@ class Files {
     await this.ready;
     for (const [print, { file }] of this.#uploaded) if (file.id && ids.includes(file.id)) this.remember(print);
     for (const id of ids) await this.#forget(id);
+    await this.#forgetCopies(({ id, mid }) => !mid && ids.includes(id));
     await this.#dropOrphans();
   }
 
-  /** Deletes the opened files of erased messages, whose rows no longer name them. @param {readonly (string | undefined)[]} mids */
-  async forgetErased(mids) {
+  /** Deletes the files of erased or deleted messages. @param {readonly (string | undefined)[]} mids */
+  async forgetMessages(mids) {
     await this.#clean(mids);
     await this.#dropOrphans();
   }
@@ -275,6 +329,10 @@ class Files {
       if (until <= Date.now() || (mid && erased.includes(mid))) await this.#forget(id);
       else next = Math.min(next, until);
     }
+    const owners = await this.#forgetCopies(
+      ({ mid, until = Infinity }) => until <= Date.now() || (!!mid && erased.includes(mid)),
+    );
+    for (const { until = Infinity } of owners) next = Math.min(next, until);
     clearTimeout(this.#expiryTimer);
     if (next < Infinity) this.#expiryTimer = setTimeout(() => this.#clean(), Math.min(next - Date.now(), DAY));
   }

@@ -17,7 +17,7 @@ export interface Host {
   readonly data: Data;
   readonly tables: Data["tables"];
   /** Missing in an open page of an earlier release, which can load these files. */
-  readonly messages?: Pick<MessageReader, "find" | "deletions">;
+  readonly messages?: Pick<MessageReader, "find" | "deletions" | "isClosed">;
   readonly storageState: StorageState;
   readonly leader?: { submit(row: OutboxRow): unknown };
   share(notice: { changes: Change[] }): void;

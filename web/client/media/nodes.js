@@ -109,18 +109,20 @@ export async function atNode(chat, act, { signal, isEndless } = {}) {
     const { urls } = chat.nodes;
     const url = urls[nodes.turn % urls.length];
     const silence = chat.nodes.signalOf(url);
+    let hasService = false;
     try {
       const token = await chat.session?.get("start");
       const service =
         nodes.services.get(url) ?? (await new Nodes(url).call("GET /v1/media", {}, token, { signal: silence }));
       nodes.services.set(url, service);
+      hasService = true;
       return await act(new Node(service, token, silence));
     } catch (error) {
       if (signal?.aborted || !(error instanceof Refusal)) throw error;
       left--;
       // The address of the service may have changed.
-      const isKnown = nodes.services.delete(url);
-      missing = !isKnown && error.code === "not_found" ? missing + 1 : 0;
+      nodes.services.delete(url);
+      missing = !hasService && error.code === "not_found" ? missing + 1 : 0;
       if (missing >= urls.length)
         throw new Refusal({
           code: "not_found",

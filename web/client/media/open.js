@@ -17,6 +17,8 @@ const HARMLESS = /^(image\/(?!svg)|audio\/|video\/)[\w.+-]+/;
 
 /** Smallest video that is worth a player of its own, in bytes. */
 const STREAMED_MIN = 2 ** 20;
+/** Time for which nodes keep each file, in milliseconds. */
+const SURELY_KEPT = 86_400_000;
 /** Time without data after which a download continues with another request, in milliseconds. */
 const SILENCE = 30_000;
 
@@ -37,6 +39,13 @@ function refuse(error) {
   throw error instanceof Refusal
     ? error
     : new Refusal({ code: "gone", reasonCode: "file_damaged", message: "the file is damaged" });
+}
+
+/** Throws an error, in plain words if no node has the file. @param {any} error @returns {never} */
+function explain(error) {
+  if (error?.code !== "not_found" || error.reasonCode) throw error;
+  const message = "this file has expired on the server, and this device has no copy";
+  throw new Refusal({ code: "not_found", reasonCode: "file_expired", message });
 }
 
 /** @param {Message | MediaFile} file */
@@ -116,10 +125,10 @@ function start(chat, file) {
     }
     const packed = new Blob(parts);
     const content = info.pack ? await unpack(packed).catch(refuse) : packed;
-    void filesOf(chat).keep(info.id ?? "", content, messageOf(file));
+    await filesOf(chat).keep(info.id ?? "", content, messageOf(file));
     return content;
   };
-  return { content: read(), listeners, stop };
+  return { content: read().catch(explain), listeners, stop };
 }
 
 /** @param {Host} chat @param {Message | MediaFile} file @returns {Promise<string>} */
@@ -132,6 +141,9 @@ export async function fileUrl(chat, file) {
     info.id &&
     !(await contentHere(chat, file))
   ) {
+    // A player cannot tell why it gets no data.
+    if ((messageOf(file)?.at ?? Infinity) < Date.now() - SURELY_KEPT)
+      await contentOf(chat, info, { to: 1 }).next().catch(explain);
     const url = await (await import("./player.js")).playerUrl(chat, info, messageOf(file));
     if (url) return url;
   }

@@ -13,8 +13,8 @@ import { uploadFile } from "./upload.js";
 import { renamed } from "./visual-type.js";
 
 /** @import { Chat, Conv, FileOptions, MediaFile, Message } from "../rookery.js" */
-/** @import { Host, Sender } from "./host.js" */
 /** @import { OutboxRow } from "../storage/data.js" */
+/** @import { Host, Sender } from "./host.js" */
 
 /** Interval in which the progress is shown, in milliseconds. */
 const SHOW_EVERY = 250;
@@ -237,13 +237,20 @@ async function prepare(content, { prepare: quality, ...info }) {
 const current = new Map();
 
 /**
- * Uploads a file, unless this device has done so before. Returns its complete description.
+ * Uploads a file, unless this device has done so before, and keeps its copy. Returns its complete description.
  *
  * @param {Host} chat @param {Blob} content @param {MediaFile} info
  * @param {{ signal?: AbortSignal, onProgress?: (part: number) => void }} options
  * @returns {Promise<MediaFile>}
  */
 async function store(chat, content, info, options) {
+  const file = await uploadOnce(chat, content, info, options);
+  await filesOf(chat).keepCopy(file.id ?? "", content);
+  return file;
+}
+
+/** @type {typeof store} */
+async function uploadOnce(chat, content, info, options) {
   const files = filesOf(chat);
   await files.ready;
   const print = await fingerprint(content);

@@ -29,6 +29,11 @@ export class MessageReader {
     return this.data.tables.talks.get(conv) ?? emptySummary(conv);
   }
 
+  /** Whether the chat has ended. All reads then return nothing. */
+  get isClosed() {
+    return this.data.isClosed;
+  }
+
   get summaries() {
     return [...this.data.tables.talks.values()];
   }
@@ -166,7 +171,7 @@ export class MessageReader {
     }
   }
 
-  /** Returns the keys of the calls, pins or changes of groups. @param {Kind} kind @param {Conv} [conv] Default: all. */
+  /** Returns the keys of the rows of an indexed kind. Their second part begins with the time of the message. @param {Kind} kind @param {Conv} [conv] Default: all. */
   keysOfKind(kind, conv) {
     return keysOfKind(this.data, kind, conv);
   }

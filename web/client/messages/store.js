@@ -3,7 +3,7 @@
 // Promises: an input is merged with the rows as they are at its write, also if several tabs write. One write has the messages,
 // the summary that is derived from them, and the caller's own rows.
 
-import { indexChanges } from "./kind-index.js";
+import { OUTDATED_FILES, indexChanges } from "./kind-index.js";
 import { deriveLast } from "./last-message.js";
 import { Lookups } from "./lookups.js";
 import { erasuresIn } from "./older-tabs.js";
@@ -73,6 +73,8 @@ export class MessageStore extends MessageReader {
   receive(changes, isOlder) {
     const erasures = isOlder ? erasuresIn(changes) : [];
     if (erasures.length) this.ingest(erasures).catch((error) => console.warn("rookery: cannot store erasures:", error));
+    if (isOlder && changes.some(({ table }) => table === "messages" || table === "notes"))
+      void this.data.commit([OUTDATED_FILES]);
     const { revisions } = this.data.tables;
     const steps = new Map(
       changes.flatMap(({ table, key, row }) =>

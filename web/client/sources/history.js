@@ -37,6 +37,18 @@ export class History {
     return messages === this.#host.messages ? this.store(conv, range, page) : { rows: [], more: false };
   }
 
+  /** Stores the first messages from a time on. @param {Conv} conv @param {number} at */
+  async fetchSince(conv, at) {
+    const { messages } = this.#host;
+    const page = await this.#host.call("GET /v1/conversations/{conv}/messages", {
+      conv,
+      after: 0,
+      since_ms: Math.max(at, 0),
+      limit: PAGE,
+    });
+    if (messages === this.#host.messages) await this.add(conv, /** @type {Row[]} */ (page.messages));
+  }
+
   /**
    * Stores a page of the nodes.
    *

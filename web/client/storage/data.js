@@ -46,6 +46,7 @@ export class Data {
    * - `requests`: conversations that are message requests.
    * - `drafts`: unsent text of each conversation.
    * - `replies`: `mid` of the message that the draft of a conversation answers.
+   * - `edits`: begun edit of each conversation.
    * - `self`: `session`, `position`, `log`, `expiring`, `settings`, `blocked`, `clockAhead`, `streamAfter`, `deletionHints`, and the marks of migrations.
    * - `talks`, `floors`, `revisions`, `deleted`, `cuts`, `purges`: see `messages/tables.js`.
    *
@@ -53,7 +54,7 @@ export class Data {
    *   people: Map<string, Profile & { at: number, icon?: string, bot?: BotProfile }>,
    *   drafts: Map<string, string>, floors: Map<string, number>, requests: Map<Conv, true>, self: Map<string, any>,
    *   deleted: Map<string, Conv>, cuts: Map<string, Cut[]>, purges: Map<string, Purge>, replies: Map<string, string>,
-   *   revisions: Map<string, number> }}
+   *   revisions: Map<string, number>, edits: Map<string, { mid: string, body: string }> }}
    */
   tables = {
     talks: new Map(),
@@ -62,6 +63,7 @@ export class Data {
     requests: new Map(),
     drafts: new Map(),
     replies: new Map(),
+    edits: new Map(),
     floors: new Map(),
     self: new Map(),
     deleted: new Map(),

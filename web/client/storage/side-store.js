@@ -5,7 +5,7 @@
 
 /** Whether a change has something that the user has written. Reports of read messages can wait. @param {Change} change */
 export const isWritten = ({ table, row }) =>
-  table === "drafts" || table === "replies" || (table === "outbox" && row?.read === undefined);
+  ["drafts", "replies", "edits"].includes(table) || (table === "outbox" && row?.read === undefined);
 
 export class SideStore {
   #name;

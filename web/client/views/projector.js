@@ -53,6 +53,12 @@ export class Projector {
   project(row, relations = []) {
     return project(row, [...relations, ...unsentRelations(this.unsent, row)], this.context);
   }
+
+  /** The same for many messages. @param {readonly { row: Row, relations: Row[] }[]} entries */
+  projectAll(entries) {
+    const { unsent, context } = this;
+    return entries.map(({ row, relations }) => project(row, [...relations, ...unsentRelations(unsent, row)], context));
+  }
 }
 
 /** @param {readonly Row[]} unsent @param {Row} target */

@@ -38,7 +38,7 @@ import { EARLIER, HOUR, MISSING, isWanted, questionsOf, readAnswer, readQuestion
  * Question of a new device for all messages, with the device's key. `isRecovered`: a spare key has approved the device, so the
  * others may be lost.
  *
- * @typedef {{ key: string, state: "asked" | "loading" | "done", at: number, isRecovered?: boolean }} Question
+ * @typedef {{ key: string, state: "asked" | "loading" | "done", at: number, count?: number, isRecovered?: boolean }} Question
  */
 
 /** Time in which unreadable messages are collected for one question. All times are in milliseconds. */
@@ -64,6 +64,9 @@ export const taskRows = ({ mid, conv, from }, { id, key }, { kind, body }) =>
           row: { mid, kind, body, conv, from, device: id.split("/")[1], key, at: Date.now() },
         },
       ];
+
+/** Interval in which the number of arrived messages is shown, in milliseconds. */
+const COUNT_EVERY = 1_000;
 
 export class EarlierMessages {
   state = live(/** @type {EarlierState} */ ({ state: "none" }));
@@ -204,8 +207,15 @@ export class EarlierMessages {
     const isAwaited = question && question.state !== "done";
     if (isAwaited) await this.#setQuestion({ ...question, state: "loading" });
     const isNew = question && question.at > Date.now() - KEEP_FOR;
-    for await (const mids of this.#answerReader.accept(answer, { wantsAll: isAwaited, isNew }))
+    let count = 0;
+    let shownAt = performance.now();
+    for await (const mids of this.#answerReader.accept(answer, { wantsAll: isAwaited, isNew })) {
       if (from === me) await this.#answerWriter.answered(me, mids);
+      count += mids.length;
+      if (!isAwaited || performance.now() < shownAt + COUNT_EVERY) continue;
+      shownAt = performance.now();
+      await this.#setQuestion({ ...question, state: "loading", count });
+    }
     if (!isAwaited) return;
     await this.#answerReader
       .complete()
@@ -240,8 +250,9 @@ export class EarlierMessages {
 
   /** Shows in all tabs whether earlier messages are on their way. */
   async show() {
-    const { state = "none", at: since } = (await this.#question()) ?? {};
-    if (state !== this.state.peek().state) this.state.set({ state, since });
+    const { state = "none", at: since, count } = (await this.#question()) ?? {};
+    const old = this.state.peek();
+    if (state !== old.state || count !== old.count) this.state.set({ state, since, ...(count && { count }) });
   }
 
   /** Asks once for all messages, if another device has approved this one. */

@@ -43,9 +43,28 @@ async function changeDevices(ann, bob) {
   await picture(".with-screen");
   await flows(bob);
   await press(ann, "Share screen");
+  await picture(".with-picture:not(.with-screen)");
+  await press(ann, "Turn off camera");
   await picture(":not(.with-picture)");
   await press(ann, "Turn on camera");
-  await picture(".with-picture:not(.with-screen)");
+  await picture(".with-picture");
+  await flows(bob);
+
+  // A headset and a camera are unplugged.
+  await ann.evaluate(() => {
+    for (const { track } of window.connections.at(-1).getSenders()) {
+      track.stop();
+      track.dispatchEvent(new Event("ended"));
+    }
+  });
+  const states = () =>
+    ann.evaluate(() =>
+      window.connections
+        .at(-1)
+        .getSenders()
+        .map(({ track }) => track?.readyState),
+    );
+  await becomes(states, ["live", "live"]);
   await flows(bob);
 }
 

@@ -27,7 +27,7 @@ browserTest(
     await until(toAnn.messages, ({ length }) => length);
     await toAnn.send("An insult");
     await toAnn.sendFile(new Blob([(await photo(ann, "red")).buffer], { type: "image/jpeg" }));
-    await keeps(ann, "opened", 1);
+    await keeps(ann, "copies", 1);
     await row(ann, "An insult").click({ button: "right" });
     await choose(ann, "Reply");
     await say(ann, "Stop that");
@@ -53,7 +53,7 @@ browserTest(
     assert.equal(await isStored(ann, "Good morning"), true);
     await answer(tab, "Clear chat");
     await ann.getByRole("link", { name: /Bob.*No messages yet/ }).waitFor();
-    await keeps(ann, "opened", 0);
+    await keeps(ann, "copies", 0);
     for (const text of ["Good morning", "Stop that", "image/"]) await forgets(ann, text);
     for (const page of [ann, tab]) await becomes(() => messages(page).count(), 0);
 

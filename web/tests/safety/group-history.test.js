@@ -50,5 +50,5 @@ browserTest("people who are invited to an imported chat see it as the admin's wo
   await becomes(() => setting(bob, true).isDisabled(), true);
   await setting(ann, true).click();
   await setting(bob, false).waitFor();
-  await bob.getByText("Ann turned off history for new members").waitFor();
+  await bob.getByRole("log").getByText("Ann turned off history for new members").waitFor();
 });

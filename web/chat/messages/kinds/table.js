@@ -63,4 +63,5 @@ export function signEmoji(message) {
 }
 
 /** Text in which a search looks. @param {Message} message */
-export const searchText = (message) => (message.change || message.erased ? "" : kindOf(message).searchText(message));
+export const searchText = (message) =>
+  message.change || message.erased || message.blocked ? "" : kindOf(message).searchText(message);

@@ -19,6 +19,33 @@ import { unknown } from "./unknown.js";
 /** @import { KINDS } from "./table.js" */
 /** `meta` has time and check marks. @typedef {(message: Message, place: { row: MessageRow, context: Context, meta: Element }) => Element} View */
 
+/** A text with more characters or lines is folded. */
+const FOLDED_FROM = { characters: 1_500, lines: 25 };
+/** Rows whose text the user has unfolded. @type {WeakSet<MessageRow>} */
+const unfolded = new WeakSet();
+
+/** @param {string} text */
+const isLong = (text) => text.length > FOLDED_FROM.characters || text.split("\n").length > FOLDED_FROM.lines;
+
+/** Shows the beginning of a text, and a button for the rest. @param {(Node | string)[]} nodes @param {MessageRow} row */
+function folded(nodes, row) {
+  const text = el("div", { class: "folded" }, ...nodes);
+  const unfold = () => {
+    unfolded.add(row);
+    row.focus({ preventScroll: true });
+    text.replaceWith(...text.childNodes);
+    button.remove();
+  };
+  const button = el("button", {
+    type: "button",
+    class: "link",
+    text: t("Read more"),
+    "data-for": "unfold",
+    onclick: unfold,
+  });
+  return [text, button];
+}
+
 /** @param {(Node | undefined)[]} nodes */
 const block = (...nodes) => el("div", { class: "text" }, ...nodes);
 
@@ -28,7 +55,7 @@ const block = (...nodes) => el("div", { class: "text" }, ...nodes);
  * @type {Record<Exclude<keyof typeof KINDS, "media" | "mls">, View>}
  */
 const VIEWS = {
-  text(message, { context: { nameOf, request }, meta }) {
+  text(message, { row, context: { nameOf, request }, meta }) {
     const card = !message.spans && cardNode(message, request);
     if (card) return block(card, meta);
     const missing = missingFileOf(message);
@@ -43,7 +70,8 @@ const VIEWS = {
       return el("div", { class: "text", dir: missing.caption && "auto" }, line, ...nodes, meta);
     }
     const linked = !request && previewOf(message);
-    return el("div", { class: "text", dir: "auto" }, linked ? previewCard(linked) : null, ...nodes, meta);
+    const words = isLong(message.body) && !unfolded.has(row) ? folded(nodes, row) : nodes;
+    return el("div", { class: "text", dir: "auto" }, linked ? previewCard(linked) : null, ...words, meta);
   },
   poll(message, { row, context, meta }) {
     const vote = (/** @type {number[]} */ options) => void context.talk.vote(message, options).catch(toastError);

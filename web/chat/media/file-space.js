@@ -1,0 +1,45 @@
+// Space for files: which received files this device loads in the background, and whether its storage is short.
+
+import { loadFiles } from "../../client/internal.js";
+
+/** @import { Chat, MediaFile } from "../../client/rookery.js" */
+/** @import { Client } from "../../client/internal.js" */
+
+/** Choices for the largest file that is loaded without a tap, in bytes. The second one is the default. */
+export const SIZE_LIMITS = [10e6, 100e6, Infinity];
+/** Key of that choice in the table `self`. The library looks for missing files when it changes. */
+const SETTING = "keepFiles";
+/** Space that stays free for messages: a share of the quota, up to a number of bytes. */
+const RESERVE_SHARE = 0.1;
+const RESERVE_MAX = 300e6;
+
+/** @param {Chat} chat */
+export const sizeLimit = (chat) => Number(/** @type {Client} */ (chat).tables.self.get(SETTING) ?? SIZE_LIMITS[1]);
+
+/** @param {Chat} chat @param {number} bytes */
+export const setSizeLimit = (chat, bytes) =>
+  /** @type {Client} */ (chat).data.commit([{ table: "self", key: SETTING, row: `${bytes}` }]);
+
+/** Returns the files of the user on this device. @param {Chat} chat */
+export const deviceFiles = async (chat) => (await loadFiles()).filesOf(chat);
+
+/** Returns the bytes that further files can take. Negative if space is short, and infinite if the browser does not tell. */
+export async function freeSpace() {
+  const { quota, usage = 0 } = (await navigator.storage?.estimate?.().catch(console.warn)) ?? {};
+  return quota ? quota - usage - Math.min(RESERVE_MAX, quota * RESERVE_SHARE) : Infinity;
+}
+
+/** Whether a received file is loaded now. @param {Chat} chat @param {MediaFile} file */
+export async function isWanted(chat, { size }) {
+  if (Object(navigator).connection?.saveData || size > sizeLimit(chat)) return false;
+  const fits = size <= (await freeSpace());
+  if (!fits) (await deviceFiles(chat)).lacksSpace.set(true);
+  return fits;
+}
+
+/** Deletes the files of a conversation from this device. @param {Chat} chat @param {import("../../client/rookery.js").Conv} conv */
+export async function freeFiles(chat, conv) {
+  const { copies, lacksSpace } = await deviceFiles(chat);
+  await copies.free(conv);
+  lacksSpace.set(false);
+}
