@@ -119,7 +119,15 @@ export class MessageStore extends MessageReader {
     const isOvertaken = [...conversations.keys()].some((conv, i) => !isEqual(data.tables.talks.get(conv), bases[i]));
     if (signal?.aborted || data.isClosed || isOvertaken || (data.locks && locked.size > size)) return;
     const all = [...changes, ...this.#summaryChanges(update), ...(more?.(arrived) ?? [])];
-    return { arrived, isStored: all.length ? data.commit(all, signal) : Promise.resolve(true) };
+    return { arrived, isStored: all.length ? data.commit(all, signal) : this.#afterRunningWrites(signal) };
+  }
+
+  /** Inputs that change nothing are safe only when the rows that they were compared with are stored. @param {AbortSignal} [signal] */
+  async #afterRunningWrites(signal) {
+    const { unstored, idle } = this.data;
+    if (![...unstored].some((changes) => changes.some(({ table }) => table === "revisions"))) return true;
+    await Promise.race([idle, new Promise((resolve) => signal?.addEventListener("abort", resolve))]);
+    return !signal?.aborted && !this.data.isClosed;
   }
 
   /** Returns the update for the present rows. @param {readonly Input[]} inputs @param {Set<Conv>} locked */

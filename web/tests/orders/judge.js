@@ -7,6 +7,8 @@ import { DIRECT, GROUP, inOrder, isSilent } from "./node.js";
 const CONVS = [DIRECT, GROUP];
 /** Longer than each pause of the library before a new connection, in milliseconds. */
 const REST = 40_000;
+/** Faults that a half-done deletion can leave. `docs/guarantees.md` states this limit. */
+const HALF_DELETED = ["wrong messages", "list and chat differ"];
 
 const textOf = ({ erased, kind, body }) => (erased ? "(erased)" : kind === "mls" ? "(unreadable)" : body);
 const lineOf = (message) => [textOf(message), ...message.reactions.map(({ emoji }) => emoji).sort()].join("+");
@@ -88,7 +90,9 @@ export async function judge(order) {
   await rest();
   const model = new Model(order);
   const check = (kind, tab, conv, isRight, text) =>
-    isRight || order.faults.push({ kind, text: `tab ${tab.name} in ${conv}: ${text}` });
+    isRight ||
+    (order.isHalfDeleted(conv) && HALF_DELETED.includes(kind)) ||
+    order.faults.push({ kind, text: `tab ${tab.name} in ${conv}: ${text}` });
   const each = (action) =>
     browser.tabs.forEach((tab) =>
       CONVS.forEach((conv) => action(tab, conv, (kind, ...given) => check(kind, tab, conv, ...given))),

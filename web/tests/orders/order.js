@@ -78,6 +78,8 @@ export class Order {
   pause = 0;
   /** Ids of the unreadable messages whose texts the device has been given: in a finished step, and in any. */
   copied = { surely: new Set(), maybe: new Set() };
+  /** Deletions of the user that have not ended: `{ conv, wasFull }`. */
+  #deletions = new Set();
   #backup;
   #libraries;
   #opened = 0;
@@ -104,7 +106,19 @@ export class Order {
 
   setFull(isFull) {
     this.browser.isFull = isFull;
+    for (const deletion of this.#deletions) deletion.wasFull ||= isFull;
     return isFull;
+  }
+
+  deleting(conv, action) {
+    const deletion = { conv, wasFull: this.browser.isFull };
+    this.#deletions.add(deletion);
+    return action.finally(() => this.#deletions.delete(deletion));
+  }
+
+  /** Whether a tab has closed during a deletion in a full storage. That removes rows before it can record itself. */
+  isHalfDeleted(conv) {
+    return [...this.#deletions].some((deletion) => deletion.conv === conv && deletion.wasFull);
   }
 
   setOffline(isOffline) {

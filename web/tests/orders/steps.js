@@ -139,12 +139,12 @@ const HERE = {
   ],
   delete: [
     1,
-    inTab((tab, random) => {
+    inTab((tab, random, order) => {
       const conv = convOf(random);
       const [message, talk] = [shownIn(tab, conv, random), tab.chat.talk(conv)];
       if (!message) return;
       const isSingle = random() < 0.7;
-      tab.tries(isSingle ? talk.deleteForMe(message) : talk.clear());
+      tab.tries(order.deleting(conv, isSingle ? talk.deleteForMe(message) : talk.clear()));
       return `deletes ${isSingle ? message.body : `all of ${conv}`}`;
     }),
   ],
