@@ -127,6 +127,8 @@ browserTest(
     const page = await visit.join("Ann");
     await page.reload();
     await page.getByRole("heading", { name: "Chats" }).waitFor();
+    // The web chat would keep a copy of the whole file.
+    await page.locator("talk-list").evaluate(({ chat }) => delete chat.options.keepFiles);
     await library(page);
     // Noise of 60 seconds in 16 bits.
     const rate = 44_100,
