@@ -88,7 +88,7 @@ export class Talk {
   }
 
   async earlier(count = PAGE) {
-    return !!(await (await this.view.opened())?.earlier(count));
+    return !!(await this.view.withTimeline((timeline) => timeline.earlier(count)));
   }
 
   /** @param {string} mid */
@@ -103,14 +103,14 @@ export class Talk {
   /** @param {Message} message */
   async around({ mid = "" }) {
     const { chat, conv } = this;
-    const timeline = await this.view.opened();
+    await chat.ready;
     let row = await chat.messages.find(conv, mid);
     if (!row) {
       row = await chat.history.find(mid);
       if (row?.conv !== conv || isSilent(row)) return;
       await chat.messages.ingest([{ type: "page", conv, rows: [row] }]);
     }
-    await timeline?.around(row);
+    await this.view.withTimeline((timeline) => timeline.around(row));
   }
 
   /** Shows the stored timer, or the user's unsent change of it. */

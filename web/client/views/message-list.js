@@ -108,11 +108,16 @@ export class MessageList {
     if (this.#isPartial && this.messages.isWatched) this.#open(false);
   }
 
-  /** Returns the timeline after its first load. */
-  async opened() {
-    this.#open(false);
-    await this.loading;
-    return this.timeline;
+  /** Runs an action after the first load, and again if the list has begun anew meanwhile. @template T @param {(timeline: Timeline) => Promise<T>} action */
+  async withTimeline(action) {
+    const { data } = this.#host;
+    for (;;) {
+      this.#open(false);
+      const opening = this.#opening;
+      await this.loading;
+      const result = opening === this.#opening && this.timeline ? await action(this.timeline) : undefined;
+      if (opening === this.#opening || !this.#opening || data !== this.#host.data) return result;
+    }
   }
 
   /** Forgets all that is loaded. */
@@ -133,7 +138,10 @@ export class MessageList {
     const before = this.#completeFrom;
     this.#completeFrom = this.#host.messages.completeFrom(this.#conv);
     // A new device has begun its log later than the pages that it had loaded.
-    if (this.#completeFrom > before) return this.reset();
+    if (this.#completeFrom > before) {
+      this.reset();
+      return this.#open(false);
+    }
     if (isAllNew) this.#items = new WeakMap();
     if (touched) this.timeline?.touch(touched);
     this.#show();
@@ -146,6 +154,8 @@ export class MessageList {
     const { timeline } = this;
     const rows = timeline?.entries.map(({ row }) => row) ?? [];
     const end = rows.findIndex((row) => row.mid === mid) + 1;
+    // The timeline can be loading anew.
+    if (!end && mid && mid === last?.mid) return received;
     const isCounted = (/** @type {Row} */ row) => isSameEra(row, data) && hasReceivedSeq(row, user);
     const isLater = (/** @type {Row} */ row) => isCounted(row) && row.from !== user && !row.change;
     // Silent messages after the last one have numbers, too, which would keep a badge.
