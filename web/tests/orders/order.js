@@ -27,7 +27,7 @@ const VAULT = { locked: (task) => task(), get: async () => {}, all: async () => 
 function slotsOf(load) {
   return Array.from({ length: SLOTS }, () => {
     const slot = {};
-    return Object.assign(slot, { library: load(globalsOf(slot)) });
+    return Object.assign(slot, { exports: load(globalsOf(slot)) });
   });
 }
 
@@ -46,8 +46,8 @@ class ChatTab extends Tab {
   constructor(browser, name, slot, warn) {
     super(browser);
     Object.assign(slot, { tab: this, warn });
-    Object.assign(this, { name, library: slot.library });
-    this.chat = slot.library.openChat({ url: "http://node", login: { user: "ann", password: "p" }, seal: SEAL });
+    Object.assign(this, { name, exports: slot.exports });
+    this.chat = slot.exports.openChat({ url: "http://node", login: { user: "ann", password: "p" }, seal: SEAL });
   }
 
   watch(conv) {
@@ -89,8 +89,8 @@ export class Order {
     this.#libraries = libraries;
   }
 
-  openTab(library = this.#libraries[this.#opened % this.#libraries.length]) {
-    const slot = library.find(({ tab }) => tab?.browser !== this.browser || !tab.isOpen);
+  openTab(slots = this.#libraries[this.#opened % this.#libraries.length]) {
+    const slot = slots.find(({ tab }) => tab?.browser !== this.browser || !tab.isOpen);
     const warn = (text) =>
       /cannot be reached|no connection|cannot write to the store/.test(text) ||
       this.faults.push({ kind: "warning", text });
@@ -158,7 +158,7 @@ export class Order {
     if (!this.#backup) this.backUp();
     if (!this.#isCurrent(tab)) return false;
     const lines = this.#backup.toReversed();
-    const rows = new tab.library.LocalRows(tab.chat, VAULT, { isErased: () => false }, new AbortController().signal);
+    const rows = new tab.exports.LocalRows(tab.chat, VAULT, { isErased: () => false }, new AbortController().signal);
     return this.#copy(tab, lines, async () => {
       for (let start = 0; start < lines.length; start += 5) await rows.restore(lines.slice(start, start + 5));
     });
@@ -167,7 +167,7 @@ export class Order {
   answer(tab) {
     if (!this.#isCurrent(tab)) return false;
     const messages = this.#readable().filter(({ isErased }) => !isErased);
-    const reader = new tab.library.AnswerReader(tab.chat, VAULT, { now: () => 0 }, "ann");
+    const reader = new tab.exports.AnswerReader(tab.chat, VAULT, { now: () => 0 }, "ann");
     const answer = { from: "ann", body: JSON.stringify({ messages: messages.slice(-20) }) };
     return this.#copy(tab, messages.slice(-20), () => reader.accept(answer, { wantsAll: true }).next());
   }
