@@ -114,12 +114,14 @@ export class History {
     const { data, messages } = this.#host;
     const { conv, mid } = row;
     let end = END;
+    /** @type {Set<string>} */
+    const times = new Set();
     for (let after = isSameEra(row, data) ? row.n : undefined; after && after + 1 < messages.completeFrom(conv);) {
       const { rows, more, next } = await this.fetch(conv, { after, limit: count });
-      const times = rows.flatMap((other) => (isContent(other) ? timeOf(other.mid) : [])).sort();
-      const newest = times.at(-1) ?? "";
-      end = more ? newest : END;
-      after = more && newest <= timeOf(mid) ? next : undefined;
+      for (const other of rows.filter(isContent)) times.add(timeOf(other.mid));
+      // The next page can have further messages with the newest time.
+      end = more ? ([...times].sort().at(-2) ?? "") : END;
+      after = end <= timeOf(mid) ? next : undefined;
     }
     if (end <= timeOf(mid)) end = END;
     // A backup can have brought many messages that the nodes no longer have.

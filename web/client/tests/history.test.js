@@ -8,17 +8,17 @@ import { Talk } from "../talk.js";
 import { storedMessages } from "./stored-messages.js";
 
 const conv = "u:bob";
-const midOf = (n) => `${n}`.padStart(10, "0") + "0".repeat(16);
+const midOf = (n, time = n) => `${time}`.padStart(10, "0") + `${n}`.padStart(16, "0");
 const numbers = (length) => Array.from({ length }, (_, index) => index + 1);
 
 /** Returns a conversation whose messages only the node has. It answers a limited number of `requests`. */
-function talkOf(count, unread = 0, requests = 100) {
+function talkOf(count, unread = 0, requests = 100, timeOf = (n) => n) {
   const log = numbers(count).map((n) => ({
     conv,
-    mid: midOf(n),
+    mid: midOf(n, timeOf(n)),
     n,
     seq: n,
-    at: n,
+    at: timeOf(n),
     from: "bob",
     kind: "text",
     body: `${n}`,
@@ -71,6 +71,26 @@ test("the gaps after jumps close from their newer ends", async () => {
     numbers(600),
   );
 });
+
+for (const perMillisecond of [7, 40, 130]) {
+  test(`a gap closes without a hole if ${perMillisecond} messages have one time`, async () => {
+    const timeOf = (n) => Math.ceil(n / perMillisecond);
+    for (let target = 30; target < 80; target += 3) {
+      const talk = talkOf(300, 0, 100, timeOf);
+      await open(talk);
+      await talk.around(await talk.find(midOf(target, timeOf(target))));
+      for (let last; (last = talk.messages.value.find(({ gapAfter }) => gapAfter));) await talk.around(last);
+      while (await talk.earlier());
+      // This conversation gets no notices of the store.
+      talk.changed({ times: new Set(), isWhole: true }, []);
+      await talk.view.timeline.idle;
+      assert.deepEqual(
+        talk.messages.value.map(({ body }) => Number(body)),
+        numbers(300),
+      );
+    }
+  });
+}
 
 test("the message that a draft answers is stored until it is cleared", async () => {
   const talk = talkOf(1);
