@@ -4,7 +4,7 @@
 //! 2. It reports changes to the linked nodes as a fact (`router/disk_reports.rs`).
 //! 3. Shard leaders refuse messages that such a node would store (`ShardLeader::send`).
 //!
-//! The reserve serves acknowledgements, logins, erasures, expiry and messages already accepted.
+//! The reserve serves acknowledgements, logins, erasures, expiry, alerts and accepted messages.
 //! Replicas apply each command whatever their disks hold, so they still agree.
 
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ use crate::ids::{Conversation, NodeId, UserId, shard_of};
 use crate::map::ClusterMap;
 use crate::message::{Limit, Refusal, Send};
 
-/// Size of the silent messages to itself that an account may send during one shortage, in bytes.
+/// Size of the alerts, or silent messages to itself, that an account may send in one shortage, in bytes.
 const OWN_BYTES_MAX: u64 = 2 << 20;
 
 /// Free space of a disk, from the most to the least.
@@ -35,13 +35,15 @@ pub enum DiskSpace {
 pub(crate) struct ShortDisks {
     pub(crate) nodes: Vec<(NodeId, DiskSpace)>,
     pub(crate) map: Arc<ClusterMap>,
+    /// Account that tells the operator about the shortage.
+    pub(crate) alert_sender: Option<UserId>,
 }
 
 /// Shortage as one shard leader knows it.
 #[derive(Default)]
 pub(crate) struct Shortage {
     disks: Option<ShortDisks>,
-    /// Size of the messages that each account has sent to itself during the shortage, in bytes.
+    /// Size of the messages that each account has put into the reserve during the shortage, in bytes.
     own_bytes: BTreeMap<UserId, u64>,
 }
 
@@ -106,8 +108,11 @@ impl ShortDisks {
     ///
     /// Two kinds may use half of the reserve: the members' copies of group messages, and silent
     /// messages to oneself, by which a user's devices tell each other about deletions and new
-    /// devices.
+    /// devices. Alerts may use all of it.
     fn refuse(&self, send: &Send) -> bool {
+        if self.alert_sender.as_ref() == Some(&send.from) {
+            return false;
+        }
         let to = send.to.owner();
         let shards = [&to, &send.from].map(|owner| shard_of(owner, self.map.shards()));
         self.nodes.iter().any(|(node, space)| {
@@ -144,12 +149,17 @@ mod tests {
             (&short[0], to(&other[0]), "text", [true, true]),
             (&short[0], to(&short[0]), ".delete", [false, true]),
             (&other[0], Conversation::Group(group), "text", [false, true]),
+            (&short[1], to(&short[0]), "text", [false, false]),
         ] {
             let kind = Kind::parse(kind).unwrap();
             let content = Content { kind, body: "".into(), reply_to: None, extra: Extra::None };
             let (device, cid) = (DeviceId::parse("phone").unwrap(), Cid::parse("c").unwrap());
             let send = Send { from: from.clone(), device, to, cid, content: Arc::new(content) };
-            let disks = |space| ShortDisks { nodes: vec![(NodeId(1), space)], map: map.clone() };
+            let disks = |space| ShortDisks {
+                nodes: vec![(NodeId(1), space)],
+                map: map.clone(),
+                alert_sender: Some(short[1].clone()),
+            };
             assert_eq!([Low, Critical].map(|it| disks(it).refuse(&send)), refused, "{send:?}");
         }
     }

@@ -13,6 +13,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
+use std::net::IpAddr;
 
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
@@ -95,6 +96,10 @@ pub const DISK_SPACE: Field<DiskSpace> = Field::new(30);
 pub const FITNESS: Field<Reports> = Field::new(33);
 /// URL that leads clients to this node only. Missing until the node has confirmed it.
 pub const NODE_URL: Field<Option<String>> = Field::new(34);
+/// Keyed hash of each further setting that must be equal on all nodes, by its key.
+pub const SHARED_SETTINGS: Field<BTreeMap<String, Hash>> = Field::new(35);
+/// Present public address of the machine, and an outdated one in its configuration.
+pub const ADDRESSES: Field<(Option<IpAddr>, Option<IpAddr>)> = Field::new(36);
 
 /// Metrics by name and labels, with the time at which they were read.
 pub type Metrics = (Timestamp, Vec<(String, f64)>);

@@ -108,6 +108,8 @@ struct RouterState {
     fitness: Fitness,
     /// Nodes with too little disk space.
     short_disks: RwLock<BTreeMap<NodeId, DiskSpace>>,
+    /// Account that sends the alerts of the cluster.
+    alert_sender: RwLock<Option<UserId>>,
     health: RwLock<Vec<ShardHealth>>,
     watchers: Vec<RwLock<BTreeSet<u64>>>,
     /// Time of the last leader change of each shard, in milliseconds since the router's creation. 0
@@ -168,6 +170,7 @@ impl Router {
             draining: AtomicBool::new(false),
             fitness: Fitness::new(me),
             short_disks: RwLock::default(),
+            alert_sender: RwLock::default(),
             health: RwLock::default(),
             watchers: (0..shards).map(|_| RwLock::default()).collect(),
             moved: (0..shards).map(|_| AtomicU64::new(0)).collect(),

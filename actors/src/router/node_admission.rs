@@ -14,10 +14,12 @@ use std::sync::atomic::Ordering;
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
+use serde::de::DeserializeOwned;
+
 use super::{Router, read};
 use crate::cluster::Class;
 use crate::facts::rules::{self, Problem};
-use crate::facts::{self, Facts, Metrics, Record, Records};
+use crate::facts::{self, Facts, Field, Metrics, Record, Records};
 use crate::ids::{BootId, NodeId, ShardId};
 use crate::incarnation;
 use crate::level::{self, KnownLevels};
@@ -296,6 +298,15 @@ impl Router {
         all.filter_map(|(node, facts)| Some((node, facts.get(facts::ZONE)?))).collect()
     }
 
+    /// Returns a fact about this node or a linked one.
+    #[must_use]
+    pub fn fact_of<T: DeserializeOwned>(&self, node: NodeId, field: Field<T>) -> Option<T> {
+        if node == self.me() {
+            return self.admission().own.settings.get(field);
+        }
+        self.read_facts(node, |facts| facts.get(field))?
+    }
+
     /// Reads the facts that a linked node has reported.
     pub(super) fn read_facts<T>(&self, node: NodeId, read: impl FnOnce(&Facts) -> T) -> Option<T> {
         self.admission().peers.get(&node)?.facts.as_ref().map(read)
@@ -309,7 +320,7 @@ impl Router {
     }
 
     /// Changes facts about this node, and sends them to all linked nodes.
-    pub(super) fn add_facts(&self, news: &Facts) {
+    pub fn add_facts(&self, news: &Facts) {
         self.admission().own.settings.update(news.clone());
         self.tell_facts(news);
     }
