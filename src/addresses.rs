@@ -1,7 +1,7 @@
 //! Addresses: tells devices on the internet from private networks and from this machine.
 
 use std::io::ErrorKind;
-use std::net::{IpAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::LazyLock;
 
 use ipnet::IpNet;
@@ -32,4 +32,16 @@ pub fn is_of_this_machine(ip: IpAddr) -> bool {
     !UdpSocket::bind((ip, 0)).is_err_and(|error| {
         error.kind() == ErrorKind::AddrNotAvailable || error.raw_os_error() == no_such_family
     })
+}
+
+/// Returns the address to which a socket binds before it sends to `to`.
+pub(crate) fn any_for(to: IpAddr) -> SocketAddr {
+    if to.is_ipv4() { (Ipv4Addr::UNSPECIFIED, 0).into() } else { (Ipv6Addr::UNSPECIFIED, 0).into() }
+}
+
+/// Returns the address from which this machine would send to another one. Sends nothing.
+pub(crate) fn source_for(to: IpAddr) -> Option<IpAddr> {
+    let socket = UdpSocket::bind(any_for(to)).ok()?;
+    socket.connect((to, 1)).ok()?;
+    socket.local_addr().ok().map(|own| own.ip())
 }

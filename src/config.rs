@@ -24,6 +24,7 @@ mod push;
 mod ranges;
 mod reader;
 mod secret;
+mod shared_settings;
 mod storage;
 #[cfg(test)]
 mod tests;
@@ -58,7 +59,7 @@ pub use storage::{Storage, disk_size};
 pub use tls::Tls;
 pub use turn::Turn;
 
-/// The settings of `cluster.toml`. All nodes of a cluster use the same file.
+/// The settings of `cluster.toml`. The nodes of a cluster can share one file.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {

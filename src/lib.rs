@@ -37,6 +37,7 @@
 //! | `protocol` | rules that the WebSocket and the HTTP API share: [`codes`], names, message fields |
 //! | `addresses` | public and private network addresses |
 //! | `cipher` | encrypts backups in buckets, and audit logs between nodes |
+//! | `dns` | looks names up at the name servers of their zone |
 //! | `fair_admission` | limits the work that each account has in flight |
 //! | `object_storage` | connects to buckets |
 //! | `private_file` | replaces files that can contain secrets |
@@ -67,6 +68,8 @@ pub mod auth;
 #[doc(hidden)]
 pub mod cipher;
 pub mod config;
+#[doc(hidden)]
+pub mod dns;
 mod fair_admission;
 #[doc(hidden)]
 pub mod fuzzing;

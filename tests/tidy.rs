@@ -65,6 +65,7 @@ const SERVER: &[(&str, &[&str])] = &[
             "audit",
             "auth",
             "config",
+            "dns",
             "gateway",
             "http",
             "media",
@@ -97,7 +98,7 @@ const SERVER: &[(&str, &[&str])] = &[
             "traffic_metrics",
         ],
     ),
-    ("admin", &["accounts", "api", "audit", "auth", "config", "protocol"]),
+    ("admin", &["accounts", "api", "audit", "auth", "config", "http", "protocol"]),
     (
         "media",
         &[
@@ -128,6 +129,7 @@ const SERVER: &[(&str, &[&str])] = &[
     ),
     ("accounts", &["audit", "auth"]),
     ("previews", &["addresses"]),
+    ("dns", &["addresses"]),
     ("relay", &["addresses", "config", "http"]),
     ("pages", &[]),
     ("acme", &["config", "http", "private_file"]),

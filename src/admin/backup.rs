@@ -21,7 +21,7 @@ use axum::{Json, Router};
 use serde::{Deserialize, Serialize};
 
 use super::backup_schedule::{BackupRun, BackupSchedule, BackupStatus, NewBackupSchedule};
-use super::json_register::JsonRegister;
+use super::json_register::{JsonRegister, restore_id};
 use crate::api::{Code, Problem};
 use crate::config::{Config, Node};
 
@@ -103,7 +103,7 @@ impl Backups {
         &self,
         change: impl Fn(&mut BackupSchedule, u64),
     ) -> Result<BackupSchedule, Problem> {
-        let restore = self.cluster.origin().map(|origin| format!("{:x}", origin.seed));
+        let restore = restore_id(&self.cluster);
         let changed = self.schedule.update(|schedule| {
             let now = self.cluster.agreed().0;
             schedule.note_restore(restore.as_deref(), now);

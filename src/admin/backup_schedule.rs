@@ -69,6 +69,8 @@ pub struct BackupRun {
     pub to_bucket: bool,
     /// Reason of a failure. `None` for a complete backup.
     pub error: Option<String>,
+    /// Reason why a complete backup has not deleted the old ones.
+    pub cleanup_error: Option<String>,
 }
 
 /// State of the backups, without secrets. Times are in milliseconds since the Unix epoch.
@@ -85,6 +87,8 @@ pub struct BackupStatus {
     pub paused: bool,
     /// Failed backup that no later one has made up for.
     pub failure: Option<BackupRun>,
+    /// Reason why the last nightly backup has not deleted the old ones.
+    pub cleanup_error: Option<String>,
 }
 
 impl BackupSchedule {
@@ -112,7 +116,9 @@ impl BackupSchedule {
     }
 
     pub(super) fn record(&mut self, mut run: BackupRun) {
-        run.error = run.error.map(|text| text.chars().take(ERROR_MAX).collect());
+        for text in run.error.iter_mut().chain(&mut run.cleanup_error) {
+            *text = text.chars().take(ERROR_MAX).collect();
+        }
         if run.scheduled {
             self.since.get_or_insert(run.at);
         }
@@ -137,6 +143,7 @@ impl BackupSchedule {
             overdue_at: self.since.map(|since| overdue_at(nightly.unwrap_or(since))),
             bucket: self.bucket.as_ref().map(|bucket| bucket.url.clone()),
             paused: self.paused,
+            cleanup_error: self.last.as_ref().and_then(|run| run.cleanup_error.clone()),
             failure: self
                 .failures
                 .iter()
@@ -156,8 +163,7 @@ pub(super) fn missing(view: &ClusterView) -> Option<MissingView> {
     let backup = view.backup.as_ref()?;
     if let Some(BackupRun { node, scheduled: true, error: Some(error), .. }) = &backup.failure {
         let text = format!("{FAILED} on node {node}: {error}");
-        let action = "remove the cause, and repeat it. After `rookery setup`, run there: \
-                      `systemctl start rookery-backup`";
+        let action = "remove the cause, and run `sudo rookery backup` on that machine";
         return Some(MissingView::new(Part::Settings, &[node], text, action.to_owned()));
     }
     backup.overdue_at.filter(|at| *at < view.time)?;
@@ -185,8 +191,8 @@ mod tests {
             at: 5,
             node: node.into(),
             scheduled,
-            to_bucket: false,
             error: error.map(Into::into),
+            ..BackupRun::default()
         }
     }
 

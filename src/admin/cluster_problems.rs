@@ -43,7 +43,7 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
     }
     let after_leaders = all.iter().take_while(|missing| missing.part == Part::Leaders).count();
     all.splice(after_leaders..after_leaders, unfit_nodes::missing(view));
-    all.extend(view.nodes.iter().filter_map(full_disk));
+    all.extend(view.nodes.iter().filter(|node| has_full_disk(node)).map(full_disk));
     all.extend(view.files.iter().flat_map(|files| missing_files::missing(view, files)));
     all.extend(view.problems.iter().map(different_setting));
     all.extend(view.nodes.iter().filter_map(wrong_certificate));
@@ -132,13 +132,16 @@ pub(super) fn end_drain(node: &str) -> String {
     format!("restart node {node}, or end its drain with `rookery drain {node} --undo`")
 }
 
-fn full_disk(node: &NodeView) -> Option<MissingView> {
-    node.metric("rookery_disk_full").filter(|is_full| *is_full > 0.0)?;
+pub(super) fn has_full_disk(node: &NodeView) -> bool {
+    node.metric("rookery_disk_full").is_some_and(|is_full| is_full > 0.0)
+}
+
+fn full_disk(node: &NodeView) -> MissingView {
     let text =
         format!("the disk of node {} is nearly full: its shards refuse new messages", node.name);
     let action = "free more disk space than `storage.free_min_mib`; see \"A nearly full disk\" in \
                   docs/operate/repair.md";
-    Some(MissingView::new(Part::Settings, &[&node.name], text, action.to_owned()))
+    MissingView::new(Part::Settings, &[&node.name], text, action.to_owned())
 }
 
 fn wrong_certificate(node: &NodeView) -> Option<MissingView> {

@@ -4,7 +4,7 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 use actors::message::Refusal;
-use actors::register::Write;
+use actors::register::{self, Write};
 use actors::router::Router;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -63,6 +63,16 @@ impl<T: Default + Serialize + DeserializeOwned> JsonRegister<T> {
         let value = serde_json::from_slice(&register.value).map_err(|_| Problem::internal())?;
         Ok((register.version, value))
     }
+}
+
+/// Returns whether this node leads the shard of the registers. It then does the jobs that need one node.
+pub(super) fn leads_registers(cluster: &Router) -> bool {
+    cluster.serving_leader(register::SHARD).is_some_and(|(_, node)| node == cluster.me())
+}
+
+/// Returns the id of the restore that has written this node's data. The registers come back with it.
+pub(super) fn restore_id(cluster: &Router) -> Option<String> {
+    cluster.origin().map(|origin| format!("{:x}", origin.seed))
 }
 
 fn problem(refusal: Refusal) -> Problem {

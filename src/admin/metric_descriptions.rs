@@ -54,6 +54,7 @@ const ALL: &[(&str, &str)] = &[
         "rookery_media_single_copies",
         "Files of which only this node has a copy, although others should.",
     ),
+    ("rookery_media_free_min_bytes", "Free space below which this node stores no new files."),
     ("rookery_media_stored_bytes", "Size of the files on this node."),
     ("rookery_media_transfers", "Uploads and downloads in progress."),
     ("rookery_memory_budget_bytes", "Limit for the memory of the mailboxes."),

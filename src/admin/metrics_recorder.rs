@@ -47,6 +47,7 @@ const SELECTED: &[&str] = &[
     "rookery_disk_wait_seconds",
     "rookery_journal_write_p99_seconds",
     "rookery_mailboxes",
+    "rookery_media_free_min_bytes",
     "rookery_media_lost_files",
     "rookery_media_short_files",
     "rookery_media_single_copies",

@@ -19,6 +19,8 @@ mod drain;
 pub(crate) mod explain;
 pub(crate) mod groups;
 mod guard;
+mod heartbeat;
+mod hints;
 pub mod join;
 mod json_register;
 mod metric_descriptions;
@@ -27,7 +29,9 @@ mod missing_files;
 mod nodes;
 mod nodes_view;
 mod safety;
+mod send_check;
 mod settled_view;
+mod storage_warnings;
 #[cfg(test)]
 mod tests;
 mod token;
@@ -68,10 +72,15 @@ pub use cluster_problems::{
 };
 pub use drain::{Drain, StopInProgress, drain_routes};
 pub use guard::Guard;
+pub(crate) use heartbeat::Heartbeat;
+pub(crate) use hints::Hints;
 pub use metrics_recorder::{Recorder, RecorderTaken};
 pub use nodes::Nodes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
+pub(crate) use safety::outdated_address;
 pub use safety::{DomainView, LossView, admission_warning, record_type, warnings};
+pub(crate) use send_check::SendCheck;
+pub(crate) use storage_warnings::storage_warnings;
 pub use token::AdminTokens;
 pub use usage::{UsageView, UserUsage};
 pub use view::{
@@ -174,6 +183,8 @@ pub(crate) fn account_calls() -> OpenApiRouter<SharedApi> {
     alerts::list,
     alerts::add,
     alerts::remove,
+    heartbeat::set,
+    heartbeat::end,
     join::invite,
 ))]
 struct ClusterCalls;

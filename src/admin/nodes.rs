@@ -90,7 +90,7 @@ async fn list(State(nodes): State<Arc<Nodes>>) -> Json<NodesView> {
     extensions(("x-codes" = json!(["conflict"]))),
 )]
 async fn plan(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanView>, Problem> {
-    Ok(Json(nodes.plan(&body).await?.1))
+    Ok(Json(nodes.plan(&nodes.cluster.nodes(), read(&body)?).await?.1))
 }
 
 /// Adds, removes or renames nodes, or moves shards.
@@ -104,7 +104,12 @@ async fn plan(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanV
     extensions(("x-codes" = json!(["conflict"]))),
 )]
 async fn change(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanView>, Problem> {
-    nodes.change(&body).await.map(Json)
+    nodes.change(&nodes.cluster.nodes(), read(&body)?).await.map(Json)
+}
+
+fn read(body: &[u8]) -> Result<NodesChange, Problem> {
+    serde_json::from_slice(body)
+        .map_err(|error| Problem::new(Code::BadRequest, format!("invalid request body: {error}")))
 }
 
 impl Nodes {
@@ -173,9 +178,18 @@ impl Nodes {
         if is_known { Ok(()) } else { Err(upgrading(level)) }
     }
 
-    /// Begins the change that a body requests.
-    pub(super) async fn change(&self, body: &[u8]) -> Result<PlanView, Problem> {
-        let (map, plan) = self.plan(body).await?;
+    /// Begins the addition of a node. A cluster that has shrunk to one copy returns to `copies`.
+    pub(super) async fn grow(&self, name: String, copies: u16) -> Result<PlanView, Problem> {
+        let mut map = Arc::unwrap_or_clone(self.cluster.nodes());
+        if map.copies == 1 {
+            map.copies = copies;
+        }
+        self.change(&map, NodesChange { add: vec![name], ..NodesChange::default() }).await
+    }
+
+    /// Begins a change of a map.
+    async fn change(&self, map: &ClusterMap, asked: NodesChange) -> Result<PlanView, Problem> {
+        let (map, plan) = self.plan(map, asked).await?;
         let (version, level) = (map.version, map.level());
         self.cluster.change_map(map, COMMIT_WITHIN).await.map_err(|refusal| match refusal {
         Refusal::Conflict => outdated(),
@@ -196,23 +210,23 @@ impl Nodes {
         Ok(plan)
     }
 
-    /// Returns the next map for the request in a body, and its description.
-    async fn plan(&self, body: &[u8]) -> Result<(ClusterMap, PlanView), Problem> {
-        let mut asked: NodesChange = serde_json::from_slice(body).map_err(|error| {
-            Problem::new(Code::BadRequest, format!("invalid request body: {error}"))
-        })?;
-        let map = self.cluster.nodes();
+    /// Returns the next map for a request, and its description.
+    async fn plan(
+        &self,
+        map: &ClusterMap,
+        mut asked: NodesChange,
+    ) -> Result<(ClusterMap, PlanView), Problem> {
         if asked.version.is_some_and(|version| version != map.version) {
             return Err(outdated());
         }
-        self.require_level(&map, map::LEVEL)?;
-        let situation = self.situation(&map).await;
+        self.require_level(map, map::LEVEL)?;
+        let situation = self.situation(map).await;
         let lost = asked.lost.take();
-        let plan = rules::plan(&map, &request(asked)?, &situation).map_err(refused)?;
-        self.require_level(&map, plan.map.level())?;
-        let mut view = describe(&map, &plan, &situation);
+        let plan = rules::plan(map, &request(asked)?, &situation).map_err(refused)?;
+        self.require_level(map, plan.map.level())?;
+        let mut view = describe(map, &plan, &situation);
         self.observed.count_files().await;
-        let copies = (self.media.copies_under(&map), self.media.copies_under(&plan.map));
+        let copies = (self.media.copies_under(map), self.media.copies_under(&plan.map));
         view.file_copies = self.media.bucket.is_none().then_some(copies);
         include_files(&mut view, &self.observed.cluster().files.unwrap_or_default());
         if let Some(name) = lost.and_then(|lost| view.lost().find(|it| !lost.contains(it))) {

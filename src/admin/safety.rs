@@ -9,8 +9,9 @@ use super::cluster_problems::{leaderless, needed};
 use super::view::{ClusterView, MissingView, NodeState, NodeView, Part};
 use crate::config::{Auth, host_of_url};
 
-/// DNS records of the name that the nodes share, as the answering node finds them.
+/// DNS records of the name of the server, as the answering node finds them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
 pub struct DomainView {
     /// The name.
     pub name: String,
@@ -22,6 +23,15 @@ pub struct DomainView {
     /// Addresses at which no server accepts connections.
     #[schema(value_type = Vec<String>)]
     pub silent: Vec<IpAddr>,
+    /// Addresses at which a server outside this cluster answers.
+    #[schema(value_type = Vec<String>)]
+    pub strangers: Vec<IpAddr>,
+    /// Addresses that may lead to this machine through a router, although it does not reach them.
+    #[schema(value_type = Vec<String>)]
+    pub unverified: Vec<IpAddr>,
+    /// Whether the name servers of the zone have answered, and not the resolver of the machine.
+    /// `None` before the first lookup.
+    pub authoritative: Option<bool>,
 }
 
 /// Effect of the loss of one machine.
@@ -39,9 +49,13 @@ impl DomainView {
         node.address.is_some_and(|address| self.addresses.contains(&address))
     }
 
+    fn is_missing(&self) -> bool {
+        self.addresses.is_empty() && self.authoritative == Some(true)
+    }
+
     /// Returns whether the records name the machines, and no load balancer.
     fn is_direct(&self, view: &ClusterView) -> bool {
-        view.nodes.iter().any(|node| self.leads_to(node))
+        self.is_missing() || view.nodes.iter().any(|node| self.leads_to(node))
     }
 }
 
@@ -87,25 +101,18 @@ fn reason(view: &ClusterView, node: &NodeView) -> Option<String> {
     (has_relay(node) && !others().any(has_relay)).then(|| "only it relays calls".to_owned())
 }
 
-/// Returns the DNS records that are dead or missing.
+/// Returns the DNS records that are dead, missing, or lead to another server.
 #[must_use]
 pub fn warnings(view: &ClusterView) -> Vec<MissingView> {
     let Some(domain) = &view.domain else { return Vec::new() };
-    let (name, mut all) = (&domain.name, Vec::new());
+    let name = &domain.name;
+    let mut all: Vec<MissingView> =
+        domain.addresses.iter().filter_map(|it| wrong_record(view, domain, *it)).collect();
     let mut add = |nodes: &[&str], text, action| {
         all.push(MissingView::new(Part::Settings, nodes, text, action));
     };
-    for address in &domain.addresses {
-        let node = view.nodes.iter().find(|node| node.address == Some(*address));
-        let is_down = node.is_some_and(|node| node.state == NodeState::Down && !node.cut_off);
-        if is_down || domain.silent.contains(address) {
-            let text = format!(
-                "the DNS record of {name} with {address} leads to no running node: new visitors \
-                 wait, and the certificate may not be renewed"
-            );
-            let action = "start that machine and open its port, or remove the record".to_owned();
-            add(node.map(|node| node.name.as_str()).as_slice(), text, action);
-        }
+    if domain.is_missing() && !domain.has_node_names {
+        add(&[], format!("{name} has no DNS record"), lead_here(view, name));
     }
     let is_judged = |node: &&NodeView| {
         domain.has_node_names && node.state == NodeState::Up && host_of_url(&node.url) == name
@@ -126,6 +133,49 @@ pub fn warnings(view: &ClusterView) -> Vec<MissingView> {
         }
     }
     all
+}
+
+fn wrong_record(view: &ClusterView, domain: &DomainView, address: IpAddr) -> Option<MissingView> {
+    let name = &domain.name;
+    let node = view.nodes.iter().find(|node| node.address == Some(address));
+    let is_down = node.is_some_and(|node| node.state == NodeState::Down && !node.cut_off);
+    let (fault, action) = if domain.strangers.contains(&address) {
+        let fault =
+            "a server outside this cluster: its users and these do not get each other's messages";
+        let action = "keep one server behind the domain, and remove the records of the other. A \
+                      further machine must join with `rookery nodes invite`";
+        (fault, action.to_owned())
+    } else if is_down || domain.silent.contains(&address) {
+        let action = match view.nodes.len() {
+            1 => format!("{}, and remove this one", lead_here(view, name)),
+            _ => "start that machine and open its port, or remove the record".to_owned(),
+        };
+        ("no running node: new visitors wait, and the certificate may not be renewed", action)
+    } else {
+        return None;
+    };
+    let text = format!("the DNS record of {name} with {address} leads to {fault}");
+    let node = node.map(|node| node.name.as_str());
+    Some(MissingView::new(Part::Settings, node.as_slice(), text, action))
+}
+
+/// Returns the action that leads a name to the machine of the answering node.
+fn lead_here(view: &ClusterView, name: &str) -> String {
+    let own = view.nodes.iter().find(|node| node.name == view.node).and_then(|node| node.address);
+    match own.filter(|address| !address.is_loopback()) {
+        Some(address) => format!("add the record `{name} {} {address}`", record_type(address)),
+        None => "add a record with the present public address of this machine".to_owned(),
+    }
+}
+
+/// Returns the warning about a machine that has lost its configured address.
+pub(crate) fn outdated_address(node: &str, outdated: IpAddr, present: IpAddr) -> MissingView {
+    let text = format!(
+        "node {node} has another address than its configuration: {present} instead of {outdated}, \
+         so calls and files fail there"
+    );
+    let action = format!("on its machine, run `sudo rookery setup --address {present}`");
+    MissingView::new(Part::Settings, &[node], text, action)
 }
 
 /// Returns a warning if single sign-on opens a closed server.

@@ -55,7 +55,7 @@ pub struct ClusterView {
     /// Age and last error of the backups. Omitted by earlier versions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupStatus>,
-    /// DNS records of the name that the nodes share. Omitted if they share none with `[acme]`.
+    /// DNS records of the name of the server. Omitted without `[acme]`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domain: Option<DomainView>,
     /// Effect of the loss of each machine. Omitted by earlier versions.
@@ -64,6 +64,9 @@ pub struct ClusterView {
     /// Dangers that do not make the cluster incomplete. Omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<MissingView>,
+    /// Advice that causes no alert, and does not stop the heartbeat. Omitted if there is none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hints: Vec<MissingView>,
     /// Clock of the answering node, in milliseconds since the Unix epoch.
     #[serde(default)]
     pub time: u64,
@@ -191,7 +194,7 @@ pub struct NodeView {
     /// URL that leads to this node only. Omitted until its DNS record and its certificate exist.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_url: Option<String>,
-    /// IP address for the other nodes. Omitted if they dial a name.
+    /// Present IP address of the machine. Omitted if it is unknown, and the other nodes dial a name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub address: Option<IpAddr>,

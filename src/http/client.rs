@@ -18,6 +18,8 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
 
+use super::any_certificate::AnyCertificate;
+
 /// Client for `https://` and `http://`, with request bodies of type `B`.
 pub type HttpsClient<B> = Client<HttpsConnector<HttpConnector>, B>;
 
@@ -49,8 +51,21 @@ pub fn https<B: Body<Data: Send> + Send>(keep_alive: KeepAlive) -> io::Result<Ht
 /// Returns a client like [`https`] that requires the certificate for `name` from each address, and
 /// never sends without encryption.
 pub fn https_for<B: Body<Data: Send> + Send>(name: &str) -> io::Result<HttpsClient<B>> {
+    with_fixed_name(machine_settings()?, name)
+}
+
+/// Returns a client like [`https_for`] that accepts any certificate. It must send no secret.
+pub(crate) fn unverified_for<B: Body<Data: Send> + Send>(name: &str) -> io::Result<HttpsClient<B>> {
+    let settings = tls()?.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate));
+    with_fixed_name(settings.with_no_client_auth(), name)
+}
+
+fn with_fixed_name<B: Body<Data: Send> + Send>(
+    settings: ClientConfig,
+    name: &str,
+) -> io::Result<HttpsClient<B>> {
     let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
-    let connector = HttpsConnectorBuilder::new().with_tls_config(machine_settings()?).https_only();
+    let connector = HttpsConnectorBuilder::new().with_tls_config(settings).https_only();
     let connector = connector.with_server_name_resolver(FixedServerNameResolver::new(name));
     Ok(builder(KeepAlive::Off).build(connector.enable_http1().build()))
 }

@@ -6,6 +6,7 @@
 //! Never     defines routes: `rest`, `admin` and `media` bring their own.
 //! Fails by  closing the connection.
 
+mod any_certificate;
 pub mod client;
 mod connection_limit;
 mod file_threads;

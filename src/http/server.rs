@@ -445,7 +445,7 @@ async fn finish_answer(
 /// Answers OPTIONS on the health paths like GET, as some load balancers use it for their checks. A
 /// browser's CORS preflight request stays unchanged.
 fn accept_options(request: &mut Request<Body>) {
-    let is_health = matches!(request.uri().path(), "/healthz" | "/readyz");
+    let is_health = matches!(request.uri().path(), "/healthz" | "/readyz" | "/sendz");
     let is_preflight = request.headers().contains_key(ACCESS_CONTROL_REQUEST_METHOD);
     if request.method() == Method::OPTIONS && is_health && !is_preflight {
         *request.method_mut() = Method::GET;

@@ -337,6 +337,9 @@ impl Media {
     /// Updates the metrics of the stored files, and reports a full disk. Never returns.
     async fn measure(self: Arc<Self>) {
         let mut had_space = true;
+        if self.bucket.is_none() {
+            metrics::gauge!("rookery_media_free_min_bytes").set(number(self.settings.free_min));
+        }
         loop {
             let has_space = self.status().has_space;
             if had_space && !has_space && self.bucket.is_none() {

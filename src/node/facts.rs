@@ -1,5 +1,7 @@
 //! Facts for the other nodes: settings of `cluster.toml` that must be equal on all nodes.
 
+use std::collections::BTreeMap;
+
 use actors::facts::{self, Facts, Hash};
 use actors::ids::millis;
 use aws_lc_rs::hmac;
@@ -16,7 +18,15 @@ pub(super) fn of(config: &Config) -> Facts {
     let hash = |name: &str, secrets: &[&Secret]| hash(&key, name, secrets);
     let old: Vec<&Secret> = config.auth.old_secrets.iter().collect();
     let push: Vec<&Secret> = config.push.secret.iter().collect();
-    Facts::default()
+    let shared = config.shared_settings().into_iter();
+    let shared: BTreeMap<String, Hash> =
+        shared.map(|(name, value)| (name.to_owned(), hash(name, &[&value.into()]))).collect();
+    let facts = match config.acme {
+        Some(_) => Facts::default().with(facts::ADDRESSES, &(None, None)),
+        None => Facts::default(),
+    };
+    facts
+        .with(facts::SHARED_SETTINGS, &shared)
         .with(facts::DURABILITY, &durability.to_owned())
         .with(facts::ENTRIES_MAX, &u64::from(config.mailbox.entries_max))
         .with(facts::BYTES_MAX, &config.mailbox.bytes_max)

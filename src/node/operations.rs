@@ -1,4 +1,4 @@
-//! Operations: services of a node for its operator: nodes, joins, backups, alerts, closures.
+//! Operations: services of a node for its operator: nodes, joins, backups, alarms, closures.
 
 use std::sync::Arc;
 
@@ -7,9 +7,9 @@ use axum::Router as Routes;
 use tokio::task::JoinHandle;
 
 use super::closed_accounts;
-use super::status::View;
+use super::status::{View, domain};
 use crate::admin::join::Joins;
-use crate::admin::{Alerts, Nodes};
+use crate::admin::{Alerts, Heartbeat, Nodes, SendCheck};
 use crate::config::{self, Config};
 use crate::rest::Rest;
 
@@ -32,16 +32,25 @@ impl Operations {
     ) -> Self {
         let nodes = Nodes::new(config, own, router.clone(), view.clone());
         let joins = Joins::new(config, own, router, Arc::clone(&nodes), rest.clone());
-        let (backups, alerts) = (view.backups(), Alerts::new(router, rest.clone(), view.clone()));
-        let operators = backups.routes().merge(alerts.routes()).merge(joins.operator_routes());
+        let (backups, hints) = (view.backups(), view.hints());
+        let alerts = Alerts::new(router, rest.clone(), view.clone(), hints.clone());
+        let check = SendCheck::new(router, view.clone());
+        let heartbeat = Heartbeat::new(router, view.clone(), Arc::clone(&check), hints.clone());
+        let operators = backups.routes().merge(alerts.routes()).merge(heartbeat.routes());
+        let operators = operators.merge(joins.operator_routes());
+        let mut clients = joins.client_routes().merge(check.routes());
+        if config.acme.is_some() {
+            clients = clients.merge(domain::identity::routes(router.boot()));
+        }
         let tasks = vec![
             tokio::spawn(Arc::clone(backups).keep()),
             tokio::spawn(Arc::clone(backups).follow_schedule()),
             tokio::spawn(alerts.keep()),
+            tokio::spawn(heartbeat.keep()),
             tokio::spawn(closed_accounts::erase_in_time(router.clone(), rest.clone())),
             tokio::spawn(Arc::clone(&nodes).adopt_first_zones()),
             tokio::spawn(Arc::clone(view).watch_domain()),
         ];
-        Self { tasks, operators: operators.merge(nodes.routes()), clients: joins.client_routes() }
+        Self { tasks, operators: operators.merge(nodes.routes()), clients }
     }
 }

@@ -1,12 +1,13 @@
 //! Cluster status: state of the cluster as known to this node, for the admin API and metrics.
 
 mod client_urls;
-mod domain;
+pub(super) mod domain;
 mod empty_disks;
 mod files;
 mod fitness;
 mod gauges;
 mod outages;
+mod settings;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
@@ -28,8 +29,8 @@ use super::drain::Probes;
 use super::readiness::{NotReady, Readiness, ShardObservation};
 use crate::accounts::Pending;
 use crate::admin::{
-    self, Backups, ClusterView, LevelView, NodeState, NodeView, ProblemView, Recorder, ReplicaView,
-    SessionView, ShardView, StatusSource, WhereQuery, WhereView,
+    self, Backups, ClusterView, Hints, LevelView, NodeState, NodeView, ProblemView, Recorder,
+    ReplicaView, SessionView, ShardView, StatusSource, WhereQuery, WhereView,
 };
 use crate::config::Config;
 use crate::gateway::ConnectionRegistry;
@@ -58,6 +59,7 @@ pub(super) struct View {
     /// Section of this node in the configuration.
     node: crate::config::Node,
     backups: Arc<Backups>,
+    hints: Hints,
     lookups: Mutex<Lookups>,
     own: RwLock<Vec<ShardStatus>>,
     readiness: Mutex<Readiness>,
@@ -95,6 +97,7 @@ impl View {
             workers,
             registry,
             node: own.clone(),
+            hints: Hints::default(),
             lookups: Mutex::default(),
             own: RwLock::default(),
             readiness: Mutex::default(),
@@ -115,6 +118,10 @@ impl View {
 
     pub(super) const fn backups(&self) -> &Arc<Backups> {
         &self.backups
+    }
+
+    pub(super) const fn hints(&self) -> &Hints {
+        &self.hints
     }
 
     /// Updates the status and the clock of the gateway every second. Never returns.
@@ -216,7 +223,7 @@ impl View {
             name: node.name.clone(),
             url: node.contact.url.clone(),
             node_url: self.node_url(id),
-            address: domain::address_of(node),
+            address: self.address_of(id, node),
             admin_url: node.contact.admin_url.clone(),
             state: NodeState::Down,
             empty: false,
@@ -279,7 +286,7 @@ impl View {
             separates: problem.separates,
             text: problem.text,
         };
-        self.router.problems().into_iter().map(view).collect()
+        self.router.problems().into_iter().map(view).chain(self.different_settings()).collect()
     }
 
     fn shard(
@@ -358,9 +365,10 @@ impl StatusSource for View {
         view.files = self.files(&map, &view.nodes);
         admin::add_zones(&mut view, &map, &self.router.configured_zones());
         view.missing = admin::missing(&view);
-        view.domain.clone_from(&lock(&self.lookups).domain);
-        view.warnings = admin::warnings(&view);
+        self.add_domain(&map, &mut view);
+        view.warnings.extend(admin::storage_warnings(&view));
         view.warnings.extend(admin::admission_warning(&self.config.auth));
+        view.hints = self.hints.all(&view, &self.config);
         lock(&self.outages).add_to(&mut view);
         view
     }

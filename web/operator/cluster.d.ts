@@ -7,6 +7,7 @@ export interface Cluster {
   level?: { current: number; next?: number; waits_for?: string[] };
   missing?: Missing[];
   warnings?: Missing[];
+  hints?: Missing[];
   backup?: { last?: number | null; failure?: { node: string; error?: string | null } | null };
   files?: { copies?: number; stored?: number };
   time: number;

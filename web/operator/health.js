@@ -31,8 +31,8 @@ function tolerance({ nodes, shards, files }) {
  *
  * @param {Cluster} cluster
  */
-function notes({ warnings = [], backup, time }) {
-  const all = warnings.map(({ text, action }) => `${sentence(text)} ${sentence(action ?? "")}`);
+function notes({ warnings = [], hints = [], backup, time }) {
+  const all = [...warnings, ...hints].map(({ text, action }) => `${sentence(text)} ${sentence(action ?? "")}`);
   if (!backup) return all;
   // Whole hours keep screen readers from reading the text again and again.
   const hours = Math.floor((time - (backup.last ?? time)) / 3_600_000);

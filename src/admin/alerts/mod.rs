@@ -2,6 +2,9 @@
 //!
 //! The leader of shard 0 sends ordinary messages from an account of the cluster, so they reach each
 //! client and cause notifications. They are not encrypted: nodes have no keys.
+//!
+//! Promises  a trouble counts as told only when a mailbox has stored its message. These messages may
+//!           use the reserve of a full disk.
 
 mod rules;
 
@@ -9,16 +12,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use actors::clock;
 use actors::directory::Change;
 use actors::ids::{Cid, Conversation, DeviceId, Kind, UserId};
 use actors::message::people::Profile;
 use actors::message::sign_in::PASSKEY_MARK;
-use actors::message::{self, Content, Extra, Refusal};
+use actors::message::{self, Content, Extra, Limit, Refusal};
 use actors::packet::{
     AcceptContact, ChangeEntry, CreateAccount, GetAccess, GetPassword, SetProfile,
 };
 use actors::router::Router as Cluster;
-use actors::{clock, register};
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, put};
@@ -28,8 +31,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::json_register::JsonRegister;
-use super::{StatusSource, usage};
+use super::json_register::{JsonRegister, leads_registers};
+use super::{Hints, StatusSource, usage};
 use crate::api::input::named;
 use crate::api::problem::of_user;
 use crate::api::{Code, Problem, SharedApi};
@@ -49,15 +52,26 @@ pub struct Alerts {
     cluster: Cluster,
     api: SharedApi,
     observed: Arc<dyn StatusSource>,
+    hints: Hints,
     settings: JsonRegister<Settings>,
 }
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 struct Settings {
     /// Account that sends. Its name is random, so that nobody can have taken it.
     sender: Option<UserId>,
     recipients: BTreeSet<UserId>,
     ledger: Ledger,
+    /// Recipient that has not got the last alert, with the reason.
+    refusal: Option<String>,
+}
+
+/// State of the leading node between two looks at the cluster.
+#[derive(Default)]
+struct Progress {
+    changes: Changes,
+    /// Postponed message, with the ledger after it. Its text stays, so that nobody gets it twice.
+    postponed: Option<(String, Ledger)>,
 }
 
 /// Answer of `GET /admin/alerts`.
@@ -72,9 +86,10 @@ impl Alerts {
         cluster: &Cluster,
         api: SharedApi,
         observed: Arc<dyn StatusSource>,
+        hints: Hints,
     ) -> Arc<Self> {
         let settings = JsonRegister::new(cluster, "alerts/1");
-        Arc::new(Self { cluster: cluster.clone(), api, observed, settings })
+        Arc::new(Self { cluster: cluster.clone(), api, observed, hints, settings })
     }
 
     /// Returns the calls about the recipients. They check no token: the caller adds this.
@@ -85,40 +100,79 @@ impl Alerts {
             .with_state(Arc::clone(self))
     }
 
-    /// Sends the due messages while this node leads. Never returns.
+    /// Follows the settings, and sends the due messages while this node leads. Never returns.
     pub(crate) async fn keep(self: Arc<Self>) {
-        let mut changes = Changes::default();
+        let mut progress = Progress::default();
         loop {
-            tokio::time::sleep(clock::until_multiple(EVERY)).await;
-            let leader = self.cluster.serving_leader(register::SHARD).map(|(_, node)| node);
-            if leader != Some(self.cluster.me()) {
-                changes = Changes::default();
-            } else if let Err(problem) = self.tell(&mut changes).await {
+            if let Err(problem) = self.tell(&mut progress).await {
                 tracing::debug!(error = problem.detail(), "alerts postponed");
             }
+            tokio::time::sleep(clock::until_multiple(EVERY)).await;
         }
     }
 
-    async fn tell(&self, changes: &mut Changes) -> Result<(), Problem> {
-        let Settings { sender, recipients, mut ledger } = self.settings.read().await?;
-        let Some(sender) = sender.filter(|_| !recipients.is_empty()) else { return Ok(()) };
+    async fn tell(&self, progress: &mut Progress) -> Result<(), Problem> {
+        let Settings { sender, recipients, mut ledger, .. } = self.change(|_| Ok(())).await?;
+        let Some(sender) =
+            sender.filter(|_| !recipients.is_empty() && leads_registers(&self.cluster))
+        else {
+            *progress = Progress::default();
+            return Ok(());
+        };
+        let (text, ledger) = match progress.postponed.take() {
+            Some(postponed) => postponed,
+            None => (self.news(&mut ledger, &mut progress.changes).await, ledger),
+        };
+        let mut refusals = Vec::new();
+        for to in recipients.iter().filter(|_| !text.is_empty()) {
+            let sent = self.send(&sender, to, ledger.sent, &text).await;
+            refusals.extend(sent.err().map(|refusal| (to, refusal)));
+        }
+        let is_passing = |refusal: &Refusal| {
+            matches!(
+                refusal,
+                Refusal::Unavailable | Refusal::Overloaded | Refusal::Limit(Limit::DiskSpace)
+            )
+        };
+        if refusals.iter().any(|(_, refusal)| is_passing(refusal)) {
+            progress.postponed = Some((text, ledger));
+            return Err(Refusal::Unavailable.into());
+        }
+        let record = |settings: &mut Settings| {
+            if refusals.len() < recipients.len() {
+                settings.ledger.clone_from(&ledger);
+            }
+            if !text.is_empty() {
+                settings.refusal = refusals.first().map(|(to, refusal)| format!("{to}: {refusal}"));
+            }
+            Ok(())
+        };
+        self.change(record).await.map(drop)
+    }
+
+    /// Returns the text of the due message, which is empty if there is none. Records it in `ledger`.
+    async fn news(&self, ledger: &mut Ledger, changes: &mut Changes) -> String {
         let reports = usage::open_reports(&self.api.accounts).await.ok();
         let view = self.observed.cluster();
         let troubles = [view.missing, view.warnings].concat();
         let news = ledger.news(changes, &troubles, reports, self.cluster.agreed());
-        let text: String = news.join("\n\n").chars().take(TEXT_MAX).collect();
-        for to in recipients.iter().filter(|_| !text.is_empty()) {
-            match self.send(&sender, to, ledger.sent, &text).await {
-                Ok(()) => {}
-                Err(Refusal::Unavailable) => return Err(Refusal::Unavailable.into()),
-                Err(refusal) => tracing::warn!(user = %to, %refusal, "alert not sent"),
-            }
-        }
-        let record = |settings: &mut Settings| {
-            settings.ledger.clone_from(&ledger);
-            Ok(())
+        news.join("\n\n").chars().take(TEXT_MAX).collect()
+    }
+
+    /// Changes the settings, and returns them. This node then knows their sender and their hint.
+    async fn change(
+        &self,
+        change: impl Fn(&mut Settings) -> Result<(), Problem>,
+    ) -> Result<Settings, Problem> {
+        let settings = self.settings.update(|it| change(it).map(|()| it.clone())).await?;
+        self.cluster.set_alert_sender(settings.sender.clone());
+        let text = match &settings.refusal {
+            _ if settings.recipients.is_empty() => Some("no account gets alerts".to_owned()),
+            refusal => refusal.as_ref().map(|it| format!("the last alert has not reached {it}")),
         };
-        self.settings.update(record).await
+        let action = "name a recipient with `rookery user alerts USER`";
+        self.hints.set("alerts", text.map(|text| (text, action)));
+        Ok(settings)
     }
 
     /// Sends a message. A repetition with the same `number` arrives once.
@@ -210,9 +264,10 @@ async fn add(
             let detail = format!("at most {RECIPIENTS_MAX} users get alerts; first remove one");
             return Err(Problem::new(Code::Conflict, detail));
         }
+        settings.refusal = None;
         Ok(())
     };
-    alerts.settings.update(add).await?;
+    alerts.change(add).await?;
     alerts.send(&sender, &user, alerts.cluster.agreed().0, WELCOME).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -231,6 +286,11 @@ async fn remove(
     Path(user): Path<String>,
 ) -> Result<StatusCode, Problem> {
     let user = named(&user)?;
-    alerts.settings.update(|settings| Ok(settings.recipients.remove(&user))).await?;
+    let remove = |settings: &mut Settings| {
+        settings.recipients.remove(&user);
+        settings.refusal = None;
+        Ok(())
+    };
+    alerts.change(remove).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -27,12 +27,13 @@ pub(super) struct Ledger {
     open_reports: usize,
 }
 
-/// Times since which troubles have begun or ended without a message, by their keys.
+/// Troubles that have begun (`true`) or ended without a message, by their keys, with the time of that.
 #[derive(Debug, Default)]
-pub(super) struct Changes(BTreeMap<String, Timestamp>);
+pub(super) struct Changes(BTreeMap<String, (bool, Timestamp)>);
 
 impl Ledger {
-    /// Returns the paragraphs of the message that is due, and records them as told.
+    /// Returns the paragraphs of the message that is due, and records them as told. If the message is
+    /// not stored, the caller keeps the earlier ledger, and the next call returns them again.
     pub(super) fn news(
         &mut self,
         changes: &mut Changes,
@@ -42,9 +43,13 @@ impl Ledger {
     ) -> Vec<String> {
         let present: BTreeMap<String, &MissingView> =
             troubles.iter().take(TROUBLES_MAX).map(|it| (key(it), it)).collect();
-
-        let mut is_settled =
-            |key: &String| now.since(*changes.0.entry(key.clone()).or_insert(now)) >= SETTLED_AFTER;
+        changes.0.retain(|key, (has_begun, _)| {
+            *has_begun == present.contains_key(key) && *has_begun != self.told.contains_key(key)
+        });
+        let mut is_settled = |key: &String| {
+            let (_, at) = changes.0.entry(key.clone()).or_insert((present.contains_key(key), now));
+            now.since(*at) >= SETTLED_AFTER
+        };
         let mut news = Vec::new();
         self.told.retain(|key, (text, _)| {
             let has_ended = !present.contains_key(key) && is_settled(key);
@@ -60,11 +65,9 @@ impl Ledger {
                 let action =
                     if action.is_empty() { String::new() } else { format!("\nTo do: {action}") };
                 news.push(format!("Problem: {text}{action}"));
-
                 self.told.insert(key.clone(), (headline(text), now));
             }
         }
-        changes.0.retain(|key, _| present.contains_key(key) != self.told.contains_key(key));
         if let Some(open) = open_reports
             && std::mem::replace(&mut self.open_reports, open) < open
         {
@@ -118,6 +121,17 @@ mod tests {
     fn a_restart_is_not_told_but_a_failed_backup_is_at_once() {
         assert_eq!(messages("node down", |second| second % 100 < 50, 1_000), []);
         assert_eq!(messages(backup_schedule::FAILED, |_| true, 1_000), [(0, "Problem".to_owned())]);
+    }
+
+    #[test]
+    fn a_refused_message_is_due_again_at_once_and_has_no_resolution() {
+        let (ledger, mut changes) = (Ledger::default(), Changes::default());
+        let full = [MissingView::new(Part::Settings, &[], "disk full".to_owned(), String::new())];
+        let mut due = |troubles: &[MissingView], second: u64| {
+            ledger.clone().news(&mut changes, troubles, None, Timestamp(second * 1_000)).len()
+        };
+        assert_eq!([0, 60, 70].map(|second| due(&full, second)), [0, 1, 1]);
+        assert_eq!([80, 200].map(|second| due(&[], second)), [0, 0]);
     }
 
     #[test]

@@ -24,8 +24,8 @@ use bytes::Bytes;
 use rand::Rng;
 use serde_json::{Value, json};
 
+use super::Nodes;
 use super::json_register::JsonRegister;
-use super::{Nodes, NodesChange};
 use crate::api::{Code, Problem, SharedApi, in_common, input, peer_of};
 use crate::audit::{self, Event};
 use crate::config::{self, Config, host_of};
@@ -199,8 +199,7 @@ impl Joins {
     /// Adds a waiting node, and returns its name. The successor of a lost one needs no change.
     async fn add(&self, name: String) -> Result<String, Problem> {
         if self.cluster.nodes().find(&name).is_none() {
-            let change = json!(NodesChange { add: vec![name.clone()], ..NodesChange::default() });
-            self.nodes.change(change.to_string().as_bytes()).await?;
+            self.nodes.grow(name.clone(), self.config.cluster.replicas).await?;
             record("change_nodes", Ok(()), Some(&name));
         }
         Ok(name)

@@ -1,0 +1,33 @@
+//! Settings in the status: the shared settings in which another node differs from this one.
+
+use std::collections::BTreeMap;
+
+use actors::facts::{self, Hash};
+use actors::ids::NodeId;
+
+use super::View;
+use crate::admin::ProblemView;
+
+impl View {
+    /// Ignores the settings that only one of two nodes has, as during an upgrade.
+    pub(super) fn different_settings(&self) -> Vec<ProblemView> {
+        let of = |node: NodeId| -> BTreeMap<String, Hash> {
+            self.router.fact_of(node, facts::SHARED_SETTINGS).unwrap_or_default()
+        };
+        let (map, own, mut all) = (self.router.map(), of(self.me), Vec::new());
+        for (id, member) in map.others(self.me) {
+            let (me, node) = (map.name(self.me), &member.name);
+            let differs =
+                |(key, hash): &(String, Hash)| own.get(key).is_some_and(|own| own != hash);
+            all.extend(of(id).into_iter().filter(differs).map(|(key, _)| ProblemView {
+                node: node.clone(),
+                text: format!(
+                    "{key} differs between the nodes: {me} has another value than {node}"
+                ),
+                subject: key,
+                separates: false,
+            }));
+        }
+        all
+    }
+}
