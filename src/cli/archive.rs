@@ -68,8 +68,8 @@ pub(crate) async fn run(options: Options) -> Outcome {
         archive::save(&data, &to, accepted, disk, &mut { read }, &mut { written })?;
     let disks = data.iter().map(|data| Disk::open(data, DiskOptions::default()));
     let mut disks = Disks { disks: disks.collect::<Result<_, _>>()?, has_all_nodes };
-    let mut pool = LocalPool { pool: snapshot.pool(), room: None };
-    let copied = file_copy::copy(&mut disks, &mut pool, &mut snapshot, None, false).await?;
+    let pool = LocalPool { pool: snapshot.pool(), room: None };
+    let copied = file_copy::copy(&mut disks, &pool, &mut snapshot, None, false).await?;
     snapshot.finish()?;
     let names = |shards: &[ShardId]| shards.iter().map(ToString::to_string).collect::<Vec<_>>();
     if json {

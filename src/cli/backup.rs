@@ -4,6 +4,7 @@
 
 mod cluster;
 mod job;
+mod owner;
 mod report;
 pub(crate) mod schedule;
 mod shards;
@@ -20,16 +21,17 @@ use tokio::time::sleep;
 
 use super::admin::{AdminClient, AdminOptions};
 use super::backup_source::Source;
-use super::bucket::access;
+use super::bucket::{Purpose, access};
 use super::place::Place;
 use super::signals::StopSignals;
-use super::{Failure, Outcome, audit_logs, check, progress, say, snapshots};
+use super::{Failure, Outcome, audit_logs, check, progress, say, setup, snapshots};
 use cluster::Cluster;
 use job::Job;
+use report::Saved;
 
 /// Nice value of the command (`setpriority`). A node on the same machine has precedence.
 const NICE: i32 = 10;
-/// Pause of a nightly backup while another one is running.
+/// Pause of a backup to the usual place while another one is running.
 const BUSY_PAUSE: Duration = Duration::from_secs(15);
 /// Time of `--every-night` after midnight UTC, in seconds.
 const NIGHT_AT_S: u64 = 4 * 3_600;
@@ -42,7 +44,8 @@ const AGAIN_AFTER: Duration = Duration::from_secs(3_600);
 #[derive(Args)]
 pub(crate) struct Options {
     /// Directory or bucket for all backups of this cluster, such as s3://BUCKET/FOLDER. Use the same
-    /// one each time [default: the bucket of `rookery setup --backup-to`].
+    /// one each time [default: the bucket of `rookery setup --backup-to`, or else
+    /// /var/backups/rookery for a service, and `backups` beside any other configuration].
     #[arg(long, value_name = "DIR")]
     to: Option<PathBuf>,
     /// After a complete backup, delete all but the newest N complete ones [default: keep all].
@@ -85,7 +88,7 @@ impl Options {
 /// Place of one backup.
 enum Destination {
     Directory(PathBuf),
-    Bucket(BackupBucket),
+    Bucket(BackupBucket, Purpose),
 }
 
 /// Saves the cluster, or checks its backups.
@@ -175,74 +178,96 @@ async fn save(options: &Options, to: Option<&Place>, stop: &mut StopSignals) -> 
             options.tell(&text, json!({"done_by": node}));
             return Ok(());
         }
-        let destination = destination(to, &schedule, uses_schedule)?;
-        let to_bucket = matches!(destination, Destination::Bucket(_));
+        let destination = destination(options, to, &schedule, uses_schedule)?;
+        let mut run = BackupRun {
+            to_bucket: matches!(destination, Destination::Bucket(..)),
+            ..BackupRun::default()
+        };
         let outcome = match save_in(&destination, &mut cluster, options, stop).await {
-            Ok(true) => Ok(()),
+            Ok(Some(saved)) => {
+                run.cleanup_error.clone_from(&saved.cleanup_error);
+                conclude(&saved, &mut cluster, options).await
+            }
             Err(failure) => Err(failure),
-            Ok(false) => {
+            Ok(None) => {
                 let busy = Failure::from(ArchiveError::Busy(match destination {
                     Destination::Directory(dir) => dir,
-                    Destination::Bucket(bucket) => bucket.url.into(),
+                    Destination::Bucket(bucket, _) => bucket.url.into(),
                 }));
+                if !uses_schedule {
+                    return Err(busy);
+                }
+                eprintln!("waiting for the end of another backup");
                 tokio::select! {
-                    () = sleep(BUSY_PAUSE), if options.is_nightly() => continue,
-                    () = stop.received(), if options.is_nightly() => return Err(busy),
-                    else => return Err(busy),
+                    () = sleep(BUSY_PAUSE) => continue,
+                    () = stop.received() => return Err(busy),
                 }
             }
         };
         // The operator sees the failure of a command at once, but a success makes up for a failed night.
-        let scheduled = options.is_nightly() || uses_schedule && outcome.is_ok();
-        let run = BackupRun { scheduled, to_bucket, ..BackupRun::default() };
+        let makes_up = uses_schedule && schedule.since.is_some() && outcome.is_ok();
+        run.scheduled = options.is_nightly() || makes_up;
         schedule::report(cluster.node(), run, &outcome).await;
         return outcome;
     }
 }
 
 fn destination(
+    options: &Options,
     to: Option<&Place>,
     schedule: &BackupSchedule,
     uses_schedule: bool,
 ) -> Result<Destination, Failure> {
     match (schedule.active_bucket().filter(|_| uses_schedule), to) {
-        (Some(bucket), _) => Ok(Destination::Bucket(bucket.clone())),
+        (Some(bucket), _) => Ok(Destination::Bucket(bucket.clone(), Purpose::Scheduled)),
         (None, Some(Place::Directory(dir))) => Ok(Destination::Directory(dir.clone())),
-        (None, Some(Place::Bucket(address))) => {
-            access::resolve(address, schedule.active_bucket(), None).map(Destination::Bucket)
-        }
-        (None, None) => Err(Failure::configuration(
-            "the cluster has no bucket in use\n  to do: add --to DIR, or set one with `rookery setup \
-             --backup-to URL`. After `rookery setup`, `systemctl start rookery-backup` works, too",
+        (None, Some(Place::Bucket(address))) => Ok(Destination::Bucket(
+            access::resolve(address, schedule.active_bucket(), None)?,
+            Purpose::Typed,
         )),
+        (None, None) => {
+            let file = options.admin.config().ok_or_else(|| {
+                Failure::configuration(
+                    "the cluster has no bucket in use\n  to do: add --to DIR, or --config FILE",
+                )
+            })?;
+            Ok(Destination::Directory(setup::backups_of(&file)))
+        }
     }
 }
 
-/// Writes and prints one backup. Returns `false` if another one is running at the destination.
+/// Writes one backup. Returns `None` if another one is running at the destination.
 async fn save_in(
     destination: &Destination,
     cluster: &mut Cluster,
     options: &Options,
     stop: &mut StopSignals,
-) -> Result<bool, Failure> {
+) -> Result<Option<Saved>, Failure> {
     let config = options.admin.config().and_then(|file| check::load(&file).ok());
-    let is_local = matches!(destination, Destination::Directory(_));
-    let verifies = options.verify.is_some() || options.is_nightly() && is_local;
-    let mut job = Job { cluster, config, keep: options.keep, verifies };
-    let saved = match destination {
-        Destination::Directory(dir) => job.save_in_directory(dir, stop).await?,
-        Destination::Bucket(bucket) => job.save_in_bucket(bucket, stop).await?,
-    };
-    let Some(saved) = saved else { return Ok(false) };
-    let incompleteness = report::incompleteness(&saved);
+    let mut job = Job { cluster, config, keep: options.keep, verifies: options.verify.is_some() };
+    match destination {
+        Destination::Directory(dir) => {
+            if let Some(config) = job.config.as_ref().filter(|_| !options.every_night) {
+                owner::continue_as_node(dir, config)?;
+            }
+            job.verifies |= options.is_nightly() || options.to.is_none();
+            job.save_in_directory(dir, stop).await
+        }
+        Destination::Bucket(bucket, purpose) => job.save_in_bucket(bucket, *purpose, stop).await,
+    }
+}
+
+/// Prints a written backup, and tells the nodes of a complete one.
+async fn conclude(saved: &Saved, cluster: &mut Cluster, options: &Options) -> Outcome {
+    let incompleteness = report::incompleteness(saved);
     if incompleteness.is_none()
         && let Err(failure) =
             cluster.complete(saved.snapshot.contents.time.unwrap_or_default()).await
     {
         eprintln!("warning: the metric of the backup's age stays: {}", failure.message);
     }
-    report::print(&saved, options.json);
-    incompleteness.map_or(Ok(true), |text| Err(Failure::new(text)))
+    report::print(saved, options.json);
+    incompleteness.map_or(Ok(()), |text| Err(Failure::new(text)))
 }
 
 /// Checks all backups of a source. Fails if one is damaged, or if the newest is incomplete.

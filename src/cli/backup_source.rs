@@ -1,5 +1,6 @@
 //! Backup source: the directory or bucket from which backups are checked or restored.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -9,7 +10,7 @@ use rookery::admin::BackupBucket;
 
 use super::bucket::{Bucket, access};
 use super::place::Place;
-use super::{Failure, Outcome, audit_logs, progress, snapshots};
+use super::{Failure, Outcome, audit_logs, parallel, progress, snapshots};
 
 /// Backups, one backup, or an archive. Nothing is written there.
 pub(crate) struct Source {
@@ -119,23 +120,21 @@ impl Source {
             return Ok(archive::verify_files(all, &mut show)?);
         };
         let mut lists = all.iter().map(Snapshot::file_list).collect::<Result<Vec<_>, _>>()?;
-        for prefix in 0..DIRECTORIES {
-            let mut files = std::collections::BTreeMap::new();
+        let folders = (0..DIRECTORIES).map(|prefix| {
+            let mut files = BTreeMap::new();
             for list in &mut lists {
                 files.extend(
                     list.directory(prefix)?.into_iter().filter(|(_, stored)| !stored.blocked),
                 );
             }
-            for (id, stored) in files {
-                if !bucket.has_undamaged(&id, &stored).await? {
-                    return Err(
-                        ArchiveError::DamagedContent(bucket.dir().join(id.to_string())).into()
-                    );
-                }
-            }
             show(u64::from(prefix) + 1, DIRECTORIES.into());
-        }
-        Ok(())
+            Ok(files.into_iter().collect())
+        });
+        let check = async |(id, stored): (FileId, Stored)| {
+            let damage = || ArchiveError::DamagedContent(bucket.dir().join(id.to_string())).into();
+            bucket.has_undamaged(&id, &stored).await?.then_some(()).ok_or_else(damage)
+        };
+        parallel::in_groups(folders, check).await
     }
 
     /// Makes the content of a file readable at its path in the pool, until `release`.

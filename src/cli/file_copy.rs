@@ -1,14 +1,23 @@
 //! File copy: puts the photos and other files of a cluster into an archive or a backup.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use actors::archive::{ArchiveError, FileListWriter, FilePool, Snapshot};
 use actors::files::{DIRECTORIES, FileId, Stored};
 use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
 use rookery::media::Listing;
+use tokio::sync::Mutex;
 
 use super::room::Room;
 use super::{Failure, Outcome, progress};
+
+/// Number of listed files from which they are copied. Few files share a placement prefix.
+const BATCH: usize = 256;
+
+/// Next bytes of a file, or `None` if no node gives them.
+pub(crate) type Piece = Result<Option<Bytes>, Failure>;
+type Files = Listing<(FileId, Stored)>;
 
 /// Files of a running or a stopped cluster.
 pub(crate) trait FileSource {
@@ -16,25 +25,29 @@ pub(crate) trait FileSource {
     async fn directories(&mut self) -> Result<Listing<u16>, Failure>;
     /// Returns the files with this placement prefix, also the blocked ones.
     async fn list(&mut self, prefix: u16) -> Result<Listing<(FileId, Stored)>, Failure>;
-    /// Returns the next bytes of a file, or `None` if no node gives them.
-    async fn read(&mut self, id: &FileId, from: u64) -> Result<Option<Bytes>, Failure>;
+    async fn read(&mut self, id: &FileId, from: u64) -> Piece;
 }
 
 /// Pool that receives the files.
 pub(crate) trait FileStore {
+    /// Number of files that can be added at the same time.
+    const FILES_AT_ONCE: usize;
+
     /// Returns whether a file is there with the right size. Does not read it.
-    async fn has(&mut self, id: &FileId, stored: &Stored) -> Result<bool, Failure>;
+    fn has(&self, id: &FileId, stored: &Stored) -> Result<bool, Failure>;
     /// Reads a file, and returns whether it has its true content.
-    async fn is_undamaged(&mut self, id: &FileId, stored: &Stored) -> Result<bool, Failure>;
-    /// Copies a file. Returns whether the source gave its true content.
+    async fn is_undamaged(&self, id: &FileId, stored: &Stored) -> Result<bool, Failure>;
+    /// Copies a file. Returns whether `read_from` gave its true content.
     async fn add(
-        &mut self,
+        &self,
         id: &FileId,
         stored: &Stored,
-        source: &mut impl FileSource,
+        read_from: impl AsyncFn(u64) -> Piece,
     ) -> Result<bool, Failure>;
     /// Makes the new files with this placement prefix durable.
-    fn flush(&mut self, prefix: u16) -> Outcome;
+    fn flush(&self, prefix: u16) -> Outcome;
+    /// Frees the memory for a placement prefix that is done.
+    fn close(&self, _prefix: u16) {}
 }
 
 /// Pool in a directory.
@@ -45,23 +58,25 @@ pub(crate) struct LocalPool {
 }
 
 impl FileStore for LocalPool {
-    async fn has(&mut self, id: &FileId, stored: &Stored) -> Result<bool, Failure> {
+    const FILES_AT_ONCE: usize = 1;
+
+    fn has(&self, id: &FileId, stored: &Stored) -> Result<bool, Failure> {
         Ok(self.pool.has(id, stored))
     }
 
-    async fn is_undamaged(&mut self, id: &FileId, stored: &Stored) -> Result<bool, Failure> {
+    async fn is_undamaged(&self, id: &FileId, stored: &Stored) -> Result<bool, Failure> {
         Ok(self.pool.check(id, stored).is_ok())
     }
 
     async fn add(
-        &mut self,
+        &self,
         id: &FileId,
         stored: &Stored,
-        source: &mut impl FileSource,
+        read_from: impl AsyncFn(u64) -> Piece,
     ) -> Result<bool, Failure> {
         let (mut new, mut at) = (self.pool.begin()?, 0);
         while at < stored.size {
-            let piece = source.read(id, at).await?.filter(|piece| !piece.is_empty());
+            let piece = read_from(at).await?.filter(|piece| !piece.is_empty());
             let Some(piece) = piece else { break };
             self.room.iter().try_for_each(|room| room.require(stored.size - at))?;
             new.add(&piece)?;
@@ -70,7 +85,7 @@ impl FileStore for LocalPool {
         Ok(new.finish(id, stored)?)
     }
 
-    fn flush(&mut self, prefix: u16) -> Outcome {
+    fn flush(&self, prefix: u16) -> Outcome {
         Ok(self.pool.flush(prefix)?)
     }
 }
@@ -105,35 +120,30 @@ pub(crate) struct CopyReport {
 /// trusting its size.
 pub(crate) async fn copy(
     source: &mut impl FileSource,
-    pool: &mut impl FileStore,
+    pool: &impl FileStore,
     snapshot: &mut Snapshot,
     earlier: Option<Snapshot>,
     verifies: bool,
 ) -> Result<CopyReport, Failure> {
-    let mut copier = Copier { source, pool, verifies, copied: CopyReport::default() };
+    let (copied, unflushed) = (CopyReport::default(), BTreeSet::new());
+    let mut copier = Copier { source, pool, verifies, copied, unflushed };
     let mut list = FileListWriter::create(&snapshot.dir)?;
     let mut earlier = earlier.as_ref().map(Snapshot::file_list).transpose()?;
     let used = copier.source.directories().await?;
     let (mut show, mut is_complete) = (progress::line("saving", "folders of files"), true);
-    for prefix in 0..DIRECTORIES {
-        let (mut files, mut is_listed) = (BTreeMap::new(), used.is_complete);
-        if let Ok(done) = used.items.binary_search(&prefix) {
-            let saved = copier.directory(prefix).await?;
-            files.extend(saved.items);
-            is_listed &= saved.is_complete;
-            show(done as u64 + 1, used.items.len() as u64);
-        }
-        if let Some(earlier) = earlier.as_mut().filter(|_| !is_listed) {
-            let mut kept = Vec::new();
-            for (id, stored) in earlier.directory(prefix)? {
-                kept.extend(
-                    (stored.blocked || copier.has(&id, &stored).await?).then_some((id, stored)),
-                );
+    let mut prefixes = 0..DIRECTORIES;
+    while !prefixes.is_empty() {
+        for (prefix, saved) in copier.batch(&mut prefixes, &used.items).await? {
+            let is_listed = used.is_complete && saved.is_complete;
+            let mut files = BTreeMap::from_iter(saved.items);
+            if let Some(earlier) = earlier.as_mut().filter(|_| !is_listed) {
+                Stored::merge_into(&mut files, copier.present(earlier.directory(prefix)?).await?);
             }
-            Stored::merge_into(&mut files, kept);
+            files.iter().try_for_each(|(id, stored)| list.add(id, stored))?;
+            is_complete &= is_listed;
+            pool.close(prefix);
         }
-        files.iter().try_for_each(|(id, stored)| list.add(id, stored))?;
-        is_complete &= is_listed;
+        show(prefixes.start.into(), DIRECTORIES.into());
     }
     snapshot.contents.files = Some(list.finish(is_complete && copier.copied.missing.is_empty())?);
     Ok(copier.copied)
@@ -141,52 +151,109 @@ pub(crate) async fn copy(
 
 struct Copier<'a, S, P> {
     source: &'a mut S,
-    pool: &'a mut P,
+    pool: &'a P,
     verifies: bool,
     copied: CopyReport,
+    /// Placement prefixes with new files.
+    unflushed: BTreeSet<u16>,
+}
+
+/// Result of the copy of one file.
+enum Copied {
+    Present,
+    New { is_repaired: bool },
+    Unavailable,
 }
 
 impl<S: FileSource, P: FileStore> Copier<'_, S, P> {
-    /// Copies the files with this placement prefix. Returns those that are saved.
-    async fn directory(&mut self, prefix: u16) -> Result<Listing<(FileId, Stored)>, Failure> {
-        let (before, mut listed) = (self.copied.new, self.source.list(prefix).await?);
-        let mut failed = self.files(&listed.items).await?;
-        if !failed.is_empty() {
-            // A file can expire, be blocked, or move to another node after it was listed.
-            listed = self.source.list(prefix).await?;
-            failed = self.files(&listed.items).await?;
+    /// Copies the files of the next placement prefixes. Returns the saved files of each.
+    async fn batch(
+        &mut self,
+        prefixes: &mut std::ops::Range<u16>,
+        used: &[u16],
+    ) -> Result<Vec<(u16, Files)>, Failure> {
+        let (mut batch, mut count) = (Vec::new(), 0);
+        while count < BATCH
+            && let Some(prefix) = prefixes.next()
+        {
+            let listed = match used.binary_search(&prefix) {
+                Ok(_) => self.source.list(prefix).await?,
+                Err(_) => Listing { items: Vec::new(), is_complete: true },
+            };
+            count += listed.items.len();
+            batch.push((prefix, listed));
         }
-        if self.copied.new > before {
-            self.pool.flush(prefix)?;
+        let failed = self.files(batch.iter().flat_map(|(_, listed)| &listed.items)).await?;
+        for (prefix, listed) in &mut batch {
+            if failed.iter().any(|id| id.prefix() == *prefix) {
+                // A file can expire, be blocked, or move to another node after it was listed.
+                *listed = self.source.list(*prefix).await?;
+                let failed = self.files(listed.items.iter()).await?;
+                listed.items.retain(|(id, _)| !failed.contains(id));
+                self.copied.missing.extend(failed);
+            }
         }
-        listed.items.retain(|(id, _)| failed.binary_search(id).is_err());
-        self.copied.missing.extend(failed);
-        Ok(listed)
+        std::mem::take(&mut self.unflushed).into_iter().try_for_each(|it| self.pool.flush(it))?;
+        Ok(batch)
     }
 
-    async fn has(&mut self, id: &FileId, stored: &Stored) -> Result<bool, Failure> {
-        Ok(self.pool.has(id, stored).await?
-            && (!self.verifies || self.pool.is_undamaged(id, stored).await?))
+    /// Returns the files that the pool has, and the blocked ones.
+    async fn present(
+        &self,
+        files: Vec<(FileId, Stored)>,
+    ) -> Result<Vec<(FileId, Stored)>, Failure> {
+        let mut kept = Vec::new();
+        for (id, stored) in files {
+            if stored.blocked || has(self.pool, &id, &stored, self.verifies).await? {
+                kept.push((id, stored));
+            }
+        }
+        Ok(kept)
     }
 
     /// Copies the files that the pool lacks. Returns those that no node gives.
-    async fn files(&mut self, files: &[(FileId, Stored)]) -> Result<Vec<FileId>, Failure> {
-        let mut failed = Vec::new();
-        for (id, stored) in files.iter().filter(|(_, stored)| !stored.blocked) {
-            if self.has(id, stored).await? {
-                continue;
+    async fn files(
+        &mut self,
+        files: impl Iterator<Item = &(FileId, Stored)>,
+    ) -> Result<BTreeSet<FileId>, Failure> {
+        let (source, pool, verifies) = (&Mutex::new(&mut *self.source), self.pool, self.verifies);
+        let copy = async |id: &FileId, stored: &Stored| -> Result<Copied, Failure> {
+            if has(pool, id, stored, verifies).await? {
+                return Ok(Copied::Present);
             }
-            let is_there = self.pool.has(id, stored).await?;
-            if !self.pool.add(id, stored, self.source).await? {
-                failed.push(*id);
-                continue;
+            let is_repaired = pool.has(id, stored)?;
+            if !pool.add(id, stored, async |from| source.lock().await.read(id, from).await).await? {
+                return Ok(Copied::Unavailable);
             }
-            if !self.has(id, stored).await? {
+            if !has(pool, id, stored, verifies).await? {
                 return Err(ArchiveError::DamagedContent(id.to_string().into()).into());
             }
-            self.copied.new += 1;
-            self.copied.repaired += usize::from(is_there);
+            Ok(Copied::New { is_repaired })
+        };
+        let files = stream::iter(files.filter(|(_, stored)| !stored.blocked));
+        let copy = &copy;
+        let copies = files.map(|(id, stored)| async move { (*id, copy(id, stored).await) });
+        let (mut copies, mut failed) = (copies.buffer_unordered(P::FILES_AT_ONCE), BTreeSet::new());
+        while let Some((id, copied)) = copies.next().await {
+            match copied? {
+                Copied::Present => {}
+                Copied::Unavailable => drop(failed.insert(id)),
+                Copied::New { is_repaired } => {
+                    self.copied.new += 1;
+                    self.copied.repaired += usize::from(is_repaired);
+                    self.unflushed.insert(id.prefix());
+                }
+            }
         }
         Ok(failed)
     }
+}
+
+async fn has(
+    pool: &impl FileStore,
+    id: &FileId,
+    stored: &Stored,
+    verifies: bool,
+) -> Result<bool, Failure> {
+    Ok(pool.has(id, stored)? && (!verifies || pool.is_undamaged(id, stored).await?))
 }

@@ -29,6 +29,7 @@ mod manual;
 mod moderation;
 mod node;
 mod nodes;
+mod parallel;
 mod place;
 mod processes;
 mod progress;

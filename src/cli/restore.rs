@@ -11,17 +11,13 @@ use actors::map::ClusterMap;
 use actors::placement::FileLayout;
 use actors::store::{DiskTrust, ExpectedIdentity, StoreId, install_real_fsync};
 use clap::Args;
-use futures_util::{StreamExt as _, stream};
 use rookery::config::{Config, Node};
 use rookery::media::Import;
 
 use super::backup_source::Source;
 use super::check::{self, plural};
 use super::snapshots::{self, Date};
-use super::{Failure, Outcome, audit_logs, progress, say};
-
-/// Number of files that are written at the same time. Each waits for several flushes.
-const FILES_AT_ONCE: usize = 8;
+use super::{Failure, Outcome, audit_logs, parallel, progress, say};
 
 /// Arguments of `rookery restore`.
 #[derive(Args, Default)]
@@ -300,34 +296,27 @@ async fn write_files(
     let import = import.map_err(|error| Failure::new(error.to_string()))?;
     let (mut list, mut show) = (from.file_list()?, progress::line(&target.node().node, "files"));
     let (mut done, total) = (0, from.contents.files.unwrap_or_default().count);
-    for prefix in 0..DIRECTORIES {
+    let folders = (0..DIRECTORIES).map(|prefix| {
         let files = list.directory(prefix)?;
-        let before = done;
-        done += files.iter().filter(|(_, stored)| !stored.blocked).count() as u64;
-        if FileLayout::default().storage_nodes(prefix, &nodes, copies).contains(&me) {
-            let add = async |(id, stored): (FileId, Stored)| {
-                let content = pool.path(&id);
-                source.provide(&id, &stored, &content).await?;
-                if !options.without_damaged_files
-                    || stored.blocked
-                    || is_undamaged(&pool, &id, &stored)
-                {
-                    let added = import.add(id, stored, &content).await;
-                    added.map_err(|error| Failure::new(format!("{error}; repeat the command")))?;
-                }
-                source.release(&content);
-                Outcome::Ok(())
-            };
-            let mut added = stream::iter(files).map(add).buffer_unordered(FILES_AT_ONCE);
-            while let Some(added) = added.next().await {
-                added?;
-            }
-        }
-        if done > before {
+        let count = files.iter().filter(|(_, stored)| !stored.blocked).count() as u64;
+        if count > 0 {
+            done += count;
             show(done, total);
         }
-    }
-    Ok(())
+        let is_here = FileLayout::default().storage_nodes(prefix, &nodes, copies).contains(&me);
+        Ok(if is_here { files } else { Vec::new() })
+    });
+    let add = async |(id, stored): (FileId, Stored)| {
+        let content = pool.path(&id);
+        source.provide(&id, &stored, &content).await?;
+        if !options.without_damaged_files || stored.blocked || is_undamaged(&pool, &id, &stored) {
+            let added = import.add(id, stored, &content).await;
+            added.map_err(|error| Failure::new(format!("{error}; repeat the command")))?;
+        }
+        source.release(&content);
+        Ok(())
+    };
+    parallel::in_groups(folders, add).await
 }
 
 fn is_undamaged(pool: &FilePool, id: &FileId, stored: &Stored) -> bool {

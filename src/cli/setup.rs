@@ -1,13 +1,16 @@
 //! `rookery setup`: from a domain name to a running node: the first one, a further one (`join`), or
-//! one from a backup (`restoration`).
+//! one from a backup (`restoration`). Without a domain, it `changes` an existing server.
 //!
 //! Promises  a failed check changes nothing; a repetition completes the missing steps.
-//! Never     overwrites a configuration or data.
+//! Never     overwrites data, or a setting that no option names.
 
+mod address;
+mod changes;
 mod checks;
 mod configuration;
 mod domain;
 mod first_start;
+mod heartbeat;
 mod join;
 mod layout;
 mod nightly_backup;
@@ -34,23 +37,33 @@ use first_start::GROUP;
 use layout::{Layout, quoted};
 use restoration::Restoration;
 
+pub(crate) use changes::has_outdated_units;
+pub(crate) use layout::backups_of;
+
 /// Arguments of `rookery setup`.
 #[derive(Args)]
 pub(crate) struct Options {
     /// Name under which people reach this machine, such as chat.example.org.
-    #[arg(value_name = "DOMAIN", required_unless_present_any = ["restore", "backup_to"])]
+    #[arg(value_name = "DOMAIN", required_unless_present_any = ["restore", "backup_to", "heartbeat", "address", "update_units"])]
     given: Option<Domain>,
     /// The given domain, or that of the backup.
     #[arg(skip)]
     domain: Domain,
     /// Make this machine a further node, with the token of `rookery nodes invite`.
-    #[arg(long, value_name = "TOKEN", conflicts_with_all = ["restore", "backup_to", "acme_directory", "contact"])]
+    #[arg(long, value_name = "TOKEN", requires = "given", conflicts_with_all = ["restore", "backup_to", "heartbeat", "acme_directory", "contact"])]
     join: Option<JoinToken>,
     /// Bucket for the encrypted nightly backups, such as s3://BUCKET/FOLDER?endpoint=URL, or `local`
     /// for none. Asks for the access key, unless ROOKERY_BUCKET_KEY_ID and ROOKERY_BUCKET_SECRET
     /// have it. Without DOMAIN, changes only this.
     #[arg(long, value_name = "URL")]
     backup_to: Option<String>,
+    /// URL of an outside service, such as Healthchecks or Uptime Kuma, or `off`. The server calls it
+    /// while `rookery status` has no error and no warning. Without DOMAIN, changes only this.
+    #[arg(long, value_name = "URL")]
+    heartbeat: Option<heartbeat::Heartbeat>,
+    /// Only bring the units of systemd up to date, after an upgrade. Your edits of them stay.
+    #[arg(long, conflicts_with_all = ["given", "restore"])]
+    update_units: bool,
     /// Bring a lost server back from the backups in this bucket or directory, as a cluster of one.
     /// Asks for the backup key, unless ROOKERY_BACKUP_KEY has it.
     #[arg(long, value_name = "SOURCE")]
@@ -68,8 +81,9 @@ pub(crate) struct Options {
     /// The name points to a router or a cloud that forwards the ports to this machine.
     #[arg(long)]
     behind_nat: bool,
-    /// Fixed public address of this machine. The name is then not looked up.
-    #[arg(long, value_name = "IP")]
+    /// Fixed public address of this machine. The name is then not looked up. On an existing server,
+    /// changes the address, and restarts the node.
+    #[arg(long, value_name = "IP", value_parser = address::parse)]
     address: Option<IpAddr>,
     /// IP address and port for the chat [default: all addresses, port 443].
     #[arg(long, value_name = "IP:PORT")]
@@ -116,9 +130,12 @@ pub(crate) async fn run(mut options: Options) -> Outcome {
     options.domain = match (&restoration, &options.given) {
         (Some(restoration), given) => restoration.domain(given.as_ref())?,
         (None, Some(given)) => given.clone(),
-        (None, None) => return nightly_backup::change(&options).await,
+        (None, None) => return changes::run(&options, &changes::config(&options)?).await,
     };
     let layout = Layout::of(&options)?;
+    if address::is_changed(&options, &layout.config) {
+        return changes::run(&options, &layout.config).await;
+    }
     let report = match &options.join {
         Some(token) => join::run(&options, &layout, token).await?,
         None => first_node(&options, &layout, restoration.as_ref()).await?,
@@ -180,6 +197,7 @@ async fn first_node(
     let backup_key =
         nightly_backup::schedule(options, layout.root.as_deref(), &admin, destination).await?;
     finish(options, layout, &configuration, &admin, was_running).await?;
+    heartbeat::set(options, &admin).await?;
     Ok(Report { running: true, invitation: invite_first(options, &admin).await?, backup_key })
 }
 
@@ -248,9 +266,10 @@ async fn finish(
         let end = first_start::certificate(admin, service).await?;
         options.tell(format!("ok  certificate until {end}, renews itself"));
     }
-    let calls = node.turn_listen.map(|turn| format!(", calls on {} (UDP and TCP)", turn.port()));
+    let calls =
+        node.turn_listen.map(|turn| format!(", for calls on {} (UDP and TCP)", turn.port()));
     options.tell(format!(
-        "ok  chat and files on port {}{}",
+        "ok  the node listens for chat and files on port {}{}; your firewall must let them in",
         node.listen.port(),
         calls.unwrap_or_default()
     ));
@@ -270,5 +289,7 @@ async fn invite_first(options: &Options, admin: &AdminClient) -> Result<Option<S
     options.tell(format!(
         "make your own account first, then pass the link on: it creates {accounts} within 7 days"
     ));
+    options
+        .tell("to get the problems of the server as chat messages: rookery user alerts YOUR-NAME");
     Ok(Some(link.url))
 }

@@ -16,7 +16,7 @@ use rookery::admin::{
 use super::admin::Access;
 use super::check::plural;
 use super::http::Call;
-use super::{Failure, Outcome, Status, check, default_config, http, say, watch};
+use super::{Failure, Outcome, Status, check, default_config, http, say, setup, watch};
 
 /// Admin addresses of the nodes of `rookery dev`.
 const DEV_URLS: [&str; 3] =
@@ -52,8 +52,8 @@ pub(crate) async fn run(options: Status) -> Outcome {
     let default = || {
         default_config::find().filter(|file| options.url.is_empty() && check::load(file).is_ok())
     };
-    let Access { urls, token } =
-        Access::of(options.config.clone().or_else(default).as_deref(), &options.url)?;
+    let config = options.config.clone().or_else(default);
+    let Access { urls, token } = Access::of(config.as_deref(), &options.url)?;
     let token = token.as_deref();
     let urls: Vec<&str> = match &*urls {
         [] => DEV_URLS.to_vec(),
@@ -77,6 +77,11 @@ pub(crate) async fn run(options: Status) -> Outcome {
     } else {
         let usage = safety::usage(&answer.view, &answer.url, token).await;
         answer.table(token, usage.as_ref()).await.into_iter().for_each(say);
+        if config.is_some_and(|file| setup::has_outdated_units(&file)) {
+            say(
+                "hint: the backup unit is from an earlier version\n  to do: `sudo rookery setup --update-units`",
+            );
+        }
     }
     match complaints(&answer.view).as_slice() {
         [] => Ok(()),

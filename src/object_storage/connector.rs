@@ -20,25 +20,26 @@ const ANSWER: Duration = Duration::from_secs(60);
 /// Time after which an unused connection is closed.
 const IDLE: Duration = Duration::from_secs(30);
 
-/// HTTP client of the bucket.
-#[derive(Debug, Clone)]
-pub(super) struct Connector(HttpsClient<HttpRequestBody>);
+/// Source of the HTTP client of a bucket.
+#[derive(Debug)]
+pub(super) struct Connector(pub(super) HttpClient);
 
-impl Connector {
-    /// Fails if this machine has no CA certificates.
-    pub(super) fn new() -> std::io::Result<Self> {
-        client::https(KeepAlive::For(IDLE)).map(Self)
-    }
+#[derive(Debug)]
+struct Service(HttpsClient<HttpRequestBody>);
+
+/// Returns a client that sends each request once. Fails if this machine has no CA certificates.
+pub(super) fn http_client() -> std::io::Result<HttpClient> {
+    Ok(HttpClient::new(Service(client::https(KeepAlive::For(IDLE))?)))
 }
 
 impl HttpConnector for Connector {
     fn connect(&self, _options: &ClientOptions) -> object_store::Result<HttpClient> {
-        Ok(HttpClient::new(self.clone()))
+        Ok(self.0.clone())
     }
 }
 
 #[async_trait]
-impl HttpService for Connector {
+impl HttpService for Service {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let answer = tokio::time::timeout(ANSWER, self.0.request(request)).await;
         let answer = answer.map_err(|late| HttpError::new(HttpErrorKind::Timeout, late))?;

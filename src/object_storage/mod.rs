@@ -7,8 +7,9 @@ mod connector;
 use std::sync::Arc;
 use std::time::Duration;
 
-use object_store::aws::AmazonS3Builder;
+use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::azure::MicrosoftAzureBuilder;
+use object_store::client::HttpClient;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
@@ -16,7 +17,7 @@ use object_store::signer::Signer;
 use object_store::{ObjectStore, RetryConfig};
 
 use crate::config;
-use connector::Connector;
+use connector::{Connector, http_client};
 
 /// Object storage with all that uploads need.
 pub trait Backend: ObjectStore + MultipartStore + Signer {}
@@ -36,15 +37,34 @@ pub enum BadBucket {
 
 /// Returns the client of a bucket, and the folder in it. Does not connect.
 pub fn open(settings: &config::Bucket) -> Result<(Arc<dyn Backend>, Path), BadBucket> {
-    let connector = Connector::new()?;
-    let config::Bucket { url, key_id, secret, endpoint, region, .. } = settings;
-    let secret = secret.reveal();
     // By default, clients would wait for minutes while the bucket does not answer.
     let retry = RetryConfig {
         max_retries: 3,
         retry_timeout: Duration::from_secs(30),
         ..RetryConfig::default()
     };
+    build(settings, Connector(http_client()?), retry, AmazonS3Builder::new())
+}
+
+/// Returns a client like [`open`] for backups. `with_retries` wraps the HTTP client, and alone repeats
+/// requests. Each upload has the checksum that Object Lock demands.
+pub fn open_for_backups(
+    settings: &config::Bucket,
+    with_retries: impl FnOnce(HttpClient) -> HttpClient,
+) -> Result<(Arc<dyn Backend>, Path), BadBucket> {
+    let retry = RetryConfig { max_retries: 0, ..RetryConfig::default() };
+    let s3 = AmazonS3Builder::new().with_checksum_algorithm(Checksum::SHA256);
+    build(settings, Connector(with_retries(http_client()?)), retry, s3)
+}
+
+fn build(
+    settings: &config::Bucket,
+    connector: Connector,
+    retry: RetryConfig,
+    s3: AmazonS3Builder,
+) -> Result<(Arc<dyn Backend>, Path), BadBucket> {
+    let config::Bucket { url, key_id, secret, endpoint, region, .. } = settings;
+    let secret = secret.reveal();
     let scheme = url.split_once("://").map_or("", |(scheme, _)| scheme);
     let backend: Arc<dyn Backend> = match scheme {
         "gs" => {
@@ -63,7 +83,8 @@ pub fn open(settings: &config::Bucket) -> Result<(Arc<dyn Backend>, Path), BadBu
             Arc::new(builder.build()?)
         }
         _ => {
-            let builder = AmazonS3Builder::new().with_url(url).with_region(region);
+            // Some compatible services, such as those of Google and Alibaba, lack bulk deletion.
+            let builder = s3.with_url(url).with_region(region).with_disable_bulk_delete(true);
             let builder = builder.with_access_key_id(key_id).with_secret_access_key(secret);
             let builder = builder.with_retry(retry).with_http_connector(connector);
             let builder = match endpoint {

@@ -9,12 +9,15 @@ use rookery::config::Config;
 use super::cluster::Cluster;
 use super::report::Saved;
 use super::shards;
-use crate::cli::bucket::LockedBucket;
+use crate::cli::bucket::{LockedBucket, Purpose};
 use crate::cli::file_copy::{self, CopyReport, FileStore, LocalPool};
 use crate::cli::room::Room;
 use crate::cli::signals::StopSignals;
 use crate::cli::snapshots::Date;
 use crate::cli::{Failure, audit_logs, cannot, progress};
+
+/// Number of times that a backup begins again, after an outage of the bucket has ended its lock.
+const RESTARTS_MAX: usize = 3;
 
 /// Settings and source of one backup.
 pub(super) struct Job<'a> {
@@ -50,11 +53,11 @@ impl Job<'_> {
         };
         let mut snapshot = Snapshot { dir: backups.unfinished(), contents };
         let room = Room::for_backups(to, self.config.as_ref());
-        let mut pool = LocalPool { pool: snapshot.pool(), room: Some(room.clone()) };
+        let pool = LocalPool { pool: snapshot.pool(), room: Some(room.clone()) };
         let steps = async {
             let shards = backups.newest()?.map_or(0, |earlier| bytes_in(&earlier.dir));
             room.require(shards + file_copy::lacking_bytes(self.cluster, &pool.pool).await?)?;
-            self.write(&backups, to, &room, &mut pool, &mut snapshot).await
+            self.write(&backups, to, &room, &pool, &mut snapshot).await
         };
         let copied = until(stop, steps).await.inspect_err(|_| {
             if let Err(error) = backups.abandon() {
@@ -62,22 +65,35 @@ impl Job<'_> {
             }
         })?;
         let pruned = self.prune(&backups, &snapshot)?;
-        Ok(Some(Saved { snapshot, copied, pruned }))
+        Ok(Some(Saved { snapshot, copied, pruned, cleanup_error: None }))
     }
 
     /// Writes a backup to a bucket. Returns `None` if another one is running there.
     pub(super) async fn save_in_bucket(
         &mut self,
         access: &BackupBucket,
+        purpose: Purpose,
         stop: &mut StopSignals,
     ) -> Result<Option<Saved>, Failure> {
-        let Some(mut locked) = until(stop, LockedBucket::open(access)).await? else {
-            return Ok(None);
-        };
-        let saved = until(stop, self.upload(&mut locked)).await;
-        let saved = saved.map_err(|it| Failure { message: locked.bucket.shown(&it.message), ..it });
-        locked.release().await;
-        saved.map(Some)
+        let mut restarts = 0..RESTARTS_MAX;
+        loop {
+            let Some(mut locked) = until(stop, LockedBucket::open(access, purpose)).await? else {
+                return Ok(None);
+            };
+            let uploaded = until(stop, async { Ok(self.upload(&mut locked).await) }).await;
+            if matches!(uploaded, Ok(Err(_))) && locked.has_lapsed() && restarts.next().is_some() {
+                eprintln!(
+                    "the lock of {} has lapsed; the backup begins again with its saved files",
+                    access.url
+                );
+                until(stop, locked.release_patiently()).await?;
+                continue;
+            }
+            let shown = |it: Failure| Failure { message: locked.bucket.shown(&it.message), ..it };
+            let saved = uploaded.flatten().map_err(shown);
+            locked.release().await;
+            return saved.map(Some);
+        }
     }
 
     async fn upload(&mut self, locked: &mut LockedBucket) -> Result<Saved, Failure> {
@@ -85,13 +101,17 @@ impl Job<'_> {
         let backups = BackupDirectory::open(&mirror, &contents.cluster)?;
         let mut snapshot = Snapshot { dir: backups.unfinished(), contents };
         let room = Room::for_scratch(&mirror, self.config.as_ref());
-        let copied =
-            self.write(&backups, &mirror, &room, &mut locked.pool(), &mut snapshot).await?;
+        let copied = self.write(&backups, &mirror, &room, &locked.pool(), &mut snapshot).await?;
         locked.publish(&snapshot.dir, self.verifies).await?;
         let mut pruned = self.prune(&backups, &snapshot)?;
-        if snapshot.contents.has_all_files() {
-            locked.sweep().await?;
+        let swept = if snapshot.contents.has_all_files() { locked.sweep().await } else { Ok(()) };
+        let cleanup_error = swept.err().map(|failure| locked.bucket.shown(&failure.message));
+        if let Some(error) = &cleanup_error {
+            eprintln!("warning: old backups can stay until the next one: {error}");
+            pruned.deleted.clear();
         }
+        // An outage of the bucket needs no operator.
+        let cleanup_error = cleanup_error.filter(|_| !locked.has_lapsed());
         let damaged = match &mut pruned.damage {
             Some(ArchiveError::Damaged { file, .. }) => Some(file),
             _ => None,
@@ -100,7 +120,7 @@ impl Job<'_> {
         for path in paths.chain([&mut snapshot.dir]) {
             *path = locked.bucket.shown(&path.to_string_lossy()).into();
         }
-        Ok(Saved { snapshot, copied, pruned })
+        Ok(Saved { snapshot, copied, pruned, cleanup_error })
     }
 
     /// Returns the description of a backup without data.
@@ -117,7 +137,7 @@ impl Job<'_> {
         backups: &BackupDirectory,
         to: &Path,
         room: &Room,
-        pool: &mut impl FileStore,
+        pool: &impl FileStore,
         snapshot: &mut Snapshot,
     ) -> Result<CopyReport, Failure> {
         let Contents { shards, time, .. } = snapshot.contents;

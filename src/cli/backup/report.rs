@@ -14,9 +14,11 @@ pub(super) struct Saved {
     pub(super) snapshot: Snapshot,
     pub(super) copied: CopyReport,
     pub(super) pruned: PruneReport,
+    /// Reason why old backups or their pieces stay in the bucket.
+    pub(super) cleanup_error: Option<String>,
 }
 
-pub(super) fn print(Saved { snapshot, copied, pruned }: &Saved, json: bool) {
+pub(super) fn print(Saved { snapshot, copied, pruned, .. }: &Saved, json: bool) {
     for dir in &pruned.larger {
         eprintln!(
             "warning: {} stays, because it has more than twice the accounts and groups of the \

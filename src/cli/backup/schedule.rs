@@ -35,8 +35,10 @@ pub(super) async fn end(admin: &AdminClient) -> Outcome {
 
 /// Records a result for `rookery status`. Without the record, a nightly backup becomes overdue.
 pub(super) async fn report(admin: &AdminClient, run: BackupRun, outcome: &Outcome) {
-    let error = outcome.as_ref().err().and_then(|it| it.message.lines().next()).map(str::to_owned);
-    let run = json!(BackupRun { error, ..run });
+    let first_line = |text: &String| text.lines().next().map(str::to_owned);
+    let error = outcome.as_ref().err().and_then(|failure| first_line(&failure.message));
+    let cleanup_error = run.cleanup_error.as_ref().and_then(first_line);
+    let run = json!(BackupRun { error, cleanup_error, ..run });
     let _unrecorded =
         admin.send(Method::POST, "/admin/backup/result", Some(run), REPORT_WITHIN).await;
 }

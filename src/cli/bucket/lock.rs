@@ -5,26 +5,32 @@
 //! decides whether one is stale. The holder stops writing so much earlier that no request of it can
 //! still be on its way.
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use actors::clock;
 use actors::ids::Timestamp;
 use rand::Rng as _;
 use tokio::task::JoinHandle;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
-use super::objects::{Objects, REQUEST_WITHIN};
+use super::objects::Objects;
+use super::retry::ATTEMPT_WITHIN;
 use super::{is_own_name, random_name};
 use crate::cli::{Failure, Outcome};
 
-const FOLDER: &str = "locks";
+pub(super) const FOLDER: &str = "locks";
 const RENEW_EVERY: Duration = Duration::from_secs(10);
 /// Time after the start of a renewal in which the holder may begin requests.
 const VALID_FOR: Duration = Duration::from_secs(60);
 /// Age from which other commands delete a lock.
 const STALE_AFTER: Duration =
-    Duration::from_secs(VALID_FOR.as_secs() + REQUEST_WITHIN.as_secs() + 20);
+    Duration::from_secs(VALID_FOR.as_secs() + ATTEMPT_WITHIN.as_secs() + 20);
+/// Time for a renewal, and for the deletion of a lock that would become stale anyway.
+const CHANGE_WITHIN: Duration = Duration::from_secs(15);
 /// Number of attempts. Two commands can give way to each other.
 const ATTEMPTS: usize = 3;
 
@@ -54,9 +60,9 @@ impl Lock {
     /// Takes the lock. Returns `None` if another command has it.
     pub(super) async fn take(objects: &Objects) -> Result<Option<Self>, Failure> {
         for _ in 0..ATTEMPTS {
-            let (own, began) = (random_name(), Moment::now());
+            let own = random_name();
             let name = format!("{FOLDER}/{own}");
-            objects.put(&name, b"lock".to_vec()).await?;
+            let began = write(objects, &name).await?;
             let renewed = Arc::new(Mutex::new(began));
             let renewal = tokio::spawn(renew(objects.clone(), name.clone(), Arc::clone(&renewed)));
             let lock = Self { objects: objects.clone(), name, renewed, renewal };
@@ -85,14 +91,14 @@ impl Lock {
             if !(now - other.last_modified).to_std().is_ok_and(|age| age > STALE_AFTER) {
                 return Ok(false);
             }
-            self.delete(&format!("{FOLDER}/{name}")).await?;
+            let _stays_stale =
+                timeout(CHANGE_WITHIN, self.delete(&format!("{FOLDER}/{name}"))).await;
         }
         Ok(true)
     }
 
     pub(super) async fn put(&self, name: &str, bytes: Vec<u8>) -> Outcome {
-        self.require()?;
-        self.objects.put(name, bytes).await
+        self.while_valid(self.objects.put(name, bytes)).await
     }
 
     /// Encrypts a piece, and stores it.
@@ -101,26 +107,39 @@ impl Lock {
     }
 
     pub(super) async fn delete(&self, name: &str) -> Outcome {
-        self.require()?;
-        self.objects.delete(name).await
+        self.while_valid(self.objects.delete(name)).await
     }
 
-    pub(super) async fn release(mut self) {
+    /// Returns whether the bucket has taken no renewal for so long that another command may have written.
+    pub(super) fn has_lapsed(&self) -> bool {
+        !self.renewed.lock().unwrap_or_else(PoisonError::into_inner).is_recent()
+    }
+
+    pub(super) async fn release(self) {
+        let url = self.objects.url.clone();
+        if !matches!(timeout(CHANGE_WITHIN, self.release_patiently()).await, Ok(Ok(()))) {
+            eprintln!("warning: {url} stays locked for {} s", STALE_AFTER.as_secs());
+        }
+    }
+
+    /// Waits until the bucket has deleted the lock.
+    pub(super) async fn release_patiently(mut self) -> Outcome {
         self.renewal.abort();
         let _aborted = (&mut self.renewal).await;
-        if self.objects.delete(&self.name).await.is_err() {
-            eprintln!("warning: {} stays locked for {} s", self.objects.url, STALE_AFTER.as_secs());
-        }
+        self.objects.delete(&self.name).await
     }
 
-    fn require(&self) -> Outcome {
-        if self.renewed.lock().unwrap_or_else(PoisonError::into_inner).is_recent() {
-            return Ok(());
-        }
-        Err(Failure::new(format!(
-            "the lock of {} was not renewed in time; repeat the backup",
-            self.objects.url
-        )))
+    /// Runs a request. Checks the lock before each of its steps, and so before each repetition.
+    async fn while_valid(&self, request: impl Future<Output = Outcome>) -> Outcome {
+        let mut request = pin!(request);
+        poll_fn(|context| match self.has_lapsed() {
+            false => request.as_mut().poll(context),
+            true => Poll::Ready(Err(Failure::new(format!(
+                "the lock of {} was not renewed in time; repeat the backup",
+                self.objects.url
+            )))),
+        })
+        .await
     }
 }
 
@@ -128,6 +147,17 @@ impl Drop for Lock {
     fn drop(&mut self) {
         self.renewal.abort();
     }
+}
+
+/// Writes a new lock, and returns a moment before that. After a long wait, it writes the lock again.
+async fn write(objects: &Objects, name: &str) -> Result<Moment, Failure> {
+    let first = Moment::now();
+    objects.put(name, b"lock".to_vec()).await?;
+    if clock::monotonic() < first.0 + RENEW_EVERY {
+        return Ok(first);
+    }
+    let second = Moment::now();
+    objects.put(name, b"lock".to_vec()).await.map(|()| second)
 }
 
 /// Renews a lock until it has once been invalid: another command may have had it since.
@@ -139,7 +169,8 @@ async fn renew(objects: Objects, name: String, renewed: Arc<Mutex<Moment>>) {
         if !last().is_recent() {
             return;
         }
-        if objects.put(&name, b"lock".to_vec()).await.is_ok() && last().is_recent() {
+        let written = timeout(CHANGE_WITHIN, objects.put(&name, b"lock".to_vec())).await;
+        if matches!(written, Ok(Ok(()))) && last().is_recent() {
             *last() = began;
         }
     }

@@ -18,24 +18,35 @@ mod head;
 mod lock;
 mod objects;
 mod pool;
+mod pool_index;
+mod retry;
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use actors::archive::{self, ArchiveError, INDEX_PARTS, Snapshot};
 use actors::files::{FileId, Stored};
 use rookery::admin::BackupBucket;
 use rookery::private_file;
+use tokio::time::timeout;
 
 use super::scratch::Scratch;
 use super::secrets::secret;
-use super::{Failure, Outcome, cannot, progress};
+use super::{Failure, Outcome, cannot, parallel, progress};
 use head::{Head, Unreadable};
 use lock::Lock;
 use objects::{Objects, PIECE, pieces};
 use pool::Pool;
+use pool_index::PoolIndex;
+
+pub(crate) use retry::Purpose;
+
+/// Time for the check of a bucket.
+const CHECK_WITHIN: Duration = Duration::from_secs(45);
 
 /// Backups in a bucket, as they were when it was opened.
 pub(crate) struct Bucket {
@@ -49,6 +60,11 @@ pub(crate) struct Bucket {
 pub(crate) struct LockedBucket {
     pub(crate) bucket: Bucket,
     lock: Lock,
+    index: PoolIndex,
+}
+
+fn scratch() -> Result<Scratch, Failure> {
+    Scratch::create().map_err(cannot("use TMPDIR, which is", &Scratch::parent()))
 }
 
 fn random_name() -> String {
@@ -62,54 +78,67 @@ fn is_own_name(name: &str) -> bool {
 
 /// Reads the heads of all backups. Fails if one has another key.
 async fn heads(objects: &Objects) -> Result<BTreeMap<String, Option<Head>>, Failure> {
-    let mut heads = BTreeMap::new();
-    for name in
-        objects.list("backups").await?.into_keys().filter(|name| archive::is_backup_name(name))
-    {
+    let names = objects.list("backups").await?.into_keys();
+    let read = async |name: String| {
         let sealed = objects.get(&format!("backups/{name}")).await?.unwrap_or_default();
-        let head = match Head::open(&objects.cipher, &name, &sealed) {
-            Ok(head) => Some(head),
-            Err(Unreadable::Damaged) => None,
-            Err(Unreadable::Newer) => {
-                return Err(ArchiveError::Newer(objects.url.clone().into()).into());
-            }
-            Err(Unreadable::OtherKey) => {
-                return Err(Failure::with_code(
-                    3,
-                    format!(
-                        "wrong key: the backups in {} are encrypted with another one; nothing was written\n  \
+        match Head::open(&objects.cipher, &name, &sealed) {
+            Ok(head) => Ok((name, Some(head))),
+            Err(Unreadable::Damaged) => Ok((name, None)),
+            Err(Unreadable::Newer) => Err(ArchiveError::Newer(objects.url.clone().into()).into()),
+            Err(Unreadable::OtherKey) => Err(Failure::with_code(
+                3,
+                format!(
+                    "wrong key: the backups in {} are encrypted with another one; nothing was written\n  \
                      to do: give their key in ROOKERY_BACKUP_KEY, or choose another folder of the bucket",
-                        objects.url
-                    ),
-                ));
-            }
-        };
-        heads.insert(name, head);
-    }
-    Ok(heads)
+                    objects.url
+                ),
+            )),
+        }
+    };
+    let heads = parallel::map(names.filter(|name| archive::is_backup_name(name)), read).await?;
+    Ok(heads.into_iter().collect())
 }
 
-/// Checks that the key opens the backups of a bucket, and that this machine can write there.
+/// Checks that the key opens the backups of a bucket. With `may_write`, also tries each kind of
+/// request that a backup needs.
 pub(crate) async fn check(access: &BackupBucket, may_write: bool) -> Outcome {
-    let objects = Objects::open(access)?;
-    heads(&objects).await?;
-    if may_write && let Some(lock) = Lock::take(&objects).await? {
-        lock.release().await;
+    let objects = Objects::open(access, Purpose::Check)?;
+    let steps = async {
+        heads(&objects).await?;
+        if may_write { try_object(&objects).await } else { Ok(()) }
+    };
+    timeout(CHECK_WITHIN, steps).await.unwrap_or_else(|_| {
+        Err(Failure::new(format!(
+            "{} does not answer within {} s\n  to do: check its endpoint, and repeat the command",
+            objects.url,
+            CHECK_WITHIN.as_secs()
+        )))
+    })
+}
+
+/// Writes, lists, reads and deletes an object. Its name is not that of a lock, so it blocks no backup.
+async fn try_object(objects: &Objects) -> Outcome {
+    let (name, content) = (format!("{}/check", lock::FOLDER), random_name().into_bytes());
+    objects.put(&name, content.clone()).await?;
+    let is_listed = objects.list(lock::FOLDER).await?.contains_key("check");
+    let is_read = objects.get(&name).await?.is_some_and(|found| found == content);
+    objects.delete(&name).await?;
+    if is_listed && is_read {
+        return Ok(());
     }
-    Ok(())
+    let url = &objects.url;
+    Err(Failure::new(format!("{url} does not show a new object at once; use another service")))
 }
 
 impl Bucket {
     /// Mirrors the descriptions of all backups. Writes nothing to the bucket.
     pub(crate) async fn open(access: &BackupBucket) -> Result<Self, Failure> {
-        Self::mirror(Objects::open(access)?).await
+        Self::mirror(Objects::open(access, Purpose::Typed)?).await
     }
 
     async fn mirror(objects: Objects) -> Result<Self, Failure> {
-        let mirror =
-            Scratch::create().map_err(cannot("use TMPDIR, which is", &Scratch::parent()))?;
-        let bucket = Self { heads: heads(&objects).await?, objects, mirror };
-        for (name, head) in &bucket.heads {
+        let bucket = Self { mirror: scratch()?, heads: heads(&objects).await?, objects };
+        let mirror = async |(name, head): (&String, &Option<Head>)| {
             let dir = bucket.dir().join(name);
             fs::create_dir(&dir).map_err(cannot("create", &dir))?;
             let is_index = |part: &str| INDEX_PARTS.contains(&part);
@@ -117,7 +146,9 @@ impl Bucket {
                 // An empty description marks the backup as damaged.
                 fs::write(dir.join(INDEX_PARTS[0]), "").map_err(cannot("write", &dir))?;
             }
-        }
+            Ok(())
+        };
+        parallel::map(&bucket.heads, mirror).await?;
         Ok(bucket)
     }
 
@@ -149,15 +180,13 @@ impl Bucket {
     ) -> Result<Option<PathBuf>, Failure> {
         let name = dir.file_name().unwrap_or_default().to_string_lossy();
         let Some(Some(head)) = self.heads.get(&*name) else { return Ok(Some(dir.to_owned())) };
-        for (part, size) in
-            head.parts.iter().filter(|(part, _)| is_wanted(part) && !part.contains('/'))
-        {
+        let parts = head.parts.iter().filter(|(part, _)| is_wanted(part) && !part.contains('/'));
+        let save = async |(part, size): (&String, &u64)| {
             let file = dir.join(part);
-            if !self.save(&head.base(&self.objects.cipher, part), *size, &file).await? {
-                return Ok(Some(file));
-            }
-        }
-        Ok(None)
+            let is_whole = self.save(&head.base(&self.objects.cipher, part), *size, &file).await?;
+            Ok((!is_whole).then_some(file))
+        };
+        Ok(parallel::map(parts, save).await?.into_iter().flatten().min())
     }
 
     /// Downloads a photo or another file. Leaves no file if it is damaged.
@@ -188,12 +217,16 @@ impl Bucket {
 
 impl LockedBucket {
     /// Locks and mirrors a bucket. Returns `None` if another command has the lock.
-    pub(crate) async fn open(access: &BackupBucket) -> Result<Option<Self>, Failure> {
-        let objects = Objects::open(access)?;
+    pub(crate) async fn open(
+        access: &BackupBucket,
+        purpose: Purpose,
+    ) -> Result<Option<Self>, Failure> {
+        let objects = Objects::open(access, purpose)?;
         heads(&objects).await?;
         let Some(lock) = Lock::take(&objects).await? else { return Ok(None) };
-        match Bucket::mirror(objects).await {
-            Ok(bucket) => Ok(Some(Self { bucket, lock })),
+        let read = async { Ok((PoolIndex::read(&objects).await?, Bucket::mirror(objects).await?)) };
+        match read.await {
+            Ok((index, bucket)) => Ok(Some(Self { bucket, lock, index })),
             Err(failure) => {
                 lock.release().await;
                 Err(failure)
@@ -201,8 +234,8 @@ impl LockedBucket {
         }
     }
 
-    pub(crate) const fn pool(&self) -> Pool<'_> {
-        Pool::new(&self.bucket.objects, &self.lock)
+    pub(crate) fn pool(&self) -> Pool<'_> {
+        Pool::new(&self.bucket.objects, &self.lock, &self.index)
     }
 
     /// Uploads a new backup of the mirror. With `verifies`, reads its parts back first.
@@ -210,33 +243,37 @@ impl LockedBucket {
         let objects = &self.bucket.objects;
         let mut head = Head { run: random_name(), parts: BTreeMap::new() };
         let entries = fs::read_dir(dir).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-        let (entries, mut show) =
-            (entries.map_err(cannot("read", dir))?, progress::line("uploading", "parts"));
-        for (done, entry) in (1..).zip(&entries) {
-            let (path, part) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
-            let file = File::open(&path).map_err(cannot("read", &path))?;
-            let size = file.metadata().map_err(cannot("read", &path))?.len();
+        let entries = entries.map_err(cannot("read", dir))?;
+        let progress = RefCell::new((0, progress::line("uploading", "parts")));
+        let upload = async |entry: &fs::DirEntry| {
+            let (file, part) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
             let base = head.base(&objects.cipher, &part);
-            for (name, _) in pieces(&base, size) {
-                let mut content = Vec::new();
-                (&file)
-                    .take(PIECE as u64)
-                    .read_to_end(&mut content)
-                    .map_err(cannot("read", &path))?;
-                self.lock.put_piece(&name, &content).await?;
-            }
+            let size = self.upload(&file, &base).await?;
             if verifies && !objects.read(&base, size, |_| Ok(())).await? {
-                return Err(
-                    ArchiveError::Damaged { file: path, why: "the bucket has changed it" }.into()
-                );
+                return Err(ArchiveError::Damaged { file, why: "the bucket has changed it" }.into());
             }
-            head.parts.insert(part, size);
-            show(done, entries.len() as u64);
-        }
+            let (done, show) = &mut *progress.borrow_mut();
+            *done += 1;
+            show(*done, entries.len() as u64);
+            Ok((part, size))
+        };
+        head.parts = parallel::map(&entries, upload).await?.into_iter().collect();
         let name = dir.file_name().unwrap_or_default().to_string_lossy().into_owned();
         self.lock.put(&format!("backups/{name}"), head.seal(&objects.cipher, &name)).await?;
         self.bucket.heads.insert(name, Some(head));
         Ok(())
+    }
+
+    /// Stores a file as pieces, and returns its size.
+    async fn upload(&self, path: &Path, base: &str) -> Result<u64, Failure> {
+        let file = File::open(path).map_err(cannot("read", path))?;
+        let size = file.metadata().map_err(cannot("read", path))?.len();
+        for (name, stored) in pieces(base, size) {
+            let (_permit, mut content) = (self.bucket.objects.admit(stored).await, Vec::new());
+            (&file).take(PIECE as u64).read_to_end(&mut content).map_err(cannot("read", path))?;
+            self.lock.put_piece(&name, &content).await?;
+        }
+        Ok(size)
     }
 
     /// Deletes the backups that the mirror has lost, and all pieces that no backup has. A damaged
@@ -264,14 +301,24 @@ impl LockedBucket {
             .iter()
             .filter(|run| is_own_name(run) && !runs.contains(run))
         {
-            for name in objects.list(&format!("parts/{run}")).await?.into_keys() {
-                self.lock.delete(&format!("parts/{run}/{name}")).await?;
-            }
+            let delete =
+                async |name: String| self.lock.delete(&format!("parts/{run}/{name}")).await;
+            parallel::map(objects.list(&format!("parts/{run}")).await?.into_keys(), delete).await?;
         }
         self.pool().retain(&backups).await
     }
 
     pub(crate) async fn release(self) {
         self.lock.release().await;
+    }
+
+    /// Returns whether the lock has lapsed, as during an outage of the bucket. Nothing can be written then.
+    pub(crate) fn has_lapsed(&self) -> bool {
+        self.lock.has_lapsed()
+    }
+
+    /// Waits until the bucket works again, and has deleted the lock.
+    pub(crate) async fn release_patiently(self) -> Outcome {
+        self.lock.release_patiently().await
     }
 }

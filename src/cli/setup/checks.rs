@@ -10,6 +10,7 @@ use bytes::Bytes;
 use http_body_util::Empty;
 use hyper::header::DATE;
 use rookery::config::{Config, Node};
+use rookery::dns::{self, Records};
 use rookery::http::client::{self, KeepAlive};
 use rookery::{pages, relay};
 use rustix::fs::Access;
@@ -79,11 +80,18 @@ async fn name(options: &Options, node: &Node) -> Verdict {
     if let Some(address) = options.address.or(node.turn_address) {
         return Ok(format!("{name} has the given address {address} (not looked up)"));
     }
-    let found = tokio::net::lookup_host((name, 0)).await.into_iter().flatten();
-    let found: Vec<IpAddr> = found.map(|address| address.ip()).collect();
+    let Records { addresses: found, is_authoritative } = dns::look_up(name).await;
     let is_public_authority = options.acme_directory.is_none();
     let leads_here = |ip| options.behind_nat || relay::is_of_this_machine(ip);
-    judge_name(name, &found, |ip| !is_public_authority || relay::is_public(ip), leads_here)
+    judge_name(name, &found, |ip| !is_public_authority || relay::is_public(ip), leads_here).map(
+        |finding| {
+            if is_authoritative {
+                finding
+            } else {
+                format!("{finding}, says the resolver of this machine")
+            }
+        },
+    )
 }
 
 /// Requires that the authority can reach all addresses of a name, and that they lead to this machine.

@@ -15,7 +15,7 @@ use super::Options;
 use super::domain::HTTPS;
 use super::layout::{self, Layout};
 use crate::cli::default_config::SETUP_MARK;
-use crate::cli::secrets::secret;
+use crate::cli::secrets::{self, secret};
 use crate::cli::{Failure, Outcome, cannot, check};
 
 /// Settings that name a file, each with the name of its copy beside the configuration.
@@ -179,6 +179,18 @@ impl Configuration {
     }
 }
 
+/// Replaces an existing file by a valid text. Its owner and its permissions stay.
+pub(super) fn replace(file: &Path, text: &str) -> Outcome {
+    Config::parse("the changed configuration", text)
+        .map_err(|it| Failure::configuration(it.to_string()))?;
+    secrets::write(file, text).map_err(|error| {
+        Failure::new(format!(
+            "cannot change {}: {error}\n  to do: run the command as root",
+            file.display()
+        ))
+    })
+}
+
 fn read_certificate(path: &Path) -> Result<Vec<u8>, Failure> {
     let text = fs::read(path).map_err(cannot("read", path))?;
     if CertificateDer::from_pem_slice(&text).is_err() {
@@ -290,7 +302,7 @@ fn optional(key: &str, value: Option<impl ToString>) -> String {
 }
 
 /// Returns the address for both IPv6 and IPv4 if the system has such sockets, or else that for IPv4.
-fn all_addresses() -> IpAddr {
+pub(super) fn all_addresses() -> IpAddr {
     match Socket::new(Domain::IPV6, Type::STREAM, None).and_then(|socket| socket.only_v6()) {
         Ok(false) => Ipv6Addr::UNSPECIFIED.into(),
         _ => Ipv4Addr::UNSPECIFIED.into(),

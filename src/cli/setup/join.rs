@@ -13,6 +13,7 @@ use hyper::{Method, StatusCode};
 use rookery::admin::join::{
     JoinPreview, JoinRequest, JoinSettings, JoinStep, JoinToken, Machine, PATH,
 };
+use rookery::admin::needed;
 use rookery::config::{host_of_url, port_of_url};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -226,10 +227,13 @@ async fn conclude(options: &Options, admin: &AdminClient) -> Outcome {
     for (node, address) in view.nodes.iter().filter_map(|node| Some((&node.name, node.address?))) {
         options.domain.records(node, address).into_iter().for_each(|line| options.tell(line));
     }
-    options.tell(match view.nodes.len() {
-        2 => "two machines survive nothing yet: the chat stops with the first one. Add a third, with a \
-              new `rookery nodes invite`",
-        _ => "then `rookery status` shows that the chat survives the loss of each machine",
+    let danger = view.nodes.iter().find_map(|node| needed(&view, &node.name));
+    options.tell(match (view.nodes.len(), danger) {
+        (2, _) => "two machines survive nothing yet: the chat stops with the first one. Add a third, with a \
+                   new `rookery nodes invite`".to_owned(),
+        (_, Some((reason, _))) => format!("the chat does not survive each loss yet: {reason}. See `rookery status`"),
+        (_, None) => "the data survives the loss of any one machine. `rookery status` shows when the \
+                      domain does, too".to_owned(),
     });
     Ok(())
 }

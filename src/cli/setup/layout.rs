@@ -9,6 +9,10 @@ use crate::cli::{Failure, Outcome, cannot};
 
 /// Configuration of a service, below the root of the system.
 pub(super) const SERVICE_CONFIG: &str = "etc/rookery/cluster.toml";
+/// Local backups of a service, below the root of the system.
+const SERVICE_BACKUPS: &str = "var/backups/rookery";
+/// Local backups beside any other configuration.
+const BACKUPS: &str = "backups";
 
 /// Absolute paths of an installation.
 pub(super) struct Layout {
@@ -28,6 +32,13 @@ pub(super) fn root_of(config: &Path) -> Option<&Path> {
     config.ancestors().nth(3).filter(|_| config.ends_with(SERVICE_CONFIG))
 }
 
+/// Returns the usual directory for the local backups of a configuration.
+pub(crate) fn backups_of(config: &Path) -> PathBuf {
+    let config = std::path::absolute(config).unwrap_or_else(|_| config.to_owned());
+    root_of(&config)
+        .map_or_else(|| config.with_file_name(BACKUPS), |root| root.join(SERVICE_BACKUPS))
+}
+
 impl Layout {
     /// Returns the data directory of a node.
     pub(super) fn data_of(&self, node: &str) -> PathBuf {
@@ -43,13 +54,10 @@ impl Layout {
             root.as_deref().or(options.dir.as_deref()).unwrap_or(options.domain.name.as_ref());
         let base = std::path::absolute(base).map_err(cannot("find", base))?;
         let paths = match root {
-            Some(_) => [
-                SERVICE_CONFIG,
-                "var/lib/rookery",
-                "var/log/rookery/audit.jsonl",
-                "var/backups/rookery",
-            ],
-            None => ["cluster.toml", "data", "audit.jsonl", "backups"],
+            Some(_) => {
+                [SERVICE_CONFIG, "var/lib/rookery", "var/log/rookery/audit.jsonl", SERVICE_BACKUPS]
+            }
+            None => ["cluster.toml", "data", "audit.jsonl", BACKUPS],
         };
         let [config, data, audit_log, backups] = paths.map(|path| base.join(path));
         let program = std::env::current_exe().map_err(cannot("find", "rookery".as_ref()))?;

@@ -3,15 +3,14 @@
 use std::path::Path;
 
 use rookery::admin::BackupBucket;
-use serde_json::json;
 
-use super::{Options, layout, service};
+use super::{Options, service};
+use crate::cli::Failure;
 use crate::cli::admin::{AdminClient, AdminOptions};
 use crate::cli::backup::schedule;
 use crate::cli::bucket::{self, access};
 use crate::cli::place::Place;
 use crate::cli::secrets::secret;
-use crate::cli::{Failure, Outcome, cannot, default_config, say};
 
 /// Destination that the command sets.
 pub(super) enum Destination {
@@ -44,7 +43,8 @@ pub(super) async fn choose(
     let key = known.map_or_else(secret, |known| known.key.clone());
     let access = access::resolve(&address, known, Some(key))?;
     bucket::check(&access, !options.dry_run).await?;
-    options.tell(format!("ok  {} can be reached", access.url));
+    let finding = if options.dry_run { "can be listed" } else { "can take backups" };
+    options.tell(format!("ok  {} {finding}", access.url));
     Ok(Destination::Bucket(access))
 }
 
@@ -61,7 +61,7 @@ pub(super) async fn schedule(
         (None, Destination::Unchanged) => return Ok(None),
         (None, _) => return Err(super::node_invitation::earlier_version()),
     };
-    root.map(service::use_schedule).transpose()?;
+    root.map(service::update_units).transpose()?;
     let bucket = match &destination {
         Destination::Unchanged if root.is_none() && present.since.is_none() => return Ok(None),
         Destination::Unchanged => present.bucket.clone(),
@@ -81,6 +81,9 @@ pub(super) async fn schedule(
         Some(bucket) => format!("ok  encrypted backup every night to {}; `rookery backup` makes one now", bucket.url),
         None => "ok  backup every night to this disk; `rookery setup --backup-to URL` sets a bucket".to_owned(),
     });
+    if root.is_none() {
+        options.tell("    this needs your own job that runs `rookery backup --nightly`: no timer was installed");
+    }
     let bucket = match (destination, present.bucket) {
         (Destination::Bucket(new), None) if present.since.is_some() => {
             options.tell(
@@ -102,28 +105,4 @@ pub(super) async fn schedule(
         access::address(&bucket)
     ));
     Ok(Some(bucket.key))
-}
-
-/// Changes only the destination of a running cluster.
-pub(super) async fn change(options: &Options) -> Outcome {
-    let given = match (&options.root, &options.dir) {
-        (Some(root), _) => Some(root.join(layout::SERVICE_CONFIG)),
-        (None, dir) => dir.as_ref().map(|dir| dir.join("cluster.toml")),
-    };
-    let config = default_config::or_default(given.as_deref())?;
-    let config = std::path::absolute(&config).map_err(cannot("find", &config))?;
-    let admin = AdminClient::connect(&AdminOptions::of_file(&config)).await?;
-    let known = schedule::read(&admin).await?.and_then(|present| present.bucket);
-    let destination = choose(options, known.as_ref()).await?;
-    let key = match options.dry_run {
-        true => {
-            options.tell("nothing was changed");
-            None
-        }
-        false => schedule(options, layout::root_of(&config), &admin, destination).await?,
-    };
-    if options.json {
-        say(json!({"config": config.to_string_lossy(), "running": true, "backup_key": key}));
-    }
-    Ok(())
 }

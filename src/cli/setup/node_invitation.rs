@@ -10,14 +10,15 @@ use clap::Args;
 use hyper::Method;
 use rookery::admin::join::{NodeInvitation, NodeInvitationRequest, Port};
 use rookery::config::{Config, Node};
+use rookery::dns;
 use rookery::relay::is_of_this_machine;
 use serde_json::json;
 use toml_edit::{Array, DocumentMut, value};
 
-use super::configuration::{item, link_port, peer_settings};
+use super::configuration::{self, item, link_port, peer_settings};
 use super::{Domain, first_start, layout, service};
 use crate::cli::admin::{AdminClient, AdminOptions, parse};
-use crate::cli::{Failure, Outcome, cannot, check, say, secrets};
+use crate::cli::{Failure, Outcome, cannot, check, say};
 
 /// Names that the next machines get.
 const NEXT_NAMES: [&str; 2] = ["b", "c"];
@@ -110,10 +111,8 @@ async fn prepare(
 
 /// Returns the address of the domain that leads to this machine.
 async fn own_address(domain: &Domain) -> Result<IpAddr, Failure> {
-    let found = tokio::net::lookup_host((domain.name.as_str(), 0)).await.into_iter().flatten();
-    let mut found: Vec<IpAddr> = found.map(|it| it.ip()).filter(|ip| !ip.is_loopback()).collect();
-    found.sort_unstable();
-    found.dedup();
+    let mut found = dns::look_up(&domain.name).await.addresses;
+    found.retain(|ip| !ip.is_loopback());
     // Behind a router, the machine does not have its public address.
     let only = (found.len() == 1).then(|| found[0]);
     found.into_iter().find(|ip| is_of_this_machine(*ip)).or(only).ok_or_else(|| {
@@ -148,13 +147,5 @@ fn edit(file: &Path, config: &Config, index: usize, domain: &Domain, address: Ip
             document["node"][index][key] = value(text);
         }
     }
-    let text = document.to_string();
-    Config::parse("the changed configuration", &text)
-        .map_err(|it| Failure::configuration(it.to_string()))?;
-    secrets::write(file, &text).map_err(|error| {
-        Failure::new(format!(
-            "cannot change {}: {error}\n  to do: run the command as root",
-            file.display()
-        ))
-    })
+    configuration::replace(file, &document.to_string())
 }

@@ -7,7 +7,7 @@ use rookery::admin::BackupBucket;
 use rookery::config::{Config, Node};
 
 use super::configuration::Membership;
-use super::{Configuration, Domain, Layout, Options, layout, service};
+use super::{Configuration, Domain, Layout, Options, first_start, layout, service};
 use crate::cli::backup_source::Source;
 use crate::cli::{Failure, Outcome, restore, snapshots};
 
@@ -85,6 +85,14 @@ impl Restoration {
             None => {
                 Configuration::adapt(text, BTreeMap::new(), &Membership::SINGLE, options, layout)
             }
+            Some(found) if !found.config.cluster.peers.is_empty() => {
+                Err(Failure::configuration(format!(
+                    "this machine is one of several, and each restored one would become a separate server\n  \
+                 to do: on every machine, stop the node, and move {} and its data away. Repeat this \
+                 command on one machine. The others join with `rookery nodes invite`",
+                    layout.config.display()
+                )))
+            }
             Some(found) if found.config.auth.token_secret == saved.auth.token_secret => Ok(found),
             Some(found) => Err(Failure::configuration(format!(
                 "this machine has another server\n  to do: stop its node, move {} and {} away, and \
@@ -113,6 +121,14 @@ impl Restoration {
             return Err(Failure::configuration(format!(
                 "this machine has the data of another backup, such as from a rehearsal\n  to do: stop its \
                  node, move {} away, and repeat the command",
+                data.display()
+            )));
+        }
+        if first_start::is_running(configuration).await {
+            return Err(Failure::configuration(format!(
+                "the server runs on this machine\n  to do: stop it with `systemctl stop rookery@{}`, move {} \
+                 away, and repeat the command",
+                configuration.node().name,
                 data.display()
             )));
         }

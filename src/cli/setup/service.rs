@@ -14,8 +14,31 @@ const PACKAGED: &str = "/usr/bin/rookery";
 const NODE_UNIT: (&str, &str) =
     ("etc/systemd/system/rookery@.service", include_str!("../../../packaging/rookery@.service"));
 const BACKUP_UNIT: &str = "etc/systemd/system/rookery-backup.service";
+const RETRY_TIMER: (&str, &str) = (
+    "etc/systemd/system/rookery-backup-retry.timer",
+    include_str!("../../../packaging/rookery-backup-retry.timer"),
+);
+/// Lines with which the backup units of earlier versions repeat a failed backup. Each has its replacement.
+const RESTART_LINES: [(&str, &str); 2] = [
+    (
+        "StartLimitIntervalSec=6h\nStartLimitBurst=4\n",
+        "StartLimitIntervalSec=0\nOnFailure=rookery-backup-retry.timer\n",
+    ),
+    (
+        "# A missed backup runs at the next boot, when the node may not be ready yet.\n\
+         Restart=on-failure\nRestartSec=10min\n",
+        "ExecStartPost=-+systemctl reset-failed rookery-backup-retry.timer\n",
+    ),
+];
+/// Line of earlier backup units that needs the folder, and its replacement.
+const FOLDER_LINES: (&str, &str) = (
+    "ReadWritePaths=/var/backups/rookery\n",
+    "ReadWritePaths=-/var/backups/rookery\n\
+     ExecStartPre=-+install -d -o rookery -g rookery -m 700 /var/backups/rookery\n",
+);
 /// Other files, with their paths.
-const FILES: [(&str, &str); 3] = [
+const FILES: [(&str, &str); 4] = [
+    RETRY_TIMER,
     (BACKUP_UNIT, include_str!("../../../packaging/rookery-backup.service")),
     (
         "etc/systemd/system/rookery-backup.timer",
@@ -59,20 +82,47 @@ pub(super) fn install(root: &Path, layout: &Layout, node: &str, is_running: bool
         }
     }
     run("systemctl", &["daemon-reload"])?;
+    disable_other_nodes(root, node)?;
     run("systemctl", &["enable", "--now", &format!("rookery@{node}"), "rookery-backup.timer"])
 }
 
-/// Lets the backup unit of an earlier version use the schedule. Other edits of the unit stay.
-pub(super) fn use_schedule(root: &Path) -> Outcome {
-    let path = root.join(BACKUP_UNIT);
-    let Some(text) = fs::read_to_string(&path).ok().filter(|text| !text.contains("--nightly"))
-    else {
-        return Ok(());
-    };
-    let text = text
-        .replace("rookery backup --", "rookery backup --nightly --")
-        .replace(" --verify\n", "\n");
-    layout::write(&path, text.as_bytes(), 0o644)?;
+/// Disables the units of the nodes that a machine has had before it was restored or has joined again.
+fn disable_other_nodes(root: &Path, node: &str) -> Outcome {
+    let enabled = fs::read_dir(root.join("etc/systemd/system/multi-user.target.wants"));
+    let units =
+        enabled.into_iter().flatten().flatten().filter_map(|it| it.file_name().into_string().ok());
+    let own = format!("rookery@{node}.service");
+    units
+        .filter(|unit| unit.starts_with("rookery@") && *unit != own)
+        .try_for_each(|unit| run("systemctl", &["disable", &unit]))
+}
+
+/// Returns the new text of the installed backup unit, if it is from an earlier version.
+pub(super) fn updated_unit(root: &Path) -> Option<String> {
+    let old = fs::read_to_string(root.join(BACKUP_UNIT)).ok()?;
+    Some(updated(&old)).filter(|new| *new != old)
+}
+
+/// Replaces the outdated lines of a backup unit. The operator's edits stay.
+fn updated(unit: &str) -> String {
+    let mut unit = unit.replace(FOLDER_LINES.0, FOLDER_LINES.1);
+    if !unit.contains("--nightly") {
+        unit = unit
+            .replace("rookery backup --", "rookery backup --nightly --")
+            .replace(" --verify\n", "\n");
+    }
+    if RESTART_LINES.iter().all(|(lines, _)| unit.contains(lines)) {
+        unit = RESTART_LINES.iter().fold(unit, |unit, (old, new)| unit.replace(old, new));
+    }
+    unit
+}
+
+/// Brings the units below `root` up to date.
+pub(super) fn update_units(root: &Path) -> Outcome {
+    let Some(text) = updated_unit(root) else { return Ok(()) };
+    for (path, text) in [RETRY_TIMER, (BACKUP_UNIT, &text)] {
+        layout::write(&root.join(path), text.as_bytes(), 0o644)?;
+    }
     run("systemctl", &["daemon-reload"])
 }
 
@@ -126,4 +176,22 @@ fn run(program: &str, arguments: &[&str]) -> Outcome {
         "`{program} {}` failed: {cause}\n  to do: correct this, and repeat the command",
         arguments.join(" ")
     )))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_released_backup_unit_becomes_the_present_one() {
+        let present = include_str!("../../../packaging/rookery-backup.service");
+        let released = include_str!("released-backup.service");
+        assert_eq!(updated(released), present);
+        assert_eq!(updated(present), present);
+        assert_eq!(updated(&released.replace("14", "30")), present.replace("14", "30"));
+        assert!(updated(&released.replace("Burst=4", "Burst=9")).contains("Restart=on-failure"));
+        let oldest = released.replace(" --nightly", "").replace("14\n", "14 --verify\n");
+        assert_eq!(updated(&oldest).replace(" --nightly", ""), present.replace(" --nightly", ""));
+        assert!(updated(&oldest).contains("--nightly"));
+    }
 }

@@ -28,19 +28,16 @@ pub(super) fn lines(view: &ClusterView, usage: Option<&UsageView>) -> Vec<String
     lines.extend(view.backup.iter().flat_map(backup_lines));
     lines.extend(view.nodes.iter().filter_map(disk_line));
     lines.extend(usage.into_iter().flat_map(usage_lines));
-    lines.extend(
-        view.warnings.iter().map(|it| format!("warning: {}\n  to do: {}", it.text, it.action)),
-    );
+    for (kind, all) in [("warning", &view.warnings), ("hint", &view.hints)] {
+        lines.extend(all.iter().map(|it| format!("{kind}: {}\n  to do: {}", it.text, it.action)));
+    }
     lines
 }
 
 fn backup_lines(backup: &BackupStatus) -> Vec<String> {
     let nightly = match (&backup.bucket, backup.overdue_at) {
         (_, None) => "no nightly backup is set".to_owned(),
-        (Some(bucket), _) if backup.paused => format!(
-            "since the restore, nightly backups stay on this disk; `rookery setup --backup-to {bucket}` \
-             uses the bucket again"
-        ),
+        (Some(_), _) if backup.paused => "every night to this disk".to_owned(),
         (Some(bucket), _) => format!("every night to {bucket}"),
         (None, _) => "every night, to the place that its command names".to_owned(),
     };
