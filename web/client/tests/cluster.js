@@ -35,7 +35,7 @@ const LONG_TIMERS = { raft: "election_ticks = 40", link: "suspect_ms = 10000" };
 export const PRODUCT = { shards: undefined, hasProductTimers: true };
 
 /** Returns the tables with long timers, without those that a test gives itself. @param {string} settings */
-const longTimers = (settings) =>
+export const longTimers = (settings) =>
   Object.entries(LONG_TIMERS)
     .filter(([table]) => !settings.includes(`[${table}]`))
     .map(([table, line]) => `[${table}]\n${line}\n\n`)

@@ -93,8 +93,12 @@ export class Machine {
   /** Waits until `rookery status` ends with this code, and returns its output. @param {number} expected @param {(text: string) => boolean} fits */
   async status(expected, fits) {
     let last = { code: /** @type {unknown} */ (0), text: "" };
+    const start = Date.now();
     await eventually(async () => {
-      await new Promise((resolve) => setTimeout(resolve, last.text ? 500 : 0));
+      // Each look starts a process, so a long wait looks less often.
+      await new Promise((resolve) =>
+        setTimeout(resolve, last.text ? Math.min(500 + (Date.now() - start) / 5, 5_000) : 0),
+      );
       last = await this.run(this.program, "status");
       return last.code === expected && fits(last.text);
     }, 120).catch(() => assert.fail(last.text));
@@ -127,9 +131,13 @@ export class Machine {
     return readFile(join(this.root, "log"), "utf8").catch(() => "");
   }
 
+  async pid() {
+    return Number(await readFile(join(this.root, "pid"), "utf8"));
+  }
+
   /** Kills the node, and deletes the disk. */
   async destroy() {
-    process.kill(Number(await readFile(join(this.root, "pid"), "utf8")), "SIGKILL");
+    process.kill(await this.pid(), "SIGKILL");
     await rm(this.root, { recursive: true, maxRetries: 5 });
   }
 }
