@@ -1,4 +1,5 @@
-//! Promise: uploads work with a bucket that has no conditional writes and limits the writes to a name.
+//! Promise: uploads work with a bucket that has no conditional writes and no bulk deletion, and limits
+//! the writes to a name.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -46,11 +47,10 @@ impl Bucket {
                 self.multiparts.get_mut(&name).unwrap().push(body);
                 xml("")
             }
-            ("POST", false) if name.is_empty() => {
-                let text = String::from_utf8_lossy(&body);
-                let name = text.split("Key>").nth(1).unwrap().trim_end_matches("</");
-                self.objects.remove(name);
-                xml(&format!("<Deleted><Key>{name}</Key></Deleted>"))
+            ("POST", false) if name.is_empty() => (400, Bytes::new()),
+            ("DELETE", false) => {
+                self.objects.remove(&name);
+                (204, Bytes::new())
             }
             ("POST", false) => {
                 assert!(self.multiparts.insert(name, Vec::new()).is_none());
