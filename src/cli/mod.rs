@@ -193,6 +193,7 @@ enum Command {
     /// A bucket needs ROOKERY_BUCKET_KEY_ID, ROOKERY_BUCKET_SECRET and ROOKERY_BACKUP_KEY, unless it
     /// is that of `rookery setup --backup-to`.
     #[command(after_help = "Examples:\n  \
+        rookery backup\n  \
         rookery backup --config cluster.toml --to /var/backups/rookery --keep 14\n  \
         rookery backup --to 's3://chat/backups?endpoint=https://s3.example.org'\n  \
         rookery backup --verify /var/backups/rookery")]
