@@ -5,8 +5,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use actors::clock;
 use actors::router::Router as Cluster;
+use actors::{clock, register};
 use axum::extract::State;
 use axum::routing::get;
 use axum::{Json, Router};
@@ -25,8 +25,6 @@ use crate::api::{Code, Problem};
 const VALID_FOR: Duration = Duration::from_secs(5);
 /// Time for the write.
 const WRITE_WITHIN: Duration = Duration::from_secs(5);
-/// First level with registers.
-const REGISTERS_LEVEL: u8 = 3;
 
 /// Success, or a reason that the public may read.
 type Verdict = Result<(), &'static str>;
@@ -74,7 +72,7 @@ impl SendCheck {
     async fn test(&self) -> Verdict {
         let view = settled(clock::monotonic(), || self.observed.cluster()).await;
         judge(&view)?;
-        if view.level.is_some_and(|level| level.current < REGISTERS_LEVEL) {
+        if view.level.is_some_and(|level| level.current < register::LEVEL) {
             return Ok(());
         }
         let count = |writes: &mut u64| Ok(std::mem::replace(writes, writes.wrapping_add(1)));

@@ -189,6 +189,12 @@ impl Node {
         }
     }
 
+    /// Returns the configured IP address of the machine: that of the relay, or else the dialled one.
+    #[must_use]
+    pub fn public_address(&self) -> Option<IpAddr> {
+        self.turn_address.or(self.cluster_dial.parse().ok().map(|dial: SocketAddr| dial.ip()))
+    }
+
     /// Returns the name and the addresses, for the cluster map.
     #[must_use]
     pub fn contact(&self) -> Contact {

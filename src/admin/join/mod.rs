@@ -9,7 +9,7 @@ mod ports;
 mod rules;
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -87,9 +87,7 @@ impl Joins {
     async fn invite(&self, replaces: Option<&String>) -> Result<NodeInvitation, Problem> {
         let replaces =
             self.check(replaces).map_err(|detail| Problem::new(Code::Conflict, detail))?;
-        let dialled = self.own.cluster_dial.parse().ok().map(|dial: SocketAddr| dial.ip());
-        let token =
-            JoinToken { secret: rand::rng().random(), address: self.own.turn_address.or(dialled) };
+        let token = JoinToken { secret: rand::rng().random(), address: self.own.public_address() };
         let now = self.cluster.agreed();
         let issue =
             |tokens: &mut Tokens| Ok(tokens.issue(hash(&token.secret), replaces.clone(), now));

@@ -62,7 +62,7 @@ impl Lock {
         for _ in 0..ATTEMPTS {
             let own = random_name();
             let name = format!("{FOLDER}/{own}");
-            let began = write(objects, &name).await?;
+            let began = create(objects, &name).await?;
             let renewed = Arc::new(Mutex::new(began));
             let renewal = tokio::spawn(renew(objects.clone(), name.clone(), Arc::clone(&renewed)));
             let lock = Self { objects: objects.clone(), name, renewed, renewal };
@@ -149,15 +149,16 @@ impl Drop for Lock {
     }
 }
 
-/// Writes a new lock, and returns a moment before that. After a long wait, it writes the lock again.
+/// Writes a lock, and returns a moment before that.
 async fn write(objects: &Objects, name: &str) -> Result<Moment, Failure> {
-    let first = Moment::now();
-    objects.put(name, b"lock".to_vec()).await?;
-    if clock::monotonic() < first.0 + RENEW_EVERY {
-        return Ok(first);
-    }
-    let second = Moment::now();
-    objects.put(name, b"lock".to_vec()).await.map(|()| second)
+    let began = Moment::now();
+    objects.put(name, b"lock".to_vec()).await.map(|()| began)
+}
+
+/// Writes a new lock. After a long wait, it writes the lock again.
+async fn create(objects: &Objects, name: &str) -> Result<Moment, Failure> {
+    let began = write(objects, name).await?;
+    if clock::monotonic() < began.0 + RENEW_EVERY { Ok(began) } else { write(objects, name).await }
 }
 
 /// Renews a lock until it has once been invalid: another command may have had it since.
@@ -165,12 +166,12 @@ async fn renew(objects: Objects, name: String, renewed: Arc<Mutex<Moment>>) {
     let last = || renewed.lock().unwrap_or_else(PoisonError::into_inner);
     loop {
         sleep(RENEW_EVERY).await;
-        let began = Moment::now();
         if !last().is_recent() {
             return;
         }
-        let written = timeout(CHANGE_WITHIN, objects.put(&name, b"lock".to_vec())).await;
-        if matches!(written, Ok(Ok(()))) && last().is_recent() {
+        if let Ok(Ok(began)) = timeout(CHANGE_WITHIN, write(&objects, &name)).await
+            && last().is_recent()
+        {
             *last() = began;
         }
     }

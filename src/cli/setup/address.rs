@@ -66,7 +66,7 @@ pub(super) async fn change(options: &Options, file: &Path, new: IpAddr) -> Outco
 
 /// Refuses an address that cannot be meant.
 async fn refuse_slip(options: &Options, file: &Path, node: &Node, new: IpAddr) -> Outcome {
-    let old = public_address(node).filter(|old| !old.is_loopback());
+    let old = node.public_address().filter(|old| !old.is_loopback());
     let why = if let Some(other) = other_node_at(file, new).await {
         format!("node {other} has {new}\n  to do: give the address of this machine")
     } else if old.is_some() && new.is_loopback() {
@@ -96,10 +96,6 @@ async fn other_node_at(file: &Path, address: IpAddr) -> Option<String> {
     others.find(|it| it.address == Some(address) && !address.is_loopback()).map(|it| it.name)
 }
 
-fn public_address(node: &Node) -> Option<IpAddr> {
-    node.turn_address.or(node.cluster_dial.parse().ok().map(|dial: SocketAddr| dial.ip()))
-}
-
 /// Returns the text of a file with the new address. A second address that the machine still has, such
 /// as one in a private network, stays.
 fn changed(text: &str, node: &Node, new: IpAddr) -> Option<String> {
@@ -111,7 +107,7 @@ fn changed(text: &str, node: &Node, new: IpAddr) -> Option<String> {
     for key in ["cluster_dial", "media_dial"].into_iter().chain(LISTENERS) {
         let old = section.get(key).and_then(|item| item.as_str()?.parse::<SocketAddr>().ok());
         let is_outdated = |old: &SocketAddr| {
-            let is_public = !LISTENERS.contains(&key) && Some(old.ip()) == public_address(node);
+            let is_public = !LISTENERS.contains(&key) && Some(old.ip()) == node.public_address();
             old.ip() != new && (is_public || !is_of_this_machine(old.ip()))
         };
         if let Some(old) = old.filter(is_outdated) {
