@@ -56,8 +56,9 @@ export async function launchFirefox(folder) {
       userDataDir: folder,
       executablePath: FIREFOX_UNDER_TEST ?? pathOf(PROGRAM),
       extraPrefsFirefox: { ...QUIET, ...MICROPHONE },
-      // A release ignores `services.settings.server` without the first variable.
-      env: { ...process.env, MOZ_REMOTE_SETTINGS_DEVTOOLS: "1", PULSE_SERVER: speaker.address },
+      // A release ignores `services.settings.server` without `MOZ_REMOTE_SETTINGS_DEVTOOLS`.
+      // As root, Firefox refuses the home folder of another user, which a hosted runner gives its containers.
+      env: { ...process.env, HOME: folder, MOZ_REMOTE_SETTINGS_DEVTOOLS: "1", PULSE_SERVER: speaker.address },
     });
     browser.process().once("exit", speaker.stop);
     return browser;
