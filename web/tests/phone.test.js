@@ -166,7 +166,13 @@ browserTest(
     assert.equal(await filesWith(visit.cluster.data, "wolpertinger"), 0);
     await ann.goto("about:blank");
     await ann.goto(`${visit.url}/chat/#share/lost`);
-    await ann.getByRole("dialog", { name: "Nothing has arrived" }).waitFor();
+    const chooser = ann.waitForEvent("filechooser");
+    await ann
+      .getByRole("dialog", { name: "Nothing has arrived" })
+      .getByRole("button", { name: "Choose files" })
+      .click();
+    await (await chooser).setFiles({ name: "chat.zip", mimeType: "application/zip", buffer });
+    await ann.getByRole("dialog").getByRole("button", { name: "Import a chat" }).waitFor();
   },
   { hasServiceWorker: true },
 );

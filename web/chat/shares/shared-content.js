@@ -2,8 +2,10 @@
 
 import { encryption } from "../encryption/encryption.js";
 import { t } from "../i18n/translation.js";
+import { chooseFiles } from "../media/file-input.js";
 import { busyWith } from "../ui/busy-tabs.js";
-import { openSheet, tell } from "../ui/sheet.js";
+import { el } from "../ui/element.js";
+import { ask, openSheet } from "../ui/sheet.js";
 import { toastError } from "../ui/toast.js";
 import "./share-sheet.js";
 
@@ -20,13 +22,28 @@ export function receiveShared(chat, id) {
 
 /** @param {Chat} chat @param {string} id */
 async function offer(chat, id) {
-  const shared = await askWorker(id);
+  let shared = await askWorker(id);
   for await (const { state } of chat.link) if (state !== "signed-out" && chat.me.value) break;
-  if (!shared?.text && !shared?.files.length)
-    return tell(t("Nothing has arrived"), t("Go back to the other app, and share it again."));
+  if (!shared?.text && !shared?.files.length) shared = { text: "", files: await askForFiles() };
+  if (!shared.text && !shared.files.length) return;
   await untilApproved();
   const detail = { name: "share", shared };
   await new Promise((resolve) => openSheet(chat, detail).addEventListener("close", () => setTimeout(resolve, 1_000)));
+}
+
+/** Some browsers leave the files out of each share, so a repetition would not help. */
+async function askForFiles() {
+  /** @type {File[]} */
+  let files = [];
+  const onclick = () =>
+    chooseFiles("file", (chosen) => {
+      files = chosen;
+      button.closest("dialog")?.close();
+    });
+  const button = el("button", { type: "button", class: "button primary wide", text: t("Choose files"), onclick });
+  const text = t("If the other app has not passed its files on, choose them here.");
+  await ask({ title: t("Nothing has arrived"), text, content: button, choices: [], cancel: t("Cancel") });
+  return files;
 }
 
 /** A new device can send nothing before its approval, and the sheet would cover the code for it. */
