@@ -7,7 +7,11 @@ use actors::message::Refusal;
 use futures_util::future::BoxFuture;
 use serde_json::{Map, Value};
 
+use super::refusals::Quoted;
 use crate::config::Admission;
+
+/// Maximum length of the value of a claim in the log, in characters.
+const SHOWN_MAX: usize = 200;
 
 /// Invitation that a user has opened before the sign-on.
 pub trait Invitation: Sync {
@@ -54,17 +58,54 @@ impl<'a> Entry<'a> {
     }
 }
 
-/// Returns whether verified claims admit a user without an invitation.
-pub(super) fn admits(rule: &Admission, claims: &Map<String, Value>) -> bool {
-    let has = |claim: &str, wanted: &str| claims.get(claim).is_some_and(|it| contains(it, wanted));
-    let mail =
-        claims.get("email").and_then(Value::as_str).filter(|_| has("email_verified", "true"));
-    let has_domain = mail.and_then(|mail| mail.split_once('@')).is_some_and(|(_, domain)| {
-        rule.mail_domains.iter().any(|wanted| wanted.eq_ignore_ascii_case(domain))
-    });
-    let has_claim =
-        rule.claims.iter().any(|(claim, all)| all.iter().any(|value| has(claim, value)));
-    rule.everybody || has_domain || has_claim
+/// Returns why verified claims admit no user without an invitation. `None` if they do.
+pub(super) fn mismatch(rule: &Admission, claims: &Map<String, Value>) -> Option<String> {
+    if rule.everybody {
+        return None;
+    }
+    let mut reasons = Vec::new();
+    if !rule.mail_domains.is_empty() {
+        reasons.push(mail_mismatch(&rule.mail_domains, claims)?);
+    }
+    for (name, wanted) in &rule.claims {
+        reasons.push(claim_mismatch(name, wanted, claims)?);
+    }
+    if reasons.is_empty() {
+        reasons.push("no rule admits without a valid invitation".to_owned());
+    }
+    Some(reasons.join("; "))
+}
+
+/// Returns a claim. A name with dots that no claim has, such as `realm_access.roles`, is a path.
+pub(super) fn claim<'a>(claims: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
+    let nested = |(at, _)| claim(claims.get(&name[..at])?.as_object()?, &name[at + 1..]);
+    claims.get(name).or_else(|| name.match_indices('.').find_map(nested))
+}
+
+fn mail_mismatch(domains: &[String], claims: &Map<String, Value>) -> Option<String> {
+    let mail = claims.get("email").and_then(Value::as_str);
+    match mail.and_then(|mail| mail.split_once('@')) {
+        None => Some("claim `email` is missing".to_owned()),
+        Some((_, domain)) if domains.iter().any(|wanted| wanted.eq_ignore_ascii_case(domain)) => {
+            claim_mismatch("email_verified", &["true".to_owned()], claims)
+        }
+        Some((_, domain)) => Some(format!(
+            "claim `email` has the domain {:?}, not {domains:?}",
+            Quoted::from(domain)
+        )),
+    }
+}
+
+fn claim_mismatch(name: &str, wanted: &[String], claims: &Map<String, Value>) -> Option<String> {
+    match claim(claims, name) {
+        None => Some(format!("claim `{name}` is missing")),
+        Some(found) if wanted.iter().any(|wanted| contains(found, wanted)) => None,
+        Some(found) => {
+            // JSON has quotes of its own, and no control characters.
+            let shown: String = found.to_string().chars().take(SHOWN_MAX).collect();
+            Some(format!("claim `{name}` is {shown}, not {}", wanted.join(" or ")))
+        }
+    }
 }
 
 fn contains(claim: &Value, wanted: &str) -> bool {
@@ -102,7 +143,40 @@ mod tests {
             (mail("eve@other.test@example.org"), false),
             (json!({"groups": ["chatter", "Chat"], "roles": "chat"}), false),
         ] {
-            assert_eq!(admits(&rule, claims.as_object().unwrap()), is_admitted, "{claims}");
+            assert_eq!(
+                mismatch(&rule, claims.as_object().unwrap()).is_none(),
+                is_admitted,
+                "{claims}"
+            );
         }
+    }
+
+    #[test]
+    fn a_nested_claim_matches_and_a_name_with_dots_comes_first() {
+        for rule in
+            ["claims.realm_access.roles = ['chat']", "claims.'realm_access.roles' = ['chat']"]
+        {
+            let rule: Admission = toml::from_str(rule).unwrap();
+            let admits = |claims: Value| mismatch(&rule, claims.as_object().unwrap()).is_none();
+            assert!(admits(json!({"realm_access": {"roles": ["wiki", "chat"]}})));
+            assert!(admits(json!({"realm_access.roles": "chat"})));
+            assert!(!admits(
+                json!({"realm_access.roles": [], "realm_access": {"roles": ["chat"]}})
+            ));
+            assert!(!admits(json!({"realm_access": "chat", "roles": ["chat"]})));
+        }
+    }
+
+    #[test]
+    fn a_refusal_names_each_claim_that_has_failed() {
+        let rule = "mail_domains = ['example.org']\nclaims = { groups = ['chat'] }";
+        let rule: Admission = toml::from_str(rule).unwrap();
+        let reason = |claims: Value| mismatch(&rule, claims.as_object().unwrap()).unwrap();
+        assert_eq!(
+            reason(json!({"email": "eve@example.org", "groups": ["a\nb"]})),
+            r#"claim `email_verified` is missing; claim `groups` is ["a\nb"], not chat"#
+        );
+        let other = reason(json!({"email": "eve@other.test", "email_verified": true}));
+        assert!(other.starts_with(r#"claim `email` has the domain "other.test""#), "{other}");
     }
 }

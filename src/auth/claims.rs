@@ -32,6 +32,9 @@ pub(super) struct Claims {
     /// Whether the token counts as no fresh login: it is renewed, or from a provisional spare key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) stale: bool,
+    /// End of the time in which a single sign-on is fresh, by the login at the provider.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) fresh_until: Option<u64>,
     /// Id of the login, as a hexadecimal number (OpenID Connect Front-Channel Logout, section 3).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) sid: Option<String>,
@@ -66,11 +69,24 @@ impl Claims {
             auth_time: Some(since).filter(|since| *since != iat),
             operator: by == TokenSource::Operator,
             stale: false,
+            fresh_until: None,
             sid: Some(format!("{:016x}", grant.login.0)),
             revocations: grant.revocations,
             device: grant.device.as_ref().map(ToString::to_string),
             label: grant.label.clone(),
         }
+    }
+
+    /// Limits the time in which the token is fresh. Earlier releases know only the claim `stale`.
+    pub(super) fn fresh_until(self, end: Timestamp) -> Self {
+        let end = end.0 / 1_000;
+        Self { stale: end <= self.iat, fresh_until: Some(end), ..self }
+    }
+
+    /// Returns the latest time at which the claims let the token be fresh.
+    pub(super) fn end_of_freshness(&self) -> Timestamp {
+        let end = if self.stale { 0 } else { self.fresh_until.unwrap_or(u64::MAX) };
+        Timestamp(end.saturating_mul(1_000))
     }
 
     /// Returns the value of `iss` that `new` was given.

@@ -99,7 +99,7 @@ impl Identities {
     pub(super) fn name(&self, identity: &Identity) -> Result<UserId, TokenRefused> {
         match self.known().get(&identity.mark) {
             Some(Known::Marked(name) | Known::Unmarked(name)) => Ok(name.clone()),
-            Some(Known::Stranger) if !identity.is_admitted => Err(TokenRefused::Stranger),
+            Some(Known::Stranger) if identity.mismatch.is_some() => Err(TokenRefused::Stranger),
             _ => Err(TokenRefused::NoMailbox),
         }
     }
@@ -115,7 +115,8 @@ impl Identities {
         if let Some(Known::Marked(name)) = self.known().get(&identity.mark) {
             return Ok(name.clone());
         }
-        let found = find(identity, Entry::new(identity.is_admitted, invitation), mailboxes).await;
+        let found =
+            find(identity, Entry::new(identity.mismatch.is_none(), invitation), mailboxes).await;
         if matches!(found, Err(NotSettled::Stranger)) {
             self.remember(identity, Known::Stranger);
         }

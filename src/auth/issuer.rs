@@ -56,8 +56,6 @@ pub(super) struct IssuerClaims {
     pub(super) expires_at: Timestamp,
     /// Time at which the token was issued.
     pub(super) since: Timestamp,
-    /// Time of the login at the issuer. Without the claim `auth_time`, the same as `since`.
-    pub(super) login_at: Timestamp,
 }
 
 /// An external issuer with its current keys.
@@ -152,11 +150,12 @@ impl Issuer {
         }
         Ok(Identity {
             is_recorded: !sources.is_empty(),
-            is_admitted: self
+            mismatch: self
                 .settings
                 .admit
                 .as_ref()
-                .is_none_or(|rule| admission::admits(rule, claims)),
+                .and_then(|rule| admission::mismatch(rule, claims)),
+            login_at: moment(claims, "auth_time"),
             readable: readable_names::of_claims(sources.into_iter().filter_map(text)),
             mail: text("email").filter(|_| !is_unverified).map(Into::into),
             ..Identity::new(text("iss").unwrap_or_default(), subject, self.profile(claims))
@@ -167,7 +166,9 @@ impl Issuer {
     pub(super) fn lacks_details(&self, claims: &Map<String, Value>) -> bool {
         let others = [self.settings.name_claim.as_str(), "email", "email_verified"];
         let wanted = self.settings.user_name_claims().into_iter().chain(others);
-        wanted.chain(self.settings.admission_claims()).any(|claim| !claims.contains_key(claim))
+        wanted
+            .chain(self.settings.admission_claims())
+            .any(|name| admission::claim(claims, name).is_none())
     }
 
     /// Returns the claims of a token with a valid signature.
@@ -236,8 +237,7 @@ impl Issuer {
         }
         // A token without this time is never older than a revocation.
         let since = moment(claims, "iat").unwrap_or(Timestamp(u64::MAX));
-        let login_at = moment(claims, "auth_time").unwrap_or(since);
-        Ok(IssuerClaims { identity, expires_at, since, login_at })
+        Ok(IssuerClaims { identity, expires_at, since })
     }
 
     /// Returns the profile that the claims describe. Texts that no profile may have are left out.

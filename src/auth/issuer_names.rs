@@ -3,7 +3,7 @@
 //! Promises  the claims `iss` and `sub` always yield the same mark and the same names: `sub` if that
 //!           fits as a user name, and a name that is derived from both claims.
 
-use actors::ids::UserId;
+use actors::ids::{Timestamp, UserId};
 use actors::mailbox::rules::ISSUER_MARK;
 use actors::message::people::Profile;
 use aws_lc_rs::digest::{SHA256, digest};
@@ -24,8 +24,10 @@ pub(super) struct Identity {
     pub(super) readable: Vec<UserId>,
     /// Whether a new mailbox needs a name record, because the user's tokens can yield different names.
     pub(super) is_recorded: bool,
-    /// Whether the claims give the user a new account without an invitation.
-    pub(super) is_admitted: bool,
+    /// Reason why the claims give the user no new account without an invitation. `None` if they do.
+    pub(super) mismatch: Option<String>,
+    /// Time of the login at the issuer, if the claim `auth_time` has it.
+    pub(super) login_at: Option<Timestamp>,
     /// Mail address, unless the issuer calls it unverified.
     pub(super) mail: Option<Box<str>>,
     /// Text that marks a mailbox as that of this user.
@@ -48,7 +50,8 @@ impl Identity {
             names,
             readable: Vec::new(),
             is_recorded: false,
-            is_admitted: true,
+            mismatch: None,
+            login_at: None,
             mail: None,
             mark,
             profile,

@@ -134,8 +134,8 @@ pub(super) enum Cause {
     OtherClient { found: Quoted, expected: String },
     #[error("its claim `email_verified` is false, and auth.issuer.user_claim is \"email\"")]
     UnverifiedMail,
-    #[error("its user has no account, and its claims match nothing in auth.issuer.admit")]
-    Stranger,
+    #[error("its user has no account, and its claims match nothing in auth.issuer.admit: {0}")]
+    Stranger(String),
     #[error("its claim `sub` is no user name: {0:?}")]
     BadUser(Quoted),
     #[error("it has expired {} s ago", .ago.as_secs())]

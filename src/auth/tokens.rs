@@ -267,7 +267,7 @@ impl Tokens {
         session: Duration,
     ) -> Result<IssuedToken, NotRenewed> {
         let claims = self.next_claims(ticket, lifetime, session, (self.clock)())?;
-        Ok(self.encode(&claims, ticket.grant.clone())?)
+        Ok(self.encode(&claims.fresh_until(ticket.fresh_until), ticket.grant.clone())?)
     }
 
     fn next_claims(
@@ -384,7 +384,10 @@ impl Tokens {
                 Ok(user) => user,
                 Err(NotSettled::Mailbox(refusal)) => return Err(refusal.into()),
                 Err(NotSettled::Stranger) => {
-                    self.refusals.add(&Cause::Stranger, (self.clock)());
+                    self.refusals.add(
+                        &Cause::Stranger(identity.mismatch.unwrap_or_default()),
+                        (self.clock)(),
+                    );
                     return Err(TokenRefused::Stranger.into());
                 }
             };
@@ -419,12 +422,12 @@ impl Tokens {
             return Ok((self.verify_own(token, header.kid.as_deref(), &self.name, now)?, None));
         }
         let issuer = self.issuer.as_ref().ok_or(Cause::NoIssuer(header.alg))?;
-        let IssuerClaims { identity, expires_at, since, login_at } =
-            issuer.verify_at(token, &header, now)?;
+        let IssuerClaims { identity, expires_at, since } = issuer.verify_at(token, &header, now)?;
         // The mailbox may belong to somebody else. The callers replace this name.
         let user = identity.names.first().cloned().ok_or(Cause::Malformed)?;
         let grant = Grant { login: login_of(token), since, ..Grant::default() };
-        let (by, fresh_until) = (TokenSource::Issuer, login_at.after(FRESH));
+        let (by, fresh_until) =
+            (TokenSource::Issuer, identity.login_at.unwrap_or(since).after(FRESH));
         Ok((VerifiedToken { user, expires_at, by, fresh_until, grant }, Some(identity)))
     }
 
@@ -461,12 +464,12 @@ impl Tokens {
         if expires_at.after(LEEWAY) <= now {
             return Err(Cause::Expired { ago: now.since(expires_at) });
         }
-        let (by, is_stale) = (claims.by(), claims.stale);
+        let (by, fresh_until) = (claims.by(), claims.end_of_freshness());
         if !self.own_tokens && by != TokenSource::SignOn {
             return Err(Cause::OwnDisabled);
         }
         let grant = claims.grant(token).ok_or(Cause::Claims)?;
-        let fresh_until = if is_stale { Timestamp(0) } else { grant.since.after(FRESH) };
+        let fresh_until = fresh_until.min(grant.since.after(FRESH));
         Ok(VerifiedToken { user, expires_at, by, fresh_until, grant })
     }
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use serde::Deserialize;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
 
 use super::{Node, Secret, units};
 
@@ -137,7 +138,8 @@ pub struct Admission {
     pub invited: bool,
     /// Domains of verified mail addresses.
     pub mail_domains: Vec<String>,
-    /// Accepted values, by the name of a claim.
+    /// Accepted values, by the name of a claim. Dots separate the names of a nested claim.
+    #[serde(deserialize_with = "claims")]
     pub claims: BTreeMap<String, Vec<String>>,
 }
 
@@ -171,6 +173,23 @@ impl Issuer {
             None => Vec::new(),
         }
     }
+}
+
+/// Reads `admit.claims`. TOML makes nested tables of a name with dots and without quotes.
+fn claims<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, Vec<String>>, D::Error> {
+    let mut claims = BTreeMap::new();
+    let mut pending: Vec<_> = toml::Table::deserialize(from)?.into_iter().collect();
+    while let Some((name, value)) = pending.pop() {
+        if let toml::Value::Table(inner) = value {
+            pending.extend(inner.into_iter().map(|(key, value)| (format!("{name}.{key}"), value)));
+            continue;
+        }
+        let wrong =
+            |_| D::Error::custom(format!("`{name}` must be a list of texts, such as [\"chat\"]"));
+        let values = value.try_into().map_err(wrong)?;
+        claims.insert(name, values);
+    }
+    Ok(claims)
 }
 
 const fn session() -> Duration {

@@ -1852,8 +1852,8 @@ export type SsoTicket = {
 
 /** Confirmed login, and the device that gets its token. */
 export type SsoTokenRequest = {
-  /** Device of the client. Only this device can use the token. */
-  device: DeviceId;
+  /** Device of the client. Only this device can use the token. Without one, the token only serves to confirm a step, and ends ten minutes later. */
+  device?: DeviceId | null;
   /** Name of the device for people, which the list of devices shows. */
   label?: DeviceLabel | null;
   /** Secret from the answer of `POST /v1/sso/code`. */

@@ -212,6 +212,48 @@ browserTest(
 );
 
 browserTest(
+  "an older sign-in is confirmed at the provider before a lost phone is logged out, and the phone erases itself",
+  async (visit) => {
+    const press = (page, name) => page.getByRole("button", { name }).last().click();
+    const [laptop, phone] = [await newPhone(visit), await newPhone(visit)];
+    for (const page of [laptop, phone]) {
+      await page.goto(`${visit.url}/chat/`);
+      await button(page).click();
+      await logInAtProvider(page, "lou");
+      if (page === laptop) await ready(laptop);
+    }
+    const digits = phone.getByRole("group", { name: "Digits of this device" });
+    const shown = await becomes(() => digits.textContent(), /\d{3}/);
+    await press(laptop, "Approve it");
+    await laptop.getByRole("textbox", { name: /^Digits of/ }).pressSequentially(shown);
+    await laptop.keyboard.press("Enter");
+    await digits.waitFor({ state: "detached" });
+    // A renewed token is not fresh.
+    await laptop.locator("talk-list").evaluate(async ({ chat }) => {
+      chat.session.token = (await chat.call("POST /v1/token", {})).token;
+    });
+    await press(laptop, "Settings");
+    await press(laptop, /^Devices/);
+    const logOutAs = async (subject) => {
+      await press(laptop, /^Log out (?!all|on all)./);
+      await press(laptop, /^Log out$/);
+      const [popup] = await Promise.all([laptop.context().waitForEvent("page"), button(laptop).click()]);
+      await Promise.all([popup.waitForEvent("close"), logInAtProvider(popup, subject)]);
+    };
+    await logOutAs("another");
+    await laptop.getByText("signed in with another account").waitFor();
+    await logOutAs("lou");
+    await button(phone).waitFor();
+    await becomes(
+      () =>
+        phone.evaluate(async () => (await indexedDB.databases()).filter(({ name }) => name.endsWith(" lou")).length),
+      0,
+    );
+  },
+  options,
+);
+
+browserTest(
   "without passwords and own tokens, the button is the only way in",
   async (visit) => {
     const file = join(visit.cluster.data, "cluster.toml");

@@ -7,18 +7,20 @@
 use std::time::Duration;
 
 use actors::directory::{Change, MailAddress};
-use actors::ids::UserId;
+use actors::ids::{Timestamp, UserId};
 use actors::message::Refusal;
 use actors::message::access::{Grant, LoginId};
 use rand::Rng;
 
-use super::{IssuedToken, NewLogin, SigningFailed, TokenSource, Tokens, VerifiedToken};
+use super::{FRESH, IssuedToken, NewLogin, SigningFailed, TokenSource, Tokens, VerifiedToken};
 use crate::audit;
 use crate::auth::admission::{Invitation, NotSettled};
 use crate::auth::claims::{Claims, TICKET};
 use crate::auth::identities::describe;
 use crate::auth::issuer::Issuer;
+use crate::auth::issuer_names::Identity;
 use crate::auth::provider::{Authorization, AuthorizationCode, Provider, SignOnRefused};
+use crate::auth::refusals::Cause;
 use crate::auth::{Mailboxes, access_of};
 
 /// Time in which a client must trade its ticket. It covers retries during a failover.
@@ -37,6 +39,8 @@ pub struct ConfirmedLogin {
     /// Owner of the account.
     pub user: UserId,
     revocations: u32,
+    /// Time at which the provider has last checked the person, if it tells that.
+    login_at: Option<Timestamp>,
 }
 
 impl<'a> SignOn<'a> {
@@ -74,9 +78,12 @@ impl<'a> SignOn<'a> {
             Err(NotSettled::Mailbox(refusal)) => return Err(refusal.into()),
             Err(NotSettled::Stranger) => {
                 // The missing claims may admit the user.
-                let refused = outage.unwrap_or(SignOnRefused::Stranger);
-                self.log(&refused);
-                return Err(refused);
+                if let Some(outage) = outage {
+                    self.log(&outage);
+                    return Err(outage);
+                }
+                self.log_stranger(&identity);
+                return Err(SignOnRefused::Stranger);
             }
         };
         audit::about(&user);
@@ -90,7 +97,7 @@ impl<'a> SignOn<'a> {
             // The address only helps operators to find the account. The next login sets it again.
             let _set_later = mailboxes.ask(&user, Change::Mail(Some(mail)).into()).await;
         }
-        Ok(ConfirmedLogin { user, revocations: access.revocations() })
+        Ok(ConfirmedLogin { user, revocations: access.revocations(), login_at: identity.login_at })
     }
 
     /// Issues the ticket of a login.
@@ -100,7 +107,8 @@ impl<'a> SignOn<'a> {
         let grant = Grant { login, revocations, since: now, ..Grant::default() };
         let (iss, end) = (format!("{}{TICKET}", self.tokens.name), now.after(TICKET_LIFE));
         let claims = Claims::new(&confirmed.user, &iss, now, end, TokenSource::SignOn, &grant);
-        self.tokens.encode(&claims, grant)
+        let fresh_until = confirmed.login_at.unwrap_or(now).after(FRESH);
+        self.tokens.encode(&claims.fresh_until(fresh_until), grant)
     }
 
     /// Binds the login of a ticket to a device. Once the mailbox has recorded that device, no other
@@ -124,6 +132,13 @@ impl<'a> SignOn<'a> {
             return Err(SignOnRefused::Ticket);
         }
         Ok(verified)
+    }
+
+    fn log_stranger(&self, identity: &Identity) {
+        if self.tokens.refusals.has_room((self.tokens.clock)()) {
+            let cause = Cause::Stranger(identity.mismatch.clone().unwrap_or_default());
+            tracing::info!(%cause, "single sign-on refused");
+        }
     }
 
     fn log(&self, refused: &SignOnRefused) {

@@ -18,7 +18,9 @@ use super::forms::device_login;
 use super::{TokenResponse, admit, record_device};
 use crate::accounts::FoundInvitation;
 use crate::api::{Code, Problem, input, peer_of};
-use crate::auth::{Authorization, AuthorizationCode, Invitation, SignOn, SignOnRefused, reopen};
+use crate::auth::{
+    Authorization, AuthorizationCode, FRESH, Invitation, SignOn, SignOnRefused, reopen,
+};
 use crate::http::limited_address;
 use crate::protocol::schemas::{Device, DeviceLabel, User};
 use crate::rest::{Rest, invitations};
@@ -86,9 +88,10 @@ struct SsoTokenRequest<'a> {
     #[serde(borrow)]
     #[schema(value_type = String, max_length = 8192)]
     ticket: Option<&'a RawValue>,
-    /// Device of the client. Only this device can use the token.
+    /// Device of the client. Only this device can use the token. Without one, the token only serves
+    /// to confirm a step, and ends ten minutes later.
     #[serde(borrow)]
-    #[schema(value_type = Device)]
+    #[schema(value_type = Option<Device>)]
     device: Option<&'a RawValue>,
     /// Name of the device for people, which the list of devices shows.
     #[serde(borrow)]
@@ -203,11 +206,9 @@ pub(in crate::rest) async fn redeem(
     let form: SsoTokenRequest<'_> = input::object(&bytes)?;
     let ticket = short_text("ticket", form.ticket)?;
     let login = device_login(form.device, form.label)?;
-    if login.device.is_none() {
-        return Err(Problem::field("device", "is missing"));
-    }
+    let life = if login.device.is_some() { rest.token_life } else { FRESH };
     let login = SignOn::of(&rest.tokens)?.redeem(&ticket, login, &rest.accounts).await?;
-    let issued = rest.tokens.first_token(&login, rest.token_life, rest.session)?;
+    let issued = rest.tokens.first_token(&login, life, rest.session)?;
     reopen(&login.user, &issued.grant, &rest.accounts).await?;
     record_device(&rest, &login.user, &issued.grant).await;
     Ok(admit(TokenResponse::of(&login.user, issued), StatusCode::OK))

@@ -349,3 +349,37 @@ async fn a_slow_provider_is_awaited_and_its_reason_is_logged() {
     let reason = "invalid_client: The secret … has expired.";
     eventually(reason, || async { company.cluster.log("a").contains(reason).then_some(()) }).await;
 }
+
+#[tokio::test]
+async fn a_login_is_as_fresh_as_the_provider_says() {
+    let company = Company::start("").await;
+    let now = clock::wall().0 / 1_000;
+    for (claims, minutes) in [
+        (json!({"sub": "s1"}), 8..=10),
+        (json!({"sub": "s1", "auth_time": now + 9_000}), 8..=10),
+        (json!({"sub": "s1", "auth_time": now - 300}), 3..=5),
+        (json!({"sub": "s1", "auth_time": now - 900}), 0..=0),
+    ] {
+        let ticket = text(&company.log_in(claims.clone(), Value::Null).await, "ticket");
+        let answer = company.post("token", json!({"ticket": ticket})).await;
+        assert!(answer.body["expires_at"].as_u64().unwrap() <= clock::wall().0 + 600_000);
+        let ways = company.call(Method::GET, "/v1/passkeys", &text(&answer, "token")).await;
+        let fresh = ways.body["fresh_ms"].as_u64().unwrap().div_ceil(60_000);
+        assert!(minutes.contains(&fresh), "{claims}: {fresh}");
+    }
+}
+
+#[tokio::test]
+async fn the_log_names_the_claim_that_has_refused_a_user() {
+    let rule =
+        "[auth.issuer.admit]\nmail_domains = ['corp.test']\nclaims.realm_access.roles = ['chat']";
+    let company = Company::start(rule).await;
+    let claims = |role: &str| json!({"sub": role, "email": "e@corp.test", "realm_access": {"roles": [role]}});
+    assert_eq!(company.log_in(claims("chat"), Value::Null).await.status, 200);
+    assert_eq!(company.log_in(claims("wiki"), Value::Null).await.status, 403);
+    let cause = r#"`email_verified` is missing; claim `realm_access.roles` is ["wiki"], not chat"#;
+    eventually("the log has the cause", async || {
+        company.cluster.log("a").contains(cause).then_some(())
+    })
+    .await;
+}

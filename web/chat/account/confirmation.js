@@ -1,10 +1,11 @@
-// Confirmation: asks for the password or a passkey before a step that only a fresh sign-in makes final.
+// Confirmation: asks for the password, a passkey or the provider's sign-in before a step that only a fresh sign-in makes final.
 
 import { t } from "../i18n/translation.js";
 import { el } from "../ui/element.js";
 import { ask } from "../ui/sheet.js";
 import { offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
 import { confirmWithPasskey } from "./passkeys.js";
+import { byProvider } from "./provider-confirmation.js";
 import { hiddenUserField } from "./sign-in-fields.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
@@ -14,9 +15,10 @@ import { hiddenUserField } from "./sign-in-fields.js";
 const STEP_WITHIN = 120_000;
 
 /**
- * Runs a step with a fresh sign-in. The user of another service can give none here, so the step runs without it.
+ * Runs a step with a fresh sign-in. For a user who can give none here, the step runs without it.
  *
- * @template T @param {Chat} chat @param {(password?: string) => Promise<T>} step Gets the password, if the user has typed it.
+ * @template T @param {Chat} chat @param {(password: string | undefined, isFresh: boolean) => Promise<T>} step
+ *   Gets the password, if the user has typed it.
  * @returns {Promise<{ result: T } | undefined>} Undefined if the user has cancelled.
  */
 export async function confirmed(chat, step) {
@@ -24,15 +26,23 @@ export async function confirmed(chat, step) {
   const [credentials, options] = await Promise.all([chat.call("GET /v1/passkeys", {}), signInOptions()]);
   const hasPassword = credentials.password && options.password;
   const hasPasskey = credentials.passkeys.length > 0 && offersPasskeys(options);
+  const provider = credentials.issuer ? options.sso?.label : undefined;
+  // This also holds for a step inside another one, whose sign-in has aged while a question was open.
   const isFresh = (credentials.fresh_ms ?? Infinity) > STEP_WITHIN;
-  if (!session || isFresh || session.freshToken || !(hasPassword || hasPasskey)) return { result: await step() };
-  const login = hasPassword ? await byPassword(chat, hasPasskey) : await byPasskey(chat);
+  if (!session || isFresh || !(hasPassword || hasPasskey || provider))
+    return { result: await step(undefined, isFresh) };
+  const login = await (provider
+    ? byProvider(chat, provider, STEP_WITHIN)
+    : hasPassword
+      ? byPassword(chat, hasPasskey)
+      : byPasskey(chat));
   if (!login) return undefined;
+  const outer = session.freshToken;
   session.freshToken = login.token;
   try {
-    return { result: await step(login.password) };
+    return { result: await step(login.password, true) };
   } finally {
-    session.freshToken = undefined;
+    session.freshToken = outer;
     nodes.call("POST /v1/logout", {}, login.token).catch(() => {
       // The step can have ended this login. No device has its token.
     });

@@ -8,7 +8,7 @@ import { bdi, el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { ask } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
-import { confirmed } from "./confirmation.js";
+import { removeDevices } from "./device-removal.js";
 import { logOutEverywhere, logOutOthers } from "./logout.js";
 import { attempt, logoutRow, pageRow } from "./settings-controls.js";
 import { skeleton } from "../ui/placeholders.js";
@@ -85,12 +85,7 @@ async function removeDevice(sheet, { device, label }) {
   );
   const choices = [{ value: "out", label: t("Log out", {}, "another device"), danger: true }];
   if (!(await ask({ title: t("Log out {device}?", { device: label || device }), text, choices }))) return;
-  await attempt(() =>
-    confirmed(sheet.chat, async () => {
-      await sheet.chat.removeDevice(device);
-      await encryption.value?.remove(device);
-    }),
-  );
+  await attempt(() => removeDevices(sheet.chat, encryption.value, [device]));
   // This device may have waited for the place.
   if (sheet.chat.link.value.state === "connecting") sheet.chat.reconnect();
 }

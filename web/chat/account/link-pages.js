@@ -215,6 +215,10 @@ function showReset(page, link, user, withPasskey) {
         "Your encrypted messages are on your devices. If you can, open this link where you have used Rookery before.",
       ),
     }),
+    el("p", {
+      class: "note",
+      text: t("After a theft, take a new browser instead: only there, deleted chats come back."),
+    }),
     textButton(t("Cancel"), () => {
       finishLink(link);
       page.closest("dialog")?.close();

@@ -21,7 +21,9 @@ import { textButton } from "./sign-in-fields.js";
 
 /** Key of the flow in the storage of this tab. */
 const FLOW = "sign-on";
-const REDIRECT_URI = `${location.origin}/chat/`;
+/** Name of the channel for the answer to a confirmation, and key of its `state` in the storage of all tabs. */
+export const CONFIRMATION = "sign-on-confirmation";
+export const REDIRECT_URI = `${location.origin}/chat/`;
 
 /** Answer of the provider, until the sign-in page takes it. It is read before other modules read the address. */
 let answer = takeAnswer();
@@ -45,7 +47,8 @@ export function watchSessionEnd(chat) {
 /** @param {SignIn} page @param {SignInOptions} options */
 export function signOnButton(page, { sso }) {
   if (!sso) return undefined;
-  const run = (/** @type {() => Promise<void>} */ step) => void page.run(step, (error) => [textOf(error, sso.label)]);
+  const run = (/** @type {() => Promise<void>} */ step) =>
+    void page.run(step, (error) => [signOnErrorOf(error, sso.label)]);
   const returned = answer;
   answer = undefined;
   const isSecondAccount = !!(page.chat.me.value || returned?.flow?.isSecondAccount);
@@ -80,6 +83,7 @@ function takeAnswer() {
   /** @type {Flow | undefined} */
   let flow;
   try {
+    if (localStorage.getItem(CONFIRMATION) === (query.get("state") ?? "")) return passToFirstTab();
     flow = JSON.parse(sessionStorage.getItem(FLOW) ?? "");
     sessionStorage.removeItem(FLOW);
   } catch {
@@ -87,6 +91,15 @@ function takeAnswer() {
   }
   history.replaceState(null, "", location.pathname + (flow?.hash ?? ""));
   return { query, flow };
+}
+
+/** Gives the answer to the tab that waits for a confirmation. If this window cannot close, it shows the chat. */
+function passToFirstTab() {
+  new BroadcastChannel(CONFIRMATION).postMessage(location.search);
+  localStorage.removeItem(CONFIRMATION);
+  history.replaceState(null, "", location.pathname);
+  window.close();
+  return undefined;
 }
 
 /** @param {Chat} chat @param {{ query: URLSearchParams, flow?: Flow }} returned */
@@ -108,7 +121,7 @@ async function completeSignOn(chat, { query, flow }) {
 }
 
 /** Converts an error of the provider (RFC 6749, section 4.1.2.1). @param {URLSearchParams} query */
-function providerError(query) {
+export function providerError(query) {
   const error = query.get("error");
   console.warn("the identity provider has refused:", error, query.get("error_description"));
   if (error === "access_denied") return new Refusal({ code: error });
@@ -117,7 +130,7 @@ function providerError(query) {
 }
 
 /** @param {unknown} error @param {string} provider */
-function textOf(error, provider) {
+export function signOnErrorOf(error, provider) {
   const { code, reasonCode, fault } = Object(error);
   if (reasonCode === "unreachable") return errorOf(error)[0];
   switch (code) {

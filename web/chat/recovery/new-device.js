@@ -1,6 +1,6 @@
 // Recovery of a new device by a passkey or a code, and the offer to log out the lost one.
 
-import { confirmed } from "../account/confirmation.js";
+import { removeDevices } from "../account/device-removal.js";
 import { derivePasskeySeed } from "../account/passkeys.js";
 import { encryption, startEncryption } from "../encryption/encryption.js";
 import { isRecovering } from "../encryption/recovery-state.js";
@@ -157,10 +157,6 @@ export async function offerRemoval(chat, running) {
     choices: [{ value: "out", label: t("Log out", {}, "another device"), danger: true }],
   });
   if (!answer) return;
-  await confirmed(chat, async () => {
-    for (const { device } of others.filter((_, index) => boxes[index].checked)) {
-      await chat.removeDevice(device);
-      await running.remove(device);
-    }
-  });
+  const chosen = others.filter((_, index) => boxes[index].checked).map(({ device }) => device);
+  await removeDevices(chat, running, chosen);
 }

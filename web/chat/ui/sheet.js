@@ -94,11 +94,12 @@ export function sheetBar(title, ...buttons) {
  *   With fields in `content`, `ready` tells whether it can be chosen. Enter in a field chooses it.
  * @returns {Promise<string>}
  */
-export function ask({ title, text, choices, content, ready = () => true, cancel = t("Cancel") }) {
-  const buttons = [{ value: "", label: choices.length ? cancel : t("OK") }, ...choices].map((choice, index, all) =>
+export function ask({ title, text, choices, content, ready = () => true, cancel }) {
+  const label = cancel ?? (choices.length ? t("Cancel") : t("OK"));
+  const buttons = [{ value: "", label }, ...choices].map((choice, index, all) =>
     el("button", {
       type: "button",
-      class: `button${"danger" in choice && choice.danger ? " danger" : ""}${index === all.length - 1 ? " primary" : " plain"}`,
+      class: `button${"danger" in choice && choice.danger ? " danger" : ""}${index === all.length - 1 && (index > 0 || !cancel) ? " primary" : " plain"}`,
       text: choice.label,
       onclick: () => dialog.close(choice.value),
     }),
