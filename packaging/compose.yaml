@@ -17,7 +17,7 @@ x-rookery: &rookery
   image: rookery
   build: {context: .., dockerfile: packaging/Containerfile}
   volumes: [data:/data]
-  environment: {ROOKERY_CONFIG: /data/cluster.toml, TMPDIR: /data}
+  environment: {ROOKERY_CONFIG: /data/cluster.toml}
   read_only: true
   cap_drop: [ALL]
   security_opt: [no-new-privileges:true]

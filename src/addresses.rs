@@ -35,12 +35,14 @@ pub fn is_of_this_machine(ip: IpAddr) -> bool {
 }
 
 /// Returns the address to which a socket binds before it sends to `to`.
-pub(crate) fn any_for(to: IpAddr) -> SocketAddr {
+#[must_use]
+pub fn any_for(to: IpAddr) -> SocketAddr {
     if to.is_ipv4() { (Ipv4Addr::UNSPECIFIED, 0).into() } else { (Ipv6Addr::UNSPECIFIED, 0).into() }
 }
 
 /// Returns the address from which this machine would send to another one. Sends nothing.
-pub(crate) fn source_for(to: IpAddr) -> Option<IpAddr> {
+#[must_use]
+pub fn source_for(to: IpAddr) -> Option<IpAddr> {
     let socket = UdpSocket::bind(any_for(to)).ok()?;
     socket.connect((to, 1)).ok()?;
     socket.local_addr().ok().map(|own| own.ip())

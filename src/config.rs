@@ -59,6 +59,17 @@ pub use storage::{Storage, disk_size};
 pub use tls::Tls;
 pub use turn::Turn;
 
+/// Comment at the start of a file that `rookery setup` has written.
+#[doc(hidden)]
+pub const SETUP_MARK: &str = "# Written by `rookery setup`.";
+
+/// Returns whether `rookery setup` has written a file.
+#[doc(hidden)]
+#[must_use]
+pub fn is_of_setup(file: &Path) -> bool {
+    std::fs::read_to_string(file).is_ok_and(|text| text.contains(SETUP_MARK))
+}
+
 /// The settings of `cluster.toml`. The nodes of a cluster can share one file.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -389,6 +400,13 @@ pub struct UnknownNode {
 }
 
 impl Config {
+    /// Returns whether the nodes have no certificate, so that only a proxy can encrypt for them.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_behind_proxy(&self) -> bool {
+        self.acme.is_none() && self.tls.is_none()
+    }
+
     /// Reads and validates a file, and makes its paths absolute. The error lists every wrong line.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         let file = path.display().to_string();

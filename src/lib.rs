@@ -60,7 +60,8 @@
 
 mod accounts;
 pub mod acme;
-mod addresses;
+#[doc(hidden)]
+pub mod addresses;
 pub mod admin;
 mod api;
 pub mod audit;
@@ -83,6 +84,8 @@ pub mod pages;
 mod previews;
 #[doc(hidden)]
 pub mod private_file;
+#[doc(hidden)]
+pub mod probe;
 mod protocol;
 pub mod push;
 pub mod relay;

@@ -70,6 +70,7 @@ const SERVER: &[(&str, &[&str])] = &[
             "http",
             "media",
             "pages",
+            "probe",
             "push",
             "relay",
             "rest",
@@ -109,10 +110,12 @@ const SERVER: &[(&str, &[&str])] = &[
             "config",
             "http",
             "object_storage",
+            "probe",
             "shares",
             "traffic_metrics",
         ],
     ),
+    ("probe", &["api", "config"]),
     (
         "api",
         &[

@@ -20,7 +20,8 @@
 //! 2. **Each node records the reports** in [`KnownLevels`]. An unreachable node has no report.
 //!    `router/peers.rs` keeps the list of nodes equal to the cluster map.
 //! 3. **The leader of each shard proposes the rise** (`shard/worker/levels.rs`), once all nodes
-//!    have known the level for [`STEADY`]. A shard without any command rises at once.
+//!    have known the level for [`STEADY`]. The node can hold the rise back, or hurry it ([`Rise`]).
+//!    A shard without any command rises at once.
 //! 4. **All replicas apply `Command::Level`** (`shard/state.rs`), and keep the level in the shard's
 //!    head (`shard/head.rs`). Later commands get it as `Now::level` (`mailbox/rules.rs`).
 //! 5. **New data has the new format**: log entries (`shard/command.rs`), shard heads, and mailbox
@@ -92,7 +93,8 @@
 //!
 //! # Adding a level
 //!
-//! - Raise [`NEWEST`], and describe the level above.
+//! - Raise [`NEWEST`], and describe the level above. Name its features for operators in
+//!   `src/admin/next_level.rs` of the server crate.
 //! - Read every known format. Write the format of the shard's level.
 //! - Enums grow at their end. A stored struct never changes: its successor is a new struct.
 //! - A changed rule or limit is a branch on `now.level`.
@@ -216,6 +218,17 @@ pub fn known(level: u8, version: Version) -> Result<(), UnknownLevel> {
     if level > newest { Err(UnknownLevel { found: level, newest, version }) } else { Ok(()) }
 }
 
+/// Time at which existing shards rise to a level that all nodes know.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rise {
+    /// Never, so that the way back to the older program stays open.
+    Held,
+    /// After [`STEADY`].
+    WhenSteady,
+    /// Without a wait.
+    AtOnce,
+}
+
 /// Levels that the nodes of a cluster know. Clones share the same data.
 ///
 /// The router reports this node's `newest` to the others, and records theirs.
@@ -232,6 +245,7 @@ struct Reports {
     since: Duration,
     /// Time for which it must not change before existing shards rise.
     steady: Duration,
+    rise: Rise,
 }
 
 impl Reports {
@@ -254,8 +268,8 @@ impl KnownLevels {
     pub fn new(max: u8, others: impl IntoIterator<Item = NodeId>) -> Self {
         let others = others.into_iter().map(|node| (node, None)).collect();
         let newest = newest().min(max.max(OLDEST));
-        let (since, steady) = (Duration::ZERO, steady());
-        Self(Arc::new(Mutex::new(Reports { newest, others, since, steady })))
+        let (since, steady, rise) = (Duration::ZERO, steady(), Rise::WhenSteady);
+        Self(Arc::new(Mutex::new(Reports { newest, others, since, steady, rise })))
     }
 
     /// Replaces `STEADY`, for simulations.
@@ -263,6 +277,11 @@ impl KnownLevels {
     pub fn steady_after(self, steady: Duration) -> Self {
         self.known().steady = steady;
         self
+    }
+
+    /// Sets the time at which the shards that this node leads rise.
+    pub fn set_rise(&self, rise: Rise) {
+        self.known().rise = rise;
     }
 
     fn known(&self) -> MutexGuard<'_, Reports> {
@@ -331,8 +350,12 @@ impl KnownLevels {
         if is_planted(Mutant::RisesEarly) {
             return Some(known.newest).filter(|newest| *newest > level);
         }
-        let steady = is_new || now.saturating_sub(known.since) >= known.steady;
-        known.common().filter(|common| *common > level && steady)
+        let is_due = match known.rise {
+            Rise::Held => false,
+            Rise::WhenSteady => now.saturating_sub(known.since) >= known.steady,
+            Rise::AtOnce => true,
+        };
+        known.common().filter(|common| *common > level && (is_new || is_due))
     }
 }
 
@@ -389,6 +412,22 @@ mod tests {
         levels.reported(NodeId(2), NEWEST, at(20_000));
         assert_eq!(levels.next(1, false, at(20_599)), None, "the time begins again");
         assert_eq!(levels.next(1, false, at(20_600)), Some(NEWEST));
+    }
+
+    #[test]
+    fn a_held_level_waits_and_a_hurried_one_still_needs_all_nodes() {
+        let levels = KnownLevels::new(NEWEST, [NodeId(2)]);
+        levels.set_rise(Rise::AtOnce);
+        assert_eq!(levels.next(1, false, Duration::ZERO), None);
+        levels.reported(NodeId(2), NEWEST, Duration::ZERO);
+        assert_eq!(levels.next(1, false, Duration::ZERO), Some(NEWEST));
+        levels.set_rise(Rise::Held);
+        assert_eq!(levels.next(1, false, STEADY * 9), None);
+        assert_eq!(
+            levels.next(1, true, Duration::ZERO),
+            Some(NEWEST),
+            "a new shard has no way back"
+        );
     }
 
     #[test]

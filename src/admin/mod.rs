@@ -26,6 +26,7 @@ mod json_register;
 mod metric_descriptions;
 mod metrics_recorder;
 mod missing_files;
+mod next_level;
 mod nodes;
 mod nodes_view;
 mod safety;
@@ -75,10 +76,12 @@ pub use guard::Guard;
 pub(crate) use heartbeat::Heartbeat;
 pub(crate) use hints::Hints;
 pub use metrics_recorder::{Recorder, RecorderTaken};
+pub use next_level::NextLevelView;
+pub(crate) use next_level::{NextLevel, levels_at_start};
 pub use nodes::Nodes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
-pub(crate) use safety::outdated_address;
 pub use safety::{DomainView, LossView, admission_warning, record_type, warnings};
+pub(crate) use safety::{outdated_address, relay_warning};
 pub(crate) use send_check::SendCheck;
 pub(crate) use storage_warnings::storage_warnings;
 pub use token::AdminTokens;
@@ -185,6 +188,8 @@ pub(crate) fn account_calls() -> OpenApiRouter<SharedApi> {
     alerts::remove,
     heartbeat::set,
     heartbeat::end,
+    next_level::restart,
+    next_level::finish,
     join::invite,
 ))]
 struct ClusterCalls;

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 
 use super::cluster_problems::{leaderless, needed};
 use super::view::{ClusterView, MissingView, NodeState, NodeView, Part};
-use crate::config::{Auth, host_of_url};
+use crate::config::{Auth, Node, host_of_url};
 
 /// DNS records of the name of the server, as the answering node finds them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -185,6 +185,17 @@ pub fn admission_warning(auth: &Auth) -> Option<MissingView> {
     let action = "choose these people in [auth.issuer.admit], or set `everybody = true` there";
     auth.lacks_admission()
         .then(|| MissingView::new(Part::Settings, &[], text.to_owned(), action.to_owned()))
+}
+
+/// Returns a warning if clients cannot reach the relay of a node.
+pub(crate) fn relay_warning(node: &Node) -> Option<MissingView> {
+    let text = format!(
+        "the relay of node {} listens on loopback, so calls between networks fail",
+        node.name
+    );
+    let action = "set `turn_listen = \"[::]:3478\"`, open that port, and restart the node";
+    node.hides_relay()
+        .then(|| MissingView::new(Part::Settings, &[&node.name], text, action.to_owned()))
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 
 use super::backup_schedule::BackupStatus;
 use super::certificates::CertificateView;
+use super::next_level::NextLevelView;
 use super::safety::{DomainView, LossView};
 use super::zones::ZoneView;
 
@@ -30,6 +31,9 @@ pub struct ClusterView {
     /// Level of the stored data. Omitted by earlier versions and while it is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub level: Option<LevelView>,
+    /// Features and time of the level that waits. Omitted if none does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_level: Option<NextLevelView>,
     /// Settings that differ between the answering node and others, and nodes that it refuses.
     /// Omitted if empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -40,6 +40,11 @@ impl AdminOptions {
         Self { config: Some(config.to_owned()), url: Vec::new() }
     }
 
+    /// Returns the options for one node of a configuration file.
+    pub(crate) fn of_node(config: &Path, url: String) -> Self {
+        Self { url: vec![url], ..Self::of_file(config) }
+    }
+
     /// Returns the given configuration file, or the default one. The token of a real server is never
     /// sent to a given URL unasked.
     pub(crate) fn config(&self) -> Option<PathBuf> {

@@ -35,6 +35,15 @@ impl Pool {
         Ok(Self { secure: Arc::new(secure.into()), ..Self::new() })
     }
 
+    /// Sends a request, and returns the head of the response. Has no time limit.
+    pub(crate) async fn send(
+        &self,
+        request: Request<Full<Bytes>>,
+    ) -> Result<Response<Incoming>, RequestError> {
+        let response = self.request(request).map_err(|error| unreachable(&error))?;
+        response.await.map_err(|error| unreachable(&error))
+    }
+
     fn request(&self, request: Request<Full<Bytes>>) -> io::Result<ResponseFuture> {
         if request.uri().scheme_str() == Some("http") {
             return Ok(self.plain.request(request));
@@ -127,9 +136,7 @@ pub(crate) async fn open(
         request = request.header(CONTENT_TYPE, "application/json");
     }
     let body = call.body.map(|body| Bytes::from(body.to_string())).unwrap_or_default();
-    let request = request.body(Full::new(body)).map_err(|_| RequestError::BadToken)?;
-    let response = client.request(request).map_err(|error| unreachable(&error))?;
-    response.await.map_err(|error| unreachable(&error))
+    client.send(request.body(Full::new(body)).map_err(|_| RequestError::BadToken)?).await
 }
 
 /// Reads a whole body.

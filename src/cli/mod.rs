@@ -31,6 +31,7 @@ mod node;
 mod nodes;
 mod parallel;
 mod place;
+mod probe;
 mod processes;
 mod progress;
 mod restore;
@@ -43,6 +44,7 @@ mod signals;
 mod snapshots;
 mod status;
 mod token;
+mod upgrade;
 mod user;
 mod watch;
 
@@ -139,10 +141,28 @@ enum Command {
     /// the certificate authority, by default Let's Encrypt.
     #[command(after_help = "Examples:\n  \
         rookery setup chat.example.org\n  \
+        rookery setup chat.example.org --behind-proxy\n  \
         rookery setup chat.example.org --join TOKEN\n  \
         rookery setup --backup-to 's3://chat/backups?endpoint=https://s3.example.org'\n  \
         rookery setup --restore 's3://chat/backups?endpoint=https://s3.example.org'")]
     Setup(Box<setup::Options>),
+    /// Try a server as its users reach it: page, socket, upload, client's address and relay.
+    ///
+    /// Needs no account and no configuration, and stores nothing. Run it on a machine in another
+    /// network to include your firewall and router. Exits with 1 if a test fails.
+    #[command(after_help = "Example: rookery probe chat.example.org")]
+    Probe(probe::Options),
+    /// Give the node of this machine a new version, or the earlier one again.
+    ///
+    /// Checks the configuration with the new program, backs up, waits until the node can stop, swaps
+    /// the program, and restarts the node. Swaps back if the node does not get ready. Run it as root,
+    /// on one machine after the other.
+    #[command(after_help = "Examples:\n  \
+        rookery upgrade rookery_0.5.0_amd64.deb\n  \
+        ./rookery upgrade ./rookery\n  \
+        rookery upgrade --back\n  \
+        rookery upgrade --finish")]
+    Upgrade(upgrade::Options),
     /// Run one node of a cluster in the foreground.
     ///
     /// Logs to standard error. The environment variable RUST_LOG sets the log level, such as
@@ -418,6 +438,8 @@ pub(crate) fn main() -> ExitCode {
     let outcome = match Arguments::parse().command {
         Command::Dev(dev) => run_dev(dev),
         Command::Setup(options) => block_on(setup::run(*options)),
+        Command::Probe(options) => block_on(probe::run(options)),
+        Command::Upgrade(options) => block_on(upgrade::run(options)),
         Command::Node(node) => node::run(&node.config, &node.name, node.exit_with_stdin),
         Command::Check { file, config, json } => {
             or_default(file.or(config).as_deref()).and_then(|file| check::run(&file, json))

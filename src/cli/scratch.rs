@@ -19,11 +19,13 @@ pub(crate) struct Scratch {
 }
 
 impl Scratch {
-    /// Returns the directory for all of them. `/tmp` is often in memory.
+    /// Returns the directory for all of them. `/tmp` is often in memory. The image has no
+    /// `/var/tmp`, and its working directory is its volume.
     pub(crate) fn parent() -> PathBuf {
+        let usual = if Path::new("/var/tmp").is_dir() { "/var/tmp" } else { "." };
         std::env::var_os("TMPDIR")
             .filter(|dir| !dir.is_empty())
-            .unwrap_or_else(|| "/var/tmp".into())
+            .unwrap_or_else(|| usual.into())
             .into()
     }
 

@@ -16,8 +16,9 @@ mod layout;
 mod nightly_backup;
 pub(crate) mod node_invitation;
 mod port_test;
+mod proxy;
 mod restoration;
-mod service;
+pub(crate) mod service;
 
 use std::fmt::Display;
 use std::net::{IpAddr, SocketAddr};
@@ -38,7 +39,7 @@ use layout::{Layout, quoted};
 use restoration::Restoration;
 
 pub(crate) use changes::has_outdated_units;
-pub(crate) use layout::backups_of;
+pub(crate) use layout::{backups_of, root_of, write};
 
 /// Arguments of `rookery setup`.
 #[derive(Args)]
@@ -81,11 +82,18 @@ pub(crate) struct Options {
     /// The name points to a router or a cloud that forwards the ports to this machine.
     #[arg(long)]
     behind_nat: bool,
+    /// A web server or a tunnel has port 443 and the certificate. Prints its settings.
+    #[arg(long, conflicts_with_all = ["join", "acme_directory", "contact", "update_units"])]
+    behind_proxy: bool,
+    /// Program whose settings --behind-proxy prints [default: each that is installed, or all].
+    #[arg(long, value_enum, ignore_case = true, requires = "behind_proxy")]
+    proxy: Option<proxy::Proxy>,
     /// Fixed public address of this machine. The name is then not looked up. On an existing server,
     /// changes the address, and restarts the node.
     #[arg(long, value_name = "IP", value_parser = address::parse)]
     address: Option<IpAddr>,
-    /// IP address and port for the chat [default: all addresses, port 443].
+    /// IP address and port for the chat [default: all addresses, port 443, or
+    /// 127.0.0.1:8080 behind a proxy].
     #[arg(long, value_name = "IP:PORT")]
     listen: Option<SocketAddr>,
     /// Port for calls, UDP and TCP [default: 3478].
@@ -128,7 +136,7 @@ pub(crate) async fn run(mut options: Options) -> Outcome {
     }
     let restoration = Restoration::open(&options).await?;
     options.domain = match (&restoration, &options.given) {
-        (Some(restoration), given) => restoration.domain(given.as_ref())?,
+        (Some(restoration), _) => restoration.domain(&options)?,
         (None, Some(given)) => given.clone(),
         (None, None) => return changes::run(&options, &changes::config(&options)?).await,
     };
@@ -190,6 +198,9 @@ async fn first_node(
         Some(restoration) => restoration.write(options, layout, &configuration).await?,
         None => configuration.store(options, layout)?,
     }
+    if configuration.is_behind_proxy() && (options.behind_proxy || restoration.is_some()) {
+        proxy::explain(options, configuration.node().listen);
+    }
     if !start(options, layout, &configuration, was_running)? {
         return Ok(Report::default());
     }
@@ -231,7 +242,10 @@ fn describe(options: &Options, layout: &Layout, configuration: &Configuration) {
             "would start the service rookery@{} as the user rookery",
             configuration.node().name
         ));
-        options.tell("would back up every night, and wait for the certificate");
+        options.tell(match configuration.is_behind_proxy() {
+            true => "would back up every night, and print the settings of the proxy",
+            false => "would back up every night, and wait for the certificate",
+        });
     } else {
         options.tell("would print the commands that start the node and back it up");
     }
@@ -266,12 +280,16 @@ async fn finish(
         let end = first_start::certificate(admin, service).await?;
         options.tell(format!("ok  certificate until {end}, renews itself"));
     }
+    let chat = match configuration.is_behind_proxy() {
+        true => format!("the proxy at {}", node.listen),
+        false => format!("chat and files on port {}", node.listen.port()),
+    };
     let calls =
         node.turn_listen.map(|turn| format!(", for calls on {} (UDP and TCP)", turn.port()));
+    options.tell(format!("ok  the node listens for {chat}{}", calls.unwrap_or_default()));
     options.tell(format!(
-        "ok  the node listens for chat and files on port {}{}; your firewall must let them in",
-        node.listen.port(),
-        calls.unwrap_or_default()
+        "    not tried: whether people reach it. On a machine in another network, run: rookery probe {}",
+        options.domain
     ));
     options.tell(format!("ok  operator's page at {}", node.admin_url()));
     Ok(())

@@ -5,18 +5,20 @@ mod safety;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use actors::ids::Timestamp;
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
 pub(crate) use rookery::admin::leaderless;
 use rookery::admin::{
-    ClusterView, LevelView, MissingView, NodeState, NodeView, ReplicaView, ShardView, UsageView,
-    joining, lost_without, missing, needed, zone_lines,
+    ClusterView, LevelView, MissingView, NextLevelView, NodeState, NodeView, ReplicaView,
+    ShardView, UsageView, joining, lost_without, missing, needed, zone_lines,
 };
 
 use super::admin::Access;
 use super::check::plural;
 use super::http::Call;
-use super::{Failure, Outcome, Status, check, default_config, http, say, setup, watch};
+use super::snapshots::Date;
+use super::{Failure, Outcome, Status, check, default_config, http, say, setup, upgrade, watch};
 
 /// Admin addresses of the nodes of `rookery dev`.
 const DEV_URLS: [&str; 3] =
@@ -77,6 +79,11 @@ pub(crate) async fn run(options: Status) -> Outcome {
     } else {
         let usage = safety::usage(&answer.view, &answer.url, token).await;
         answer.table(token, usage.as_ref()).await.into_iter().for_each(say);
+        if config.as_deref().is_some_and(upgrade::is_unfinished) {
+            say(
+                "hint: an upgrade of this machine has not ended\n  to do: unless it is running, repeat its command",
+            );
+        }
         if config.is_some_and(|file| setup::has_outdated_units(&file)) {
             say(
                 "hint: the backup unit is from an earlier version\n  to do: `sudo rookery setup --update-units`",
@@ -295,7 +302,7 @@ fn is_up(view: &ClusterView, name: &str) -> bool {
 }
 
 /// Returns the level of the stored data, and what delays the next one.
-fn level_line(view: &ClusterView, level: &LevelView) -> String {
+pub(crate) fn level_line(view: &ClusterView, level: &LevelView) -> String {
     let current = format!("level {}", level.current);
     let Some(next) = level.next else { return current };
     let delaying: Vec<String> = level
@@ -306,9 +313,22 @@ fn level_line(view: &ClusterView, level: &LevelView) -> String {
             true => format!("{name} (older version or cluster.level_max)"),
         })
         .collect();
-    match delaying.as_slice() {
-        [] => format!("{current}; {next} follows ten minutes after the last restart of a node"),
-        delaying => format!("{current}; {next} waits for {}", delaying.join(", ")),
+    let NextLevelView { features, is_held, held_until } =
+        view.next_level.clone().unwrap_or_default();
+    let wait = match delaying.as_slice() {
+        [] if is_held => {
+            let end = held_until
+                .map_or("in a week".to_owned(), |end| format!("on {}", Date(Timestamp(end))));
+            format!("follows {end}, or with `rookery upgrade --finish`")
+        }
+        [] => "follows ten minutes after the last restart of a node".to_owned(),
+        delaying => format!("waits for {}", delaying.join(", ")),
+    };
+    match features.as_slice() {
+        [] => format!("{current}; {next} {wait}"),
+        features => {
+            format!("{current}; {next} {wait}\n  not available until then: {}", features.join(", "))
+        }
     }
 }
 

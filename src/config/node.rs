@@ -189,6 +189,12 @@ impl Node {
         }
     }
 
+    /// Returns whether the relay listens on loopback, although clients get another address for it.
+    pub(crate) fn hides_relay(&self) -> bool {
+        self.turn_listen.is_some_and(|at| at.ip().is_loopback())
+            && !super::check::is_here(&self.turn_host())
+    }
+
     /// Returns the configured IP address of the machine: that of the relay, or else the dialled one.
     #[must_use]
     pub fn public_address(&self) -> Option<IpAddr> {

@@ -289,6 +289,7 @@ impl Media {
             .route("/v1/media/{id}/link", post(downloads::link));
         let shares = from_fn_with_state(Arc::clone(&self.api), crate::api::within_shares);
         let files = files.with_state(Arc::clone(self)).merge(uploads).route_layer(shares);
+        let files = files.merge(crate::probe::upload_routes());
         let files =
             files.merge(api::discovery::routes_of(&self.api, Some(self.information.clone())));
         // Refusals get the headers of CORS, too. The outermost layer also changes answers to OPTIONS

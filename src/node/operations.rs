@@ -1,4 +1,4 @@
-//! Operations: services of a node for its operator: nodes, joins, backups, alarms, closures.
+//! Operations: services of a node for its operator: nodes, joins, backups, alarms, levels, probes.
 
 use std::sync::Arc;
 
@@ -11,6 +11,7 @@ use super::status::{View, domain};
 use crate::admin::join::Joins;
 use crate::admin::{Alerts, Heartbeat, Nodes, SendCheck};
 use crate::config::{self, Config};
+use crate::probe;
 use crate::rest::Rest;
 
 /// Running services.
@@ -37,14 +38,17 @@ impl Operations {
         let check = SendCheck::new(router, view.clone());
         let heartbeat = Heartbeat::new(router, view.clone(), Arc::clone(&check), hints.clone());
         let operators = backups.routes().merge(alerts.routes()).merge(heartbeat.routes());
-        let operators = operators.merge(joins.operator_routes());
-        let mut clients = joins.client_routes().merge(check.routes());
+        let operators =
+            operators.merge(joins.operator_routes()).merge(view.next_level().routes(view.clone()));
+        let mut clients =
+            joins.client_routes().merge(check.routes()).merge(probe::routes(config, own));
         if config.acme.is_some() {
             clients = clients.merge(domain::identity::routes(router.boot()));
         }
         let tasks = vec![
             tokio::spawn(Arc::clone(backups).keep()),
             tokio::spawn(Arc::clone(backups).follow_schedule()),
+            tokio::spawn(Arc::clone(view.next_level()).keep(view.clone())),
             tokio::spawn(alerts.keep()),
             tokio::spawn(heartbeat.keep()),
             tokio::spawn(closed_accounts::erase_in_time(router.clone(), rest.clone())),

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use actors::clock;
 use actors::cluster::Timing;
 use actors::ids::NodeId;
-use actors::level::KnownLevels;
 use actors::mailbox::rules::{LARGE_GROUP, Policy};
 use actors::node as chat;
 use actors::shard::leader::Quota;
@@ -15,6 +14,7 @@ use actors::store::{DiskTrust, Durability, StoreError, StoreOptions};
 use actors::user::rules::Limits as UserLimits;
 
 use super::facts;
+use crate::admin;
 use crate::config::{self, Config};
 
 /// Maximum number of threads that read mailboxes. Below it, their number grows with the workers.
@@ -63,7 +63,7 @@ pub(super) fn of(
         checkpoint_every: config.storage.checkpoint,
         memory_budget: usize::try_from(config.storage.memory_budget).unwrap_or(usize::MAX),
         clock: clock::system(),
-        levels: KnownLevels::new(config.cluster.level_max, []),
+        levels: admin::levels_at_start(config),
         push,
     };
     chat::Options {

@@ -29,8 +29,8 @@ use super::drain::Probes;
 use super::readiness::{NotReady, Readiness, ShardObservation};
 use crate::accounts::Pending;
 use crate::admin::{
-    self, Backups, ClusterView, Hints, LevelView, NodeState, NodeView, ProblemView, Recorder,
-    ReplicaView, SessionView, ShardView, StatusSource, WhereQuery, WhereView,
+    self, Backups, ClusterView, Hints, LevelView, NextLevel, NodeState, NodeView, ProblemView,
+    Recorder, ReplicaView, SessionView, ShardView, StatusSource, WhereQuery, WhereView,
 };
 use crate::config::Config;
 use crate::gateway::ConnectionRegistry;
@@ -59,6 +59,7 @@ pub(super) struct View {
     /// Section of this node in the configuration.
     node: crate::config::Node,
     backups: Arc<Backups>,
+    next_level: Arc<NextLevel>,
     hints: Hints,
     lookups: Mutex<Lookups>,
     own: RwLock<Vec<ShardStatus>>,
@@ -91,6 +92,7 @@ impl View {
         let incarnations = node.store().incarnation_store.clone();
         let view = Self {
             backups: Backups::open(&config, own, router.clone(), incarnations),
+            next_level: NextLevel::new(&config, &router),
             config,
             me: router.me(),
             router,
@@ -118,6 +120,10 @@ impl View {
 
     pub(super) const fn backups(&self) -> &Arc<Backups> {
         &self.backups
+    }
+
+    pub(super) const fn next_level(&self) -> &Arc<NextLevel> {
+        &self.next_level
     }
 
     pub(super) const fn hints(&self) -> &Hints {
@@ -359,6 +365,7 @@ impl StatusSource for View {
             time: clock::wall().0,
             ..ClusterView::default()
         };
+        view.next_level = view.level.as_ref().and_then(|level| self.next_level.view(level));
         self.add_metrics(&map, &mut view);
         self.mark_empty_disks(&map, &mut view);
         self.add_fitness(&map, &mut view);
@@ -368,6 +375,7 @@ impl StatusSource for View {
         self.add_domain(&map, &mut view);
         view.warnings.extend(admin::storage_warnings(&view));
         view.warnings.extend(admin::admission_warning(&self.config.auth));
+        view.warnings.extend(admin::relay_warning(&self.node));
         view.hints = self.hints.all(&view, &self.config);
         lock(&self.outages).add_to(&mut view);
         view

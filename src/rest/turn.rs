@@ -55,7 +55,7 @@ impl Turn {
     pub(super) fn new(config: &Config, own: Option<&config::Node>) -> Option<Self> {
         let (urls, ttl) = (config.turn_urls(own), config.turn.clone().unwrap_or_default().ttl);
         let is_own = config.turn.as_ref().is_none_or(|turn| turn.urls.is_empty());
-        let encrypts = config.acme.is_some() || config.tls.is_some();
+        let encrypts = !config.is_behind_proxy();
         let own = own.filter(|own| is_own && encrypts && own.turn_listen.is_some());
         let encrypted =
             own.into_iter().flat_map(|own| std::iter::once(&own.url).chain(&own.node_url));

@@ -5,6 +5,7 @@ export interface Cluster {
   nodes: ClusterNode[];
   shards: Shard[];
   level?: { current: number; next?: number; waits_for?: string[] };
+  next_level?: { features: string[]; is_held: boolean };
   missing?: Missing[];
   warnings?: Missing[];
   hints?: Missing[];

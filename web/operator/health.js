@@ -169,15 +169,18 @@ export class Health {
  *
  * @param {Cluster} cluster
  */
-export function level({ level }) {
+export function level({ level, next_level: waiting }) {
   if (!level) return "";
   const waits = level.waits_for ?? [];
   const next = !level.next
     ? ""
     : waits.length > 0
       ? ` Level ${level.next} waits for ${list(waits)}.`
-      : ` Level ${level.next} follows ten minutes after the last restart of a node.`;
-  return `Level of the stored data: ${level.current}.${next}`;
+      : waiting?.is_held
+        ? ` Level ${level.next} follows a week after the upgrade, or with rookery upgrade --finish.`
+        : ` Level ${level.next} follows ten minutes after the last restart of a node.`;
+  const features = waiting?.features.length ? ` Not available until then: ${waiting.features.join(", ")}.` : "";
+  return `Level of the stored data: ${level.current}.${next}${features}`;
 }
 
 /** @param {Cluster} cluster */

@@ -56,7 +56,10 @@ pub(super) async fn change(options: &Options, file: &Path, new: IpAddr) -> Outco
     } else {
         options.tell("to do: restart the node");
     }
-    if let Ok(domain) = node.url.parse::<Domain>() {
+    // Behind a proxy, the records can lead to another machine.
+    if let Ok(domain) = node.url.parse::<Domain>()
+        && !config.is_behind_proxy()
+    {
         options.tell("at your DNS provider, replace the records that have the old address:");
         let count = if node.node_url.is_some() { 2 } else { 1 };
         domain.records(&node.name, new).into_iter().take(count).for_each(|line| options.tell(line));

@@ -15,7 +15,7 @@ use rookery::http::client::{self, KeepAlive};
 use rookery::{pages, relay};
 use rustix::fs::Access;
 
-use super::{Configuration, Options};
+use super::{Configuration, Options, configuration};
 use crate::cli::{Failure, Outcome};
 
 /// Maximum error of the clock, in seconds.
@@ -27,7 +27,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// Free space for the first messages and files, beyond `media.free_min_mib`, in bytes.
 const ROOM_MIN: u64 = 256 << 20;
 
-/// Finding of a passed check, or cause and remedy of a failed one.
+/// Line for a check that lets the setup go on, or cause and remedy of a failed one.
 type Verdict = Result<String, String>;
 
 /// Facts that decide the checks.
@@ -54,17 +54,22 @@ pub(super) async fn run(
     };
     let name = match circumstances.cluster_time {
         Some(_) => None,
+        None if configuration.is_behind_proxy() => Some(Ok(relay_name(options, node).await)),
         None => Some(name(options, node).await).filter(|it| it.is_ok() || circumstances.needs_name),
     };
     let verdicts = [
-        if circumstances.is_running { Ok("the node is running".into()) } else { ports(node) },
+        if circumstances.is_running {
+            Ok("ok  the node is running".into())
+        } else {
+            ports(options, configuration)
+        },
         judge_clock(reference, clock::wall().0 / 1_000),
         disk(&node.data, config.media.free_min + ROOM_MIN + circumstances.data_bytes),
     ];
     let mut failures = Vec::new();
     for verdict in name.into_iter().chain(verdicts) {
         match verdict {
-            Ok(finding) => options.tell(format!("ok  {finding}")),
+            Ok(finding) => options.tell(finding),
             Err(failure) => failures.push(failure),
         }
     }
@@ -78,7 +83,7 @@ pub(super) async fn run(
 async fn name(options: &Options, node: &Node) -> Verdict {
     let name = options.domain.name.as_str();
     if let Some(address) = options.address.or(node.turn_address) {
-        return Ok(format!("{name} has the given address {address} (not looked up)"));
+        return Ok(format!("    not tried: whether {name} leads to the given address {address}"));
     }
     let Records { addresses: found, is_authoritative } = dns::look_up(name).await;
     let is_public_authority = options.acme_directory.is_none();
@@ -91,6 +96,33 @@ async fn name(options: &Options, node: &Node) -> Verdict {
                 format!("{finding}, says the resolver of this machine")
             }
         },
+    )
+}
+
+/// Tells whether calls find the relay of a node behind a proxy. The chat needs no record for this machine.
+async fn relay_name(options: &Options, node: &Node) -> String {
+    let name = options.domain.name.as_str();
+    if let Some(address) = options.address.or(node.turn_address) {
+        return format!("    calls use the relay at {address}");
+    }
+    let found = dns::look_up(name).await.addresses;
+    let other = found
+        .iter()
+        .find(|ip| ip.is_loopback() || !options.behind_nat && !relay::is_of_this_machine(**ip));
+    let fault = match (found.first(), other) {
+        (Some(first), None) => {
+            return format!("ok  {name} points to {first}, where calls look for the relay");
+        }
+        (_, Some(other)) => {
+            format!("points to {other}, which is no public address of this machine")
+        }
+        (None, _) => "has no address".to_owned(),
+    };
+    let port = node.turn_listen.map_or(configuration::TURN_PORT, |at| at.port());
+    format!(
+        "warning: {name} {fault}, so calls between networks will lack the relay\n  to do: no proxy or tunnel \
+         passes calls. If the internet can reach port {port} of this machine, run `rookery setup --address IP` \
+         with its public address. If a router forwards that port from the address of the name, nothing is missing"
     )
 }
 
@@ -120,33 +152,60 @@ fn judge_name(
              record. If a router or a cloud forwards that address to this machine, add --behind-nat"
         ));
     }
-    Ok(format!("{name} points to {first}"))
+    Ok(format!("ok  {name} points to {first}"))
 }
 
-fn ports(node: &Node) -> Verdict {
+fn ports(options: &Options, configuration: &Configuration) -> Verdict {
+    let (node, public) = (configuration.node(), options.domain.port);
     let media = node.media.as_ref().map(|media| media.listen);
     let mut chat = [node.listen, node.admin_listen, node.cluster_listen]
         .into_iter()
         .chain(media)
         .chain(node.redirect_listen);
-    let chat =
-        chat.find_map(|at| Some(port_failure(at, &TcpListener::bind(at).err()?, "--listen")));
+    // The authority connects to the port of the domain, so another one gets no certificate by itself.
+    let may_have_proxy = !configuration.is_behind_proxy() && options.join.is_none();
+    let proxy = format!("If a web server or a tunnel has port {public}, use --behind-proxy");
+    let chat = chat.find_map(|at| {
+        let error = TcpListener::bind(at).err()?;
+        let is_public = at.port() == public && error.kind() == ErrorKind::AddrInUse;
+        let failure = port_failure(at, &error, (!is_public).then_some("--listen"));
+        Some(if may_have_proxy && at == node.listen {
+            format!("{failure}. {proxy}")
+        } else {
+            failure
+        })
+    });
     let calls = node.turn_listen.and_then(|at| {
         let error = TcpListener::bind(at).and_then(|_| UdpSocket::bind(at)).err()?;
-        Some(port_failure(at, &error, "--turn-port"))
+        Some(port_failure(at, &error, Some("--turn-port")))
     });
     let failures: Vec<String> = chat.into_iter().chain(calls).collect();
-    if failures.is_empty() { Ok("the ports are free".into()) } else { Err(failures.join("\n")) }
+    if !failures.is_empty() {
+        return Err(failures.join("\n"));
+    }
+    let is_taken = || {
+        TcpListener::bind((node.listen.ip(), public))
+            .is_err_and(|it| it.kind() == ErrorKind::AddrInUse)
+    };
+    Ok(if may_have_proxy && node.listen.port() != public && is_taken() {
+        format!(
+            "warning: another program has port {public}. The node gets no certificate, unless that port of the \
+             domain is passed to {} with its encryption\n  to do: {proxy}",
+            node.listen
+        )
+    } else {
+        "ok  the ports are free".to_owned()
+    })
 }
 
-fn port_failure(address: SocketAddr, error: &io::Error, option: &str) -> String {
+/// Describes a port that cannot be opened. `option` chooses another one, if that can help.
+fn port_failure(address: SocketAddr, error: &io::Error, option: Option<&str>) -> String {
     let port = address.port();
-    let remedy = match error.kind() {
-        ErrorKind::AddrInUse => format!(
-            "stop the program that `ss -tulpn sport = :{port}` shows, or use {option}. To keep a web \
-             server, see docs/operate/network.md"
-        ),
-        ErrorKind::PermissionDenied => {
+    let stop = format!("stop the program that `ss -tulpn sport = :{port}` shows");
+    let remedy = match (error.kind(), option) {
+        (_, None) => stop,
+        (ErrorKind::AddrInUse, Some(option)) => format!("{stop}, or use {option}"),
+        (ErrorKind::PermissionDenied, Some(option)) => {
             format!(
                 "run this command with sudo, or forward port {port} to one above 1023 and use {option}"
             )
@@ -169,10 +228,10 @@ async fn authority_time(config: &Config) -> Option<u64> {
 fn judge_clock(reference_s: Option<u64>, now_s: u64) -> Verdict {
     let shown = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(now_s));
     let fault = match reference_s.map(|time| time.abs_diff(now_s)) {
-        Some(..=CLOCK_ERROR_MAX_S) => return Ok("the clock is right".into()),
+        Some(..=CLOCK_ERROR_MAX_S) => return Ok("ok  the clock is right".into()),
         Some(error) => format!("{} minutes from the time of other servers", error / 60),
         None if now_s < EARLIEST_S => "in the past".into(),
-        None => return Ok(format!("the clock shows {shown} (not compared)")),
+        None => return Ok(format!("    not tried: whether the clock is right. It shows {shown}")),
     };
     Err(format!(
         "the clock shows {shown}, which is {fault}\n  to do: run `timedatectl set-ntp true`"
@@ -199,7 +258,7 @@ fn disk(data: &Path, needed: u64) -> Verdict {
             needed >> 20
         ));
     }
-    Ok(format!("{} GiB of disk are free", free >> 30))
+    Ok(format!("ok  {} GiB of disk are free", free >> 30))
 }
 
 #[cfg(test)]
@@ -212,7 +271,7 @@ mod tests {
             ["11.0.0.1", "2a00::1", "127.0.1.1"].map(|ip| ip.parse::<IpAddr>().unwrap());
         let judge =
             |found: &[IpAddr]| judge_name("a.test", found, relay::is_public, |ip| ip != other);
-        assert_eq!(judge(&[own]).unwrap(), "a.test points to 11.0.0.1");
+        assert_eq!(judge(&[own]).unwrap(), "ok  a.test points to 11.0.0.1");
         assert!(judge(&[]).unwrap_err().contains("add an A record"));
         assert!(judge(&[own, other]).unwrap_err().contains("correct the AAAA record"));
         assert!(judge(&[hosts]).unwrap_err().contains("/etc/hosts"));

@@ -5,7 +5,8 @@ use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::path::Path;
 
-use rookery::config::{Config, Node};
+use rookery::config::{Config, Node, SETUP_MARK};
+use rookery::relay::is_of_this_machine;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use socket2::{Domain, Socket, Type};
@@ -14,7 +15,6 @@ use toml_edit::{Array, DocumentMut, Item, TomlError, value};
 use super::Options;
 use super::domain::HTTPS;
 use super::layout::{self, Layout};
-use crate::cli::default_config::SETUP_MARK;
 use crate::cli::secrets::{self, secret};
 use crate::cli::{Failure, Outcome, cannot, check};
 
@@ -29,8 +29,12 @@ const ROOT_CERTIFICATE: &str = "acme.root_certificate";
 pub(super) const FIRST: &str = "a";
 /// Difference between the ports of `listen` and `cluster_listen`.
 const LINK_PORT: u16 = 200;
+/// Difference between the ports of `listen` and `media_listen`.
+const MEDIA_PORT: u16 = 300;
+/// Address for a proxy on the same machine.
+const FOR_PROXY: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8080);
 /// Standard port of STUN and TURN.
-const TURN_PORT: u16 = 3478;
+pub(super) const TURN_PORT: u16 = 3478;
 
 /// Valid configuration with one node.
 pub(super) struct Configuration {
@@ -47,6 +51,14 @@ pub(super) struct Membership<'a> {
     /// Address at which other machines reach this one. `None` for a single node.
     pub(super) address: Option<IpAddr>,
     pub(super) peers: &'a [String],
+}
+
+/// Way of the clients to the node.
+#[derive(Clone, Copy)]
+struct Front {
+    listen: SocketAddr,
+    /// Whether a proxy has the certificate.
+    is_proxy: bool,
 }
 
 impl Membership<'_> {
@@ -69,6 +81,12 @@ impl Configuration {
                      stop the node, move the file and {} away, and repeat the command",
                 urls.join(", "),
                 config.nodes[0].data.display()
+            )));
+        }
+        if options.behind_proxy && !config.is_behind_proxy() {
+            return Err(Failure::configuration(format!(
+                "{file} is for a node with a certificate of its own\n  to do: see \"Move a server behind a \
+                 proxy\" in docs/operate/proxy.md"
             )));
         }
         if let Some(setting) = contradicted(&config, options, root_certificate.as_deref()) {
@@ -103,14 +121,14 @@ impl Configuration {
                 layout.config.display()
             )));
         }
-        if !(1..=65_000).contains(&options.listen.map_or(options.domain.port, |at| at.port())) {
-            return Err(Failure::configuration(
-                "use --listen with a port from 1 up to 65000: the node also needs some above it",
-            ));
-        }
         let wrong = |error: TomlError| Failure::configuration(error.message().to_owned());
-        let mut file: DocumentMut = text.parse().map_err(wrong)?;
-        let section: DocumentMut = node_section(options, layout, own).parse().map_err(wrong)?;
+        // The mark gives a server that was configured by hand the defaults of this command.
+        let mark =
+            if text.contains(SETUP_MARK) { String::new() } else { format!("{SETUP_MARK}\n") };
+        let mut file: DocumentMut = (mark + text).parse().map_err(wrong)?;
+        let front = Front::choose(&mut file, options)?;
+        let section: DocumentMut =
+            node_section(options, layout, own, front).parse().map_err(wrong)?;
         file["node"] = section["node"].clone();
         let peers = (!own.peers.is_empty()).then(|| own.peers.iter().collect::<Array>());
         *item(&mut file, "cluster.peers") = peers.map_or(Item::None, value);
@@ -150,6 +168,10 @@ impl Configuration {
         &self.config.nodes[0]
     }
 
+    pub(super) fn is_behind_proxy(&self) -> bool {
+        self.config.is_behind_proxy()
+    }
+
     pub(super) fn is_new(&self) -> bool {
         self.text.is_some()
     }
@@ -176,6 +198,32 @@ impl Configuration {
         layout::write(file, text.as_bytes(), 0o600)?;
         options.tell(format!("ok  wrote {}", file.display()));
         Ok(())
+    }
+}
+
+impl Front {
+    /// Takes the options, and else what the file has had. Removes the sections that do not fit.
+    fn choose(file: &mut DocumentMut, options: &Options) -> Result<Self, Failure> {
+        let had_proxy = !file.contains_key("acme") && !file.contains_key("tls");
+        let asks_authority = options.acme_directory.is_some() || options.contact.is_some();
+        let is_proxy = options.behind_proxy || had_proxy && !asks_authority;
+        let saved =
+            file.get("node").and_then(|nodes| nodes.get(0)?.get("listen")?.as_str()?.parse().ok());
+        let saved = saved.filter(|at: &SocketAddr| had_proxy && is_of_this_machine(at.ip()));
+        let usual = match is_proxy {
+            true => saved.unwrap_or(FOR_PROXY),
+            false => (all_addresses(), options.domain.port).into(),
+        };
+        let listen = options.listen.unwrap_or(usual);
+        if !(1..=65_000).contains(&listen.port()) {
+            return Err(Failure::configuration(
+                "use --listen with a port from 1 up to 65000: the node also needs some above it",
+            ));
+        }
+        if is_proxy {
+            file.retain(|section, _| !matches!(section, "acme" | "tls"));
+        }
+        Ok(Self { listen, is_proxy })
     }
 }
 
@@ -245,21 +293,30 @@ pub(super) fn new_cluster(options: &Options) -> String {
     .concat()
 }
 
-fn node_section(options: &Options, layout: &Layout, own: &Membership<'_>) -> String {
-    let listen = options.listen.unwrap_or_else(|| (all_addresses(), options.domain.port).into());
+fn node_section(options: &Options, layout: &Layout, own: &Membership<'_>, front: Front) -> String {
+    let Front { listen, is_proxy } = front;
     let at = |port| SocketAddr::new(listen.ip(), port);
     let is_standard = listen.port() == HTTPS;
-    let can_redirect = is_standard && TcpListener::bind(at(80)).is_ok();
+    let can_redirect = is_standard && !is_proxy && TcpListener::bind(at(80)).is_ok();
+    // No proxy passes calls, so the relay is public also where the chat is not.
+    let relay = match options.address {
+        Some(address) if address.is_loopback() => listen.ip(),
+        _ if is_proxy || listen.ip().is_loopback() => all_addresses(),
+        _ => listen.ip(),
+    };
+    let media = SocketAddr::new(FOR_PROXY.ip(), listen.port() + MEDIA_PORT);
     let for_peers =
         own.address.map(|address| peer_settings(own.name, &options.domain, listen, address));
     [
         "\n[[node]]\n",
         &setting("name", own.name),
         &setting("url", options.domain.url()),
+        &optional("media_url", is_proxy.then(|| options.domain.url())),
         &setting("listen", listen),
+        &optional("media_listen", (is_proxy && !listen.ip().is_loopback()).then_some(media)),
         &optional("redirect_listen", can_redirect.then(|| at(80))),
         &optional("admin_listen", is_standard.then_some("127.0.0.1:8180")),
-        &setting("turn_listen", at(options.turn_port.unwrap_or(TURN_PORT))),
+        &setting("turn_listen", SocketAddr::new(relay, options.turn_port.unwrap_or(TURN_PORT))),
         &optional("turn_address", options.address.filter(|_| own.address.is_none())),
         &setting("data", layout.data_of(own.name).display()),
         &for_peers.into_iter().flatten().map(|(key, text)| setting(key, text)).collect::<String>(),

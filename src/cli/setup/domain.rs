@@ -1,5 +1,6 @@
 //! Domain: the public name of a server, as people type or paste it.
 
+use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
@@ -24,9 +25,15 @@ impl Domain {
     }
 
     pub(super) fn url(&self) -> String {
+        format!("https://{self}")
+    }
+}
+
+impl fmt::Display for Domain {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.port {
-            HTTPS => format!("https://{}", self.name),
-            port => format!("https://{}:{port}", self.name),
+            HTTPS => f.write_str(&self.name),
+            port => write!(f, "{}:{port}", self.name),
         }
     }
 }

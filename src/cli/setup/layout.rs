@@ -28,7 +28,7 @@ pub(super) struct Layout {
 }
 
 /// Returns the root of the system, if a configuration is that of a service.
-pub(super) fn root_of(config: &Path) -> Option<&Path> {
+pub(crate) fn root_of(config: &Path) -> Option<&Path> {
     config.ancestors().nth(3).filter(|_| config.ends_with(SERVICE_CONFIG))
 }
 
@@ -66,7 +66,7 @@ impl Layout {
 }
 
 /// Writes a file atomically and durably, with its directory.
-pub(super) fn write(file: &Path, content: &[u8], mode: u32) -> Outcome {
+pub(crate) fn write(file: &Path, content: &[u8], mode: u32) -> Outcome {
     let directory = file.parent().unwrap_or(file);
     let set_mode = |new: &File| new.set_permissions(Permissions::from_mode(mode));
     let created = DirBuilder::new().recursive(true).mode(0o755).create(directory);

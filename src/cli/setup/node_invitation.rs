@@ -48,8 +48,8 @@ pub(crate) async fn run(options: Options, admin: &AdminOptions, json: bool) -> O
     let url = view.nodes.iter().find(|node| node.name == view.node).map_or("", |node| &node.url);
     let domain: Domain = url.parse().ok().filter(|_| !view.certificates.is_empty()).ok_or_else(|| {
         Failure::configuration(
-            "invitations need a server with automatic certificates, as `rookery setup` makes it\n  to do: \
-             see \"Add a node\" in docs/operate/nodes.md",
+            "invitations need a server that gets its own certificates\n  to do: behind a proxy, see \"Add \
+             machines\" in docs/operate/proxy.md. For other clusters, see \"Add a node\" in docs/operate/nodes.md",
         )
     })?;
     if let Some(file) =
@@ -61,8 +61,7 @@ pub(crate) async fn run(options: Options, admin: &AdminOptions, json: bool) -> O
     let answer = client.call(Method::POST, "/admin/nodes/invitations", Some(request)).await;
     let NodeInvitation { token, expires_at } =
         parse(answer.map_err(|it| Failure::new(it.message))?)?;
-    let command =
-        format!("rookery setup {} --join {token}", domain.url().trim_start_matches("https://"));
+    let command = format!("rookery setup {domain} --join {token}");
     if json {
         say(json!({"command": command, "token": token, "expires_at": expires_at}));
     } else {

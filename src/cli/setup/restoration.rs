@@ -47,13 +47,17 @@ impl Restoration {
     }
 
     /// Returns the domain of the saved server.
-    pub(super) fn domain(&self, given: Option<&Domain>) -> Result<Domain, Failure> {
+    pub(super) fn domain(&self, options: &Options) -> Result<Domain, Failure> {
         let (config, _) = &self.saved;
-        let urls = config.nodes.iter().filter(|_| config.acme.is_some());
+        if config.tls.is_some() && !options.behind_proxy {
+            return Err(by_hand("this backup lacks the certificate of its [tls] section"));
+        }
+        let urls = config.nodes.iter().filter(|node| node.url.starts_with("https://"));
         let all: Vec<Domain> = urls.filter_map(|node| node.url.parse().ok()).collect();
-        let first =
-            all.first().ok_or_else(|| by_hand("this backup is not from a server with [acme]"))?;
-        match given {
+        let first = all
+            .first()
+            .ok_or_else(|| by_hand("this backup is not from a server with a domain and https"))?;
+        match options.given.as_ref() {
             Some(given) if !all.contains(given) => Err(Failure::configuration(format!(
                 "this backup is for {}\n  to do: restore it under that name. Then see \"Change the domain\" \
                  in docs/operate/first-server.md",
@@ -152,8 +156,7 @@ impl Restoration {
         options.tell(format!("ok  restored to {}", data.display()));
         notes.iter().for_each(|note| options.tell(format!("    {note}")));
         options.tell(format!(
-            "    unless this is a rehearsal: lead {} to this machine only, and remove the DNS records of \
-             the lost ones",
+            "    unless this is a rehearsal: lead {} to this machine only, and no longer to the lost ones",
             options.domain.name
         ));
         Ok(())

@@ -13,6 +13,12 @@ const PACKAGED: &str = "/usr/bin/rookery";
 /// Unit of the node, with its path. The packages have their own.
 const NODE_UNIT: (&str, &str) =
     ("etc/systemd/system/rookery@.service", include_str!("../../../packaging/rookery@.service"));
+/// Unit of the node in the packages.
+const PACKAGED_UNIT: &str = "usr/lib/systemd/system/rookery@.service";
+const BACKUP_TIMER: &str = "etc/systemd/system/rookery-backup.timer";
+/// Paths of all units that a version can change.
+pub(crate) const UNITS: [&str; 5] =
+    [NODE_UNIT.0, PACKAGED_UNIT, BACKUP_UNIT, BACKUP_TIMER, RETRY_TIMER.0];
 const BACKUP_UNIT: &str = "etc/systemd/system/rookery-backup.service";
 const RETRY_TIMER: (&str, &str) = (
     "etc/systemd/system/rookery-backup-retry.timer",
@@ -37,13 +43,11 @@ const FOLDER_LINES: (&str, &str) = (
      ExecStartPre=-+install -d -o rookery -g rookery -m 700 /var/backups/rookery\n",
 );
 /// Other files, with their paths.
-const FILES: [(&str, &str); 4] = [
+const FILES: [(&str, &str); 5] = [
     RETRY_TIMER,
     (BACKUP_UNIT, include_str!("../../../packaging/rookery-backup.service")),
-    (
-        "etc/systemd/system/rookery-backup.timer",
-        include_str!("../../../packaging/rookery-backup.timer"),
-    ),
+    (BACKUP_TIMER, include_str!("../../../packaging/rookery-backup.timer")),
+    ("etc/needrestart/conf.d/rookery.conf", include_str!("../../../packaging/needrestart.conf")),
     ("etc/logrotate.d/rookery", include_str!("../../../packaging/rookery.logrotate")),
 ];
 
@@ -73,28 +77,49 @@ pub(super) fn install(root: &Path, layout: &Layout, node: &str, is_running: bool
         }
     }
     let program = install_program(root, &layout.program, is_running)?;
-    let has_unit = program == Path::new(PACKAGED)
-        && root.join("usr/lib/systemd/system/rookery@.service").exists();
+    let has_unit = program == Path::new(PACKAGED) && root.join(PACKAGED_UNIT).exists();
     for (path, text) in FILES.into_iter().chain((!has_unit).then_some(NODE_UNIT)) {
         let (path, text) = (root.join(path), text.replace(PACKAGED, &program.to_string_lossy()));
         if !path.exists() {
             layout::write(&path, text.as_bytes(), 0o644)?;
         }
     }
-    run("systemctl", &["daemon-reload"])?;
+    reload_units()?;
     disable_other_nodes(root, node)?;
     run("systemctl", &["enable", "--now", &format!("rookery@{node}"), "rookery-backup.timer"])
 }
 
 /// Disables the units of the nodes that a machine has had before it was restored or has joined again.
 fn disable_other_nodes(root: &Path, node: &str) -> Outcome {
+    let mut others = enabled_nodes(root).into_iter().filter(|other| other != node);
+    others.try_for_each(|other| run("systemctl", &["disable", &format!("rookery@{other}.service")]))
+}
+
+/// Returns the names of the nodes that start with the machine.
+pub(crate) fn enabled_nodes(root: &Path) -> Vec<String> {
     let enabled = fs::read_dir(root.join("etc/systemd/system/multi-user.target.wants"));
-    let units =
-        enabled.into_iter().flatten().flatten().filter_map(|it| it.file_name().into_string().ok());
-    let own = format!("rookery@{node}.service");
-    units
-        .filter(|unit| unit.starts_with("rookery@") && *unit != own)
-        .try_for_each(|unit| run("systemctl", &["disable", &unit]))
+    let node =
+        |unit: &str| Some(unit.strip_prefix("rookery@")?.strip_suffix(".service")?.to_owned());
+    enabled
+        .into_iter()
+        .flatten()
+        .flatten()
+        .filter_map(|it| node(it.file_name().to_str()?))
+        .collect()
+}
+
+/// Returns the program that the unit of the node starts.
+pub(crate) fn program(root: &Path) -> Option<PathBuf> {
+    let unit = [NODE_UNIT.0, PACKAGED_UNIT]
+        .iter()
+        .find_map(|it| fs::read_to_string(root.join(it)).ok())?;
+    let command = unit.lines().find_map(|line| line.strip_prefix("ExecStart="))?;
+    let program = Path::new(command.split_once(" node ")?.0);
+    Some(root.join(program.strip_prefix(root).or(program.strip_prefix("/")).ok()?))
+}
+
+pub(crate) fn reload_units() -> Outcome {
+    run("systemctl", &["daemon-reload"])
 }
 
 /// Returns the new text of the installed backup unit, if it is from an earlier version.
@@ -123,7 +148,7 @@ pub(super) fn update_units(root: &Path) -> Outcome {
     for (path, text) in [RETRY_TIMER, (BACKUP_UNIT, &text)] {
         layout::write(&root.join(path), text.as_bytes(), 0o644)?;
     }
-    run("systemctl", &["daemon-reload"])
+    reload_units()
 }
 
 /// Makes root the owner of a directory, so that it can restore data below it.
@@ -131,7 +156,7 @@ pub(super) fn take_over(dir: &Path) -> Outcome {
     if dir.exists() { run("chown", &["root", &dir.to_string_lossy()]) } else { Ok(()) }
 }
 
-pub(super) fn restart(node: &str) -> Outcome {
+pub(crate) fn restart(node: &str) -> Outcome {
     run("systemctl", &["restart", &format!("rookery@{node}")])
 }
 

@@ -23,6 +23,9 @@ pub(super) async fn end(client: &AdminClient, user: &str, json: bool) -> Outcome
         show_qr_code(&link);
         eprintln!("this link opens the account of {user}, once, within {}:", time_left(expires_at));
         say(&link.url);
+        eprintln!(
+            "{user} should open it in a new browser: only there, chats that the thief has deleted come back"
+        );
     } else {
         eprintln!("this server does not sign {user} in: also end the sessions at your provider");
     }

@@ -10,6 +10,11 @@ use super::super::{Config, Turn};
 /// Validates the relays of the nodes, and the section.
 pub(super) fn check(findings: &mut Findings, config: &Config) {
     for (i, node) in (1..).zip(&config.nodes) {
+        if node.hides_relay() {
+            let what = "is a loopback address, so no other machine reaches the relay for calls; \
+                        use \"[::]:3478\"";
+            findings.unwise(format!("node[{i}].turn_listen"), what);
+        }
         let (key, Some(ip)) = (format!("node[{i}].turn_address"), node.turn_address) else {
             continue;
         };

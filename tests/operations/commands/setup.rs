@@ -76,9 +76,26 @@ impl Machine {
         self.expect(&format!("setup {arguments} --address 127.0.0.1 {options}"), code, texts)
     }
 
+    /// Sets up a server with few shards behind a proxy.
+    fn setup_behind_proxy(&self, domain: &str) -> String {
+        let [listen, turn] = [0, 3].map(|node| self.nodes[node].client);
+        let options = format!("--listen {listen} --turn-port {} --address 127.0.0.1", turn.port());
+        let output =
+            self.expect(&format!("setup {domain} --behind-proxy --dir . {options}"), 0, &[]);
+        self.write(
+            "cluster.toml",
+            &self.read("cluster.toml").replace("[cluster]", "[cluster]\nshards = 2"),
+        );
+        output
+    }
+
     fn start(&self, name: &str) -> NodeProcess {
+        self.start_with(ROOKERY.command(), name)
+    }
+
+    fn start_with(&self, command: Command, name: &str) -> NodeProcess {
         let (config, log) = (self.path("cluster.toml"), self.path(&format!("{name}.log")));
-        NodeProcess::spawn(ROOKERY.command(), name, &config, &log).unwrap()
+        NodeProcess::spawn(command, name, &config, &log).unwrap()
     }
 
     async fn ready(&self) {
@@ -106,7 +123,7 @@ fn a_dry_run_and_failed_checks_change_nothing() {
     machine.setup(
         "chat.test --root .",
         1,
-        &["use --listen", "use --turn-port", "nothing was changed"],
+        &["use --listen", "use --behind-proxy", "use --turn-port", "nothing was changed"],
     );
     assert_eq!(fs::read_dir(machine.dir.path()).unwrap().count(), 0);
     machine.write("file", "");
@@ -203,4 +220,94 @@ async fn a_single_node_needs_no_cookie_and_grows_to_three() {
     machine.expect("nodes add b c --yes --config cluster.toml", 0, &["3 nodes with 3 copies"]);
     drop(first);
     eventually("the new nodes have the data", || shows("invite --list", "kept")).await;
+}
+
+#[tokio::test]
+async fn a_server_behind_a_proxy_is_probed_and_restored() {
+    let (machine, _share) = (Machine::new(), capacity::reserve(Load::Light));
+    let (listen, output) = (machine.nodes[0].client, machine.setup_behind_proxy("chat.test"));
+    for proxy in ["caddy", "nginx", "traefik", "cloudflared"] {
+        assert!(output.contains(&format!("settings for {proxy}")), "{output}");
+    }
+    machine.expect("check --json", 0, &["\"warnings\":[]"]);
+    let node = machine.start("a");
+    machine.ready().await;
+    let texts = ["takes https://chat.test for its address", "ok      socket", "add --relay"];
+    let media = format!("media_url = 'http://{listen}'");
+    machine.write(
+        "cluster.toml",
+        &machine.read("cluster.toml").replace("media_url = \"https://chat.test\"", &media),
+    );
+    machine.expect("backup", 0, &[]);
+    drop(node);
+    let _node = machine.start("a");
+    machine.ready().await;
+    machine.expect(&format!("probe http://{listen}"), 1, &texts);
+    let relay = format!("probe http://{listen} --relay {}", machine.nodes[3].client);
+    machine.expect(
+        &relay,
+        1,
+        &["ok      upload", "answers by UDP", "answers by TCP", "1 test failed"],
+    );
+    assert_eq!(machine.expect("user list --json", 0, &[]), "", "the probe creates no account");
+
+    let successor = Machine::new();
+    let [listen, turn] = [0, 3].map(|node| successor.nodes[node].client);
+    let options =
+        format!("--dir . --address 127.0.0.1 --listen {listen} --turn-port {}", turn.port());
+    let restore = format!("setup --restore {} {options}", machine.path("backups").display());
+    successor.expect(&restore, 0, &["ok  restored", &format!("reverse_proxy {listen}")]);
+    assert!(!successor.read("cluster.toml").contains("[acme]"));
+}
+
+#[test]
+fn a_relay_on_loopback_and_a_changed_mode_are_reported() {
+    let machine = Machine::new();
+    machine.setup("chat.test --dir .", 0, &[]);
+    machine.expect("setup chat.test --dir . --behind-proxy", 2, &["Move a server behind a proxy"]);
+    machine.write("cluster.toml", &machine.read("cluster.toml").replace("turn_address", "#"));
+    machine.expect("check", 0, &["turn_listen", "no other machine reaches the relay"]);
+}
+
+/// A debug build stands for the earlier version, and the clock of the node for the week.
+#[cfg(debug_assertions)]
+#[tokio::test]
+async fn a_new_level_waits_for_a_week_across_restarts_or_for_the_operator() {
+    const DAY_MS: u64 = 86_400_000;
+    let _share = capacity::reserve(Load::Light);
+    for waits in [true, false] {
+        let machine = Machine::new();
+        machine.setup_behind_proxy("chat.test");
+        let start = async |newest: &str, day: u64| {
+            machine.write("clock", &(day * DAY_MS).to_string());
+            let mut command = ROOKERY.command();
+            command.env("ROOKERY_LEVEL_NEWEST", newest).env("ROOKERY_LEVEL_STEADY_MS", "0");
+            command.env("ROOKERY_CLOCK_OFFSET_FILE", machine.path("clock"));
+            let node = machine.start_with(command, "a");
+            machine.ready().await;
+            node
+        };
+        let shows = async |text: &str| {
+            let line = async || {
+                machine.run("status").1.lines().find(|it| it.starts_with(text)).map(str::to_owned)
+            };
+            eventually(text, line).await
+        };
+        let node = start("3", 0).await;
+        shows("level 3").await;
+        drop(node);
+        let node = start("4", 0).await;
+        let week = shows("level 3; 4 follows on").await;
+        shows("  not available until then: bots").await;
+        if waits {
+            drop(node);
+            let node = start("4", 6).await;
+            assert_eq!(shows("level 3; 4 follows on").await, week);
+            drop(node);
+            let _node = start("4", 8).await;
+            shows("level 4").await;
+        } else {
+            machine.expect("upgrade --finish", 0, &["level 4"]);
+        }
+    }
 }

@@ -24,6 +24,7 @@ case $1 in
   *) exit 0 ;;
 esac
 mkdir -p "$ROOT/var/lib/rookery" "$ROOT/var/log/rookery"
+sed -n 's|^ExecStartPre=-+||p' "$ROOT"/etc/systemd/system/rookery@.service.d/*.conf 2> /dev/null | sh
 $(command_of rookery@) >> "$ROOT/log" 2>&1 < /dev/null &
 echo $! > "$ROOT/pid"
 `;

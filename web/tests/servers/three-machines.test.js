@@ -3,47 +3,17 @@
 import assert from "node:assert/strict";
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { chromium } from "playwright-core";
-import { flows, keepConnections, press } from "../calls/call-pages.js";
-import { attach, photo } from "../support/attachments.js";
-import { QUIET, approval, installed, messages, say, signIn, skip } from "../support/browser.js";
-import { shell as browserProgram } from "../support/chromium.js";
+import { approval, installed, signIn, skip } from "../support/browser.js";
 import { filesWith } from "../support/disk-search.js";
-import { DEADLINE } from "../support/eventually.js";
-import { addAuthenticator, joinByLink } from "../support/invitations.js";
+import { joinByLink } from "../support/invitations.js";
 import { namespaceTest, shell } from "./internet.js";
 import { DOMAIN, Machine } from "./machine.js";
+import { newcomer, newPage, photoAndCall, reaches, withBrowser } from "./visitors.js";
 
 /** @import { Browser, Page } from "playwright-core" */
 /** @import { Internet } from "./internet.js" */
 
 const CREDENTIALS = { ROOKERY_BUCKET_KEY_ID: "key", ROOKERY_BUCKET_SECRET: "secret" };
-const SWITCHES = [
-  "--ignore-certificate-errors",
-  "--use-fake-device-for-media-stream=fps=5",
-  "--use-fake-ui-for-media-stream",
-];
-
-/** Opens a page in a new profile that calls only through a relay. @param {Browser} browser */
-async function newPage(browser) {
-  const context = await browser.newContext({ locale: "en-GB", reducedMotion: "reduce" });
-  context.setDefaultTimeout(DEADLINE);
-  await keepConnections(context, { iceTransportPolicy: "relay" });
-  return context.newPage();
-}
-
-/** @param {Browser} browser @param {string} link @param {string} name */
-async function newcomer(browser, link, name) {
-  const page = await newPage(browser);
-  await addAuthenticator(page);
-  return joinByLink(page, link, name);
-}
-
-/** @param {Page} from @param {Page} to @param {string} text */
-async function reaches(from, to, text) {
-  await say(from, text);
-  await messages(to).filter({ hasText: text }).waitFor();
-}
 
 /** Refuses tokens and a closed port, and survives an interruption. @param {Machine[]} machines @param {string[]} command */
 async function joinWithTrouble([machine, other], command) {
@@ -58,17 +28,6 @@ async function joinWithTrouble([machine, other], command) {
   assert.match(await machine.rookery(1, ...command), /systemctl enable/);
   await rm(join(machine.root, "broken"));
   return machine.rookery(0, ...command);
-}
-
-/** @param {Page} ann @param {Page} bob @param {number} photos Number of photos so far. */
-async function photoAndCall(ann, bob, photos) {
-  const dialog = await attach(ann, "Photos and videos", [await photo(ann, ["red", "green", "blue"][photos])]);
-  await dialog.getByRole("button", { name: "Send", exact: true }).click();
-  await messages(bob).locator("media-picture.loaded").nth(photos).waitFor();
-  await ann.getByRole("button", { name: "Video call", exact: true }).click();
-  await press(bob, "Accept");
-  await Promise.all([flows(ann), flows(bob)]);
-  await press(ann, "Hang up");
 }
 
 /** The old name stays served, and its page approves a device at the new one. @param {Internet} internet @param {Machine} machine @param {Page} old */
@@ -187,16 +146,6 @@ namespaceTest(
   skip,
   async (internet) => {
     const machines = await Machine.create(internet, 5);
-    const browser = await chromium.launch({ executablePath: browserProgram, args: [...QUIET, ...SWITCHES] });
-    try {
-      await run(internet, machines, browser);
-    } catch (error) {
-      for (const page of browser.contexts().flatMap((context) => context.pages()))
-        console.error(`${page.url()}\n${await page.locator("body").ariaSnapshot({ timeout: 1_000 }).catch(String)}`);
-      for (const machine of machines) console.error(`${machine.address}\n${(await machine.log()).slice(-2_500)}`);
-      throw error;
-    } finally {
-      await browser.close();
-    }
+    await withBrowser(machines, (browser) => run(internet, machines, browser));
   },
 );

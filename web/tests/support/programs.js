@@ -53,12 +53,12 @@ export async function startServer(program, options, port, variables) {
   };
 }
 
-/** Writes a self-signed certificate for `localhost` and an IP address, and returns the paths. @param {string} folder */
-export async function writeCertificate(folder, address = "127.0.0.1") {
+/** Writes a self-signed certificate for a name and an IP address, and returns the paths. @param {string} folder */
+export async function writeCertificate(folder, address = "127.0.0.1", name = "localhost") {
   const [certificate, key] = [join(folder, "fullchain.pem"), join(folder, "privkey.pem")];
   await promisify(execFile)("openssl", [
     ..."req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost".split(" "),
-    ...`-addext subjectAltName=DNS:localhost,IP:${address} -addext basicConstraints=critical,CA:FALSE`.split(" "),
+    ...`-addext subjectAltName=DNS:${name},IP:${address} -addext basicConstraints=critical,CA:FALSE`.split(" "),
     ...["-out", certificate, "-keyout", key],
   ]);
   return { certificate, key };

@@ -1,0 +1,291 @@
+//! `rookery upgrade`: gives the node of this machine another program, and keeps the earlier one.
+//!
+//! Promises  a node that does not get ready has its program, configuration and units back. After a
+//!           power cut at any step, the machine has a program that starts (`fallback`).
+//! Never     stops a node that the others need, unless the cluster has too few copies for any stop.
+//!
+//! `rookery::admin` holds a new level back for a week (`next_level`).
+
+mod fallback;
+mod installation;
+mod node;
+mod release;
+mod saved_version;
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use clap::{ArgGroup, Args};
+use hyper::Method;
+use rookery::admin::{ClusterView, NodeView};
+use serde_json::json;
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::admin::{AdminClient, AdminOptions};
+use super::{Failure, Outcome, cannot, default_config, say, status};
+use installation::Installation;
+use release::Release;
+use saved_version::{Direction, SavedVersion};
+
+pub(crate) use fallback::is_unfinished;
+
+/// Path of the wait for the next level, in the admin API.
+const LEVEL_WAIT: &str = "/admin/level/wait";
+
+/// Arguments of `rookery upgrade`.
+#[derive(Args)]
+#[command(group(ArgGroup::new("step").required(true)))]
+pub(crate) struct Options {
+    /// New version: a Debian package, an archive (.tar.gz) or a program.
+    #[arg(group = "step")]
+    file: Option<PathBuf>,
+    /// Return to the program, the configuration and the units from before the last upgrade. Works
+    /// until the level of the data rises.
+    #[arg(long, group = "step")]
+    back: bool,
+    /// Let the level rise now, and not after a week. Closes the way back for all machines.
+    #[arg(long, group = "step")]
+    finish: bool,
+    /// Make no backup first.
+    #[arg(long, conflicts_with_all = ["back", "finish"])]
+    without_backup: bool,
+    /// Longest wait until the node can stop, and again until it is ready, 1 to 1440.
+    #[arg(long, value_name = "MINUTES", default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=1440))]
+    wait: u16,
+    /// Configuration file of the service [default: ROOKERY_CONFIG, or that of `rookery setup`].
+    #[arg(long)]
+    config: Option<PathBuf>,
+    /// Print the result as JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// Takes the requested step. Standard output has only the result.
+pub(crate) async fn run(options: Options) -> Outcome {
+    let config = default_config::or_default(options.config.as_deref())?;
+    let config = std::path::absolute(&config).map_err(cannot("find", &config))?;
+    let patience = Duration::from_mins(options.wait.into());
+    let view = match options.finish {
+        true => finish(&config, patience).await?,
+        false => change_version(&Installation::open(&config, patience)?, &options).await?,
+    };
+    conclude(&view, options.json);
+    Ok(())
+}
+
+async fn change_version(here: &Installation, options: &Options) -> Result<ClusterView, Failure> {
+    match (undo_interrupted(here).await?, &options.file) {
+        (_, Some(file)) => forward(here, file, options).await?,
+        (Some(Direction::Forward), None) => {}
+        (_, None) => back(here).await?,
+    }
+    here.node.view().await
+}
+
+async fn forward(here: &Installation, file: &Path, options: &Options) -> Outcome {
+    let (node, release) = (&here.node, Release::unpack(file, &here.folder("next"))?);
+    release.check(&here.config)?;
+    let view = node.view().await.map_err(|_| {
+        Failure::new(format!(
+            "node {0} does not answer, so no backup can be made\n  to do: start it with `systemctl start \
+             rookery@{0}`, or see \"By hand\" in docs/operate/upgrade.md",
+            node.name
+        ))
+    })?;
+    let running = node.version(&view).unwrap_or_default();
+    release.refuse_downgrade(running)?;
+    let program = here.running_program(&view);
+    if release.is(&program) && release.is(&here.program) {
+        eprintln!("ok  node {} already runs this program, version {running}", node.name);
+        return Ok(());
+    }
+    eprintln!("ok  version {} accepts {}", release.version, here.config.display());
+    if !options.without_backup {
+        back_up(&here.config)?;
+    }
+    let present = SavedVersion::save(here, &program, Some(&view), Direction::Forward)?;
+    swap(here, &present, &release.version, || release.install(here)).await?;
+    present.keep_as_earlier(here)?;
+    fallback::remove(here)?;
+    eprintln!(
+        "ok  node {} runs version {}. `rookery upgrade --back` returns to {running}",
+        node.name, release.version
+    );
+    if let Err(failure) = release.update_units(here) {
+        eprintln!("warning: {}", failure.message);
+    }
+    if let Err(failure) = node.admin().await?.call(Method::POST, LEVEL_WAIT, None).await {
+        eprintln!("warning: the week of the way back has not begun anew: {}", failure.message);
+    }
+    Ok(())
+}
+
+async fn back(here: &Installation) -> Outcome {
+    let earlier = SavedVersion::earlier(here).ok_or_else(|| {
+        Failure::configuration(
+            "this machine keeps no earlier version: it has gone back, has finished its upgrade, or had none\n  \
+             to do: see \"By hand\" in docs/operate/upgrade.md",
+        )
+    })?;
+    let view = here.node.view().await.ok();
+    if let Some(level) = view.as_ref().and_then(|view| earlier.unknown_level(view)) {
+        return Err(Failure::configuration(format!(
+            "the data has risen to level {level}, which version {} refuses\n  to do: stay with this version, or \
+             restore the backup from before the upgrade: see docs/operate/backup.md",
+            earlier.version
+        )));
+    }
+    let present = SavedVersion::save(here, &here.program, view.as_ref(), Direction::Back)?;
+    let install = || {
+        earlier.restore_config(here)?;
+        earlier.restore_units(here)?;
+        earlier.restore_program(here)
+    };
+    swap(here, &present, &earlier.version, install).await?;
+    fallback::remove(here)?;
+    present.delete()?;
+    earlier.delete()?;
+    eprintln!("ok  node {} runs version {} again", here.node.name, earlier.version);
+    Ok(())
+}
+
+/// Installs another version when the node can stop, and restarts the node. Returns to the `present`
+/// version if the node does not get ready. After a success, the caller removes the fallback.
+async fn swap(
+    here: &Installation,
+    present: &SavedVersion,
+    version: &str,
+    install: impl FnOnce() -> Outcome,
+) -> Outcome {
+    eprintln!("{}", here.node.wait_until_safe().await?);
+    // A closed terminal must not leave the step half done. The handlers last as long as the process.
+    for kind in [SignalKind::hangup(), SignalKind::interrupt(), SignalKind::terminate()] {
+        signal(kind)
+            .map(drop)
+            .map_err(|error| Failure::new(format!("cannot handle signals: {error}")))?;
+    }
+    let mut is_restarted = false;
+    let steps = async {
+        fallback::install(here, present)?;
+        install()?;
+        // Another machine can have begun meanwhile.
+        here.node.wait_until_safe().await?;
+        is_restarted = true;
+        here.node.restart(Some(version)).await
+    };
+    let Err(failure) = steps.await else { return Ok(()) };
+    eprintln!("returning to version {}", present.version);
+    present.restore_config(here)?;
+    undo(here, present)?;
+    let state = match is_restarted {
+        true => here.node.restart(None).await.map_err(|again| again.message),
+        false => Ok(()),
+    };
+    Err(Failure::new(match state {
+        Ok(()) => format!(
+            "{}\n  swapped back: node {} runs version {}",
+            failure.message, here.node.name, present.version
+        ),
+        Err(again) => {
+            format!("{}\nswapped back to version {}, but {again}", failure.message, present.version)
+        }
+    }))
+}
+
+/// Puts program and units back, and ends the step.
+fn undo(here: &Installation, present: &SavedVersion) -> Outcome {
+    fallback::fall_back(here)?;
+    present.restore_units(here)?;
+    fallback::remove(here)?;
+    present.delete()
+}
+
+/// Undoes a step that a power cut or `kill -9` has interrupted. Returns its direction.
+async fn undo_interrupted(here: &Installation) -> Result<Option<Direction>, Failure> {
+    if !is_unfinished(&here.config) {
+        return Ok(None);
+    }
+    let view = here.node.view().await.ok();
+    let is_usable =
+        |saved: &SavedVersion| view.as_ref().is_none_or(|view| saved.unknown_level(view).is_none());
+    // Without such a version, only the last act of the step is missing.
+    let Some(present) = SavedVersion::present(here).filter(is_usable) else {
+        return fallback::remove(here).map(|()| None);
+    };
+    undo(here, &present)?;
+    if view.as_ref().and_then(|view| here.node.version(view)) != Some(&present.version) {
+        here.node.wait_until_safe().await?;
+        here.node.restart(None).await?;
+    }
+    eprintln!(
+        "ok  an interrupted step is undone: node {} runs version {}",
+        here.node.name, present.version
+    );
+    Ok(Some(present.left))
+}
+
+async fn finish(config: &Path, patience: Duration) -> Result<ClusterView, Failure> {
+    let here =
+        super::setup::root_of(config).map(|_| Installation::open(config, patience)).transpose()?;
+    if is_unfinished(config) {
+        return Err(Failure::new(
+            "an upgrade of this machine was interrupted\n  to do: repeat its command first",
+        ));
+    }
+    let admin = AdminClient::connect(&AdminOptions::of_file(config)).await?;
+    let view = admin.cluster().await?;
+    if let Some(other) = other_version(&view) {
+        return Err(Failure::new(format!(
+            "node {} is down, or runs another version than node {}\n  to do: start and upgrade all nodes first",
+            other.name, view.node
+        )));
+    }
+    admin.call(Method::DELETE, LEVEL_WAIT, None).await.map_err(|it| Failure::new(it.message))?;
+    let view = node::wait_for_newest_level(&admin, patience).await?;
+    here.as_ref().and_then(SavedVersion::earlier).map_or(Ok(()), |earlier| earlier.delete())?;
+    eprintln!("ok  no feature waits, and this machine keeps no earlier version");
+    Ok(view)
+}
+
+/// Runs `rookery backup`. It is a process of its own, because it continues as the user of the node.
+fn back_up(config: &Path) -> Outcome {
+    let program = std::env::current_exe().map_err(cannot("find", "rookery".as_ref()))?;
+    let ended = Command::new(&program)
+        .args(["backup", "--config"])
+        .arg(config)
+        .stdout(std::io::stderr())
+        .status();
+    if ended.map_err(cannot("run", &program))?.success() {
+        return Ok(());
+    }
+    Err(Failure::new(
+        "the backup has failed, so nothing was changed\n  to do: correct that, or add --without-backup",
+    ))
+}
+
+fn own_version(view: &ClusterView) -> Option<&str> {
+    view.nodes.iter().find(|node| node.name == view.node)?.version.as_deref()
+}
+
+/// Returns the first node that is not known to run the version of the answering one.
+fn other_version(view: &ClusterView) -> Option<&NodeView> {
+    view.nodes.iter().find(|node| node.version.as_deref() != own_version(view))
+}
+
+/// Names the next machine, or says that all have one version.
+fn conclude(view: &ClusterView, json: bool) {
+    let (version, next) = (own_version(view).unwrap_or_default(), other_version(view));
+    if json {
+        let next = next.map(|node| &node.name);
+        say(
+            json!({"node": view.node, "version": version, "next": next, "level": view.level, "next_level": view.next_level}),
+        );
+    } else if let Some(NodeView { name, address, .. }) = next {
+        let address = address.map(|ip| format!(" ({ip})")).unwrap_or_default();
+        say(format_args!("next: run the same command on the machine of node {name}{address}"));
+    } else {
+        say(format_args!("all nodes run version {version}"));
+        view.level.iter().for_each(|level| say(status::level_line(view, level)));
+    }
+}
