@@ -48,7 +48,8 @@ pub struct Description {
 
 /// Returns the route of the description.
 pub(crate) fn routes(config: &Config, own: &Node) -> Router {
-    let is_hidden = config.is_behind_proxy() && own.turn_address.is_some();
+    let is_hidden =
+        config.is_behind_proxy() && config.nodes.iter().any(|node| node.turn_address.is_some());
     let description = Description {
         url: own.url.clone(),
         media_url: own.media.as_ref().map(|media| media.url.clone()),

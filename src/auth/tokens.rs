@@ -255,6 +255,10 @@ impl Tokens {
         session: Duration,
         now: Timestamp,
     ) -> Result<IssuedToken, NotRenewed> {
+        // Such a token only confirms a step.
+        if verified.by == TokenSource::SignOn && verified.grant.device.is_none() {
+            return Err(NotRenewed::TooOld);
+        }
         let claims = self.next_claims(verified, lifetime, session, now)?;
         Ok(self.encode(&Claims { stale: true, ..claims }, verified.grant.clone())?)
     }

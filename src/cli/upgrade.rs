@@ -6,6 +6,14 @@
 //!
 //! `rookery::admin` holds a new level back for a week (`next_level`).
 
+/// Prints a line of progress. `eprintln!` would end the step with a panic if the terminal is gone.
+macro_rules! tell {
+    ($($text:tt)*) => {{
+        let line = format!("{}\n", format_args!($($text)*));
+        let _nobody_reads = std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes());
+    }};
+}
+
 mod fallback;
 mod installation;
 mod node;
@@ -44,10 +52,10 @@ pub(crate) struct Options {
     /// until the level of the data rises.
     #[arg(long, group = "step")]
     back: bool,
-    /// Let the level rise now, and not after a week. Closes the way back for all machines.
+    /// Let the level rise now, and not after a week. No machine can then go back to a lower level.
     #[arg(long, group = "step")]
     finish: bool,
-    /// Make no backup first.
+    /// Make no backup first. Only so can a node be upgraded that does not run.
     #[arg(long, conflicts_with_all = ["back", "finish"])]
     without_backup: bool,
     /// Longest wait until the node can stop, and again until it is ready, 1 to 1440.
@@ -86,37 +94,42 @@ async fn change_version(here: &Installation, options: &Options) -> Result<Cluste
 async fn forward(here: &Installation, file: &Path, options: &Options) -> Outcome {
     let (node, release) = (&here.node, Release::unpack(file, &here.folder("next"))?);
     release.check(&here.config)?;
-    let view = node.view().await.map_err(|_| {
-        Failure::new(format!(
+    let view = node.view().await.ok();
+    if view.is_none() && !options.without_backup {
+        return Err(Failure::new(format!(
             "node {0} does not answer, so no backup can be made\n  to do: start it with `systemctl start \
-             rookery@{0}`, or see \"By hand\" in docs/operate/upgrade.md",
+             rookery@{0}`, or add --without-backup",
             node.name
-        ))
-    })?;
-    let running = node.version(&view).unwrap_or_default();
-    release.refuse_downgrade(running)?;
-    let program = here.running_program(&view);
-    if release.is(&program) && release.is(&here.program) {
-        eprintln!("ok  node {} already runs this program, version {running}", node.name);
+        )));
+    }
+    let program = view.as_ref().map_or(here.program.clone(), |view| here.running_program(view));
+    let running = release::version_of(&program).unwrap_or_default();
+    release.refuse_downgrade(&running)?;
+    if view.is_some() && release.is(&program) && release.is(&here.program) {
+        tell!("ok  node {} already runs this program, version {running}", node.name);
         return Ok(());
     }
-    eprintln!("ok  version {} accepts {}", release.version, here.config.display());
+    if view.is_some() {
+        release::check_way_back(&program, &here.config)?;
+    }
+    tell!("ok  version {} accepts {}", release.version, here.config.display());
     if !options.without_backup {
         back_up(&here.config)?;
     }
-    let present = SavedVersion::save(here, &program, Some(&view), Direction::Forward)?;
+    let present = SavedVersion::save(here, &program, view.as_ref(), Direction::Forward)?;
     swap(here, &present, &release.version, || release.install(here)).await?;
     present.keep_as_earlier(here)?;
     fallback::remove(here)?;
-    eprintln!(
+    tell!(
         "ok  node {} runs version {}. `rookery upgrade --back` returns to {running}",
-        node.name, release.version
+        node.name,
+        release.version
     );
     if let Err(failure) = release.update_units(here) {
-        eprintln!("warning: {}", failure.message);
+        tell!("warning: {}", failure.message);
     }
     if let Err(failure) = node.admin().await?.call(Method::POST, LEVEL_WAIT, None).await {
-        eprintln!("warning: the week of the way back has not begun anew: {}", failure.message);
+        tell!("warning: the week of the way back has not begun anew: {}", failure.message);
     }
     Ok(())
 }
@@ -146,7 +159,7 @@ async fn back(here: &Installation) -> Outcome {
     fallback::remove(here)?;
     present.delete()?;
     earlier.delete()?;
-    eprintln!("ok  node {} runs version {} again", here.node.name, earlier.version);
+    tell!("ok  node {} runs version {} again", here.node.name, earlier.version);
     Ok(())
 }
 
@@ -158,7 +171,7 @@ async fn swap(
     version: &str,
     install: impl FnOnce() -> Outcome,
 ) -> Outcome {
-    eprintln!("{}", here.node.wait_until_safe().await?);
+    tell!("{}", here.node.wait_until_safe().await?);
     // A closed terminal must not leave the step half done. The handlers last as long as the process.
     for kind in [SignalKind::hangup(), SignalKind::interrupt(), SignalKind::terminate()] {
         signal(kind)
@@ -175,7 +188,7 @@ async fn swap(
         here.node.restart(Some(version)).await
     };
     let Err(failure) = steps.await else { return Ok(()) };
-    eprintln!("returning to version {}", present.version);
+    tell!("returning to version {}", present.version);
     present.restore_config(here)?;
     undo(here, present)?;
     let state = match is_restarted {
@@ -213,14 +226,18 @@ async fn undo_interrupted(here: &Installation) -> Result<Option<Direction>, Fail
     let Some(present) = SavedVersion::present(here).filter(is_usable) else {
         return fallback::remove(here).map(|()| None);
     };
+    if present.left == Direction::Back {
+        present.restore_config(here)?;
+    }
     undo(here, &present)?;
     if view.as_ref().and_then(|view| here.node.version(view)) != Some(&present.version) {
         here.node.wait_until_safe().await?;
         here.node.restart(None).await?;
     }
-    eprintln!(
+    tell!(
         "ok  an interrupted step is undone: node {} runs version {}",
-        here.node.name, present.version
+        here.node.name,
+        present.version
     );
     Ok(Some(present.left))
 }
@@ -244,7 +261,7 @@ async fn finish(config: &Path, patience: Duration) -> Result<ClusterView, Failur
     admin.call(Method::DELETE, LEVEL_WAIT, None).await.map_err(|it| Failure::new(it.message))?;
     let view = node::wait_for_newest_level(&admin, patience).await?;
     here.as_ref().and_then(SavedVersion::earlier).map_or(Ok(()), |earlier| earlier.delete())?;
-    eprintln!("ok  no feature waits, and this machine keeps no earlier version");
+    tell!("ok  no feature waits, and this machine keeps no earlier version");
     Ok(view)
 }
 

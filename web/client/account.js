@@ -78,9 +78,11 @@ export async function listDevices(chat) {
 
 /** @param {Host} chat @param {string} device */
 export async function removeDevice(chat, device) {
-  await chat.call("DELETE /v1/devices/{device}", { device, order: await signOrder(chat, device) });
+  const order = await signOrder(chat, device);
+  await chat.call("DELETE /v1/devices/{device}", { device, order });
   // The user may have made room for this device.
   if (chat.link.value.state !== "live") chat.reconnect();
+  return !!order;
 }
 
 /** @param {Host} chat @param {Parameters<Chat["signal"]>} given @returns {ReturnType<Chat["signal"]>} */

@@ -228,6 +228,8 @@ browserTest(
     await laptop.getByRole("textbox", { name: /^Digits of/ }).pressSequentially(shown);
     await laptop.keyboard.press("Enter");
     await digits.waitFor({ state: "detached" });
+    await laptop.reload();
+    await ready(laptop);
     // A renewed token is not fresh.
     await laptop.locator("talk-list").evaluate(async ({ chat }) => {
       chat.session.token = (await chat.call("POST /v1/token", {})).token;

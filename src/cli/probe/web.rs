@@ -134,6 +134,9 @@ async fn send_upload(site: &Site) -> Verdict {
         Ok(answer) if serde_json::from_slice(answer.body()).ok() == Some(UPLOAD_BYTES) => {
             Verdict::ok(format!("a request of {size} arrives whole, as clients send large files"))
         }
+        Ok(answer) if detail(&answer).is_some() && answer.status().as_u16() == 503 => {
+            Verdict::not_tried("the node is busy with other probes: repeat the command later")
+        }
         Ok(answer) if detail(&answer).is_some() => refused(UPLOAD_PATH, &answer),
         Ok(answer) => Verdict::failed(
             format!("a request of {size} gets {}, so large files fail", answer.status()),

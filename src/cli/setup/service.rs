@@ -42,12 +42,14 @@ const FOLDER_LINES: (&str, &str) = (
     "ReadWritePaths=-/var/backups/rookery\n\
      ExecStartPre=-+install -d -o rookery -g rookery -m 700 /var/backups/rookery\n",
 );
+const NEEDRESTART: (&str, &str) =
+    ("etc/needrestart/conf.d/rookery.conf", include_str!("../../../packaging/needrestart.conf"));
 /// Other files, with their paths.
 const FILES: [(&str, &str); 5] = [
     RETRY_TIMER,
     (BACKUP_UNIT, include_str!("../../../packaging/rookery-backup.service")),
     (BACKUP_TIMER, include_str!("../../../packaging/rookery-backup.timer")),
-    ("etc/needrestart/conf.d/rookery.conf", include_str!("../../../packaging/needrestart.conf")),
+    NEEDRESTART,
     ("etc/logrotate.d/rookery", include_str!("../../../packaging/rookery.logrotate")),
 ];
 
@@ -144,6 +146,9 @@ fn updated(unit: &str) -> String {
 
 /// Brings the units below `root` up to date.
 pub(super) fn update_units(root: &Path) -> Outcome {
+    if root.join(BACKUP_UNIT).exists() && !root.join(NEEDRESTART.0).exists() {
+        layout::write(&root.join(NEEDRESTART.0), NEEDRESTART.1.as_bytes(), 0o644)?;
+    }
     let Some(text) = updated_unit(root) else { return Ok(()) };
     for (path, text) in [RETRY_TIMER, (BACKUP_UNIT, &text)] {
         layout::write(&root.join(path), text.as_bytes(), 0o644)?;

@@ -16,6 +16,8 @@ use crate::cli::{Failure, Outcome, check, http};
 const PAUSE: Duration = Duration::from_millis(500);
 /// Time for the answer to a health check.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+/// Number of unanswered health checks after which a node counts as down.
+const QUESTIONS: usize = 6;
 /// Time without any answer after which a started node has failed. It answers before it opens its data.
 const SILENT_MAX: Duration = Duration::from_secs(30);
 
@@ -75,7 +77,7 @@ impl Node {
     pub(super) async fn wait_until_safe(&self) -> Result<String, Failure> {
         let (name, deadline, mut shown) =
             (&self.name, clock::monotonic() + self.patience, String::new());
-        while self.health("/healthz").await.is_some() {
+        while self.is_running().await {
             match stop_of(&self.view().await?, name) {
                 Stop::Safe => return Ok(format!("ok  node {name} can stop: the others go on")),
                 Stop::Pauses => {
@@ -89,7 +91,7 @@ impl Node {
                     )));
                 }
                 Stop::Harmful(reason, remedy) if remedy != shown => {
-                    eprintln!("waiting: {reason}\n  to do: {remedy}");
+                    tell!("waiting: {reason}\n  to do: {remedy}");
                     shown = remedy;
                 }
                 Stop::Harmful(..) => {}
@@ -107,7 +109,7 @@ impl Node {
                 "node {name} {why}\n  to do: read its log with `journalctl -u rookery@{name}`"
             ))
         };
-        eprintln!("restarting node {name}");
+        tell!("restarting node {name}");
         service::restart(name)?;
         let (started, mut heard) = (clock::monotonic(), clock::monotonic());
         loop {
@@ -130,6 +132,16 @@ impl Node {
             ))),
             _ => Ok(()),
         }
+    }
+
+    /// Returns whether the node answers one of several questions. A busy one can miss the first.
+    async fn is_running(&self) -> bool {
+        for _ in 0..QUESTIONS {
+            if self.health("/healthz").await.is_some() {
+                return true;
+            }
+        }
+        false
     }
 
     /// Returns whether the node passes a health check; `None` without an answer.

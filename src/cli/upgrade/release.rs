@@ -127,6 +127,16 @@ impl Drop for Release {
     }
 }
 
+/// Lets the running program check a configuration, which may have been edited for the new one.
+pub(super) fn check_way_back(program: &Path, config: &Path) -> Outcome {
+    output(Command::new(program).arg("check").arg(config)).map(drop).map_err(|why| {
+        Failure::configuration(format!(
+            "the running version refuses the configuration, so no way would lead back\n  {why}\n  to do: make \
+             this edit after the upgrade, or see \"By hand\" in docs/operate/upgrade.md"
+        ))
+    })
+}
+
 /// Asks a program for its version.
 pub(super) fn version_of(program: &Path) -> Result<String, String> {
     let answer = output(Command::new(program).arg("--version"));

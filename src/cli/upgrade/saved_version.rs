@@ -129,7 +129,7 @@ impl SavedVersion {
         let aside = here.config.with_extension("toml.replaced");
         setup::write(&aside, edited.as_bytes(), 0o600)?;
         secrets::write(&here.config, &saved).map_err(cannot("write", &here.config))?;
-        eprintln!(
+        tell!(
             "{} is as version {} had it. The replaced file is {}; it differs in: {}",
             here.config.display(),
             self.version,

@@ -5,16 +5,16 @@ import { toast } from "../ui/toast.js";
 import { confirmed } from "./confirmation.js";
 
 /**
- * Logs devices out. The order needs a fresh sign-in and an approved device, so the user learns if it was not given.
+ * Logs devices out. The order needs a fresh sign-in and two approved devices, so the user learns if it was not given.
  *
  * @param {import("../../client/rookery.js").Chat} chat @param {import("../../e2ee/seal.js").Encryption | undefined} running
  * @param {string[]} devices
  */
 export function removeDevices(chat, running, devices) {
   return confirmed(chat, async (_, isFresh) => {
-    const isOrdered = isFresh && running?.device.value.state === "active";
+    let isOrdered = isFresh;
     for (const device of devices) {
-      await chat.removeDevice(device);
+      if (!(await chat.removeDevice(device))) isOrdered = false;
       await running?.remove(device);
     }
     if (!isOrdered) toast(t("The device is logged out, but keeps its messages."));
