@@ -43,6 +43,8 @@ async function run(internet, [machine, successor, outsider], browser) {
     if (proxy?.kill("SIGKILL")) await once(proxy, "exit");
     const command = [on.network, pathOf(name), ...(await COMMANDS[name](folder, site))];
     proxy = spawn("nsenter", command, { env: { HOME: folder, PATH: process.env.PATH }, stdio: "ignore" });
+    // The last proxy ends with the namespace.
+    proxy.unref();
     await eventually(async () => (await on.run("bash", "-c", ": > /dev/tcp/127.0.0.1/443")).code === 0);
   };
   const probe = (code) => outsider.rookery(code, "probe", DOMAIN);
