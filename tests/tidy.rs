@@ -183,7 +183,8 @@ const BOT: &[(&str, &[&str])] = &[
 
 /// Modules that every module of the bot may import. Each may import only the later ones.
 const BOT_SHARED: &[&str] = &[
-    "bot", "spool", "store", "account", "chat_id", "link", "buttons", "text", "refusal", "system",
+    "bot", "spool", "store", "account", "chat_id", "link", "buttons", "text", "loose", "refusal",
+    "system",
 ];
 
 /// Words that `rules.rs` files must not use: random numbers, clocks, waiting, logging, and

@@ -62,7 +62,7 @@ const LAYERS = [
   ["groups.js", "tabs.js", "account.js", "people.js", "privacy.js", "message-requests.js", "timer-keeper.js"],
   ["file-keeper.js"],
   ["talk.js", "connection.js", "archive.js", "queries.js", "report.js", "search.js", "message-port.js"],
-  ["deletion-actions.js"],
+  ["deletion-actions.js", "addressed-messages.js"],
   ["message-actions.js", "presses.js", "seal.js", "sign-in.js", "erasure.js", "group-readers.js"],
   ["views/", "media/"],
   ["sources/"],

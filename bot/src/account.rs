@@ -4,16 +4,19 @@ use aws_lc_rs::{constant_time, hmac};
 use data_encoding::HEXLOWER;
 use hyper::Method;
 use rookery_client::http::{self, Failed};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::chat_id::ChatId;
+use crate::chat_id::{ChatId, direct};
 use crate::link::{Access, Link};
 
 /// Number of hexadecimal digits in a secret for programs: 128 bits.
 const SECRET_DIGITS: usize = 32;
 /// Number of hexadecimal digits in the name of the device.
 const DEVICE_DIGITS: usize = 24;
+/// First digits in the name of the device of a bot with short ids. Its device chain so tells them to the next folder.
+const SHORT_IDS: &str = "1d000002";
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Account {
@@ -26,6 +29,19 @@ pub(crate) struct Account {
     pub(crate) device: String,
     /// Source of the key for logins, and of the secrets for programs.
     seed: String,
+    /// Key of the short ids. A bot that has first joined with version 0.4.0 has none, and long ids.
+    #[serde(default)]
+    pub(crate) id_key: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Chain {
+    entries: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Position {
+    epoch: String,
 }
 
 #[derive(Deserialize)]
@@ -42,15 +58,60 @@ struct Description {
 
 impl Account {
     /// Uses a link. A repetition with the same `salt` has the same result. Returns an access token, too.
-    pub(crate) async fn join(link: &Link, salt: &str) -> Result<(Self, String), Failed> {
+    ///
+    /// The ids stay those of the `previous` account of the folder, or else those of the last installation.
+    pub(crate) async fn join(
+        link: &Link,
+        salt: &str,
+        previous: Option<&Self>,
+    ) -> Result<(Self, String), Failed> {
+        let is_short = previous.is_none_or(|it| it.id_key.is_some());
+        let (account, token) = Self::use_link(link, salt, is_short).await?;
+        let id_key = match previous {
+            Some(previous) => previous.id_key.clone(),
+            None if account.had_long_ids(&token).await? => {
+                let (other, token) = Self::use_link(link, salt, false).await?;
+                // The log of the bot would keep all events for the first device.
+                let path = format!("/v1/devices/{}", account.device);
+                let _ends_by_itself =
+                    http::call::<()>(&link.server, Method::DELETE, &path, Some(&token), None).await;
+                return Ok((other, token));
+            }
+            // The id of the bot's log is random, outlasts the folder, and is unknown to other users.
+            None => Some(account.get::<Position>("/v1/conversations?limit=1", &token).await?.epoch),
+        };
+        Ok((Self { id_key, ..account }, token))
+    }
+
+    async fn use_link(link: &Link, salt: &str, is_short: bool) -> Result<(Self, String), Failed> {
         let seed = derive(salt, &link.secret);
         let kind = if link.access == Access::Write { "writer" } else { "bot" };
-        let device = format!("{kind}-{}", &derive(&seed, "device")[..DEVICE_DIGITS]);
+        let digits =
+            format!("{}{}", if is_short { SHORT_IDS } else { "" }, derive(&seed, "device"));
+        let device = format!("{kind}-{}", &digits[..DEVICE_DIGITS]);
         let body = json!({"secret": link.secret, "key": derive(&seed, "key"), "device": device});
         let Login { token, bot: Description { name, owner } } =
             http::call(&link.server, Method::POST, "/v1/bot/join", None, Some(&body)).await?;
         let (server, user) = (link.server.clone(), link.user.clone());
-        Ok((Self { server, user, name, owner, device, seed }, token))
+        Ok((Self { server, user, name, owner, device, seed, id_key: None }, token))
+    }
+
+    /// Returns whether the bot has keys from an installation with long ids.
+    async fn had_long_ids(&self, token: &str) -> Result<bool, Failed> {
+        let Chain { entries } =
+            self.get(&format!("/v1/users/{}/devices", self.user), token).await?;
+        let marks = ["writer", "bot"].map(|kind| format!("\nadd {kind}-{SHORT_IDS}"));
+        Ok(entries.first().is_some_and(|entry| !marks.iter().any(|mark| entry.contains(mark))))
+    }
+
+    async fn get<T: DeserializeOwned>(&self, path: &str, token: &str) -> Result<T, Failed> {
+        http::call(&self.server, Method::GET, path, Some(token), None).await
+    }
+
+    /// Returns the id of the bot itself.
+    pub(crate) fn id(&self) -> ChatId {
+        let conv = direct(&self.user);
+        self.id_key.as_ref().map_or_else(|| ChatId::of(&conv), |key| ChatId::short(key, &conv, 0))
     }
 
     /// Gets an access token from the first of these nodes that answers.
@@ -74,15 +135,14 @@ impl Account {
 
     /// Returns the token for Telegram's API. Libraries take its first part for the id of the bot.
     pub(crate) fn api_token(&self) -> String {
-        let id = ChatId::of_user(&self.user);
-        format!("{id}:{}", &derive(&self.seed, "api")[..SECRET_DIGITS])
+        format!("{}:{}", self.id(), &derive(&self.seed, "api")[..SECRET_DIGITS])
     }
 
     pub(crate) fn has_api_token(&self, token: &str) -> bool {
         is_same(token, &self.api_token())
     }
 
-    /// Returns the secret of a chat's hook. It begins with the id of the chat.
+    /// Returns the secret of a chat's hook. It begins with the long id of the chat.
     pub(crate) fn hook_secret(&self, chat: ChatId) -> String {
         let code = derive(&self.seed, &format!("hook {chat}"));
         format!("{:016x}{}", chat.0, &code[..SECRET_DIGITS])

@@ -18,9 +18,9 @@ use crate::account::Account;
 use crate::refusal::Refusal;
 use crate::spool::{Spool, SpoolFile};
 use crate::store::chats::Chat;
-use crate::store::records::{Action, Content, Record, State};
+use crate::store::content::Content;
+use crate::store::records::{Action, Record, State};
 use crate::store::{Store, Stored, Tables};
-use crate::system;
 
 /// Maximum size of text, styles and buttons as JSON, in bytes. Encryption takes 20 KiB, with a file.
 const CONTENT_MAX: usize = 19_000;
@@ -68,10 +68,10 @@ pub(crate) struct Session {
 pub(crate) struct Order {
     pub(crate) conv: String,
     pub(crate) action: Action,
-    /// Content of each message. A long text has several.
+    /// Content of each message. A long text and an album have several.
     pub(crate) parts: Vec<Content>,
-    /// File that a part names.
-    pub(crate) file: Option<SpoolFile>,
+    /// Files that the parts name.
+    pub(crate) files: Vec<SpoolFile>,
     pub(crate) key: Option<String>,
 }
 
@@ -108,28 +108,17 @@ impl Bot {
 
     /// Returns a queued record of the bot. The store gives it an id.
     pub(crate) fn draft(&self, conv: &str, action: Action, content: Content) -> Record {
-        Record {
-            id: 0,
-            conv: conv.to_owned(),
-            from: self.account.user.clone(),
-            at: system::now_ms(),
-            mid: None,
-            nonce: system::random(),
-            key: None,
-            state: State::Queued,
-            action,
-            content,
-        }
+        Record::new(conv, &self.account.user, State::Queued, action, content)
     }
 
     /// Writes an order to the queue, and returns the ids of its records. After an order with the same
     /// key, returns the last id of that one.
     pub(crate) fn accept(&self, order: Order) -> Result<Vec<u64>, Refusal> {
-        let Order { conv, action, parts, file, key } = order;
+        let Order { conv, action, mut parts, files, key } = order;
         if key.as_ref().is_some_and(|key| !(1..=KEY_MAX).contains(&key.len())) {
             return Err(Refusal::invalid(format!("the id of a request has 1 to {KEY_MAX} bytes")));
         }
-        parts.iter().try_for_each(check_size)?;
+        parts.iter_mut().try_for_each(fit)?;
         let key = key.map(|key| format!("{conv} {key}"));
         let known =
             self.store.with(|it| key.as_ref().map_or(Ok(None), |key| it.record_of_key(key)))?;
@@ -140,20 +129,21 @@ impl Bot {
         if let Some(fault) = self.obstacles().get(&conv).filter(|fault| fault.code == ENCRYPTION) {
             return Err(Refusal::Unavailable(fault.message.clone()));
         }
-        file.as_ref().map(SpoolFile::sync).transpose()?;
+        files.iter().try_for_each(SpoolFile::sync)?;
         let ids = self.change(|tables| {
             if conv.starts_with("u:") {
                 tables.change_chat(&conv, |_| ())?;
             }
             let last = parts.len();
             let add = |(number, content): (usize, Content)| {
-                apply_to_target(tables, &action, &content)?;
                 let key = key.clone().filter(|_| number == last);
-                Ok(tables.add(Record { key, ..self.draft(&conv, action.clone(), content) })?.id)
+                let record =
+                    tables.add(Record { key, ..self.draft(&conv, action.clone(), content) })?;
+                apply_to_target(tables, &record).map(|()| record.id)
             };
             (1..).zip(parts).map(add).collect()
         })?;
-        file.into_iter().for_each(SpoolFile::keep);
+        files.into_iter().for_each(SpoolFile::keep);
         Ok(ids)
     }
 
@@ -222,7 +212,7 @@ impl Bot {
 
     /// Finds a chat. An unknown name waits for a connection, because the chat can be new.
     pub(crate) async fn find_chat(&self, name: &str, patience: Duration) -> Result<Chat, Refusal> {
-        let known = self.store.with(|tables| tables.chat(tables.find_chat(name)?.id()));
+        let known = self.store.with(|tables| tables.chat(tables.find_chat(name)?.long_id()));
         if let Ok(Some(chat)) = known {
             return Ok(chat);
         }
@@ -252,7 +242,7 @@ impl Status {
 
 impl Order {
     pub(crate) fn new(conv: &str, action: Action, content: Content) -> Self {
-        Self { conv: conv.to_owned(), action, parts: vec![content], file: None, key: None }
+        Self { conv: conv.to_owned(), action, parts: vec![content], files: Vec::new(), key: None }
     }
 
     /// Returns the order for a text of any length.
@@ -301,22 +291,33 @@ pub(crate) fn keys_in(folder: &Path, account: &Account) -> PathBuf {
     folder.join(format!("{}.keys", account.device))
 }
 
-fn check_size(Content { text, buttons, file }: &Content) -> Result<(), Refusal> {
+/// Leaves out the buttons that do not fit beside the text.
+fn fit(content: &mut Content) -> Result<(), Refusal> {
     // A caption is JSON within JSON.
-    let body = if file.is_some() { json!(text.body).to_string() } else { text.body.clone() };
-    if json!([body, text.spans, buttons]).to_string().len() > CONTENT_MAX {
-        let why = format!("message is too long: text and buttons can have {CONTENT_MAX} bytes");
+    let body = match content.file {
+        Some(_) => json!(content.text.body).to_string(),
+        None => content.body(),
+    };
+    let room = CONTENT_MAX.saturating_sub(json!([body, content.text.spans]).to_string().len());
+    if room == 0 {
+        let why = format!("message is too long: text and styles can have {CONTENT_MAX} bytes");
         return Err(Refusal::Invalid(why));
     }
+    while json!(content.buttons).to_string().len() > room && content.buttons.shorten() {}
     Ok(())
 }
 
-/// Changes the record that an edit names, so that later presses and edits see the new content.
-fn apply_to_target(tables: &Tables, action: &Action, content: &Content) -> Stored<()> {
-    let Action::Edit { target } = action else { return Ok(()) };
-    let Some(mut record) = tables.record(*target)? else { return Ok(()) };
-    record.content = Content { file: record.content.file, ..content.clone() };
-    tables.save(&record)
+/// Changes the message that a queued record names, so that later presses and requests see the change.
+fn apply_to_target(tables: &Tables, record: &Record) -> Stored<()> {
+    match record.action {
+        Action::Edit { target } => {
+            tables.change_record(target, |it| it.content.edit(&record.content))
+        }
+        Action::Erase { target } => {
+            tables.change_record(target, |it| it.deletion = Some(record.id))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Returns the conversation of the first of these records that still waits, or the first failure.

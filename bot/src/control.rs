@@ -19,7 +19,8 @@ use tokio::net::{UnixListener, UnixStream};
 use crate::bot::{Bot, Delivery, Order};
 use crate::refusal::Refusal;
 use crate::spool::{SPOOL_MAX, SpoolFile};
-use crate::store::records::{Action, Content};
+use crate::store::content::Content;
+use crate::store::records::Action;
 use crate::text::Text;
 use crate::trust::{self, Overview};
 
@@ -137,7 +138,7 @@ async fn send(
             let spooled = receive(bot, &name, size, stream).await?;
             let file = Some(spooled.describe(name)?);
             let order = Order::new(&conv, Action::Alert, Content { file, ..text.into() });
-            Order { file: Some(spooled), ..order }
+            Order { files: vec![spooled], ..order }
         }
     };
     bot.delivery(&bot.accept(Order { key: Some(key), ..order })?, patience).await

@@ -26,7 +26,7 @@ pub fn request(bytes: &[u8]) {
     let mut given = Parameters::default();
     if given.add_body("", bytes).is_ok() {
         given.text("text").into_iter().for_each(check);
-        let buttons = keyboard::parse(given.get("reply_markup")).unwrap_or_default();
+        let buttons = keyboard::read(&given.value("reply_markup")).buttons;
         assert!(buttons.rows().iter().all(|row| (1..=8).contains(&row.len())));
     }
     if let Ok(link) = Link::parse(&String::from_utf8_lossy(bytes)) {

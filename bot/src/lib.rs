@@ -16,7 +16,7 @@
 //! | `bot` | state that these parts share, and the entry of the queue |
 //! | `store`, `spool` | database, and files that wait for their upload |
 //! | `account`, `link` | login and secrets, and the link that gives them |
-//! | `markup`, `text`, `buttons`, `chat_id` | content and address of messages |
+//! | `markup`, `text`, `buttons`, `chat_id`, `loose` | content and address of messages |
 //! | `refusal`, `system` | errors for callers; clock and random numbers |
 //!
 //! All tasks run in one thread, so nothing changes between two steps without an `await`.
@@ -34,6 +34,7 @@ mod hook;
 mod inbound;
 mod link;
 mod listener;
+mod loose;
 mod markup;
 mod outbound;
 mod refusal;

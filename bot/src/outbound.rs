@@ -11,13 +11,14 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use hyper::Method;
 use rookery_client::http::Failed;
-use rookery_client::media::{self, Attachment, MediaError};
+use rookery_client::media::{Attachment, MediaError};
 use rookery_client::{Fault, Letter};
 use serde_json::{Map, Value, json};
 
 use crate::bot::{Bot, ENCRYPTION, Session};
 use crate::refusal::Refusal;
-use crate::store::records::{Action, Content, Place, Record, State};
+use crate::store::content::{Content, Place};
+use crate::store::records::{Action, Record, State};
 use crate::store::settings::Stage;
 use crate::store::{Stored, Tables};
 use crate::system;
@@ -30,6 +31,9 @@ const PAUSE: Duration = Duration::from_secs(5);
 const WAIT_MAX_MS: u64 = 30 * 86_400_000;
 /// Codes by which a node refuses a message for good.
 const FINAL: [&str; 6] = ["bad_request", "blocked", "forbidden", "gone", "not_found", "too_large"];
+
+/// Code of the fault for a record that names a missing message.
+const NO_TARGET: &str = "no_target";
 
 /// Answer of the cluster to a record, with the `mid` of a message.
 type Answer<'a> = LocalBoxFuture<'a, Result<Option<String>, Fault>>;
@@ -138,8 +142,9 @@ async fn conclude(
                 // The cluster has an earlier encryption of this record. Its event `sent` has the `mid`.
                 Err(fault) if fault.code == "conflict" => Ok(None),
                 Err(fault) if FINAL.contains(&fault.code.as_str()) && !is_stopped => {
-                    Err(Refusal::Forbidden(fault.message))
+                    Err(refusal_of(tables, conv, fault)?)
                 }
+                Err(fault) if fault.code == NO_TARGET => Err(Refusal::Invalid(fault.message)),
                 Err(fault) if fault.code == ENCRYPTION && is_given_up => {
                     Err(Refusal::Unavailable(fault.message))
                 }
@@ -160,6 +165,16 @@ async fn conclude(
     Ok(obstacle)
 }
 
+/// Returns the refusal for a final fault. Programs forget a chat after the texts of `Excluded`.
+fn refusal_of(tables: &Tables, conv: &str, fault: Fault) -> Stored<Refusal> {
+    let chat = tables.chat_or_new(conv)?;
+    Ok(match (chat.user(), fault.code.as_str()) {
+        (Some(_), "blocked") => Refusal::Excluded("bot was blocked by the user".to_owned()),
+        (None, _) if chat.members.is_empty() => Refusal::left_group(),
+        _ => Refusal::Forbidden(fault.message),
+    })
+}
+
 /// Returns the way to accept new keys of the owner, which stop the messages of all its chats.
 async fn remedy(bot: &Bot, session: &Session) -> String {
     let owner = &bot.account.owner;
@@ -175,6 +190,7 @@ async fn submit<'a>(
     session: &'a Session,
     mut record: Record,
 ) -> Result<Answer<'a>, Stop> {
+    check_source(bot, &record)?;
     upload(bot, session, &mut record).await?;
     let (conv, content) = (&record.conv, &record.content);
     let (kind, body, reply_to) = match &record.action {
@@ -188,22 +204,18 @@ async fn submit<'a>(
             let body = json!({"press": press, "text": content.text.body, "alert": is_alert});
             (".answer", body.to_string(), None)
         }
+        Action::React { target } => (".reaction", content.body(), Some(shown(bot, *target)?)),
+        Action::Pin { target, is_on } => {
+            (".pin", if *is_on { "📌" } else { "" }.to_owned(), Some(shown(bot, *target)?))
+        }
         Action::Edit { target } => {
-            let target =
-                stored(bot, *target)?.filter(|it| it.mid.is_some()).ok_or_else(no_target)?;
-            (
-                ".edit",
-                body_of(&Content { file: target.content.file, ..content.clone() }),
-                target.mid,
-            )
+            let mid = shown(bot, *target)?;
+            (".edit", bot.store.with(|it| edited_body(it, *target, content))?, Some(mid))
         }
-        action => {
-            let answered = match action {
-                Action::Post { reply_to: Some(id) } => stored(bot, *id)?.and_then(|it| it.mid),
-                _ => None,
-            };
-            (if content.file.is_some() { media::KIND } else { "text" }, body_of(content), answered)
+        Action::Post { reply_to: Some(id) } => {
+            (content.kind(), content.body(), stored(bot, *id)?.and_then(Record::into_shown_mid))
         }
+        _ => (content.kind(), content.body(), None),
     };
     let timers = bot.store.with(Tables::progress)?.timers;
     let ttl_s = timers.ttl_s(conv).filter(|_| !kind.starts_with('.'));
@@ -211,10 +223,12 @@ async fn submit<'a>(
         kind: kind.to_owned(),
         reply_to,
         ttl_s,
+        client: content.marks.for_clients(),
         ..Letter::text(conv, record.cid(), &body)
     };
-    // The field `spans` tells clients that no character is a mark.
-    let mut fields = Map::from_iter([("spans".to_owned(), json!(content.text.spans))]);
+    // The field `spans` tells clients that no character is a mark, and that the text is no location.
+    let spans = content.location().is_none().then(|| json!(content.text.spans));
+    let mut fields = Map::from_iter(spans.map(|spans| ("spans".to_owned(), spans)));
     if !content.buttons.rows().is_empty() {
         fields.insert("buttons".to_owned(), json!(content.buttons));
     }
@@ -257,12 +271,30 @@ fn stored(bot: &Bot, id: u64) -> Result<Option<Record>, Stop> {
     }
 }
 
-fn body_of(Content { text, file, .. }: &Content) -> String {
-    let Some(Place::Cluster(attachment)) = file.as_ref().map(|file| &file.place) else {
-        return text.body.clone();
-    };
-    let caption = Some(text.body.clone()).filter(|body| !body.is_empty());
-    Attachment { text: caption, ..Attachment::clone(attachment) }.body()
+/// Returns the `mid` of a message that people still see.
+fn shown(bot: &Bot, id: u64) -> Result<String, Stop> {
+    let message = stored(bot, id)?.filter(Record::is_message);
+    Ok(message.and_then(Record::into_shown_mid).ok_or_else(no_target)?)
+}
+
+/// Stops a copy whose original is gone meanwhile, unless the bot itself has erased that later.
+fn check_source(bot: &Bot, copy: &Record) -> Result<(), Stop> {
+    let Some(id) = copy.content.marks.source else { return Ok(()) };
+    let is_gone = |it: Record| !it.is_message() && it.deletion.is_none_or(|later| later < copy.id);
+    match bot.store.with(|tables| tables.record(id))?.is_some_and(is_gone) {
+        true => Err(no_target().into()),
+        false => Ok(()),
+    }
+}
+
+/// Returns the body of an edit. A new file is uploaded by now, so the message can take it.
+fn edited_body(tables: &Tables, target: u64, edit: &Content) -> Stored<String> {
+    if edit.file.is_some() {
+        tables.change_record(target, |it| it.content.file.clone_from(&edit.file))?;
+    }
+    let mut content = tables.record(target)?.map(|it| it.content).unwrap_or_default();
+    content.edit(edit);
+    Ok(content.body())
 }
 
 async fn publish(session: &Session, commands: &Value) -> Result<(), Stop> {
@@ -279,7 +311,7 @@ fn done<'a>() -> Answer<'a> {
 }
 
 fn no_target() -> Fault {
-    Fault::here("not_found", "the named message was not delivered", false)
+    Fault::here(NO_TARGET, "message not found: it is erased, or was not delivered", false)
 }
 
 impl From<Fault> for Stop {

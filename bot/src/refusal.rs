@@ -18,6 +18,9 @@ pub(crate) enum Refusal {
     /// A node has refused the message for good.
     #[error("the server has refused the message: {0}")]
     Forbidden(String),
+    /// The chat takes no messages of the bot. Libraries compare the text with Telegram's.
+    #[error("{0}")]
+    Excluded(String),
     /// The message cannot be encrypted, or the request needs a connection.
     #[error("{0}")]
     Unavailable(String),
@@ -31,12 +34,16 @@ impl Refusal {
         Self::Invalid(why.into())
     }
 
+    pub(crate) fn left_group() -> Self {
+        Self::Excluded("bot was kicked from the group chat".to_owned())
+    }
+
     pub(crate) const fn status(&self) -> StatusCode {
         match self {
             Self::Invalid(_) => StatusCode::BAD_REQUEST,
             Self::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
             Self::QueueFull(_) => StatusCode::TOO_MANY_REQUESTS,
-            Self::Forbidden(_) => StatusCode::FORBIDDEN,
+            Self::Forbidden(_) | Self::Excluded(_) => StatusCode::FORBIDDEN,
             Self::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
             Self::Disk(_) => StatusCode::INTERNAL_SERVER_ERROR,
         }

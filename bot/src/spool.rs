@@ -6,7 +6,7 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 use crate::refusal::Refusal;
-use crate::store::records::{self, Place};
+use crate::store::content::{self, Place};
 use crate::system;
 
 /// Maximum size of all files, in bytes.
@@ -84,9 +84,9 @@ impl SpoolFile {
     }
 
     /// Describes the file for a record. People see it under `name`.
-    pub(crate) fn describe(&self, name: String) -> io::Result<records::File> {
+    pub(crate) fn describe(&self, name: String) -> io::Result<content::File> {
         let photo = self.photo_type()?.map(str::to_owned);
-        Ok(records::File { name, photo, place: Place::Spool(self.name()) })
+        Ok(content::File { name, photo, playable: None, place: Place::Spool(self.name()) })
     }
 
     /// Returns the media type, if the file begins like a picture that browsers show.

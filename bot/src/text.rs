@@ -50,18 +50,30 @@ impl Text {
         self.body.trim().is_empty()
     }
 
+    /// Removes white space at both ends, but none of a style at the beginning, such as an indent of code.
+    pub(crate) fn trimmed(self) -> Self {
+        let first_style = self.spans.iter().map(|span| span.0).min().unwrap_or(usize::MAX);
+        let body = self.body.trim_end();
+        let start = (body.len() - body.trim_start_matches([' ', '\n']).len()).min(first_style);
+        Self { spans: self.spans_within(start, units(body)), body: body[start..].to_owned() }
+    }
+
+    /// Returns the styles of a part of the text, counted from its start.
+    fn spans_within(&self, start: usize, end: usize) -> Vec<Span> {
+        let cut = |&Span(from, length, style): &Span| {
+            let (from, to) = (from.max(start), (from + length).min(end));
+            (from < to).then(|| Span(from - start, to - from, style))
+        };
+        self.spans.iter().filter_map(cut).collect()
+    }
+
     /// Splits the text into parts that fit into a message, if possible at the ends of lines.
     pub(crate) fn into_parts(self) -> Vec<Self> {
         let (mut parts, mut rest, mut start) = (Vec::new(), self.body.as_str(), 0);
         while !rest.is_empty() {
             let (part, after) = rest.split_at(part_length(rest));
             let body = part.strip_suffix('\n').unwrap_or(part);
-            let end = start + units(body);
-            let cut = |&Span(from, length, style): &Span| {
-                let (from, to) = (from.max(start), (from + length).min(end));
-                (from < to).then(|| Span(from - start, to - from, style))
-            };
-            let spans = self.spans.iter().filter_map(cut).collect();
+            let spans = self.spans_within(start, start + units(body));
             parts.push(Self { body: body.to_owned(), spans });
             (rest, start) = (after, start + units(part));
         }
@@ -227,6 +239,14 @@ mod tests {
         }
         assert_eq!(decode(&"größe ä".as_bytes()[..9]).unwrap(), "größe \u{fffd}");
         assert!(decode(&utf16[2..]).is_err() && decode(&Vec::from_iter(0..=255)).is_err());
+    }
+
+    #[test]
+    fn trimming_keeps_the_styles_in_place() {
+        let text = |body: &str, span| Text { spans: vec![span], ..Text::plain(body) };
+        let (bold, code) = (Style::Bold, Style::Pre);
+        assert_eq!(text("\n a b \n", Span(4, 3, bold)).trimmed(), text("a b", Span(2, 1, bold)));
+        assert_eq!(text("\n  a", Span(1, 3, code)).trimmed(), text("  a", Span(0, 3, code)));
     }
 
     #[test]

@@ -56,11 +56,9 @@ pub(crate) async fn overview(bot: &Bot) -> Stored<Overview> {
     let users = senders.map(|it| it.message.from).chain([account.owner.clone()]).collect();
     // Without a connection, the numbers are unknown.
     let new_keys = tokio::time::timeout(PATIENCE, new_keys(bot, users)).await.unwrap_or_default();
-    let listed = |chat: &Chat| ListedChat {
-        name: chat.name(),
-        id: chat.id(),
-        conv: chat.conv.clone(),
-        hook: account.hook_secret(chat.id()),
+    let listed = |tables: &Tables, chat: &Chat| {
+        let (conv, hook) = (chat.conv.clone(), account.hook_secret(chat.long_id()));
+        Ok(ListedChat { name: chat.name(), id: tables.id_of(&conv)?, conv, hook })
     };
     let obstacles = bot.obstacles().clone().into_iter();
     let named = |(conv, fault): (String, Fault)| {
@@ -70,7 +68,7 @@ pub(crate) async fn overview(bot: &Bot) -> Stored<Overview> {
         user: account.user.clone(),
         only_writes: account.only_writes(),
         api_token: account.api_token(),
-        chats: chats.iter().map(listed).collect(),
+        chats: bot.store.with(|tables| chats.iter().map(|chat| listed(tables, chat)).collect())?,
         new_keys,
         queued: bot.store.with(Tables::queue_length)?,
         offline: bot.status.borrow().problem().cloned(),

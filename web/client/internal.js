@@ -42,3 +42,4 @@ export { findMessages, firstMessageFrom } from "./views/query.js";
 /** @template T @typedef {import("./live.js").Live<T>} Live */
 /** @typedef {import("./protocol.js").ErrorCode} ErrorCode */
 /** @typedef {import("./talk.js").Talk} Talk */
+export { addresseesOf } from "./model/addressees.js";

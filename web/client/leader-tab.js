@@ -58,6 +58,8 @@ export class Leader {
   #queue = [];
   /** Messages that wait for the missed events, by `cid`, with the timer of their conversation before these. @type {Map<string, number | undefined>} */
   #held = new Map();
+  /** Keeps the messages for bots in their order. */
+  #passing = Promise.resolve();
   /** Set while a long backlog arrives. @type {CatchUp | undefined} */
   catchUp;
   #timers;
@@ -255,9 +257,22 @@ export class Leader {
     if (this.#chat.options.seal && !sealed)
       return import("./seal.js").then((part) => part.close(this.#chat, cid, this));
     wire.send(/** @type {SendRequest} */ ({ to: conv, cid, ...withoutContentFields(content), ...sealed })).then(
-      (ok) => change({ mid: ok.mid, seq: ok.seq, at: ok.at, era: this.#data.era }),
+      (ok) => {
+        change({ mid: ok.mid, seq: ok.seq, at: ok.at, era: this.#data.era });
+        if (sealed?.kind === "mls") this.#passToBots({ ...content, conv, cid, seq, at }, ok.mid);
+      },
       ({ fault }) => change({ refusal: fault }),
     );
+  }
+
+  /** Gives a command or a reply in a group to the bots that cannot read it there. @param {OutboxRow} row @param {string} mid */
+  #passToBots(row, mid) {
+    const { conv, kind, body, reply_to, client } = row;
+    const isTyped = (kind === "text" || kind === "media") && !client?.forwarded && !client?.import;
+    if (conv[0] !== "g" || !isTyped || !(reply_to || body?.startsWith("/"))) return;
+    this.#passing = this.#passing
+      .then(async () => (await import("./addressed-messages.js")).passOn(this.#chat, row, mid))
+      .catch((error) => console.warn("rookery: cannot pass a message on to a bot:", error));
   }
 
   /** Marks messages as read, and tells the nodes. @param {Wire} wire @param {Conv} conv @param {string} cid @param {number} seq */

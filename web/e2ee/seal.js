@@ -245,6 +245,9 @@ class Encryption {
         // The message makes another attempt, and shows its failure.
         this.#prepare(conv).catch((error) => console.debug("rookery: cannot prepare the keys of a group:", error)),
       ),
+      chat.on("addressing", (conv, waitFor) =>
+        waitFor?.(this.#ready().then(async ({ readers }) => (await readers.of(conv)).bots)),
+      ),
       chat.on("removing", (name, waitFor) =>
         waitFor?.(this.#ready().then(({ device, directory }) => signOrder(device, directory, name))),
       ),

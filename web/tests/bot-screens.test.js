@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { until } from "../client/tests/cluster.js";
 import { checkAccessibility } from "./support/axe.js";
-import { assertAbsent, boxOf, browserTest, messages, say } from "./support/browser.js";
+import { assertAbsent, boxOf, browserTest, messages } from "./support/browser.js";
 import { enter, joinAsBot } from "./support/encrypted-clients.js";
 import { becomes, eventually } from "./support/eventually.js";
 
@@ -11,7 +11,7 @@ const PHONE = { width: 390, height: 800 };
 const TABLE =
   "Filesystem      Size  Used Avail Use% Mounted on\n/dev/nvme0n1p2  468G  445G   23G  96% /var/lib/*rookery*";
 const ALERT = {
-  body: `Disk *full*\n${TABLE}`,
+  body: `Disk *full*\n${TABLE}\nSee /status, not /var/log`,
   spans: [
     [0, 4, "bold"],
     [12, TABLE.length, "pre"],
@@ -22,6 +22,7 @@ const ALERT = {
       { text: "Clean up", data: "clean" },
     ],
     [{ text: "Graph", url: "https://graphs.example/db1" }],
+    ["Mo", "Tu", "We", "Th", "Fr", "Sa", "Su"].map((text) => ({ text, data: text })),
   ],
 };
 
@@ -33,13 +34,14 @@ function withoutFormat(chat) {
   chat.call = (name, { format, ...given }) => call(name, given);
 }
 
-/** Lets a bot answer each press with its data. Returns the presses. */
+/** Lets a bot answer each press with its data. Returns the presses, and the messages that were passed on. */
 function answerPresses({ chat }) {
   const presses = [];
   chat.on("other", ({ ev, d }) => {
-    if (ev !== "message" || d.kind !== ".press") return;
+    if (ev !== "message" || ![".press", ".addressed"].includes(d.kind)) return;
     const press = JSON.parse(d.body);
     presses.push(press);
+    if (!press.data) return;
     const answer = { press: d.mid, text: `Done: ${press.data}`, alert: press.data === "clean" };
     void chat.talk(d.conv).send({ kind: ".answer", body: JSON.stringify(answer) });
   });
@@ -104,6 +106,8 @@ browserTest("an admin adds a bot, reads its alert, presses its buttons, and dele
   );
   await messages(ann).getByText("I am no bot").waitFor();
   await assertAbsent(button(ann, "Forged"));
+  const [first, last] = await Promise.all(["Mo", "Su"].map((day) => boxOf(button(ann, day))));
+  assert.ok(first.y === last.y && last.x + last.width <= PHONE.width);
   await checkAccessibility(ann, "message");
 
   await button(ann, "Silence").click();
@@ -127,11 +131,22 @@ browserTest("an admin adds a bot, reads its alert, presses its buttons, and dele
   await option.waitFor();
   await checkAccessibility(ann, "commands");
   await option.click();
+  const input = ann.getByRole("textbox", { name: "Message" });
+  await becomes(() => input.inputValue(), `/status@${bot.user} `);
+  await input.fill("");
+  await assertAbsent(ann.getByText("also goes to"));
+  await assertAbsent(button(ann, "/var"));
+  await button(ann, "/status").click();
+  await ann.getByText("This message also goes to Alerts.").waitFor();
+  await button(ann, "Send").click();
+  await eventually(() => presses.at(-1).body === `/status@${bot.user}`);
+
+  await ann.evaluate((user) => (location.hash = `u:${user}`), bot.user);
   await ann.locator("talk-view .identity .bot-mark").waitFor();
-  await becomes(() => ann.getByRole("textbox", { name: "Message" }).inputValue(), "/status ");
   await assertAbsent(ann.locator("call-buttons"));
-  await say(ann, "/status");
-  await until(bot.chat.talk(`u:${visit.user("ann")}`).messages, (all) => all.at(-1)?.body === "/status");
+  await button(ann, "Start").click();
+  await until(bot.chat.talk(`u:${visit.user("ann")}`).messages, (all) => all.at(-1)?.body === "/start");
+  await button(ann, "Start").waitFor({ state: "hidden" });
   await ann.locator("talk-view .identity").click();
   await ann.locator("person-sheet [data-for=owner]").getByText("Ann", { exact: true }).waitFor();
   // The proof in the link has compared the keys.

@@ -60,7 +60,7 @@ async fn use_link(folder: &Folder, store: &Store, link: &Link) -> Result<Account
             "{path} belongs to the bot @{user}: name another folder with --dir"
         )));
     }
-    let (account, token) = Account::join(link, &salt).await.map_err(|failed| match failed {
+    let (account, token) = Account::join(link, &salt, previous.as_ref()).await.map_err(|failed| match failed {
         Failed::Refused(fault) if ["not_found", "gone"].contains(&fault.code.as_str()) => {
             Failure::of(
                 "the link is used, expired or replaced: ask the owner of the bot for a new link",

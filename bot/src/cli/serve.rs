@@ -4,6 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use clap::Args;
+use clap::builder::BoolishValueParser;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -11,6 +12,7 @@ use super::folder::{Folder, POLL};
 use super::{Failure, Outcome, report};
 use crate::bot::{Bot, HTTP_PATIENCE};
 use crate::control::{self, Control, Reply, Request};
+use crate::store::settings::Choice;
 use crate::{listener, session, trust};
 
 #[derive(Args)]
@@ -21,11 +23,23 @@ pub(super) struct Serve {
     /// Do not print the addresses, which contain secrets. `rookery-bot chats` prints them.
     #[arg(long)]
     quiet: bool,
+    /// Give programs `voice`, `video`, `audio` and `location`, and not `document` and `text`. The
+    /// folder keeps the choice [at first: on, or off for a bot of version 0.4.0].
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    media_updates: Option<bool>,
+    /// Drop updates that are older than 24 hours. The folder keeps the choice [at first: on, or off
+    /// for a bot of version 0.4.0].
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    update_expiry: Option<bool>,
 }
 
 impl Serve {
     pub(super) async fn run(self, folder: &Folder) -> Outcome {
         let (bot, control) = open(folder).await?;
+        bot.store.with(|tables| {
+            tables.choose(Choice::MediaUpdates, self.media_updates)?;
+            tables.choose(Choice::UpdateExpiry, self.update_expiry)
+        })?;
         let failed = |error| {
             Failure::of(format!(
                 "cannot listen on {}: {error}. Change it with --listen",

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::exchange::is_type;
+use crate::loose;
 use crate::refusal::Refusal;
 use crate::text::{Builder, Style, Text, clean, decode};
 
@@ -55,14 +56,21 @@ fn in_json(json: &Value) -> Option<Text> {
         text.push_line(&Text::from_output(string));
     }
     heading(&mut text, &field(json, "title"), "");
-    for name in ["message", "body"] {
-        text.push_line(&Text::from_output(&field(json, name)));
+    let mut lines = vec![field(json, "message"), field(json, "body")];
+    lines.dedup();
+    for line in lines {
+        text.push_line(&Text::from_output(&line));
     }
-    // Beside blocks, `text` is only a summary for notifications.
-    if !blocks(&mut text, json) {
-        slack_line(&mut text, &field(json, "text"));
+    let mut attachments = Builder::default();
+    list(json, "attachments").iter().for_each(|it| attachment(&mut attachments, it));
+    let (attachments, summary) = (attachments.finish(), field(json, "text"));
+    // Beside blocks, `text` is only a summary for notifications. An attachment can repeat it, too.
+    let lines = format!("\n{}\n", attachments.body);
+    if !blocks(&mut text, json) && !lines.contains(&format!("\n{}\n", clean(&unescaped(&summary))))
+    {
+        slack_line(&mut text, &summary);
     }
-    list(json, "attachments").iter().for_each(|it| attachment(&mut text, it));
+    text.push_line(&attachments);
     Some(text.finish()).filter(|text| !text.is_blank())
 }
 
@@ -85,6 +93,16 @@ fn attachment(text: &mut Builder, json: &Value) {
 fn blocks(text: &mut Builder, json: &Value) -> bool {
     let mut has_text = false;
     for block in list(json, "blocks") {
+        let whole = match block["type"].as_str() {
+            Some("markdown") => Some(field(block, "text")),
+            Some("rich_text") => Some(rich_text(block)),
+            _ => None,
+        };
+        if let Some(whole) = whole.map(|it| Text::from_output(&it)) {
+            has_text |= !whole.is_blank();
+            text.push_line(&whole);
+            continue;
+        }
         let parts = [&block["text"]]
             .into_iter()
             .chain(list(block, "fields"))
@@ -94,6 +112,32 @@ fn blocks(text: &mut Builder, json: &Value) -> bool {
         lines.for_each(|line| has_text |= slack_line(text, line));
     }
     has_text
+}
+
+/// Returns the characters of a block of the type `rich_text`, or of one of its elements.
+fn rich_text(json: &Value) -> String {
+    let inner = list(json, "elements").iter().map(rich_text);
+    match json["type"].as_str().unwrap_or_default() {
+        "rich_text" => inner.map(|it| it.trim_end().to_owned()).collect::<Vec<_>>().join("\n"),
+        "rich_text_list" if json["style"] == "ordered" => (1..)
+            .zip(inner)
+            .map(|(number, item): (usize, _)| format!("{number}. {item}\n"))
+            .collect(),
+        "rich_text_list" => inner.map(|item| format!("• {item}\n")).collect(),
+        "link" => {
+            let mut link = Builder::default();
+            let start = link.end();
+            link.push_str(&field(json, "text"));
+            link.link(start, &field(json, "url"));
+            link.finish().body
+        }
+        "emoji" => format!(":{}:", field(json, "name")),
+        "user" => format!("@{}", field(json, "user_id")),
+        "channel" => format!("#{}", field(json, "channel_id")),
+        "broadcast" => format!("@{}", field(json, "range")),
+        "date" => field(json, "fallback"),
+        _ => field(json, "text") + &inner.collect::<String>(),
+    }
 }
 
 fn heading(text: &mut Builder, title: &str, url: &str) {
@@ -141,7 +185,7 @@ fn field(json: &Value, name: &str) -> String {
 }
 
 fn list<'a>(json: &'a Value, name: &str) -> &'a [Value] {
-    json[name].as_array().map_or(&[], Vec::as_slice)
+    loose::list(&json[name])
 }
 
 #[cfg(test)]
@@ -169,7 +213,24 @@ mod tests {
             json!({"title": "Backup", "message": "a &amp; b", "attachments": [], "type": "info"});
         let blocks =
             json!({"text": "summary", "blocks": [{"type": "section", "text": {"text": "whole"}}]});
+        let part = |text: &str| json!({"type": "rich_text_section", "elements": [{"type": "text", "text": text}]});
+        let rich = json!({"text": "summary", "blocks": [
+            {"type": "header", "text": {"text": "Deploy"}},
+            {"type": "markdown", "text": "**a** &lt; b"},
+            {"type": "rich_text", "elements": [
+                {"type": "rich_text_section", "elements": [
+                    {"type": "text", "text": "see "}, {"type": "link", "text": "log", "url": "http://ci/1"},
+                ]},
+                {"type": "rich_text_list", "style": "ordered", "elements": [part("build"), part("test")]},
+            ]},
+        ]});
+        let kuma = json!({"text": "web is down", "attachments": [{"blocks": [
+            {"type": "header", "text": {"text": "Alert"}},
+            {"type": "section", "fields": [{"text": "*Message*\nweb is down"}]},
+        ]}]});
         for (json, body) in [
+            (&rich, "Deploy\n**a** &lt; b\nsee log (http://ci/1)\n1. build\n2. test"),
+            (&kuma, "Alert\n*Message*\nweb is down"),
             (&alertmanager, "[FIRING:1] Disk (http://am/#a)"),
             (&grafana, "CPU\n**Firing**\nA=1\nhost: a\nonly this"),
             (&gitea, "[ann/r (http://g/r)] 1 commit by a <b> http://g"),

@@ -1,20 +1,22 @@
 //! Inbound: turns the events of the cluster into updates, and keeps the list of chats current.
 //!
 //! Promises  that an update was encrypted by the known keys of a person who may command the bot.
+//!           Only the changes of members are reports of the nodes.
+
+mod meaning;
+mod members;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use rookery_client::media::{self, Attachment};
-use rookery_client::protocol::Message;
+use rookery_client::protocol::{Change, Message};
 use rookery_client::{Event, Group, GroupRefused};
 use rookery_client_encryption::{Contact, Notice, Protection, Unreadable};
-use serde::Deserialize;
 
 use crate::account::is_bot_device;
 use crate::bot::{Bot, Session};
 use crate::chat_id::direct;
 use crate::refusal::Refusal;
 use crate::store::held::{Arrival, Held, Reason};
-use crate::store::records::{Action, Content, File, Place, Record, State};
+use crate::store::records::Action;
 use crate::store::settings::Stage;
 use crate::store::{Stored, Tables};
 use crate::system;
@@ -24,8 +26,6 @@ use crate::text::Text;
 const AT_ONCE: usize = 16;
 /// Age at which an unreadable message is given up: 30 days.
 const UNREADABLE_MAX_MS: u64 = 30 * 86_400_000;
-/// Kinds of content that become updates.
-const KINDS: [&str; 4] = ["text", media::KIND, ".edit", ".press"];
 
 pub(crate) struct Inbound<'a> {
     bot: &'a Bot,
@@ -47,13 +47,6 @@ enum Step {
     Timer(Box<Event>),
 }
 
-/// Body of a `.press`.
-#[derive(Deserialize)]
-struct Press {
-    mid: String,
-    data: String,
-}
-
 impl<'a> Inbound<'a> {
     pub(crate) const fn new(bot: &'a Bot, session: &'a Session) -> Self {
         Self { bot, session, steps: Vec::new() }
@@ -69,7 +62,7 @@ impl<'a> Inbound<'a> {
                 self.steps.push(Step::Sent { cid: sent.cid, mid: sent.mid });
             }
             Some((Event::Erased { erased, .. }, _)) => self.steps.push(Step::Erased(erased.mid)),
-            Some((Event::Group { change, .. }, _)) => self.load_group(&change.conv).await?,
+            Some((Event::Group { change, .. }, _)) => self.take_change(&change).await?,
             Some((Event::Delayed { conv, fault, .. }, _)) => {
                 tracing::warn!(conv, %fault, "messages delayed");
             }
@@ -132,7 +125,7 @@ impl<'a> Inbound<'a> {
         let (encryption, sealed) = (&self.session.encryption, Arrival::from(message.clone()));
         let step = match encryption.open(Event::Message { n: 0, message }).await {
             Some((Event::Message { message, .. }, Protection::Encrypted))
-                if KINDS.contains(&message.kind.as_str()) =>
+                if meaning::KINDS.contains(&message.kind.as_str()) =>
             {
                 let contact = encryption.contact(&message.from).await;
                 judge(message.into(), contact.map_err(|fault| unavailable(&fault))?)
@@ -168,13 +161,16 @@ impl<'a> Inbound<'a> {
         Ok(())
     }
 
-    async fn load_group(&mut self, conv: &str) -> Stored<()> {
+    async fn take_change(&mut self, change: &Change) -> Stored<()> {
         // Earlier messages count with the earlier members.
         self.commit()?;
+        let (bot, conv) = (self.bot, &change.conv);
+        let before = bot.store.with(|tables| tables.chat_or_new(conv))?;
         match member_of(self.session.client.group(conv.trim_start_matches("g:")).await)? {
-            Some(group) => self.keep_group(&group).await,
-            None => self.bot.store.with(|tables| tables.remove_group(conv)),
+            Some(group) => self.keep_group(&group).await?,
+            None => bot.store.with(|tables| tables.remove_group(conv))?,
         }
+        bot.change(|tables| members::keep(tables, change, &before, &bot.account.user))
     }
 
     /// Stores a group. Loads the keys of new members first, so that a later change of them shows.
@@ -262,52 +258,10 @@ pub(crate) fn pass(tables: &Tables, message: Arrival) -> Stored<()> {
         );
         return tables.drop_message(&message.mid);
     }
-    let is_known = tables.record_of_mid(&message.mid)?.is_some();
-    let Some((action, content)) = meaning(tables, &message)?.filter(|_| !is_known) else {
-        return Ok(());
-    };
-    let Arrival { mid, conv, from, at, .. } = message;
-    let (mid, nonce, state) = (Some(mid), String::new(), State::Received);
-    tables
-        .add(Record { id: 0, conv, from, at, mid, nonce, key: None, state, action, content })
-        .map(drop)
-}
-
-fn meaning(tables: &Tables, message: &Arrival) -> Stored<Option<(Action, Content)>> {
-    let Arrival { conv, from, kind, body, reply_to, .. } = message;
-    let post = |mid: &str| -> Stored<Option<Record>> {
-        Ok(tables.record_of_mid(mid)?.filter(Record::is_message))
-    };
-    if kind == ".press" {
-        let Ok(Press { mid, data }) = serde_json::from_str(body) else { return Ok(None) };
-        let Some(target) = post(&mid)? else { return Ok(None) };
-        let is_valid =
-            target.content.buttons.offer(&data) && tables.may_command(&target.conv, from)?;
-        return Ok(
-            is_valid.then(|| (Action::Press { target: target.id, data }, Content::default()))
-        );
+    match tables.record_of_mid(&message.mid)? {
+        Some(_) => Ok(()),
+        None => meaning::keep(tables, &message),
     }
-    // A node can change `reply_to`, so it counts only within the conversation.
-    let target = reply_to.as_deref().map(post).transpose()?.flatten().filter(|it| it.conv == *conv);
-    let (action, has_file) = match (kind.as_str(), target) {
-        (".edit", Some(it)) if it.from == *from => {
-            (Action::Edit { target: it.id }, it.content.file.is_some())
-        }
-        (".edit", _) => return Ok(None),
-        (_, target) => (Action::Post { reply_to: target.map(|it| it.id) }, kind == media::KIND),
-    };
-    let content = if has_file { file_in(body) } else { Some(Text::plain(body).into()) };
-    Ok(content.map(|content| (action, content)))
-}
-
-fn file_in(body: &str) -> Option<Content> {
-    let mut attachment = Attachment::parse(body).ok()?;
-    let text = Text::plain(&attachment.text.take().unwrap_or_default());
-    let is_photo =
-        ["image/jpeg", "image/png", "image/webp", "image/gif"].contains(&&*attachment.media_type);
-    let (name, photo) = (attachment.file_name(), is_photo.then(|| attachment.media_type.clone()));
-    let place = Place::Cluster(Box::new(Attachment { thumb: None, ..attachment }));
-    Some(Content { file: Some(File { name, photo, place }), ..text.into() })
 }
 
 /// Returns the answer about a group. `None` if the bot is no member.

@@ -1,9 +1,8 @@
 //! Entities: styles as a list beside the text, in both directions.
 
-use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::refusal::Refusal;
+use crate::loose;
 use crate::text::{Builder, Span, Style, Text, units};
 
 /// Maximum number of entities that count.
@@ -20,7 +19,6 @@ const TYPES: [(&str, Style); 8] = [
 ];
 
 /// Part of a text, in UTF-16 units.
-#[derive(Deserialize)]
 struct Entity {
     r#type: String,
     offset: usize,
@@ -28,11 +26,21 @@ struct Entity {
     url: Option<String>,
 }
 
-/// Applies a JSON list of entities to a text.
-pub(crate) fn entities(source: &str, list: &str) -> Result<Text, Refusal> {
-    let invalid = |error| Refusal::invalid(format!("can't parse entities: {error}"));
-    let mut waiting: Vec<Entity> = serde_json::from_str(list).map_err(invalid)?;
-    waiting.truncate(ENTITIES_MAX);
+impl Entity {
+    fn read(json: &Value) -> Option<Self> {
+        Some(Self {
+            r#type: loose::text(&json["type"])?,
+            offset: loose::number(&json["offset"])?,
+            length: loose::number(&json["length"])?,
+            url: loose::text(&json["url"]),
+        })
+    }
+}
+
+/// Applies entities to a text. A damaged one is left out.
+pub(crate) fn entities(source: &str, list: &[Value]) -> Text {
+    let mut waiting: Vec<Entity> =
+        list.iter().filter_map(Entity::read).take(ENTITIES_MAX).collect();
     waiting.sort_by_key(|entity| std::cmp::Reverse(entity.offset));
     let (mut text, mut open, mut unit) = (Builder::default(), Vec::new(), 0);
     for (byte, character) in source.char_indices() {
@@ -50,16 +58,16 @@ pub(crate) fn entities(source: &str, list: &str) -> Result<Text, Refusal> {
             }
         }
     }
-    Ok(text.finish())
+    text.finish()
 }
 
-/// Returns the entities of a text: its commands, and then its styles.
+/// Returns the entities of a text: its commands, addresses and mentions, and then its styles.
 pub(crate) fn entities_of(text: &Text) -> Vec<Value> {
     let entity = |name, offset, length| json!({"type": name, "offset": offset, "length": length});
     let (mut all, mut offset) = (Vec::new(), 0);
     for word in text.body.split_inclusive(char::is_whitespace) {
-        let length = command_length(word).filter(|_| all.len() < ENTITIES_MAX);
-        all.extend(length.map(|length| entity("bot_command", offset, length)));
+        let found = special_part(word).filter(|_| all.len() < ENTITIES_MAX);
+        all.extend(found.map(|(name, start, part)| entity(name, offset + start, units(part))));
         offset += units(word);
     }
     for Span(offset, length, style) in &text.spans {
@@ -67,6 +75,27 @@ pub(crate) fn entities_of(text: &Text) -> Vec<Value> {
         all.extend(name.map(|(name, _)| entity(name, *offset, *length)));
     }
     all
+}
+
+/// Returns the type, the start and the text of the command, address or mention in a word.
+fn special_part(word: &str) -> Option<(&'static str, usize, &str)> {
+    if let Some(length) = command_length(word) {
+        return Some(("bot_command", 0, &word[..length]));
+    }
+    let rest = word.trim_start_matches(['(', '[', '<', '"', '\'', '*', '_', '„', '“', '«']);
+    let start = units(&word[..word.len() - rest.len()]);
+    if let Some(name) = rest.strip_prefix('@') {
+        let end = name.find(|c: char| !c.is_ascii_alphanumeric() && !"._-".contains(c));
+        let name = name[..end.unwrap_or(name.len())].trim_end_matches(['.', '-']);
+        return (!name.is_empty()).then(|| ("mention", start, &rest[..=name.len()]));
+    }
+    // A bracket at the end belongs to an address that has opened it.
+    let is_outside = |c: char| ".,:;!?]>\"'*“”»".contains(c) || c == ')' && !rest.contains('(');
+    let url = rest.trim_end().trim_end_matches(is_outside);
+    let has_beginning =
+        |it: &&str| url.get(..it.len()).is_some_and(|own| own.eq_ignore_ascii_case(it));
+    let beginning = ["https://", "http://", "www."].into_iter().find(has_beginning)?;
+    (url.len() > beginning.len()).then_some(("url", start, url))
 }
 
 /// Returns the length of `/name` or `/name@bot` at the beginning of a word. A path is no command.

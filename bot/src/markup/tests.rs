@@ -93,12 +93,26 @@ fn entities_count_utf16_units() {
         {"type": "text_link", "offset": 3, "length": 3, "url": "http://a"},
         {"type": "bold", "offset": 7, "length": 99},
     ]);
-    let text = entities("😀 see it", &list.to_string()).unwrap();
+    let text = entities("😀 see it", list.as_array().unwrap());
     assert_eq!(shown(&text), ("😀 see (http://a) it".to_owned(), vec!["Bold:it".to_owned()]));
     let commands = entities_of(&Text::plain("/go@my.bot 😀 /home/ann /b, /"));
     let command =
         |offset, length| json!({"type": "bot_command", "offset": offset, "length": length});
     assert_eq!(commands, [command(0, 10), command(24, 2)]);
+}
+
+#[test]
+fn addresses_and_mentions_have_entities_without_their_punctuation() {
+    let text = "😀 @ann.b, (https://a.example/x). a@b.example http:// www.a.example/b_(c)";
+    let units: Vec<u16> = text.encode_utf16().collect();
+    let shown = |entity: &serde_json::Value| {
+        let [start, length]: [usize; 2] =
+            ["offset", "length"].map(|it| crate::loose::number(&entity[it]).unwrap());
+        let part = String::from_utf16_lossy(&units[start..start + length]);
+        format!("{} {part}", entity["type"].as_str().unwrap())
+    };
+    let found: Vec<String> = entities_of(&Text::plain(text)).iter().map(shown).collect();
+    assert_eq!(found, ["mention @ann.b", "url https://a.example/x", "url www.a.example/b_(c)"]);
 }
 
 proptest! {

@@ -1,14 +1,17 @@
 //! Chats: the groups of the bot, the people that it knows, and their right to command it.
 
-use rookery_client::protocol::{Group, conversation_id};
+use rookery_client::protocol::{Group, Role, conversation_id};
 use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization;
 
+use super::records::Standing;
 use super::{Stored, Table, Tables};
 use crate::chat_id::{ChatId, direct};
 use crate::refusal::{Refusal, quoted};
 
 const GROUPS: Table<Chat> = Table::named("groups");
+/// Groups in which the bot is no member any more.
+const FORMER: Table<Chat> = Table::named("former");
 const PEOPLE: Table<Chat> = Table::named("people");
 /// Maximum length of a user's name.
 const USER_MAX: usize = 64;
@@ -20,13 +23,27 @@ pub(crate) struct Chat {
     /// Title of the group, or display name of the person.
     pub(crate) title: String,
     pub(crate) members: Vec<String>,
+    #[serde(default)]
+    pub(crate) admins: Vec<String>,
+    /// Ids of the records that the bot has pinned, the newest last.
+    #[serde(default)]
+    pub(crate) pins: Vec<u64>,
     /// Whether the owner has chosen this chat: by `trust`, or by adding the bot to the group.
     pub(crate) is_trusted: bool,
 }
 
 impl Chat {
-    pub(crate) fn id(&self) -> ChatId {
+    pub(crate) fn long_id(&self) -> ChatId {
         ChatId::of(&self.conv)
+    }
+
+    pub(crate) fn standing_of(&self, user: &str) -> Standing {
+        let is_in = |users: &[String]| users.iter().any(|it| it == user);
+        match (is_in(&self.admins), is_in(&self.members)) {
+            (true, _) => Standing::Admin,
+            (_, true) => Standing::Member,
+            _ => Standing::Outside,
+        }
     }
 
     /// Returns the other user of a direct chat.
@@ -41,21 +58,32 @@ impl Chat {
 }
 
 impl Tables {
+    /// Returns the chat with a short or a long id.
     pub(crate) fn chat(&self, id: ChatId) -> Stored<Option<Chat>> {
-        self.get(table_of(id), &id.to_string())
+        self.get(table_of(id), &self.long_id(id)?.to_string())
     }
 
-    /// Returns a stored chat, or else one with its id as the title.
+    /// Returns a stored chat, or else one without members that has its former title or its name.
     pub(crate) fn chat_or_new(&self, conv: &str) -> Stored<Chat> {
-        let title = conv.get(2..).unwrap_or_default().to_owned();
-        let new = || Chat { conv: conv.to_owned(), title, ..Chat::default() };
-        Ok(self.chat(ChatId::of(conv))?.unwrap_or_else(new))
+        let id = ChatId::of(conv);
+        if let Some(chat) = self.chat(id)?.filter(|it| it.conv == conv) {
+            return Ok(chat);
+        }
+        let former = self.get(&FORMER, &id.to_string())?.map(|it| it.title);
+        let title = former.unwrap_or_else(|| conv.get(2..).unwrap_or_default().to_owned());
+        Ok(Chat { conv: conv.to_owned(), title, ..Chat::default() })
     }
 
     pub(crate) fn change_chat(&self, conv: &str, change: impl FnOnce(&mut Chat)) -> Stored<()> {
-        let mut chat = self.chat_or_new(conv)?;
+        let (id, mut chat) = (ChatId::of(conv), self.chat_or_new(conv)?);
+        // Somebody can have searched for a name with the long id of another user.
+        if self.chat(id)?.is_some_and(|it| it.conv != conv) {
+            return Ok(());
+        }
         change(&mut chat);
-        self.put(table_of(chat.id()), &chat.id().to_string(), &chat)
+        // Programs can know the short id from an earlier folder.
+        self.id_of(conv)?;
+        self.put(table_of(id), &id.to_string(), &chat)
     }
 
     pub(crate) fn groups(&self) -> Stored<Vec<Chat>> {
@@ -79,11 +107,16 @@ impl Tables {
             // Nodes let only the owner add a bot.
             chat.is_trusted = true;
             chat.members = group.members.iter().map(|member| member.user.clone()).collect();
+            let admins = group.members.iter().filter(|member| member.role == Role::Admin);
+            chat.admins = admins.map(|member| member.user.clone()).collect();
         })
     }
 
     pub(crate) fn remove_group(&self, conv: &str) -> Stored<()> {
-        self.remove(&GROUPS, &ChatId::of(conv).to_string())
+        let Chat { title, .. } = self.chat_or_new(conv)?;
+        let (key, conv) = (ChatId::of(conv).to_string(), conv.to_owned());
+        self.put(&FORMER, &key, &Chat { conv, title, ..Chat::default() })?;
+        self.remove(&GROUPS, &key)
     }
 
     /// Returns whether a user's messages in a conversation reach the program behind the bot.
@@ -104,8 +137,12 @@ impl Tables {
         {
             return self.chat_or_new(&direct(&user.to_lowercase()));
         }
-        if let Some(chat) = self.chat(name.parse().map_or_else(|_| ChatId::of(&name), ChatId))? {
+        let id = self.long_id(name.parse().map_or_else(|_| ChatId::of(&name), ChatId))?;
+        if let Some(chat) = self.chat(id)? {
             return Ok(chat);
+        }
+        if self.get(&FORMER, &id.to_string())?.is_some() {
+            return Err(Refusal::left_group());
         }
         let name = folded(typed);
         let mut named = self.groups()?.into_iter().filter(|it| folded(&it.title) == name);

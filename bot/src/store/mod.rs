@@ -6,17 +6,21 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `settings` | account, and progress with the cluster |
+//! | `settings` | account, choices of the owner, and progress with the cluster |
 //! | `chats` | groups and people |
+//! | `ids` | numbers by which programs know them |
+//! | `content` | text, file, poll and buttons of a message |
 //! | `records` | messages in both directions, with the queue and the updates |
 //! | `held` | messages that wait for their text, or for the owner |
 
 pub(crate) mod chats;
+pub(crate) mod content;
 pub(crate) mod held;
+mod ids;
 pub(crate) mod records;
 pub(crate) mod settings;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::cell::Cell;
 use std::marker::PhantomData;
@@ -31,8 +35,8 @@ use crate::refusal::Refusal;
 
 /// Size of the database's cache, in bytes.
 const CACHE: usize = 2 << 20;
-/// Version of the tables.
-const FORMAT: u32 = 1;
+/// Version of the tables. Those of version 1 only lack fields that have a default.
+const FORMAT: u32 = 2;
 const FORMATS: Table<u32> = Table::named("format");
 
 pub(crate) type Stored<T> = Result<T, Refusal>;
@@ -60,7 +64,7 @@ impl Store {
         };
         let store = Self { database, failure: SetOnce::new() };
         store.with(|tables| match tables.get(&FORMATS, "")? {
-            Some(FORMAT) | None => tables.put(&FORMATS, "", &FORMAT),
+            Some(..=FORMAT) | None => tables.put(&FORMATS, "", &FORMAT),
             Some(_) => Err(disk("a newer rookery-bot has written it, so install that version")),
         })?;
         Ok(Some(store))

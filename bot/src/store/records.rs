@@ -3,13 +3,13 @@
 //! The *queue* lists the records that wait for the cluster. The *updates* list those that wait for
 //! the program behind the bot.
 
-use rookery_client::media::Attachment;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::content::{Content, File, Place};
 use super::{Stored, Table, Tables};
-use crate::buttons::Buttons;
 use crate::refusal::Refusal;
+use crate::system;
 use crate::text::Text;
 
 const RECORDS: Table<Record> = Table::named("records");
@@ -23,6 +23,8 @@ const UPDATES: Table<u64> = Table::named("updates");
 
 /// Number of later records after which a record is deleted, unless it is in the queue.
 pub(super) const RECORDS_MAX: u64 = if cfg!(test) { 100 } else { 100_000 };
+/// Number of later records after which a confirmed update loses its text. Replies and copies need it.
+pub(super) const TEXTS_MAX: u64 = if cfg!(test) { 10 } else { 10_000 };
 /// Maximum number of records in the queue.
 pub(super) const QUEUE_MAX: u64 = if cfg!(test) { 10 } else { 10_000 };
 
@@ -42,6 +44,33 @@ pub(crate) struct Record {
     pub(crate) state: State,
     pub(crate) action: Action,
     pub(crate) content: Content,
+    #[serde(default)]
+    pub(crate) origin: Origin,
+    /// Time at which a received message disappears, in Unix milliseconds.
+    #[serde(default)]
+    pub(crate) expires_at: Option<u64>,
+    /// Id of the record by which the bot erases this message.
+    #[serde(default)]
+    pub(crate) deletion: Option<u64>,
+}
+
+/// Way by which a message has reached the bot.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Origin {
+    #[default]
+    Chat,
+    /// A press on a keyboard. The chat shows no such message.
+    Keyboard,
+    /// Its author has passed it on from a group, and claims this `mid`. The bot hears of no erasure.
+    Author(String),
+}
+
+/// Place of a user in a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Standing {
+    Outside,
+    Member,
+    Admin,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -78,35 +107,72 @@ pub(crate) enum Action {
     },
     /// New list of commands in the profile.
     Commands(Value),
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Content {
-    /// Text, or caption of the file.
-    pub(crate) text: Text,
-    pub(crate) buttons: Buttons,
-    pub(crate) file: Option<File>,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) struct File {
-    pub(crate) name: String,
-    /// Media type of a photo.
-    pub(crate) photo: Option<String>,
-    pub(crate) place: Place,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Place {
-    /// Name in the spool.
-    Spool(String),
-    Cluster(Box<Attachment>),
+    /// The text is the emoji, or empty to take it back.
+    React {
+        target: u64,
+    },
+    Pin {
+        target: u64,
+        is_on: bool,
+    },
+    Vote {
+        target: u64,
+        options: Vec<usize>,
+    },
+    /// The numbers of a poll have changed.
+    Tally {
+        target: u64,
+    },
+    Move {
+        user: String,
+        before: Standing,
+        after: Standing,
+    },
+    /// Line in a group about new members.
+    Welcome(Vec<String>),
+    /// Line in a group about a former member.
+    Farewell(String),
 }
 
 impl Record {
-    /// Returns whether people see this record as a message of its own.
-    pub(crate) const fn is_message(&self) -> bool {
+    /// Returns a record of the present time. The store gives it an id.
+    pub(crate) fn new(
+        conv: &str,
+        from: &str,
+        state: State,
+        action: Action,
+        content: Content,
+    ) -> Self {
+        Self {
+            id: 0,
+            conv: conv.to_owned(),
+            from: from.to_owned(),
+            at: system::now_ms(),
+            mid: None,
+            nonce: if state == State::Queued { system::random() } else { String::new() },
+            key: None,
+            state,
+            action,
+            content,
+            origin: Origin::Chat,
+            expires_at: None,
+            deletion: None,
+        }
+    }
+
+    /// Returns whether this is a message of its own, which is not erased and has not disappeared.
+    pub(crate) fn is_message(&self) -> bool {
         matches!(self.action, Action::Post { .. } | Action::Alert)
+            && self.expires_at.is_none_or(|end| system::now_ms() < end)
+    }
+
+    /// Returns the id of the message that people see for this record.
+    pub(crate) fn into_shown_mid(self) -> Option<String> {
+        match self.origin {
+            Origin::Chat => self.mid,
+            Origin::Keyboard => None,
+            Origin::Author(mid) => Some(mid),
+        }
     }
 
     pub(crate) fn cid(&self) -> String {
@@ -119,12 +185,6 @@ impl Record {
             Some(File { place: Place::Spool(name), .. }) => Some(name),
             _ => None,
         }
-    }
-}
-
-impl From<Text> for Content {
-    fn from(text: Text) -> Self {
-        Self { text, ..Self::default() }
     }
 }
 
@@ -144,6 +204,7 @@ impl Tables {
         }
         self.put(&NEWEST, "", &record.id)?;
         self.save(&record)?;
+        self.forget_text(record.id.saturating_sub(TEXTS_MAX))?;
         self.delete_if_old(record.id.saturating_sub(RECORDS_MAX))?;
         Ok(record)
     }
@@ -161,6 +222,18 @@ impl Tables {
 
     pub(crate) fn record(&self, id: u64) -> Stored<Option<Record>> {
         self.get(&RECORDS, &number(id))
+    }
+
+    /// Returns a message, unless it is erased, has disappeared, or the bot is about to erase it.
+    pub(crate) fn message(&self, id: u64) -> Stored<Option<Record>> {
+        Ok(self.record(id)?.filter(|it| it.is_message() && it.deletion.is_none()))
+    }
+
+    /// Changes a record, if it exists.
+    pub(crate) fn change_record(&self, id: u64, change: impl FnOnce(&mut Record)) -> Stored<()> {
+        let Some(mut record) = self.record(id)? else { return Ok(()) };
+        change(&mut record);
+        self.save(&record)
     }
 
     pub(crate) fn record_of_mid(&self, mid: &str) -> Stored<Option<Record>> {
@@ -208,6 +281,9 @@ impl Tables {
                 // The caller can try again with the same key.
                 record.key.take().map_or(Ok(()), |key| self.remove(&KEYS, &key))?;
                 record.state = State::Failed(refusal);
+                if let Action::Erase { target } = record.action {
+                    self.change_record(target, |it| it.deletion = None)?;
+                }
             }
         }
         if record.state != State::Sent || !matches!(record.action, Action::Post { .. }) {
@@ -227,16 +303,50 @@ impl Tables {
         self.list(&UPDATES, "", usize::MAX)
     }
 
-    /// Removes the updates before an id, and deletes their texts.
+    pub(crate) fn update_count(&self) -> Stored<u64> {
+        self.count(&UPDATES)
+    }
+
+    /// Removes the updates before an id.
     pub(crate) fn confirm_before(&self, id: u64) -> Stored<()> {
         while let Some(oldest) = self.list(&UPDATES, "", 1)?.pop().filter(|oldest| *oldest < id) {
-            self.remove(&UPDATES, &number(oldest))?;
-            if let Some(mut record) = self.record(oldest)? {
-                record.content.text = Text::default();
-                self.save(&record)?;
-            }
+            self.confirm(oldest)?;
         }
         Ok(())
+    }
+
+    /// Removes an update.
+    pub(crate) fn confirm(&self, id: u64) -> Stored<()> {
+        self.remove(&UPDATES, &number(id))?;
+        self.record(id)?.map_or(Ok(()), |record| self.apply_edit(&record))?;
+        self.forget_text(id)
+    }
+
+    /// Gives the text of a received edit to its message, unless the program has yet to get the former text.
+    pub(crate) fn apply_edit(&self, edit: &Record) -> Stored<()> {
+        let Action::Edit { target } = edit.action else { return Ok(()) };
+        if self.is_update(target)? || self.message(target)?.is_none() {
+            return Ok(());
+        }
+        self.change_record(target, |it| it.content.edit(&edit.content))
+    }
+
+    fn is_update(&self, id: u64) -> Stored<bool> {
+        Ok(self.get(&UPDATES, &number(id))?.is_some())
+    }
+
+    /// Deletes the text of a confirmed update, unless it is a recent message of whose erasure the bot would hear.
+    fn forget_text(&self, id: u64) -> Stored<()> {
+        let record = self.record(id)?.filter(|it| it.state == State::Received);
+        let Some(mut record) = record else { return Ok(()) };
+        let is_useful = record.is_message()
+            && !matches!(record.origin, Origin::Author(_))
+            && id + TEXTS_MAX > self.newest_id()?;
+        if is_useful || self.is_update(id)? {
+            return Ok(());
+        }
+        (record.content.text, record.content.poll) = (Text::default(), None);
+        self.save(&record)
     }
 
     /// Deletes the content and the update of a message that was erased for everyone.

@@ -1,7 +1,8 @@
-//! Settings: the account, and the progress of its device with the cluster.
+//! Settings: the account, the choices of owner and program, and the progress of its device with the cluster.
 
 use rookery_client::Timers;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::{Stored, Table, Tables};
 use crate::account::Account;
@@ -10,6 +11,25 @@ use crate::system;
 const ACCOUNT: Table<Account> = Table::named("account");
 const SALT: Table<String> = Table::named("salt");
 const PROGRESS: Table<Progress> = Table::named("progress");
+const CHOICES: Table<bool> = Table::named("choices");
+/// Values that the program has set for the profile, and can ask for again.
+const PROFILE: Table<Value> = Table::named("profile");
+
+/// Habit of Telegram that version 0.4.0 did not have. At first, it is on only for a newer bot.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Choice {
+    MediaUpdates,
+    UpdateExpiry,
+}
+
+impl Choice {
+    const fn key(self) -> &'static str {
+        match self {
+            Self::MediaUpdates => "media updates",
+            Self::UpdateExpiry => "update expiry",
+        }
+    }
+}
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Progress {
@@ -41,6 +61,24 @@ impl Tables {
 
     pub(crate) fn set_account(&self, account: &Account) -> Stored<()> {
         self.put(&ACCOUNT, "", account)
+    }
+
+    pub(crate) fn is_on(&self, choice: Choice) -> Stored<bool> {
+        let is_new = self.account()?.is_some_and(|account| account.id_key.is_some());
+        Ok(self.get(&CHOICES, choice.key())?.unwrap_or(is_new))
+    }
+
+    /// Stores the choice of the owner, if there is one.
+    pub(crate) fn choose(&self, choice: Choice, is_on: Option<bool>) -> Stored<()> {
+        is_on.map_or(Ok(()), |is_on| self.put(&CHOICES, choice.key(), &is_on))
+    }
+
+    pub(crate) fn profile_value(&self, key: &str) -> Stored<Option<Value>> {
+        self.get(&PROFILE, key)
+    }
+
+    pub(crate) fn set_profile_value(&self, key: &str, value: &Value) -> Stored<()> {
+        self.put(&PROFILE, key, value)
     }
 
     /// Returns the random text of this folder.

@@ -3,33 +3,33 @@
 use rookery_client::protocol::Group;
 use serde_json::json;
 
-use super::records::{Action, QUEUE_MAX, RECORDS_MAX, Record, State};
+use super::records::{Action, Origin, QUEUE_MAX, RECORDS_MAX, Record, State, TEXTS_MAX};
 use super::*;
+use crate::account::Account;
 use crate::chat_id::ChatId;
 use crate::inbound::pass;
 use crate::store::held::Arrival;
 use crate::text::Text;
 
-fn check(test: impl FnOnce(&Tables) -> Stored<()>) {
+pub(crate) fn check(test: impl FnOnce(&Tables) -> Stored<()>) {
     let folder = tempfile::tempdir().unwrap();
     Store::open(&folder.path().join("bot")).unwrap().unwrap().with(test).unwrap();
 }
 
+/// Stores the account of a bot that only writes.
+pub(crate) fn account(tables: &Tables, id_key: Option<&str>) -> Stored<Account> {
+    let account = json!({"server": "", "user": "bot", "owner": "ann", "device": "writer-1", "seed": "", "id_key": id_key});
+    let account = serde_json::from_value(account).unwrap();
+    tables.set_account(&account).map(|()| account)
+}
+
 fn queued(conv: &str) -> Record {
-    let (conv, from, nonce) = (conv.to_owned(), "bot".to_owned(), "n".to_owned());
     let (action, content) = (Action::Post { reply_to: None }, Text::plain("text").into());
-    Record {
-        id: 0,
-        conv,
-        from,
-        at: 1,
-        mid: None,
-        nonce,
-        key: None,
-        state: State::Queued,
-        action,
-        content,
-    }
+    Record { nonce: "n".to_owned(), ..Record::new(conv, "bot", State::Queued, action, content) }
+}
+
+fn text_of(tables: &Tables, id: u64) -> String {
+    tables.record(id).unwrap().unwrap().content.text.body
 }
 
 fn add_group(tables: &Tables, id: &str, title: &str, member: &str) -> Stored<()> {
@@ -94,7 +94,7 @@ fn old_records_are_deleted_but_no_queued_one() {
 }
 
 #[test]
-fn confirmed_and_erased_updates_lose_their_text() {
+fn erased_and_old_confirmed_updates_lose_their_text() {
     check(|tables| {
         add_group(tables, "A", "Family", "ann")?;
         for _ in 0..3 {
@@ -103,9 +103,57 @@ fn confirmed_and_erased_updates_lose_their_text() {
         tables.confirm_before(2)?;
         tables.erase("mid1")?;
         assert_eq!(tables.update_ids()?, [3]);
-        assert!(
-            [1, 2].iter().all(|id| tables.record(*id).unwrap().unwrap().content.text.is_blank())
-        );
+        assert_eq!([1, 2].map(|id| text_of(tables, id)), ["secret", ""]);
+        for _ in 0..TEXTS_MAX {
+            arrives(tables, "g:A", "ann", "text", "later")?;
+        }
+        assert_eq!([1, 3].map(|id| text_of(tables, id)), ["", "secret"]);
+        tables.confirm_before(4)?;
+        assert_eq!(text_of(tables, 3), "");
+        Ok(())
+    });
+}
+
+#[test]
+fn short_ids_are_in_range_and_never_shared() {
+    check(|tables| {
+        account(tables, Some("key"))?;
+        let taken = ChatId::short("key", "u:eve", 0);
+        tables.assign(taken, "u:ann")?;
+        add_group(tables, "A", "Family", "eve")?;
+        let (eve, group) = (tables.id_of("u:eve")?, tables.id_of("g:A")?);
+        assert!(eve != taken && tables.id_of("u:ann")? == taken);
+        assert!((1..1 << 40).contains(&eve.0) && (-999_999_999_999..0).contains(&group.0));
+        for (id, conv) in [(eve, "u:eve"), (ChatId::of("u:eve"), "u:eve"), (group, "g:A")] {
+            assert_eq!(tables.find_chat(&id.to_string())?.conv, conv);
+        }
+        assert_ne!(ChatId::short("other", "g:A", 0), group);
+        tables.remove_group("g:A")?;
+        assert_eq!(tables.find_chat(&group.to_string()), Err(Refusal::left_group()));
+        Ok(())
+    });
+}
+
+#[test]
+fn only_a_member_can_pass_on_a_message_of_a_group_and_only_once() {
+    check(|tables| {
+        account(tables, None)?;
+        add_group(tables, "A", "Family", "ann")?;
+        add_group(tables, "B", "Club", "bob")?;
+        let mid = "01KDVDQ4TTJMRNV7E9Z0C1HT0H";
+        for (from, conv, mid, is_update) in [
+            ("bob", "g:A", mid, false),
+            ("ann", "u:ann", mid, false),
+            ("ann", "g:A", "no mid", false),
+            ("ann", "g:A", mid, true),
+            ("ann", "g:A", mid, false),
+        ] {
+            let body = json!({"conv": conv, "mid": mid, "kind": "text", "body": "/open@bot"});
+            let direct = format!("u:{from}");
+            assert_eq!(arrives(tables, &direct, from, ".addressed", &body.to_string())?, is_update);
+        }
+        let record = tables.record(1)?.unwrap();
+        assert_eq!((&*record.conv, record.origin), ("g:A", Origin::Author(mid.to_owned())));
         Ok(())
     });
 }

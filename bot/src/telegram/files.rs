@@ -1,5 +1,6 @@
-//! Files: downloads of the program, and files that it sends again by their id.
+//! Files: downloads of the program, and the files of its messages.
 
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::time::Duration;
 
@@ -12,12 +13,12 @@ use serde_json::Value;
 
 use super::objects;
 use super::parameters::Parameters;
-use super::uploads::FILE_MAX;
+use super::uploads::{FILE_MAX, Upload};
 use crate::bot::{Bot, HTTP_PATIENCE};
 use crate::exchange::{self, Response};
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, quoted};
 use crate::spool::{SpoolFile, ending_of};
-use crate::store::records::{File, Place};
+use crate::store::content::{File, Form, Place, Playable};
 
 /// Time without progress after which a transfer fails.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -27,11 +28,7 @@ const CHUNK: u64 = 1 << 16;
 /// Answers `getFile`.
 pub(super) fn describe(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
     let (id, file) = find(bot, given.required("file_id")?)?;
-    let mut object = objects::file(id, &file);
-    if let Some(fields) = object.as_object_mut() {
-        fields
-            .retain(|name, _| ["file_id", "file_unique_id", "file_size"].contains(&name.as_str()));
-    }
+    let mut object = objects::file_ids(id, &file);
     object["file_path"] = format!("files/file{id}.{}", ending_of(&file.name)).into();
     Ok(object)
 }
@@ -64,14 +61,48 @@ pub(super) async fn download(bot: &Bot, name: &str) -> Result<Response, Refusal>
     Ok(response)
 }
 
-/// Returns the file with an id for another message.
-pub(super) async fn again(bot: &Bot, file_id: &str) -> Result<(File, Option<SpoolFile>), Refusal> {
-    if file_id.contains("://") {
-        return Err(Refusal::invalid(
-            "rookery-bot loads no addresses: upload the file, or name its file_id",
-        ));
-    }
-    let (_, file) = find(bot, file_id)?;
+/// Returns the file that a field names, as a `photo`, a `video` or another type of Telegram.
+///
+/// `uploads` are those of the whole request, and `given` can be an object within it.
+pub(super) async fn take(
+    bot: &Bot,
+    uploads: &mut BTreeMap<String, Upload>,
+    (given, field): (&Parameters, &str),
+    file_type: &str,
+) -> Result<(File, Option<SpoolFile>), Refusal> {
+    let attached = given.get(field).and_then(|it| it.strip_prefix("attach://")).unwrap_or(field);
+    let (mut file, spooled) = match uploads.remove(attached) {
+        Some(Upload { name, file }) => (file.describe(name)?, Some(file)),
+        None if given.required(field)?.contains("://") => {
+            return Err(Refusal::invalid(
+                "rookery-bot loads no addresses: upload the file, or name its file_id",
+            ));
+        }
+        None => again(bot, find(bot, given.required(field)?)?.1).await?,
+    };
+    let form = match file_type {
+        "photo" if file.photo.is_none() => {
+            return Err(Refusal::invalid(
+                "the photo is no JPEG, PNG, GIF or WebP: use sendDocument",
+            ));
+        }
+        "photo" | "document" => None,
+        "video" => Some(Form::Video),
+        "animation" => Some(Form::Animation),
+        "audio" => Some(Form::Audio),
+        "voice" => Some(Form::Voice),
+        _ => return Err(Refusal::invalid(format!("unknown type of media {}", quoted(file_type)))),
+    };
+    file.photo.take_if(|_| !["photo", "animation"].contains(&file_type));
+    let size = |name| given.number::<u32>(name).filter(|it| *it > 0);
+    let ms = size("duration").map(|seconds| u64::from(seconds) * 1_000);
+    file.playable =
+        form.map(|form| Playable { form, ms, width: size("width"), height: size("height") });
+    Ok((file, spooled))
+}
+
+/// Prepares the file of one message for another.
+pub(super) async fn again(bot: &Bot, file: File) -> Result<(File, Option<SpoolFile>), Refusal> {
     match &file.place {
         Place::Spool(name) => {
             let copy = bot.spool.copy(name)?;
@@ -86,7 +117,7 @@ pub(super) async fn again(bot: &Bot, file_id: &str) -> Result<(File, Option<Spoo
 
 fn find(bot: &Bot, file_id: &str) -> Result<(u64, File), Refusal> {
     let id = file_id.strip_prefix("file").and_then(|id| id.parse().ok()).unwrap_or(0);
-    let file = bot.store.with(|tables| tables.record(id))?.and_then(|record| record.content.file);
+    let file = bot.store.with(|tables| tables.message(id))?.and_then(|record| record.content.file);
     Ok((id, file.ok_or_else(|| Refusal::invalid("invalid file_id"))?))
 }
 

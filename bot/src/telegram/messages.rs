@@ -1,94 +1,140 @@
-//! Messages: the methods that send, edit and delete.
+//! Messages: the methods that send a new message.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::objects::Objects;
 use super::parameters::Parameters;
-use super::uploads::Upload;
-use super::{chat_of, files, keyboard};
-use crate::bot::{Bot, Order};
+use super::{chat_of, files, keyboard, named};
+use crate::bot::{Bot, HTTP_PATIENCE, Order};
 use crate::refusal::Refusal;
 use crate::spool::SpoolFile;
 use crate::store::chats::Chat;
-use crate::store::records::{Action, Content, Record, State};
+use crate::store::content::{Content, Marks, Poll, is_on_earth};
+use crate::store::records::{Action, Origin};
 use crate::text::Text;
+use crate::{loose, system};
 
-pub(super) async fn send_text(bot: &Bot, given: Parameters) -> Result<Value, Refusal> {
-    let chat = chat_of(bot, &given).await?;
-    post(bot, &chat, &given, not_blank(given.text("text")?)?.into(), None).await
+/// Maximum number of files in an album.
+const ALBUM_MAX: usize = 10;
+/// Maximum number of options in a poll.
+const OPTIONS_MAX: usize = 12;
+
+pub(super) async fn send_text(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
+    let chat = chat_of(bot, given).await?;
+    post(bot, &chat, given, not_blank(given.text("text")?)?.into(), None).await
 }
 
-/// Sends the file in the field `photo` or `document`.
+/// Sends the file in the field that has the name of its type.
 pub(super) async fn send_file(
     bot: &Bot,
     mut given: Parameters,
     field: &str,
 ) -> Result<Value, Refusal> {
-    let (chat, caption) = (chat_of(bot, &given).await?, given.text("caption")?);
-    let attached =
-        given.get(field).and_then(|it| it.strip_prefix("attach://")).unwrap_or(field).to_owned();
-    let (mut file, spooled) = match given.files.remove(&attached) {
-        Some(Upload { name, file }) => (file.describe(name)?, Some(file)),
-        None => files::again(bot, given.required(field)?).await?,
-    };
-    if field != "photo" {
-        file.photo = None;
-    } else if file.photo.is_none() {
-        return Err(Refusal::invalid("the photo is no JPEG, PNG, GIF or WebP: use sendDocument"));
-    }
+    let (chat, caption) = (chat_of(bot, &given).await?, given.text("caption")?.trimmed());
+    let mut uploads = std::mem::take(&mut given.files);
+    let (file, spooled) = files::take(bot, &mut uploads, (&given, field), field).await?;
     post(bot, &chat, &given, Content { file: Some(file), ..caption.into() }, spooled).await
 }
 
-/// Replaces the buttons of a message, and its text if there is a new one.
-pub(super) async fn edit(
+/// Sends several files. The queue takes all of them, or none.
+pub(super) async fn send_album(bot: &Bot, mut given: Parameters) -> Result<Value, Refusal> {
+    let (chat, items) = (chat_of(bot, &given).await?, given.list("media")?);
+    if !(1..=ALBUM_MAX).contains(&items.len()) {
+        return Err(Refusal::invalid(format!("`media` must have 1 to {ALBUM_MAX} items")));
+    }
+    let (mut uploads, album) = (std::mem::take(&mut given.files), system::random());
+    let (mut parts, mut spooled) = (Vec::new(), Vec::new());
+    for (place, item) in items.iter().enumerate() {
+        let item = Parameters::nested(item)?;
+        let (file, own) =
+            files::take(bot, &mut uploads, (&item, "media"), item.required("type")?).await?;
+        let marks = Marks { album: Some((album.clone(), place)), ..Marks::default() };
+        parts.push(Content { file: Some(file), marks, ..item.text("caption")?.trimmed().into() });
+        spooled.extend(own);
+    }
+    let last = accept(bot, &chat, &given, parts, spooled).await?;
+    // The records of an order have successive ids.
+    let ids = (0..items.len() as u64).rev().map(|before| last.saturating_sub(before));
+    ids.map(|id| result(bot, id)).collect()
+}
+
+pub(super) async fn send_location(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
+    let place =
+        given.decimal("latitude").zip(given.decimal("longitude")).filter(|it| is_on_earth(*it));
+    let (latitude, longitude) = place.ok_or_else(|| {
+        Refusal::invalid("`latitude` must be -90 to 90, and `longitude` -180 to 180")
+    })?;
+    post(bot, &chat_of(bot, given).await?, given, Content::of_location(latitude, longitude), None)
+        .await
+}
+
+pub(super) async fn send_poll(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
+    let option = |it: &Value| loose::text(it).or_else(|| loose::text(&it["text"]));
+    let options: Option<Vec<String>> = given.list("options")?.iter().map(option).collect();
+    let options = options
+        .filter(|all| (1..=OPTIONS_MAX).contains(&all.len()))
+        .ok_or_else(|| Refusal::invalid(format!("`options` must have 1 to {OPTIONS_MAX} texts")))?;
+    let solution =
+        given.number("correct_option_id").or(loose::number(&given.value("correct_option_ids")[0]));
+    let poll = Poll {
+        question: given.required("question")?.trim().to_owned(),
+        many: given.flag("allows_multiple_answers"),
+        solution: solution.filter(|it| given.get("type") == Some("quiz") && *it < options.len()),
+        options,
+        ..Poll::default()
+    };
+    let content = Content { poll: Some(poll), ..Content::default() };
+    post(bot, &chat_of(bot, given).await?, given, content, None).await
+}
+
+/// Answers `copyMessage`, and `forwardMessage`, whose copy has a mark.
+pub(super) async fn copy(
     bot: &Bot,
     given: &Parameters,
-    text: Option<Text>,
+    is_forward: bool,
 ) -> Result<Value, Refusal> {
-    let target = named(bot, given, "edit").await?;
-    if target.from != bot.account.user || target.action == Action::Alert {
-        return Err(Refusal::invalid("message can't be edited"));
+    let verb = if is_forward { "forward" } else { "copy" };
+    let from = bot.find_chat(given.required("from_chat_id")?, HTTP_PATIENCE).await?;
+    let (chat, source) = (chat_of(bot, given).await?, named(bot, &from, given, verb)?);
+    // The bot would not hear of the erasure of a message that its author has passed on.
+    if source.content.is_empty() || matches!(source.origin, Origin::Author(_)) {
+        return Err(Refusal::invalid(format!(
+            "message to {verb} not found: the bot does not keep its content"
+        )));
     }
-    let text = text.map(not_blank).transpose()?.unwrap_or(target.content.text);
-    let content =
-        Content { text, buttons: keyboard::parse(given.get("reply_markup"))?, file: None };
-    let order = Order::new(&target.conv, Action::Edit { target: target.id }, content);
-    bot.accept_and_wait(Order { key: given.key.clone(), ..order }).await?;
-    message(bot, target.id)
-}
-
-pub(super) async fn delete(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
-    let target = named(bot, given, "delete").await?;
-    let order = Order::new(&target.conv, Action::Erase { target: target.id }, Content::default());
-    match bot.accept_and_wait(order).await {
-        Ok(_) => Ok(true.into()),
-        // Programs take the status 403 for the end of a chat.
-        Err(Refusal::Forbidden(why)) => {
-            Err(Refusal::invalid(format!("message can't be deleted: {why}")))
-        }
-        Err(refusal) => Err(refusal),
+    let Content { mut text, file, poll, .. } = source.content;
+    if file.is_some() && !is_forward && given.has("caption") {
+        text = given.text("caption")?.trimmed();
     }
-}
-
-/// Shows a text to the person who has pressed a button.
-pub(super) fn answer(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
-    let id = given.required("callback_query_id")?.parse().unwrap_or(0);
-    let Some(Record { action: Action::Press { .. }, mid: Some(press), conv, .. }) =
-        bot.store.with(|it| it.record(id))?
-    else {
-        return Err(Refusal::invalid("query ID is invalid"));
+    let (file, spooled) = match file {
+        Some(file) => files::again(bot, file).await.map(|(file, spooled)| (Some(file), spooled))?,
+        None => (None, None),
     };
-    if let Some(text) = given.get("text") {
-        let action = Action::Answer { press, is_alert: given.flag("show_alert") };
-        bot.accept(Order::new(
-            &conv,
-            action,
-            Text::plain(&text[..text.floor_char_boundary(1_024)]).into(),
-        ))?;
-    }
-    Ok(true.into())
+    let poll = poll.map(|it| Poll { votes: Default::default(), is_closed: false, ..it });
+    let forwarded = is_forward.then_some((source.from, source.at));
+    let marks = Marks { source: Some(source.id), forwarded, ..Marks::default() };
+    let sent =
+        post(bot, &chat, given, Content { file, poll, marks, ..text.into() }, spooled).await?;
+    Ok(if is_forward { sent } else { json!({"message_id": sent["message_id"]}) })
 }
 
+/// Returns a message of the bot as the result of a method.
+pub(super) fn result(bot: &Bot, id: u64) -> Result<Value, Refusal> {
+    bot.store.with(|tables| {
+        let record = tables.record(id)?.ok_or_else(|| Refusal::invalid("message not found"))?;
+        Objects { account: &bot.account, tables }.message(&record)
+    })
+}
+
+pub(super) fn not_blank(text: Text) -> Result<Text, Refusal> {
+    if text.is_blank() {
+        Err(Refusal::invalid("message text is empty"))
+    } else {
+        Ok(text.trimmed())
+    }
+}
+
+/// Sends one message with the buttons of the request.
 async fn post(
     bot: &Bot,
     chat: &Chat,
@@ -96,30 +142,24 @@ async fn post(
     content: Content,
     file: Option<SpoolFile>,
 ) -> Result<Value, Refusal> {
-    let content = Content { buttons: keyboard::parse(given.get("reply_markup"))?, ..content };
-    let nested = given.json::<Value>("reply_parameters")?.and_then(|it| it["message_id"].as_u64());
-    let answered = nested.or(given.json("reply_to_message_id")?);
-    let answered = bot.store.with(|tables| answered.map_or(Ok(None), |id| tables.record(id)))?;
+    let Content { buttons, is_keyboard, .. } = keyboard::read(&given.value("reply_markup"));
+    let parts = vec![Content { buttons, is_keyboard, ..content }];
+    result(bot, accept(bot, chat, given, parts, Vec::from_iter(file)).await?)
+}
+
+/// Queues messages with the parameters that all these methods share. Returns the id of the last one.
+async fn accept(
+    bot: &Bot,
+    chat: &Chat,
+    given: &Parameters,
+    mut parts: Vec<Content>,
+    files: Vec<SpoolFile>,
+) -> Result<u64, Refusal> {
+    let nested = loose::number(&given.value("reply_parameters")["message_id"]);
+    let answered = nested.or(given.number("reply_to_message_id"));
+    let answered = bot.store.with(|tables| answered.map_or(Ok(None), |id| tables.message(id)))?;
     let reply_to = answered.filter(|it| it.conv == chat.conv).map(|it| it.id);
-    let order = Order::new(&chat.conv, Action::Post { reply_to }, content);
-    message(bot, bot.accept_and_wait(Order { file, key: given.key.clone(), ..order }).await?)
-}
-
-/// Returns the record of the message that `chat_id` and `message_id` name.
-async fn named(bot: &Bot, given: &Parameters, verb: &str) -> Result<Record, Refusal> {
-    let (chat, id) = (chat_of(bot, given).await?, given.json("message_id")?.unwrap_or(0));
-    let record = bot.store.with(|tables| Objects { account: &bot.account, tables }.post(id))?;
-    let record = record.filter(|it| it.conv == chat.conv && !matches!(it.state, State::Failed(_)));
-    record.ok_or_else(|| Refusal::invalid(format!("message to {verb} not found")))
-}
-
-fn message(bot: &Bot, id: u64) -> Result<Value, Refusal> {
-    bot.store.with(|tables| {
-        let record = tables.record(id)?.ok_or_else(|| Refusal::invalid("message not found"))?;
-        Objects { account: &bot.account, tables }.message(&record)
-    })
-}
-
-fn not_blank(text: Text) -> Result<Text, Refusal> {
-    if text.is_blank() { Err(Refusal::invalid("message text is empty")) } else { Ok(text) }
+    parts.iter_mut().for_each(|it| it.marks.is_quiet = given.flag("disable_notification"));
+    let (conv, action, key) = (chat.conv.clone(), Action::Post { reply_to }, given.key.clone());
+    bot.accept_and_wait(Order { conv, action, parts, files, key }).await
 }

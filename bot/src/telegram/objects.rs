@@ -6,11 +6,47 @@ use serde_json::{Value, json};
 
 use super::keyboard;
 use crate::account::Account;
-use crate::chat_id::{ChatId, direct};
+use crate::chat_id::direct;
 use crate::markup::entities_of;
 use crate::store::chats::Chat;
-use crate::store::records::{Action, Content, File, Place, Record};
+use crate::store::content::{Content, File, Form, Playable, Poll};
+use crate::store::records::{Action, Record, Standing};
+use crate::store::settings::Choice;
 use crate::store::{Stored, Tables};
+
+/// Rights of an admin.
+const ADMIN_CAN: [&str; 7] = [
+    "can_manage_chat",
+    "can_delete_messages",
+    "can_restrict_members",
+    "can_promote_members",
+    "can_change_info",
+    "can_invite_users",
+    "can_pin_messages",
+];
+/// Required fields of an admin, a bot and a chat for features that do not exist.
+const ADMIN_LACKS: [&str; 7] = [
+    "can_be_edited",
+    "is_anonymous",
+    "can_manage_video_chats",
+    "can_post_stories",
+    "can_edit_stories",
+    "can_delete_stories",
+    "can_send_welcome_messages",
+];
+const BOT_LACKS: [&str; 4] = [
+    "supports_inline_queries",
+    "can_connect_to_business",
+    "has_main_web_app",
+    "has_topics_enabled",
+];
+const GIFTS: [&str; 5] = [
+    "unlimited_gifts",
+    "limited_gifts",
+    "unique_gifts",
+    "premium_subscription",
+    "gifts_from_channels",
+];
 
 /// Source of the objects.
 #[derive(Clone, Copy)]
@@ -19,71 +55,148 @@ pub(super) struct Objects<'a> {
     pub(super) tables: &'a Tables,
 }
 
+/// Type and content of an update.
+type Update = (&'static str, Value);
+
 impl Objects<'_> {
-    /// Returns the name and the content of the update for a received record. `None` if the message
-    /// that it names is deleted.
-    pub(super) fn update(self, record: &Record) -> Stored<Option<(&'static str, Value)>> {
-        let (Action::Edit { target } | Action::Press { target, .. }) = record.action else {
-            return Ok(Some(("message", self.message(record)?)));
-        };
-        let Some(target) = self.post(target)? else { return Ok(None) };
-        let Action::Press { data, .. } = &record.action else {
-            let mut message =
-                self.message(&Record { content: record.content.clone(), ..target })?;
-            message["edit_date"] = (record.at / 1_000).into();
-            return Ok(Some(("edited_message", message)));
-        };
-        let query = json!({
-            "id": record.id.to_string(),
-            "from": self.user(&record.from)?,
-            "message": self.message(&target)?,
-            "chat_instance": ChatId::of(&target.conv).to_string(),
-            "data": data,
-        });
-        Ok(Some(("callback_query", query)))
+    /// Returns the update for a received record. `None` if its message is gone.
+    pub(super) fn update(self, record: &Record) -> Stored<Option<Update>> {
+        match &record.action {
+            Action::Edit { target }
+            | Action::Press { target, .. }
+            | Action::Vote { target, .. }
+            | Action::Tally { target } => {
+                self.tables.message(*target)?.map_or(Ok(None), |it| self.update_about(it, record))
+            }
+            Action::Move { user, before, after } => {
+                let change = json!({
+                    "chat": self.chat(&record.conv)?,
+                    "from": self.user(&record.from)?,
+                    "date": record.at / 1_000,
+                    "old_chat_member": self.member(user, *before)?,
+                    "new_chat_member": self.member(user, *after)?,
+                });
+                Ok(Some((
+                    if *user == self.account.user { "my_chat_member" } else { "chat_member" },
+                    change,
+                )))
+            }
+            Action::Post { .. } if !record.is_message() => Ok(None),
+            _ => Ok(Some(("message", self.message(record)?))),
+        }
+    }
+
+    fn update_about(self, target: Record, record: &Record) -> Stored<Option<Update>> {
+        Ok(match &record.action {
+            Action::Press { data, .. } => {
+                let query = json!({
+                    "id": record.id.to_string(),
+                    "from": self.user(&record.from)?,
+                    "message": self.message(&target)?,
+                    "chat_instance": self.tables.id_of(&target.conv)?.to_string(),
+                    "data": data,
+                });
+                Some(("callback_query", query))
+            }
+            Action::Vote { options, .. } => {
+                let answer = json!({
+                    "poll_id": target.id.to_string(),
+                    "user": self.user(&record.from)?,
+                    "option_ids": options,
+                    "option_persistent_ids": Value::from_iter(options.iter().map(usize::to_string)),
+                });
+                Some(("poll_answer", answer))
+            }
+            Action::Tally { .. } => target.content.poll.map(|it| ("poll", poll(target.id, &it))),
+            _ => {
+                let mut message =
+                    self.message(&Record { content: record.content.clone(), ..target })?;
+                message["edit_date"] = (record.at / 1_000).into();
+                Some(("edited_message", message))
+            }
+        })
     }
 
     /// Returns a message with the one that it answers.
     pub(super) fn message(self, record: &Record) -> Stored<Value> {
         let mut message = self.single_message(record)?;
-        if let Action::Post { reply_to: Some(id) } = record.action
-            && let Some(answered) = self.post(id)?
-        {
-            message["reply_to_message"] = self.single_message(&answered)?;
+        match &record.action {
+            Action::Post { reply_to: Some(id) } => {
+                if let Some(answered) = self.tables.message(*id)? {
+                    message["reply_to_message"] = self.single_message(&answered)?;
+                }
+            }
+            Action::Welcome(users) => {
+                message["new_chat_members"] =
+                    users.iter().map(|it| self.user(it)).collect::<Stored<_>>()?;
+            }
+            Action::Farewell(user) => message["left_chat_member"] = self.user(user)?,
+            _ => {}
         }
         Ok(message)
-    }
-
-    /// Returns the record of a message that is not erased.
-    pub(super) fn post(self, id: u64) -> Stored<Option<Record>> {
-        Ok(self.tables.record(id)?.filter(Record::is_message))
     }
 
     fn single_message(self, record: &Record) -> Stored<Value> {
-        let Content { text, buttons, file } = &record.content;
+        let Content { text, buttons, is_keyboard, file, marks, .. } = &record.content;
         let mut message = json!({
             "message_id": record.id,
             "date": record.at / 1_000,
-            "chat": chat(&self.tables.chat_or_new(&record.conv)?),
+            "chat": self.chat(&record.conv)?,
             "from": self.user(&record.from)?,
         });
+        let has_media =
+            record.from == self.account.user || self.tables.is_on(Choice::MediaUpdates)?;
         let (body, entities) =
             if file.is_some() { ("caption", "caption_entities") } else { ("text", "entities") };
-        if !text.body.is_empty() {
+        if let Some((latitude, longitude)) = record.content.location().filter(|_| has_media) {
+            message["location"] = json!({"latitude": latitude, "longitude": longitude});
+        } else if !text.body.is_empty() {
             message[body] = text.body.clone().into();
+            if let Some(all) = Some(entities_of(text)).filter(|all| !all.is_empty()) {
+                message[entities] = all.into();
+            }
         }
-        if let Some(all) = Some(entities_of(text)).filter(|all| !all.is_empty()) {
-            message[entities] = all.into();
-        }
-        if !buttons.rows().is_empty() {
+        if !buttons.rows().is_empty() && !is_keyboard {
             message["reply_markup"] = keyboard::markup(buttons);
         }
-        match file {
-            Some(it) if it.photo.is_some() => message["photo"] = json!([self::file(record.id, it)]),
-            Some(it) => message["document"] = self::file(record.id, it),
-            None => {}
+        file.iter().for_each(|it| add_file(&mut message, record.id, it, has_media));
+        record.content.poll.iter().for_each(|it| message["poll"] = poll(record.id, it));
+        marks.album.iter().for_each(|(album, _)| message["media_group_id"] = json!(album));
+        if let Some((author, at)) = &marks.forwarded {
+            message["forward_origin"] =
+                json!({"type": "user", "sender_user": self.user(author)?, "date": at / 1_000});
         }
         Ok(message)
+    }
+
+    pub(super) fn member(self, name: &str, standing: Standing) -> Stored<Value> {
+        let user = self.user(name)?;
+        Ok(match standing {
+            Standing::Outside => json!({"status": "left", "user": user}),
+            Standing::Member => json!({"status": "member", "user": user}),
+            Standing::Admin => {
+                let admin = json!({"status": "administrator", "user": user});
+                with_flags(with_flags(admin, &ADMIN_CAN, true), &ADMIN_LACKS, false)
+            }
+        })
+    }
+
+    pub(super) fn full_chat(self, of: &Chat) -> Stored<Value> {
+        let mut full = self.chat(&of.conv)?;
+        full["accent_color_id"] = 0.into();
+        full["max_reaction_count"] = 1.into();
+        full["accepted_gift_types"] = with_flags(json!({}), &GIFTS, false);
+        Ok(full)
+    }
+
+    fn chat(self, conv: &str) -> Stored<Value> {
+        let (chat, id) = (self.tables.chat_or_new(conv)?, self.tables.id_of(conv)?);
+        Ok(match chat.user() {
+            Some(user) => {
+                json!({"id": id, "type": "private", "first_name": chat.title, "username": user})
+            }
+            None => json!({"id": id, "type": "group", "title": chat.title}),
+        })
     }
 
     fn user(self, name: &str) -> Stored<Value> {
@@ -91,63 +204,92 @@ impl Objects<'_> {
             return Ok(me(self.account));
         }
         let person = self.tables.chat_or_new(&direct(name))?;
-        Ok(
-            json!({"id": person.id(), "is_bot": false, "first_name": person.title, "username": name}),
-        )
+        let id = self.tables.id_of(&person.conv)?;
+        Ok(json!({"id": id, "is_bot": false, "first_name": person.title, "username": name}))
     }
 }
 
 pub(super) fn me(account: &Account) -> Value {
-    json!({
-        "id": ChatId::of_user(&account.user),
+    let me = json!({
+        "id": account.id(),
         "is_bot": true,
         "first_name": account.name.as_ref().unwrap_or(&account.user),
         "username": account.user,
         "can_join_groups": true,
         "can_read_all_group_messages": !account.only_writes(),
-        "supports_inline_queries": false,
-    })
+    });
+    with_flags(me, &BOT_LACKS, false)
 }
 
-pub(super) fn full_chat(of: &Chat) -> Value {
-    let gifts = [
-        "unlimited_gifts",
-        "limited_gifts",
-        "unique_gifts",
-        "premium_subscription",
-        "gifts_from_channels",
-    ];
-    let mut full = chat(of);
-    full["accent_color_id"] = 0.into();
-    full["max_reaction_count"] = 0.into();
-    full["accepted_gift_types"] = gifts.into_iter().map(|name| (name, false)).collect();
-    full
-}
-
-/// Returns a photo or a document. Its id is that of its record.
-pub(super) fn file(id: u64, File { name, photo, place }: &File) -> Value {
-    let stored = match place {
-        Place::Cluster(attachment) => Some(attachment),
-        Place::Spool(_) => None,
+/// Returns a poll. Its id is that of its record.
+pub(super) fn poll(id: u64, poll: &Poll) -> Value {
+    let option = |(place, text): (usize, &String)| {
+        let count = poll.votes.values().filter(|chosen| chosen.contains(&place)).count();
+        json!({"persistent_id": place.to_string(), "text": text, "voter_count": count})
     };
-    let mut object = json!({"file_id": format!("file{id}"), "file_unique_id": id.to_string()});
-    if photo.is_some() {
-        object["width"] = stored.and_then(|it| it.w).unwrap_or(0).into();
-        object["height"] = stored.and_then(|it| it.h).unwrap_or(0).into();
-    } else {
-        object["file_name"] = name.clone().into();
-        stored.inspect(|it| object["mime_type"] = it.media_type.clone().into());
+    let mut object = json!({
+        "id": id.to_string(),
+        "question": poll.question,
+        "options": Value::from_iter(poll.options.iter().enumerate().map(option)),
+        "total_voter_count": poll.votes.values().filter(|chosen| !chosen.is_empty()).count(),
+        "is_closed": poll.is_closed,
+        "is_anonymous": false,
+        "type": if poll.solution.is_some() { "quiz" } else { "regular" },
+        "allows_multiple_answers": poll.many,
+        "allows_revoting": true,
+        "members_only": false,
+    });
+    if let Some(solution) = poll.solution {
+        object["correct_option_id"] = solution.into();
+        object["correct_option_ids"] = json!([solution]);
     }
-    // The size of a compressed file is not that of its content.
-    stored.filter(|it| it.pack.is_none()).inspect(|it| object["file_size"] = it.size.into());
     object
 }
 
-fn chat(chat: &Chat) -> Value {
-    match chat.user() {
-        Some(user) => {
-            json!({"id": chat.id(), "type": "private", "first_name": chat.title, "username": user})
-        }
-        None => json!({"id": chat.id(), "type": "group", "title": chat.title}),
+/// Returns the fields that each file has. Its id is that of its record.
+pub(super) fn file_ids(id: u64, file: &File) -> Value {
+    let mut object = json!({"file_id": format!("file{id}"), "file_unique_id": id.to_string()});
+    // The size of a compressed file is not that of its content.
+    file.attachment()
+        .filter(|it| it.pack.is_none())
+        .inspect(|it| object["file_size"] = it.size.into());
+    object
+}
+
+fn add_file(message: &mut Value, id: u64, file: &File, has_media: bool) {
+    let (mut object, stored) = (file_ids(id, file), file.attachment());
+    let playable = file.playable.filter(|_| has_media);
+    let size = |object: &mut Value, width: Option<u32>, height: Option<u32>| {
+        object["width"] = width.or(stored.as_ref().and_then(|it| it.w)).unwrap_or(0).into();
+        object["height"] = height.or(stored.as_ref().and_then(|it| it.h)).unwrap_or(0).into();
+    };
+    if playable.is_none() && file.photo.is_some() {
+        size(&mut object, None, None);
+        message["photo"] = json!([object]);
+        return;
     }
+    object["file_name"] = file.name.clone().into();
+    object["mime_type"] =
+        stored.as_ref().map_or("application/octet-stream", |it| &it.media_type).into();
+    let Some(Playable { form, ms, width, height }) = playable else {
+        message["document"] = object;
+        return;
+    };
+    let ms = ms.or(stored.as_ref().and_then(|it| it.ms)).unwrap_or(0);
+    object["duration"] = ms.div_ceil(1_000).min(i32::MAX as u64).into();
+    if matches!(form, Form::Video | Form::Animation) {
+        size(&mut object, width, height);
+    }
+    let name = match form {
+        Form::Video => "video",
+        Form::Animation => "animation",
+        Form::Audio => "audio",
+        Form::Voice => "voice",
+    };
+    message[name] = object;
+}
+
+fn with_flags(mut object: Value, names: &[&str], value: bool) -> Value {
+    names.iter().for_each(|name| object[*name] = value.into());
+    object
 }

@@ -1,17 +1,19 @@
 //! Parameters: the fields of a request from its query, form or JSON. Each value is a text, as in a form.
+//!
+//! As for Telegram, an optional value that cannot be read counts as missing.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
+use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::uploads::{self, Upload};
 use crate::exchange::{self, Request, is_type};
-use crate::markup;
 use crate::refusal::{Refusal, quoted};
 use crate::spool::Spool;
 use crate::text::Text;
+use crate::{loose, markup};
 
 /// Maximum number of fields. No method has half as many.
 const FIELDS_MAX: usize = 64;
@@ -61,6 +63,12 @@ impl Parameters {
         Ok(())
     }
 
+    /// Returns the fields of a nested object, such as an item of an album.
+    pub(super) fn nested(object: &Value) -> Result<Self, Refusal> {
+        let mut all = Self::default();
+        all.add_body("application/json", object.to_string().as_bytes()).map(|()| all)
+    }
+
     pub(super) fn add(&mut self, name: String, value: String) -> Result<(), Refusal> {
         if self.fields.len() == FIELDS_MAX {
             return Err(Refusal::invalid(format!("a request has at most {FIELDS_MAX} parameters")));
@@ -74,28 +82,49 @@ impl Parameters {
         self.fields.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 
+    /// Returns whether a field is present, even if it is empty.
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.fields.contains_key(name)
+    }
+
     pub(super) fn required(&self, name: &str) -> Result<&str, Refusal> {
         self.get(name).ok_or_else(|| Refusal::invalid(format!("`{name}` is missing")))
     }
 
     pub(super) fn flag(&self, name: &str) -> bool {
-        self.get(name).is_some_and(|value| value == "1" || value.eq_ignore_ascii_case("true"))
+        let is_yes =
+            |value: &str| ["1", "true", "yes"].iter().any(|it| value.eq_ignore_ascii_case(it));
+        self.get(name).map(str::trim).is_some_and(is_yes)
     }
 
-    /// Returns a number or a nested value.
-    pub(super) fn json<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Refusal> {
+    pub(super) fn number<T: TryFrom<i64>>(&self, name: &str) -> Option<T> {
+        loose::number(&self.get(name)?.into())
+    }
+
+    pub(super) fn decimal(&self, name: &str) -> Option<f64> {
+        self.get(name)?.trim().parse().ok().filter(|it: &f64| it.is_finite())
+    }
+
+    /// Returns a nested value, or `null`.
+    pub(crate) fn value(&self, name: &str) -> Value {
+        self.get(name).and_then(|value| serde_json::from_str(value).ok()).unwrap_or_default()
+    }
+
+    /// Returns a list that is content, so a damaged one is refused.
+    pub(super) fn list(&self, name: &str) -> Result<Vec<Value>, Refusal> {
+        let list = serde_json::from_str::<Option<_>>(self.get(name).unwrap_or("null"));
         let invalid = |error| Refusal::invalid(format!("can't parse `{name}`: {error}"));
-        self.get(name).map_or(Ok(None), |value| serde_json::from_str(value).map_err(invalid))
+        list.map(Option::unwrap_or_default).map_err(invalid)
     }
 
     /// Returns the field `text` or `caption`, with the styles of its markup or its entities.
     pub(crate) fn text(&self, name: &str) -> Result<Text, Refusal> {
         let source = self.get(name).unwrap_or_default();
-        let entities = self.get(if name == "caption" { "caption_entities" } else { "entities" });
+        let entities = self.value(if name == "caption" { "caption_entities" } else { "entities" });
         let mode = self.get("parse_mode").unwrap_or("none");
-        match (mode.to_ascii_lowercase().as_str(), entities.filter(|list| *list != "[]")) {
-            (_, Some(list)) => markup::entities(source, list),
-            ("none", _) => Ok(Text::plain(source)),
+        match (mode.to_ascii_lowercase().as_str(), loose::list(&entities)) {
+            (_, list @ [_, ..]) => Ok(markup::entities(source, list)),
+            ("none" | "null", _) => Ok(Text::plain(source)),
             ("html", _) => markup::html(source),
             ("markdown", _) => markup::markdown(source),
             ("markdownv2", _) => markup::markdown_v2(source),
@@ -115,7 +144,7 @@ impl Parameters {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
 
@@ -131,6 +160,17 @@ mod tests {
         assert!(given.text("text").unwrap().body.starts_with("ok \u{fffd}"));
     }
 
+    #[test]
+    fn loose_forms_have_their_plain_meaning() {
+        let given = read("", "text=null&entities=null&parse_mode=null&a=-1&b=+7.0&c=null&list=[");
+        assert_eq!(given.text("text"), Ok(Text::plain("null")));
+        assert_eq!(["a", "b", "c"].map(|name| given.number::<u64>(name)), [None, Some(7), None]);
+        assert!(given.list("c") == Ok(Vec::new()) && given.list("list").is_err());
+        let entities = r#"[{"type":"bold","offset":"1","length":"2"},{"type":"bold"}]"#;
+        let given = read("", &format!("text=abc&entities={entities}"));
+        assert_eq!(json!(given.text("text").unwrap().spans), json!([[1, 2, "bold"]]));
+    }
+
     proptest! {
         #[test]
         fn all_encodings_give_the_same_values(text in "\\PC{1,30}", id in any::<i64>(), on in any::<bool>()) {
@@ -141,8 +181,8 @@ mod tests {
             let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(&pairs).finish();
             for given in [read("application/json", &native.to_string()), read("", &strings.to_string()), read("", &form)] {
                 prop_assert_eq!(given.text("text"), Ok(Text::plain(&text)));
-                prop_assert_eq!((given.json("id"), given.flag("on")), (Ok(Some(id)), on));
-                prop_assert_eq!(given.json("nested"), Ok(Some(nested.clone())));
+                prop_assert_eq!((given.number("id"), given.flag("on")), (Some(id), on));
+                prop_assert_eq!(&given.value("nested"), &nested);
             }
         }
     }

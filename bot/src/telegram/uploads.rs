@@ -16,8 +16,8 @@ use crate::spool::{Spool, SpoolFile};
 
 /// Maximum size of the files of a request, and of a download, in bytes. Telegram has the same limit.
 pub(super) const FILE_MAX: usize = 50 << 20;
-/// Maximum number of files in a request: a document and its thumbnail need two.
-const FILES_MAX: usize = 4;
+/// Maximum number of files in a request: an album of ten, each with a thumbnail.
+const FILES_MAX: usize = 20;
 /// Maximum length of a file name, in bytes.
 const NAME_MAX: usize = 255;
 
@@ -58,6 +58,12 @@ where
             Ok(chunk)
         }
     });
+    let mut chunks = std::pin::pin!(chunks.peekable());
+    // Some libraries call an empty body a form with files.
+    if tokio::time::timeout(BODY_TIMEOUT, chunks.as_mut().peek()).await.is_ok_and(|it| it.is_none())
+    {
+        return Ok(());
+    }
     let mut parts = Multipart::new(chunks, multer::parse_boundary(content_type).map_err(refusal)?);
     while let Some(mut field) = in_time(parts.next_field()).await? {
         let name = field.name().unwrap_or_default().to_owned();
@@ -142,6 +148,13 @@ mod tests {
         ));
         check(read.map(|()| given));
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "files stay in the spool");
+    }
+
+    #[test]
+    fn a_form_can_have_no_body_or_no_fields() {
+        for body in [None, Some("\r\n----b--\r\n"), Some("----b--\r\n")] {
+            read_chunks(body.map(Vec::from).into_iter(), |read| assert!(read.is_ok(), "{body:?}"));
+        }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
-import { bdi, el, emit } from "../ui/element.js";
+import { bdi, el } from "../ui/element.js";
 import { fullName } from "../ui/names.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
@@ -10,7 +10,7 @@ import { fullName } from "../ui/names.js";
 /** @import { ConversationState } from "../../e2ee/seal.js" */
 /** @import { Source, Suggestion } from "../messages/completion-list.js" */
 /** @import { ComposeBox } from "./compose-box.js" */
-/** `isElsewhere`: the bot does not read this group. @typedef {{ user: string, command: string, description: string, isElsewhere: boolean }} Offer */
+/** `isWriter`: the bot gets only commands with its name. @typedef {{ user: string, command: string, description: string, isWriter: boolean }} Offer */
 
 const BEGUN = /^\/(\w*)$/;
 /** Age from which the commands of a bot are loaded again, in milliseconds. */
@@ -56,7 +56,7 @@ export class CommandSource {
     if (typed === undefined) return [];
     const offers = this.#offers().filter(({ command }) => command.startsWith(typed));
     // Enter sends a complete command.
-    if (offers.some(({ command, isElsewhere }) => command === typed && !isElsewhere)) return [];
+    if (offers.some(({ command, isWriter }) => command === typed && !isWriter)) return [];
     return offers.map((offer) => this.#suggestion(offer, before.length));
   };
 
@@ -64,27 +64,19 @@ export class CommandSource {
   #offers() {
     return Object.entries(this.#bots).flatMap(([user, access]) => {
       void this.#chat.people.load(user, COMMANDS_FOR);
-      const isElsewhere = access === "write" && this.#conv[0] === "g";
-      return (this.#chat.person(user).value.bot?.commands ?? []).map((each) => ({ ...each, user, isElsewhere }));
+      const isWriter = access === "write" && this.#conv[0] === "g";
+      return (this.#chat.person(user).value.bot?.commands ?? []).map((each) => ({ ...each, user, isWriter }));
     });
   }
 
   /** @param {Offer} offer @param {number} end Place of the cursor. @returns {Suggestion} */
-  #suggestion({ user, command, description, isElsewhere }, end) {
-    const name = fullName(this.#chat, user);
-    const text = this.#conv[0] === "g" && !isElsewhere ? `/${command}@${user}` : `/${command}`;
-    const lines = [
-      el("b", {}, el("bdi", { dir: "ltr", text })),
-      el("small", {}, bdi(description)),
-      isElsewhere && el("small", { text: t("Opens the chat with {name}", { name }) }),
-    ];
+  #suggestion({ user, command, description }, end) {
+    const text = this.#conv[0] === "g" ? `/${command}@${user}` : `/${command}`;
+    const lines = [el("b", {}, el("bdi", { dir: "ltr", text })), el("small", {}, bdi(description))];
+    const face = avatar({ title: fullName(this.#chat, user), id: user, size: 32 });
     return {
-      nodes: [avatar({ title: name, id: user, size: 32 }), el("span", { class: "item-text" }, ...lines)],
-      take(input) {
-        input.setRangeText(isElsewhere ? "" : `${text} `, 0, end, "end");
-        const detail = { conv: `u:${user}`, focusesInput: true, shared: { text: `${text} `, files: [] } };
-        if (isElsewhere) emit(input, "open-talk", detail);
-      },
+      nodes: [face, el("span", { class: "item-text" }, ...lines)],
+      take: (input) => input.setRangeText(`${text} `, 0, end, "end"),
     };
   }
 }

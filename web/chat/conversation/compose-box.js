@@ -17,10 +17,12 @@ import { bodyWith, mediaOf, writtenText } from "../messages/message-text.js";
 import { PreviewBar } from "../previews/preview-bar.js";
 import { fitTextArea } from "../ui/text-area.js";
 import { toastError } from "../ui/toast.js";
+import { BotBar } from "./bot-bar.js";
 import { CommandSource } from "./bot-commands.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Message} Message */
+/** @typedef {import("../../client/internal.js").Talk} Talk */
 /** @typedef {import("../messages/message-row.js").Context} Context */
 
 /** Time after which a touch on the button holds it, in milliseconds. */
@@ -51,6 +53,7 @@ export class ComposeBox extends LiveElement {
   #restoring;
   #form = el("form");
   #previews = new PreviewBar(this);
+  #botBar = new BotBar(this);
 
   connectedCallback() {
     const { talk } = this.context;
@@ -108,10 +111,11 @@ export class ComposeBox extends LiveElement {
     this.#input.addEventListener("keydown", (event) => this.#key(event));
     const closed = el("p", { class: "closed", hidden: true });
     this.replaceChildren(this.#completions.element, this.#banner, form, closed);
-    form.before(this.#previews.element);
+    form.before(this.#previews.element, this.#botBar.element);
     this.watch(encryptionOf(talk.conv), ({ state, bots }) => {
       this.#previews.isEncrypted = state === "encrypted";
       commands.follow(bots);
+      this.#botBar.bots = bots;
       this.#resize();
     });
 
@@ -119,6 +123,7 @@ export class ComposeBox extends LiveElement {
       closed.replaceChildren(reason, ...more);
       closed.hidden = !reason;
       form.hidden = Boolean(reason);
+      this.#showBots();
     };
     if (group) {
       this.watch(group, ({ myRole, post }) => {
@@ -179,6 +184,7 @@ export class ComposeBox extends LiveElement {
     this.watch(talk.messages, () => {
       void this.#refreshBanner();
       this.#label();
+      this.#showBots();
     });
     this.watch(talk.timer, () => this.#label());
     this.#resize();
@@ -298,6 +304,17 @@ export class ComposeBox extends LiveElement {
     send(talk, { replyTo, ttl: disappearing(talk) || undefined }).catch(toastError);
     if (replyTo) this.#end();
     emit(this, "message-sent");
+  }
+
+  /** Sends a tapped command to a bot. In a group, it only enters the input, with the name of its bot. @param {string} text @param {string} [bot] */
+  command(text, bot) {
+    if (!this.isOpen) return;
+    if (!this.context.group)
+      return this.sendBeside((talk, options) => /** @type {Talk} */ (talk).post({ body: text, ...options }));
+    if (this.#about?.edit) this.#end();
+    this.#input.value = `${text.includes("@") ? text : `${text}@${bot}`} ${this.#input.value}`;
+    this.#changed();
+    this.focus();
   }
 
   /** Whether the button is for a recording, because there is no text to send. */
@@ -526,7 +543,13 @@ export class ComposeBox extends LiveElement {
     if (this.#input.placeholder !== text) this.#input.placeholder = text;
   }
 
+  #showBots() {
+    if (this.#about?.edit) this.#botBar.update("");
+    else this.#botBar.update(this.#input.value, this.#about?.message.from);
+  }
+
   #resize() {
+    this.#showBots();
     void this.#previews.update(this.#about?.edit ? "" : this.#input.value);
     this.classList.toggle("filled", this.#input.value.trim() !== "");
     this.#showButton();

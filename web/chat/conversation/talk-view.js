@@ -153,6 +153,10 @@ export class TalkView extends LiveElement {
 
     this.addEventListener("reply-to", (event) => this.#compose.reply(/** @type {CustomEvent} */ (event).detail));
     this.addEventListener("edit-message", (event) => this.#compose.correct(/** @type {CustomEvent} */ (event).detail));
+    this.addEventListener("bot-command", (event) => {
+      const { text, bot } = /** @type {CustomEvent} */ (event).detail;
+      this.#compose.command(text, bot);
+    });
     this.addEventListener("reply-to-last", () => {
       const last = this.#list.answerable;
       if (last) this.#compose.reply(last);

@@ -1,7 +1,7 @@
-// Buttons below the message of a bot, and its answer to a press.
+// Buttons of the message of a bot: the commands in its text, those below it, and its answer to a press.
 
 import { tNodes } from "../i18n/translation.js";
-import { bdi, el } from "../ui/element.js";
+import { bdi, el, emit } from "../ui/element.js";
 import { toast, toastError } from "../ui/toast.js";
 
 /** @import { Button, Message } from "../../client/rookery.js" */
@@ -10,10 +10,29 @@ import { toast, toastError } from "../ui/toast.js";
 /** Longest time for which a pressed button waits for its answer, and ignores further presses. In milliseconds. */
 const BUSY_MS = 3_000;
 
+/** A command begins a word. A path is none. */
+const COMMAND = /(?<=^|[\s(])(\/[a-z]\w{0,31}(?:@[\w.-]*\w)?)(?![\w/@-]|\.\w)/i;
+
+/** An admin who shares the history could change the labels. @param {Message} message @param {Context} context */
+const canAct = (message, context) => !message.sharedBy && !context.request && context.isBot?.(message.from);
+
+/** Makes a button of each command in the text of a bot. @param {Element} text @param {Message} message @param {Context} context */
+export function linkCommands(text, message, context) {
+  if (!canAct(message, context)) return;
+  const commandNode = (/** @type {string} */ command) => {
+    const onclick = () => emit(text, "bot-command", { text: command, bot: message.from });
+    return el("button", { type: "button", class: "mention", dir: "ltr", text: command, onclick });
+  };
+  for (const parent of [text, ...text.querySelectorAll("*")].filter((each) => !each.closest("a, button, code, pre")))
+    for (const node of [...parent.childNodes].filter((each) => each instanceof Text)) {
+      const parts = node.data.split(COMMAND);
+      if (parts.length > 1) node.replaceWith(...parts.map((part, index) => (index % 2 ? commandNode(part) : part)));
+    }
+}
+
 /** Returns the buttons that a message may show. @param {Message} message @param {Context} context */
 export function buttonsNode(message, context) {
-  // An admin who shares the history could change the labels.
-  if (!message.buttons || message.sharedBy || context.request || !context.isBot?.(message.from)) return undefined;
+  if (!message.buttons || !canAct(message, context)) return undefined;
   const nodeOf = (/** @type {Button} */ button, /** @type {string} */ place) =>
     "url" in button ? linkNode(button) : pressNode(button, place, message, context);
   const rows = message.buttons.map((row, y) => el("div", {}, ...row.map((button, x) => nodeOf(button, `${y} ${x}`))));

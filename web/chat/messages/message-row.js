@@ -7,7 +7,7 @@ import { botMark } from "../ui/bot-mark.js";
 import { clockTime, dayName, exactTime } from "../ui/dates.js";
 import { bdi, el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { buttonsNode } from "./bot-buttons.js";
+import { buttonsNode, linkCommands } from "./bot-buttons.js";
 import { changeNodes } from "./change-text.js";
 import { authorPrefix, previewNodes, writtenNodes } from "./message-nodes.js";
 import { authorOf, formOf, isFewEmoji, isSticker, isUnreadable, mediaOf } from "./message-text.js";
@@ -250,6 +250,7 @@ export class MessageRow extends HTMLElement {
     const text = described && mediaOf(described)?.text;
     const meta = metaNode(slowest, timed || !text, album.some(isUnencrypted));
     const words = text && el("span", {}, ...writtenNodes(described, text, context.nameOf));
+    if (words) linkCommands(words, described, context);
     return el(
       "div",
       { class: "text" },
@@ -274,7 +275,9 @@ export class MessageRow extends HTMLElement {
       const lines = this.album.map((each) => el("div", { dir: "auto" }, ...previewNodes(each, nameOf, me)));
       return el("div", { class: "text withheld" }, ...lines, el("small", { text: t("Shown after you accept") }), meta);
     }
-    return viewOf(message, { row: this, context, meta });
+    const view = viewOf(message, { row: this, context, meta });
+    if (message.kind === "text") linkCommands(view, message, context);
+    return view;
   }
 
   /**

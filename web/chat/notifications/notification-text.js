@@ -37,3 +37,6 @@ export function notificationText(message, nameOf, me) {
     ? t("{name}: {text}", { name: nameOf(message.from), text })
     : text;
 }
+
+/** Whether the sender of a message has asked for a notification without a sound. @param {{ client?: unknown } | null} [message] */
+export const isSoundless = (message) => Object(message?.client).quiet === true;

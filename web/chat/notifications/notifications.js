@@ -6,7 +6,14 @@ import { emit } from "../ui/element.js";
 import { callOf } from "../messages/kinds/call.js";
 import { reportMutes } from "./mutes.js";
 import { closeInTray, ICONS, showBadge, showInTray } from "./tray.js";
-import { countText, LANGUAGE_SETTING, notificationText, SOUND_OFF, TEXT_HIDDEN } from "./notification-text.js";
+import {
+  countText,
+  isSoundless,
+  LANGUAGE_SETTING,
+  notificationText,
+  SOUND_OFF,
+  TEXT_HIDDEN,
+} from "./notification-text.js";
 import { isInFront, isInstalled, isIos } from "../ui/platform.js";
 import { playMelody, unlockSpeakerByTaps } from "../ui/speaker.js";
 import { toast, toastError } from "../ui/toast.js";
@@ -66,7 +73,7 @@ export function startNotifications(chat) {
       if (isOnly && talk.conv.startsWith("u:")) talk.read();
       return;
     }
-    const isSoundWanted = soundIsOn() && !isRequest(chat, talk.conv);
+    const isSoundWanted = soundIsOn() && !isRequest(chat, talk.conv) && !isSoundless(message);
     // The sounds of a batch of messages would add up.
     if (isSoundWanted && performance.now() - lastSound.at > RING_MS)
       lastSound = { at: performance.now(), isHeard: ring() };

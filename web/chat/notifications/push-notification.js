@@ -9,7 +9,14 @@ import { t, useLanguage } from "../i18n/translation.js";
 import { isUnreadable } from "../messages/message-text.js";
 import { reachNodes } from "./answering-node.js";
 import { withDeadline } from "./deadline.js";
-import { countText, LANGUAGE_SETTING, notificationText, SOUND_OFF, TEXT_HIDDEN } from "./notification-text.js";
+import {
+  countText,
+  isSoundless,
+  LANGUAGE_SETTING,
+  notificationText,
+  SOUND_OFF,
+  TEXT_HIDDEN,
+} from "./notification-text.js";
 import { callTag, closeInTray, showBadge, showInTray } from "./tray.js";
 import { cleanName, Namesakes, peopleIn, withUserName } from "../ui/namesakes.js";
 
@@ -104,6 +111,7 @@ async function showMessages(registration, push, { isSilenced, hasLanguage }, inT
   const known = { n: position?.n ?? 0, readUpTo: present?.read_up_to ?? talk?.readUpTo ?? 0 };
   const hasText = isLoaded && !isHidden && !isRequest;
   const message = hasText ? await inTime(newestUnread(nodes, session, conv, known)) : undefined;
+  const isHushed = isLoaded && isSoundless(present?.last) && (await inTime(areSoundless(nodes, session, conv, since)));
   const text = isCall
     ? t("Incoming call")
     : ((message && notificationText(message, nameOf, user)) ?? countText(unread));
@@ -113,7 +121,7 @@ async function showMessages(registration, push, { isSilenced, hasLanguage }, inT
     requireInteraction: isCall && !isRequest,
     tag: isCall && !isRequest ? callTag(conv) : conv,
     data: { conv, mid: message?.mid, ...(isCall ? { rangAt: since } : { unread: present?.unread ?? unread }) },
-    silent: isSilenced || isMuted || isRequest,
+    silent: isSilenced || isMuted || isRequest || !!isHushed,
   });
   // The event must not wait for this timer: Chrome would hold back the next push.
   if (isCall) setTimeout(() => void endRing(registration, conv, since).catch(console.warn), RING_SHOWN);
@@ -175,6 +183,14 @@ async function isDeleted(user, { conv, mid = "", n = 0, at }) {
 async function newestConversations(nodes, { token }) {
   const { conversations } = await nodes.call("GET /v1/conversations", { limit: 20 }, token);
   return conversations;
+}
+
+/** Whether no message of a push wants a sound. @param {Nodes} nodes @param {SessionRow} session @param {Conv} conv @param {number} since */
+async function areSoundless(nodes, { user, token }, conv, since) {
+  const page = await nodes.call("GET /v1/conversations/{conv}/messages", { conv, limit: PAGES[0] }, token);
+  const rows = /** @type {Row[]} */ (page.messages);
+  const isWhole = !page.more || rows.some(({ at }) => at < since);
+  return isWhole && rows.every((row) => row.at < since || row.from === user || isSilent(row) || isSoundless(row));
 }
 
 /** Whether the user has neither accepted the sender nor written to them. @param {Nodes} nodes @param {SessionRow} session @param {string} sender */

@@ -145,6 +145,10 @@ test("a bot that only writes sends files, gets no message of its group, and join
   await bot.server.stop();
   assert.match(bot.server.output(), /has joined on another machine/);
   assert.match((await bot.run(["join", link])).output, /new link/);
+  const { chats } = JSON.parse(await other.succeed(["chats", "--json"]));
+  const ids = (all) => all.map(({ id }) => id);
+  assert.deepEqual(ids(chats), ids(bot.overview.chats));
+  assert.ok(ids(chats).every((id) => Math.abs(id) < 1e12));
   await other.succeed(["send", "Family", "with new keys"]);
   await received(member, conv, "cron", "with new keys");
 });
@@ -175,9 +179,9 @@ test("Telegram's methods work, and wrong requests get a refusal", { skip }, asyn
   assert.equal(await (await fetch(`${api}/file/bot${encodeURIComponent(token)}/${file_path}`)).text(), "notes");
 
   for (const [method, parameters, code, description] of [
-    ["sendPoll", {}, 400, /"sendPoll" is not supported/],
+    ["sendInvoice", {}, 400, /"sendInvoice" is not supported/],
     ["sendMessage", { chat_id, text: "1.5", parse_mode: "MarkdownV2" }, 400, /can't parse entities.*offset 1/],
-    ["sendMessage", { chat_id: 5, text: "x" }, 400, /chat not found/],
+    ["sendMessage", { chat_id: 5, text: "x" }, 400, /^Bad Request: chat not found$/],
     ["sendMessage", { chat_id, text: "x".repeat(30_000) }, 400, /message is too long/],
     ["sendMessage", { chat_id, text: "x".repeat(3e6) }, 413, /256 KiB/],
     ["sendDocument", form(Buffer.alloc(52 << 20)), 413, /50 MiB/],

@@ -10,7 +10,7 @@ import { start, until } from "../../client/tests/cluster.js";
 import { fileStore } from "../../npm/node.js";
 import { BotProcess, skip } from "../support/bot-process.js";
 import { enter } from "../support/encrypted-clients.js";
-import { becomes } from "../support/eventually.js";
+import { becomes, eventually } from "../support/eventually.js";
 import { readScene, RELEASES, replaceNode } from "./recordings.js";
 
 /** Unpacks recorded files. `moved` keeps the place of each byte, because all ports of tests have five digits. */
@@ -52,5 +52,14 @@ for (const { version, folder: parent, shards } of RELEASES.filter(({ has }) => h
     assert.equal(await (await chat.openFile(queued)).text(), "The report");
     await chat.talk(conv).send("/new");
     await becomes(updates, ["/unconfirmed", "/offline", "/new"]);
+    await chat.talk(conv).sendFile(new Blob(["sound"], { type: "audio/ogg" }), { voice: { ms: 1_000, wave: [1] } });
+    await eventually(async () => (await bot.call("getUpdates")).result.at(-1).message.document);
+
+    const other = await BotProcess.create();
+    t.after(() => other.remove());
+    const { url } = await chat.call("POST /v1/bots/{user}/link", { user: "alerts" });
+    await other.succeed(["join", url, "--server", cluster.urls[0]]);
+    const { chats } = JSON.parse(await other.succeed(["chats", "--json"]));
+    assert.equal(chats[0].id, id, "the id outlasts a new link on another machine");
   });
 }

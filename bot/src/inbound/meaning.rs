@@ -1,0 +1,166 @@
+//! Meaning: turns a decrypted message of a permitted sender into records for the program.
+//!
+//! A sender can write any body, so each message that it names must be of a chat of that sender.
+
+use rookery_client::media::{self, Attachment};
+use serde::Deserialize;
+
+use crate::refusal::Refusal;
+use crate::store::content::{Content, File, POLL, Place, Playable, Poll};
+use crate::store::held::Arrival;
+use crate::store::records::{Action, Origin, Record, State};
+use crate::store::{Stored, Tables};
+use crate::text::Text;
+
+/// Kinds of content that become updates.
+pub(super) const KINDS: [&str; 7] =
+    ["text", media::KIND, POLL, ".edit", ".press", ".vote", ".addressed"];
+/// Number of characters in a `mid`.
+const MID_LENGTH: usize = 26;
+
+/// Body of a `.press`.
+#[derive(Deserialize)]
+struct Press {
+    mid: String,
+    data: String,
+}
+
+/// Body of an `.addressed`: a message of the sender in a group that the bot does not read.
+#[derive(Deserialize)]
+struct Addressed {
+    conv: String,
+    mid: String,
+    kind: String,
+    body: String,
+    reply_to: Option<String>,
+}
+
+pub(super) fn keep(tables: &Tables, message: &Arrival) -> Stored<()> {
+    match message.kind.as_str() {
+        ".press" => press(tables, message),
+        ".vote" => vote(tables, message),
+        ".edit" => edit(tables, message),
+        ".addressed" => addressed(tables, message),
+        _ => post(tables, message)?.map_or(Ok(()), |record| tables.add(record).map(drop)),
+    }
+}
+
+fn record_of(message: &Arrival, action: Action, content: Content) -> Record {
+    let Arrival { mid, conv, from, at, ttl_s, .. } = message;
+    Record {
+        at: *at,
+        mid: Some(mid.clone()),
+        expires_at: ttl_s.map(|seconds| at.saturating_add(u64::from(seconds) * 1_000)),
+        ..Record::new(conv, from, State::Received, action, content)
+    }
+}
+
+/// Returns the message that `reply_to` names. It counts only within the conversation.
+fn target_of(tables: &Tables, message: &Arrival) -> Stored<Option<Record>> {
+    let target = message.reply_to.as_deref().map(|mid| tables.record_of_mid(mid)).transpose()?;
+    Ok(target.flatten().filter(|it| it.is_message() && it.conv == message.conv))
+}
+
+fn post(tables: &Tables, message: &Arrival) -> Stored<Option<Record>> {
+    let action = Action::Post { reply_to: target_of(tables, message)?.map(|it| it.id) };
+    Ok(content_of(&message.kind, &message.body).map(|it| record_of(message, action, it)))
+}
+
+fn edit(tables: &Tables, message: &Arrival) -> Stored<()> {
+    let target = target_of(tables, message)?.filter(|it| it.from == message.from);
+    let Some(target) = target.filter(|it| it.content.poll.is_none()) else { return Ok(()) };
+    let Some(content) = content_of(target.content.kind(), &message.body) else { return Ok(()) };
+    tables.apply_edit(&tables.add(record_of(
+        message,
+        Action::Edit { target: target.id },
+        content,
+    ))?)
+}
+
+fn press(tables: &Tables, message: &Arrival) -> Stored<()> {
+    let Ok(Press { mid, data }) = serde_json::from_str(&message.body) else { return Ok(()) };
+    let Some(target) = tables.record_of_mid(&mid)?.filter(Record::is_message) else {
+        return Ok(());
+    };
+    let Some(label) = target.content.buttons.label_of(&data) else { return Ok(()) };
+    if !tables.may_command(&target.conv, &message.from)? {
+        return Ok(());
+    }
+    if !target.content.is_keyboard {
+        let action = Action::Press { target: target.id, data };
+        return tables.add(record_of(message, action, Content::default())).map(drop);
+    }
+    // In a group, Telegram makes the label a reply.
+    let action = Action::Post { reply_to: target.conv.starts_with("g:").then_some(target.id) };
+    let record = record_of(message, action, Text::plain(label).into());
+    tables.add(Record { conv: target.conv.clone(), origin: Origin::Keyboard, ..record })?;
+    // The button waits for an answer, and the program knows of no press.
+    let answer = Action::Answer { press: message.mid.clone(), is_alert: false };
+    let answer =
+        Record::new(&message.conv, &target.from, State::Queued, answer, Content::default());
+    match tables.add(answer) {
+        Ok(_) | Err(Refusal::QueueFull(_)) => Ok(()),
+        Err(refusal) => Err(refusal),
+    }
+}
+
+fn vote(tables: &Tables, message: &Arrival) -> Stored<()> {
+    let own = target_of(tables, message)?.filter(|it| it.state != State::Received);
+    let Some(mut target) = own else { return Ok(()) };
+    let Some(poll) = target.content.poll.as_mut().filter(|it| !it.is_closed) else { return Ok(()) };
+    let chosen: Vec<usize> = serde_json::from_str(&message.body).unwrap_or_default();
+    let chosen = if poll.many { &chosen[..] } else { &chosen[..chosen.len().min(1)] };
+    let options: Vec<usize> = (0..poll.options.len()).filter(|it| chosen.contains(it)).collect();
+    poll.votes.insert(message.from.clone(), options.clone());
+    tables.save(&target)?;
+    let record = |action| record_of(message, action, Content::default());
+    tables.add(record(Action::Vote { target: target.id, options }))?;
+    tables.add(Record { mid: None, ..record(Action::Tally { target: target.id }) }).map(drop)
+}
+
+fn addressed(tables: &Tables, message: &Arrival) -> Stored<()> {
+    let Ok(Addressed { conv, mid, kind, body, reply_to }) = serde_json::from_str(&message.body)
+    else {
+        return Ok(());
+    };
+    // The keys of callers have a space at the place of the `#`.
+    let key = format!("{conv}#{mid} {}", message.from);
+    let is_valid = conv.starts_with("g:")
+        && is_mid(&mid)
+        && ["text", media::KIND].contains(&kind.as_str())
+        && tables.account()?.is_some_and(|account| account.only_writes())
+        && tables.may_command(&conv, &message.from)?
+        && tables.record_of_key(&key)?.is_none();
+    let original = Arrival { conv, kind, body, reply_to, ..message.clone() };
+    let Some(record) = post(tables, &original)?.filter(|_| is_valid) else { return Ok(()) };
+    tables.add(Record { key: Some(key), origin: Origin::Author(mid), ..record }).map(drop)
+}
+
+/// Returns whether a text has the form of a `mid`. Nodes refuse a reply to any other.
+fn is_mid(text: &str) -> bool {
+    let is_digit = |byte: u8| b"0123456789ABCDEFGHJKMNPQRSTVWXYZ".contains(&byte);
+    text.len() == MID_LENGTH && text < "8" && text.bytes().all(is_digit)
+}
+
+fn content_of(kind: &str, body: &str) -> Option<Content> {
+    match kind {
+        media::KIND => file_in(body),
+        POLL => {
+            let Poll { question, options, many, .. } = serde_json::from_str(body).ok()?;
+            let poll = Some(Poll { question, options, many, ..Poll::default() });
+            Some(Content { poll, ..Content::default() })
+        }
+        _ => Some(Text::plain(body).into()),
+    }
+}
+
+fn file_in(body: &str) -> Option<Content> {
+    let mut attachment = Attachment::parse(body).ok()?;
+    let text = Text::plain(&attachment.text.take().unwrap_or_default());
+    let is_photo =
+        ["image/jpeg", "image/png", "image/webp", "image/gif"].contains(&&*attachment.media_type);
+    let (name, photo) = (attachment.file_name(), is_photo.then(|| attachment.media_type.clone()));
+    let playable = Playable::of(&attachment);
+    let place = Place::Cluster(Box::new(Attachment { thumb: None, ..attachment }));
+    Some(Content { file: Some(File { name, photo, playable, place }), ..text.into() })
+}

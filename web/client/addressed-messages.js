@@ -1,0 +1,24 @@
+// Addressed messages: a bot that only writes has no keys of its group. So the author of a command or a reply passes that
+// one message on, in the direct conversation.
+
+import { addresseesOf } from "./model/addressees.js";
+import { sendRequestOf } from "./model/draft.js";
+import { ADDRESSED } from "./presses.js";
+
+/** @import { Client } from "./chat.js" */
+/** @import { OutboxRow } from "./storage/data.js" */
+/** Part of the chat that this module uses. @typedef {Pick<Client, "emit" | "send" | "talk">} Host */
+
+/** Passes on a message that the cluster has accepted as `mid`. @param {Host} chat @param {OutboxRow} row @param {string} mid */
+export async function passOn(chat, { conv, cid, kind, body = "", reply_to, ttl_s }, mid) {
+  // The encryption knows the bots by their signed device chains.
+  /** @type {Promise<Record<string, string> | undefined> | undefined} */
+  let asked;
+  chat.emit("addressing", conv, (/** @type {typeof asked} */ task) => (asked = task));
+  const bots = await asked;
+  const answered = bots && reply_to ? await chat.talk(conv).find(reply_to) : undefined;
+  for (const [place, bot] of addresseesOf(bots, kind === "text" ? body : "", answered?.from).entries()) {
+    const draft = { kind: ADDRESSED, body: JSON.stringify({ conv, mid, kind, body, reply_to }), ttl: ttl_s };
+    void chat.send(sendRequestOf(`u:${bot}`, draft, `${cid}-bot-${place}`));
+  }
+}

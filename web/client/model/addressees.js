@@ -1,0 +1,14 @@
+// Addressees: the bots that get a message of a group, although they only write. Sender and input share this rule.
+
+const COMMAND = /^\/\w+@([a-z0-9._-]{1,64})/i;
+
+/**
+ * Returns the bots for which a message is meant: the one that its command names, and the author of the message that it answers.
+ *
+ * @param {Readonly<Record<string, string>> | undefined} bots Access of the bots in the group.
+ * @param {string} text @param {string} [answered] Author of the answered message.
+ */
+export function addresseesOf(bots, text, answered) {
+  const named = COMMAND.exec(text)?.[1].toLowerCase();
+  return Object.keys(bots ?? {}).filter((user) => bots?.[user] === "write" && [named, answered].includes(user));
+}
