@@ -2,12 +2,11 @@
 // one message on, in the direct conversation.
 
 import { addresseesOf } from "./model/addressees.js";
-import { sendRequestOf } from "./model/draft.js";
 import { ADDRESSED } from "./presses.js";
 
 /** @import { Client } from "./chat.js" */
 /** @import { OutboxRow } from "./storage/data.js" */
-/** Part of the chat that this module uses. @typedef {Pick<Client, "emit" | "send" | "talk">} Host */
+/** Part of the chat that this module uses. @typedef {Pick<Client, "emit" | "talk">} Host */
 
 /** Passes on a message that the cluster has accepted as `mid`. @param {Host} chat @param {OutboxRow} row @param {string} mid */
 export async function passOn(chat, { conv, cid, kind, body = "", reply_to, ttl_s }, mid) {
@@ -19,6 +18,7 @@ export async function passOn(chat, { conv, cid, kind, body = "", reply_to, ttl_s
   const answered = bots && reply_to ? await chat.talk(conv).find(reply_to) : undefined;
   for (const [place, bot] of addresseesOf(bots, kind === "text" ? body : "", answered?.from).entries()) {
     const draft = { kind: ADDRESSED, body: JSON.stringify({ conv, mid, kind, body, reply_to }), ttl: ttl_s };
-    void chat.send(sendRequestOf(`u:${bot}`, draft, `${cid}-bot-${place}`));
+    // A second tab that passes it on uses the same `cid`.
+    void chat.talk(`u:${bot}`).post(draft, { cid: `${cid}-bot-${place}` });
   }
 }

@@ -259,7 +259,7 @@ export class Leader {
     wire.send(/** @type {SendRequest} */ ({ to: conv, cid, ...withoutContentFields(content), ...sealed })).then(
       (ok) => {
         change({ mid: ok.mid, seq: ok.seq, at: ok.at, era: this.#data.era });
-        if (sealed?.kind === "mls") this.#passToBots({ ...content, conv, cid, seq, at }, ok.mid);
+        if (sealed?.kind === "mls") this.#passToBots({ ...content, conv, cid, from, seq, at }, ok.mid);
       },
       ({ fault }) => change({ refusal: fault }),
     );

@@ -1,11 +1,11 @@
-//! Chats: the methods that ask about a chat and its members. They answer from the store.
+//! Chats: the methods about a chat and its members. The store answers the questions.
 
 use serde_json::Value;
 
 use super::chat_of;
 use super::objects::Objects;
 use super::parameters::Parameters;
-use crate::bot::Bot;
+use crate::bot::{Bot, HTTP_PATIENCE};
 use crate::refusal::Refusal;
 use crate::store::chats::Chat;
 use crate::store::records::Standing;
@@ -38,6 +38,19 @@ pub(super) async fn admins(bot: &Bot, given: &Parameters) -> Result<Value, Refus
         let objects = Objects { account: &bot.account, tables };
         chat.admins.iter().map(|user| objects.member(user, Standing::Admin)).collect()
     })
+}
+
+pub(super) async fn leave(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
+    let conv = chat_of(bot, given).await?.conv;
+    let group =
+        conv.strip_prefix("g:").ok_or_else(|| Refusal::invalid("a bot can leave only a group"))?;
+    if !bot.store.with(|tables| tables.queued(&conv, 1))?.is_empty() {
+        return Err(Refusal::Unavailable(
+            "messages to this group wait: try again later".to_owned(),
+        ));
+    }
+    let left = bot.online(HTTP_PATIENCE).await?.client.leave_group(group).await;
+    left.map(|()| true.into()).map_err(|refused| Refusal::Unavailable(refused.to_string()))
 }
 
 pub(super) async fn type_in(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {

@@ -18,6 +18,8 @@ use crate::{loose, system};
 const ALBUM_MAX: usize = 10;
 /// Maximum number of options in a poll.
 const OPTIONS_MAX: usize = 12;
+/// Emoji of the dice, with their highest values.
+const DICE: [(&str, u128); 6] = [("🎲", 6), ("🎯", 6), ("🎳", 6), ("🏀", 5), ("⚽", 5), ("🎰", 64)];
 
 pub(super) async fn send_text(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
     let chat = chat_of(bot, given).await?;
@@ -66,6 +68,19 @@ pub(super) async fn send_location(bot: &Bot, given: &Parameters) -> Result<Value
     })?;
     post(bot, &chat_of(bot, given).await?, given, Content::of_location(latitude, longitude), None)
         .await
+}
+
+pub(super) async fn send_dice(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
+    let (emoji, sides) =
+        *DICE.iter().find(|it| Some(it.0) == given.get("emoji")).unwrap_or(&DICE[0]);
+    let value = u128::from_str_radix(&system::random(), 16).unwrap_or_default() % sides + 1;
+    let text = Text::plain(&format!("{emoji} {value}"));
+    let mut sent = post(bot, &chat_of(bot, given).await?, given, text.into(), None).await?;
+    // A repeated request gets the first throw.
+    let text = sent.as_object_mut().and_then(|it| it.remove("text")).unwrap_or_default();
+    let value = text.as_str().and_then(|it| it.rsplit(' ').next()?.parse::<u8>().ok());
+    sent["dice"] = json!({"emoji": emoji, "value": value});
+    Ok(sent)
 }
 
 pub(super) async fn send_poll(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {

@@ -33,6 +33,8 @@ methods! { |bot, given|
         "getChatMemberCount" => chats::member_count(bot, &given).await,
         "getChatMembersCount" => chats::member_count(bot, &given).await,
     ]
+    /// Refused without a connection, or while messages to the group wait
+    ["leaveChat" => chats::leave(bot, &given).await]
     /// `text`, with `parse_mode` or `entities`. All methods that send take `reply_markup`,
     /// `disable_notification`, and `reply_parameters` or `reply_to_message_id`
     ["sendMessage" => messages::send_text(bot, &given).await]
@@ -49,6 +51,8 @@ methods! { |bot, given|
     ["sendMediaGroup" => messages::send_album(bot, given).await]
     /// The location does not move
     ["sendLocation" => messages::send_location(bot, &given).await]
+    /// Shows the emoji and the number as a text
+    ["sendDice" => messages::send_dice(bot, &given).await]
     /// No poll is anonymous, and a quiz does not show its solution. After a stop, people can still vote,
     /// but the bot does not count it
     ["sendPoll" => messages::send_poll(bot, &given).await, "stopPoll" => changes::stop_poll(bot, &given).await]
@@ -72,8 +76,8 @@ methods! { |bot, given|
     ["pinChatMessage" => changes::pin(bot, given, true).await, "unpinChatMessage" => changes::pin(bot, given, false).await]
     /// `text`, `show_alert`
     ["answerCallbackQuery" => changes::answer(bot, &given)]
-    /// Each action shows as typing
-    ["sendChatAction" => chats::type_in(bot, &given).await]
+    /// Each action and each draft shows as typing
+    ["sendChatAction" => chats::type_in(bot, &given).await, "sendMessageDraft" => chats::type_in(bot, &given).await]
     /// For `/file/botTOKEN/PATH`
     ["getFile" => files::describe(bot, &given)]
     /// People see one list in all chats. It is part of the profile, so nodes can read it. Lists for one

@@ -212,4 +212,10 @@ test("a bot that only writes gets its commands and the replies to it, and nothin
   const start = performance.now();
   for (let i = 0; i < 3; i++) await call("getUpdates");
   assert.ok(performance.now() - start > 900, "a loop without a timeout is paced");
+
+  assert.equal(await call("sendMessageDraft", { draft_id: 1, text: "thinking" }), true);
+  const { dice } = await call("sendDice");
+  await shown(bob, ({ body }) => body === `🎲 ${dice.value}` && dice.value >= 1 && dice.value <= 6);
+  await eventually(async () => (await bot.call("leaveChat", { chat_id })).ok);
+  assert.equal((await next()).my_chat_member.new_chat_member.status, "left");
 });
