@@ -66,11 +66,11 @@ impl Account {
         previous: Option<&Self>,
     ) -> Result<(Self, String), Failed> {
         let is_short = previous.is_none_or(|it| it.id_key.is_some());
-        let (account, token) = Self::use_link(link, salt, is_short).await?;
+        let (account, token) = Self::redeem(link, salt, is_short).await?;
         let id_key = match previous {
             Some(previous) => previous.id_key.clone(),
             None if account.had_long_ids(&token).await? => {
-                let (other, token) = Self::use_link(link, salt, false).await?;
+                let (other, token) = Self::redeem(link, salt, false).await?;
                 // The log of the bot would keep all events for the first device.
                 let path = format!("/v1/devices/{}", account.device);
                 let _ends_by_itself =
@@ -83,7 +83,7 @@ impl Account {
         Ok((Self { id_key, ..account }, token))
     }
 
-    async fn use_link(link: &Link, salt: &str, is_short: bool) -> Result<(Self, String), Failed> {
+    async fn redeem(link: &Link, salt: &str, is_short: bool) -> Result<(Self, String), Failed> {
         let seed = derive(salt, &link.secret);
         let kind = if link.access == Access::Write { "writer" } else { "bot" };
         let digits =

@@ -212,7 +212,10 @@ impl Bot {
 
     /// Finds a chat. An unknown name waits for a connection, because the chat can be new.
     pub(crate) async fn find_chat(&self, name: &str, patience: Duration) -> Result<Chat, Refusal> {
-        let known = self.store.with(|tables| tables.chat(tables.find_chat(name)?.long_id()));
+        let known = self.store.with(|tables| {
+            let named = tables.find_chat(name)?;
+            Ok(tables.chat(named.long_id())?.filter(|stored| stored.conv == named.conv))
+        });
         if let Ok(Some(chat)) = known {
             return Ok(chat);
         }
@@ -292,7 +295,7 @@ pub(crate) fn keys_in(folder: &Path, account: &Account) -> PathBuf {
 }
 
 /// Leaves out the buttons that do not fit beside the text.
-fn fit(content: &mut Content) -> Result<(), Refusal> {
+pub(crate) fn fit(content: &mut Content) -> Result<(), Refusal> {
     // A caption is JSON within JSON.
     let body = match content.file {
         Some(_) => json!(content.text.body).to_string(),

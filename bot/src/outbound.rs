@@ -219,6 +219,10 @@ async fn submit<'a>(
     };
     let timers = bot.store.with(Tables::progress)?.timers;
     let ttl_s = timers.ttl_s(conv).filter(|_| !kind.starts_with('.'));
+    if let Some(seconds) = ttl_s {
+        let end = system::now_ms() + u64::from(seconds) * 1_000;
+        bot.store.with(|tables| tables.change_record(record.id, |it| it.expires_at = Some(end)))?;
+    }
     let letter = Letter {
         kind: kind.to_owned(),
         reply_to,
@@ -280,7 +284,10 @@ fn shown(bot: &Bot, id: u64) -> Result<String, Stop> {
 /// Stops a copy whose original is gone meanwhile, unless the bot itself has erased that later.
 fn check_source(bot: &Bot, copy: &Record) -> Result<(), Stop> {
     let Some(id) = copy.content.marks.source else { return Ok(()) };
-    let is_gone = |it: Record| !it.is_message() && it.deletion.is_none_or(|later| later < copy.id);
+    let is_gone = |it: Record| {
+        matches!(it.state, State::Failed(_))
+            || !it.is_message() && it.deletion.is_none_or(|later| later < copy.id)
+    };
     match bot.store.with(|tables| tables.record(id))?.is_some_and(is_gone) {
         true => Err(no_target().into()),
         false => Ok(()),

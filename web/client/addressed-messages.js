@@ -9,16 +9,27 @@ import { ADDRESSED } from "./presses.js";
 /** Part of the chat that this module uses. @typedef {Pick<Client, "emit" | "talk">} Host */
 
 /** Passes on a message that the cluster has accepted as `mid`. @param {Host} chat @param {OutboxRow} row @param {string} mid */
-export async function passOn(chat, { conv, cid, kind, body = "", reply_to, ttl_s }, mid) {
-  // The encryption knows the bots by their signed device chains.
-  /** @type {Promise<Record<string, string> | undefined> | undefined} */
-  let asked;
-  chat.emit("addressing", conv, (/** @type {typeof asked} */ task) => (asked = task));
-  const bots = await asked;
-  const answered = bots && reply_to ? await chat.talk(conv).find(reply_to) : undefined;
+export async function passOn(chat, { conv, cid, kind, body = "", reply_to, ttl_s, bots: shown }, mid) {
+  const bots = shown ?? (await botsOf(chat, conv));
+  if (!Object.values(bots ?? {}).includes("write")) return;
+  // A command goes on even if its quote cannot be loaded.
+  const answered = reply_to
+    ? await chat
+        .talk(conv)
+        .find(reply_to)
+        .catch(() => undefined)
+    : undefined;
   for (const [place, bot] of addresseesOf(bots, kind === "text" ? body : "", answered?.from).entries()) {
     const draft = { kind: ADDRESSED, body: JSON.stringify({ conv, mid, kind, body, reply_to }), ttl: ttl_s };
     // A second tab that passes it on uses the same `cid`.
     void chat.talk(`u:${bot}`).post(draft, { cid: `${cid}-bot-${place}` });
   }
+}
+
+/** Asks the encryption, which knows the bots by their signed device chains. @param {Host} chat @param {string} conv */
+function botsOf(chat, conv) {
+  /** @type {Promise<OutboxRow["bots"]> | undefined} */
+  let asked;
+  chat.emit("addressing", conv, (/** @type {typeof asked} */ task) => (asked = task));
+  return asked;
 }

@@ -10,6 +10,7 @@ import { completeStates } from "./message-actions.js";
 import { migrate } from "./messages/migration.js";
 import { touchedBy } from "./messages/notices.js";
 import { Purger } from "./messages/purger.js";
+import { canAddress } from "./model/addressees.js";
 import { withoutContentFields } from "./model/content-fields.js";
 import { UNSENT, attachmentOf, isChange, isSilent, isUnencrypted } from "./model/row.js";
 import { isLatePress } from "./presses.js";
@@ -234,7 +235,7 @@ export class Leader {
   }
 
   /** Sends a row of the outbox. @param {OutboxRow} row */
-  submit({ conv, cid, read, seq, refusal, at, from, key, mid, sealed, progress, ...content }) {
+  submit({ conv, cid, read, seq, refusal, at, from, key, mid, sealed, progress, bots, ...content }) {
     const wire = this.#wire;
     if (!wire || refusal || seq < UNSENT) return;
     if (read !== undefined) return this.#report(wire, conv, cid, read);
@@ -259,7 +260,8 @@ export class Leader {
     wire.send(/** @type {SendRequest} */ ({ to: conv, cid, ...withoutContentFields(content), ...sealed })).then(
       (ok) => {
         change({ mid: ok.mid, seq: ok.seq, at: ok.at, era: this.#data.era });
-        if (sealed?.kind === "mls") this.#passToBots({ ...content, conv, cid, from, seq, at }, ok.mid);
+        if (sealed?.kind === "mls" && canAddress(conv, content))
+          this.#passToBots({ ...content, conv, cid, from, seq, at, bots }, ok.mid);
       },
       ({ fault }) => change({ refusal: fault }),
     );
@@ -267,9 +269,6 @@ export class Leader {
 
   /** Gives a command or a reply in a group to the bots that cannot read it there. @param {OutboxRow} row @param {string} mid */
   #passToBots(row, mid) {
-    const { conv, kind, body, reply_to, client } = row;
-    const isTyped = (kind === "text" || kind === "media") && !client?.forwarded && !client?.import;
-    if (conv[0] !== "g" || !isTyped || !(reply_to || body?.startsWith("/"))) return;
     this.#passing = this.#passing
       .then(async () => (await import("./addressed-messages.js")).passOn(this.#chat, row, mid))
       .catch((error) => console.warn("rookery: cannot pass a message on to a bot:", error));

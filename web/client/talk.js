@@ -4,6 +4,7 @@ import * as actions from "./message-actions.js";
 import { clear, deleteMessage } from "./deletion-actions.js";
 import { Refusal } from "./http.js";
 import { live } from "./live.js";
+import { canAddress } from "./model/addressees.js";
 import { contentFieldsIn } from "./model/content-fields.js";
 import { sendRequestOf } from "./model/draft.js";
 import { UNSENT, isSilent } from "./model/row.js";
@@ -168,7 +169,11 @@ export class Talk {
   /** @param {string | Draft} draft @param {object} [more] Further fields of the stored row. */
   post(draft, more) {
     const fields = this.chat.options.seal && contentFieldsIn(Object(draft));
-    return this.chat.send({ ...sendRequestOf(this.conv, draft), ...fields, ...more });
+    const request = sendRequestOf(this.conv, draft);
+    // Only a bot that the author could see may get the message.
+    const show = (/** @type {object} */ bots) => Object.assign(request, { bots });
+    if (canAddress(this.conv, request)) this.chat.emit("writing-to-bots", this.conv, show);
+    return this.chat.send({ ...request, ...fields, ...more });
   }
 
   /** @param {Blob | Message} file @param {FileOptions} [options] @returns {Promise<Message>} */

@@ -245,6 +245,10 @@ class Encryption {
         // The message makes another attempt, and shows its failure.
         this.#prepare(conv).catch((error) => console.debug("rookery: cannot prepare the keys of a group:", error)),
       ),
+      chat.on("writing-to-bots", (conv, show) => {
+        const state = this.#states.get(conv);
+        if (state?.isWatched) show(state.peek().bots ?? {});
+      }),
       chat.on("addressing", (conv, waitFor) =>
         waitFor?.(this.#ready().then(async ({ readers }) => (await readers.of(conv)).bots)),
       ),

@@ -5,6 +5,7 @@
 use rookery_client::media::{self, Attachment};
 use serde::Deserialize;
 
+use crate::account::Account;
 use crate::refusal::Refusal;
 use crate::store::content::{Content, File, POLL, Place, Playable, Poll};
 use crate::store::held::Arrival;
@@ -15,6 +16,8 @@ use crate::text::Text;
 /// Kinds of content that become updates.
 pub(super) const KINDS: [&str; 7] =
     ["text", media::KIND, POLL, ".edit", ".press", ".vote", ".addressed"];
+/// Maximum number of options in a poll that becomes an update. Each reply to it repeats them.
+const RECEIVED_OPTIONS_MAX: usize = 100;
 /// Number of characters in a `mid`.
 const MID_LENGTH: usize = 26;
 
@@ -123,17 +126,25 @@ fn addressed(tables: &Tables, message: &Arrival) -> Stored<()> {
     else {
         return Ok(());
     };
-    // The keys of callers have a space at the place of the `#`.
-    let key = format!("{conv}#{mid} {}", message.from);
+    let key = Record::own_key(&conv, &format!("{mid} {}", message.from));
+    let Some(bot) = tables.account()?.filter(Account::only_writes) else { return Ok(()) };
     let is_valid = conv.starts_with("g:")
         && is_mid(&mid)
         && ["text", media::KIND].contains(&kind.as_str())
-        && tables.account()?.is_some_and(|account| account.only_writes())
-        && tables.may_command(&conv, &message.from)?
+        && tables.chat_or_new(&conv)?.may_post(&message.from)
         && tables.record_of_key(&key)?.is_none();
     let original = Arrival { conv, kind, body, reply_to, ..message.clone() };
-    let Some(record) = post(tables, &original)?.filter(|_| is_valid) else { return Ok(()) };
+    // The answered message can be older than the folder, so each reply counts.
+    let is_meant = original.reply_to.is_some() || names(&original.body, &bot.user);
+    let record = post(tables, &original)?.filter(|_| is_valid && is_meant);
+    let Some(record) = record else { return Ok(()) };
     tables.add(Record { key: Some(key), origin: Origin::Author(mid), ..record }).map(drop)
+}
+
+/// Returns whether a text begins with a command for a bot.
+fn names(text: &str, bot: &str) -> bool {
+    let named = text.strip_prefix('/').and_then(|it| it.split_once('@')?.1.get(..bot.len()));
+    named.is_some_and(|name| name.eq_ignore_ascii_case(bot))
 }
 
 /// Returns whether a text has the form of a `mid`. Nodes refuse a reply to any other.
@@ -147,8 +158,9 @@ fn content_of(kind: &str, body: &str) -> Option<Content> {
         media::KIND => file_in(body),
         POLL => {
             let Poll { question, options, many, .. } = serde_json::from_str(body).ok()?;
+            let is_valid = (1..=RECEIVED_OPTIONS_MAX).contains(&options.len());
             let poll = Some(Poll { question, options, many, ..Poll::default() });
-            Some(Content { poll, ..Content::default() })
+            is_valid.then(|| Content { poll, ..Content::default() })
         }
         _ => Some(Text::plain(body).into()),
     }

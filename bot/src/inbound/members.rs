@@ -11,8 +11,7 @@ use crate::store::{Stored, Tables};
 /// Stores the updates for a change. `group` is the state before it.
 pub(super) fn keep(tables: &Tables, change: &Change, group: &Chat, me: &str) -> Stored<()> {
     let Change { conv, seq, at, by, .. } = change;
-    // The keys of callers have a space at the place of the `#`.
-    let key = format!("{conv}#{seq} {at}");
+    let key = Record::own_key(conv, &format!("{seq} {at}"));
     if tables.record_of_key(&key)?.is_some() || tables.progress()?.stage != Stage::Ready {
         return Ok(());
     }
@@ -30,12 +29,12 @@ fn actions_of(change: &Change, group: &Chat, me: &str) -> Vec<Action> {
     let leaves = |user: &String| {
         let was_admin = group.standing_of(user) == Standing::Admin;
         let before = if was_admin { Standing::Admin } else { Standing::Member };
-        [moves(user, before, Standing::Outside), Action::Farewell(user.clone())]
+        [moves(user, before, Standing::Outside), Action::Left(user.clone())]
     };
     match &change.news {
-        News::Created { .. } => vec![enters(me), Action::Welcome(vec![me.to_owned()])],
+        News::Created { .. } => vec![enters(me), Action::Joined(vec![me.to_owned()])],
         News::Added { users, .. } => {
-            users.iter().map(|user| enters(user)).chain([Action::Welcome(users.clone())]).collect()
+            users.iter().map(|user| enters(user)).chain([Action::Joined(users.clone())]).collect()
         }
         News::Removed { users } => users.iter().flat_map(leaves).collect(),
         News::Left => leaves(&change.by).into(),

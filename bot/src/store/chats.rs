@@ -1,6 +1,6 @@
 //! Chats: the groups of the bot, the people that it knows, and their right to command it.
 
-use rookery_client::protocol::{Group, Role, conversation_id};
+use rookery_client::protocol::{Group, Posters, Role, conversation_id};
 use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization;
 
@@ -25,6 +25,9 @@ pub(crate) struct Chat {
     pub(crate) members: Vec<String>,
     #[serde(default)]
     pub(crate) admins: Vec<String>,
+    /// Whether only admins can post in the group.
+    #[serde(default)]
+    pub(crate) is_restricted: bool,
     /// Ids of the records that the bot has pinned, the newest last.
     #[serde(default)]
     pub(crate) pins: Vec<u64>,
@@ -46,6 +49,14 @@ impl Chat {
         }
     }
 
+    pub(crate) fn may_post(&self, user: &str) -> bool {
+        match self.standing_of(user) {
+            Standing::Outside => false,
+            Standing::Member => !self.is_restricted,
+            Standing::Admin => true,
+        }
+    }
+
     /// Returns the other user of a direct chat.
     pub(crate) fn user(&self) -> Option<&str> {
         self.conv.strip_prefix("u:")
@@ -60,7 +71,9 @@ impl Chat {
 impl Tables {
     /// Returns the chat with a short or a long id.
     pub(crate) fn chat(&self, id: ChatId) -> Stored<Option<Chat>> {
-        self.get(table_of(id), &self.long_id(id)?.to_string())
+        let chat = self.get(table_of(id), &self.long_id(id)?.to_string())?;
+        let owner = self.owner_of(id)?;
+        Ok(chat.filter(|chat| owner.is_none_or(|conv| conv == chat.conv)))
     }
 
     /// Returns a stored chat, or else one without members that has its former title or its name.
@@ -107,6 +120,7 @@ impl Tables {
             // Nodes let only the owner add a bot.
             chat.is_trusted = true;
             chat.members = group.members.iter().map(|member| member.user.clone()).collect();
+            chat.is_restricted = group.post == Posters::Admins;
             let admins = group.members.iter().filter(|member| member.role == Role::Admin);
             chat.admins = admins.map(|member| member.user.clone()).collect();
         })
@@ -137,11 +151,11 @@ impl Tables {
         {
             return self.chat_or_new(&direct(&user.to_lowercase()));
         }
-        let id = self.long_id(name.parse().map_or_else(|_| ChatId::of(&name), ChatId))?;
+        let id = name.parse().map_or_else(|_| ChatId::of(&name), ChatId);
         if let Some(chat) = self.chat(id)? {
             return Ok(chat);
         }
-        if self.get(&FORMER, &id.to_string())?.is_some() {
+        if self.get(&FORMER, &self.long_id(id)?.to_string())?.is_some() {
             return Err(Refusal::left_group());
         }
         let name = folded(typed);

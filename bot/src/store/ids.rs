@@ -38,7 +38,7 @@ impl Tables {
         self.put(&OWNERS, &id.to_string(), &conv.to_owned())
     }
 
-    fn owner_of(&self, id: ChatId) -> Stored<Option<String>> {
+    pub(super) fn owner_of(&self, id: ChatId) -> Stored<Option<String>> {
         self.get(&OWNERS, &id.to_string())
     }
 }

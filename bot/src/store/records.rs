@@ -46,7 +46,7 @@ pub(crate) struct Record {
     pub(crate) content: Content,
     #[serde(default)]
     pub(crate) origin: Origin,
-    /// Time at which a received message disappears, in Unix milliseconds.
+    /// Time at which the message disappears, in Unix milliseconds.
     #[serde(default)]
     pub(crate) expires_at: Option<u64>,
     /// Id of the record by which the bot erases this message.
@@ -129,9 +129,9 @@ pub(crate) enum Action {
         after: Standing,
     },
     /// Line in a group about new members.
-    Welcome(Vec<String>),
+    Joined(Vec<String>),
     /// Line in a group about a former member.
-    Farewell(String),
+    Left(String),
 }
 
 impl Record {
@@ -158,6 +158,11 @@ impl Record {
             expires_at: None,
             deletion: None,
         }
+    }
+
+    /// Returns a key against repetitions that no caller can choose. Theirs have a space behind `conv`.
+    pub(crate) fn own_key(conv: &str, name: &str) -> String {
+        format!("{conv}#{name}")
     }
 
     /// Returns whether this is a message of its own, which is not erased and has not disappeared.

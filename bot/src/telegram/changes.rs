@@ -5,10 +5,11 @@ use serde_json::Value;
 use super::messages::{not_blank, result};
 use super::parameters::Parameters;
 use super::{chat_of, files, keyboard, named, objects};
-use crate::bot::{Bot, Order};
+use crate::bot::{Bot, Order, fit};
 use crate::loose;
 use crate::refusal::Refusal;
 use crate::spool::SpoolFile;
+use crate::store::Tables;
 use crate::store::content::{Content, File};
 use crate::store::records::{Action, Origin, Record};
 use crate::text::Text;
@@ -85,9 +86,11 @@ pub(super) async fn react(bot: &Bot, given: &Parameters) -> Result<Value, Refusa
 /// Pins or unpins a message. Without `message_id`, unpins the one that the bot has pinned last.
 pub(super) async fn pin(bot: &Bot, mut given: Parameters, is_on: bool) -> Result<Value, Refusal> {
     let chat = chat_of(bot, &given).await?;
-    if let (false, None, Some(last)) = (is_on, given.number::<u64>("message_id"), chat.pins.last())
-    {
-        given.add("message_id".to_owned(), last.to_string())?;
+    if !is_on && given.number::<u64>("message_id").is_none() {
+        let pinned = |tables: &Tables| chat.pins.iter().map(|id| tables.message(*id)).collect();
+        let pinned: Vec<Option<Record>> = bot.store.with(pinned)?;
+        let last = pinned.into_iter().flatten().next_back();
+        given.add("message_id".to_owned(), last.map_or(0, |it| it.id).to_string())?;
     }
     let target = named(bot, &chat, &given, if is_on { "pin" } else { "unpin" })?;
     if target.origin != Origin::Chat {
@@ -120,7 +123,11 @@ pub(super) fn answer(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
     let text = given.get("text").unwrap_or_default();
     let content = Text::plain(&text[..text.floor_char_boundary(ANSWER_MAX)]).into();
     let action = Action::Answer { press, is_alert: given.flag("show_alert") };
-    bot.accept(Order::new(&conv, action, content)).map(|_| true.into())
+    match bot.accept(Order::new(&conv, action, content)) {
+        // The button frees itself after a while.
+        Err(Refusal::QueueFull(_) | Refusal::Unavailable(_)) if text.is_empty() => Ok(true.into()),
+        accepted => accepted.map(|_| true.into()),
+    }
 }
 
 /// Returns the named message, if the bot can edit it.
@@ -151,9 +158,15 @@ async fn edit(
     if target.content.is_keyboard && content.buttons.rows().is_empty() {
         content.edit(&target.content);
     }
+    content.text = text;
+    // The edit is sent with the file or the poll of its message.
+    let mut whole = target.content.clone();
+    whole.edit(&content);
+    fit(&mut whole)?;
     let (file, spooled) = file.unzip();
     let action = Action::Edit { target: target.id };
-    let order = Order::new(&target.conv, action, Content { text, file, ..content });
+    let order =
+        Order::new(&target.conv, action, Content { buttons: whole.buttons, file, ..content });
     let (files, key) = (Vec::from_iter(spooled.flatten()), given.key.clone());
     bot.accept_and_wait(Order { files, key, ..order }).await?;
     result(bot, target.id)

@@ -19,6 +19,7 @@ use crate::exchange::{self, Response};
 use crate::refusal::{Refusal, quoted};
 use crate::spool::{SpoolFile, ending_of};
 use crate::store::content::{File, Form, Place, Playable};
+use crate::store::records::{Origin, Record};
 
 /// Time without progress after which a transfer fails.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -27,7 +28,7 @@ const CHUNK: u64 = 1 << 16;
 
 /// Answers `getFile`.
 pub(super) fn describe(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
-    let (id, file) = find(bot, given.required("file_id")?)?;
+    let (Record { id, .. }, file) = find(bot, given.required("file_id")?)?;
     let mut object = objects::file_ids(id, &file);
     object["file_path"] = format!("files/file{id}.{}", ending_of(&file.name)).into();
     Ok(object)
@@ -78,7 +79,15 @@ pub(super) async fn take(
                 "rookery-bot loads no addresses: upload the file, or name its file_id",
             ));
         }
-        None => again(bot, find(bot, given.required(field)?)?.1).await?,
+        None => match find(bot, given.required(field)?)? {
+            // The bot would not hear of the erasure of a message that its author has passed on.
+            (Record { origin: Origin::Author(_), .. }, _) => {
+                return Err(Refusal::invalid(
+                    "this file_id is of a group that the bot does not read",
+                ));
+            }
+            (_, file) => again(bot, file).await?,
+        },
     };
     let form = match file_type {
         "photo" if file.photo.is_none() => {
@@ -115,10 +124,11 @@ pub(super) async fn again(bot: &Bot, file: File) -> Result<(File, Option<SpoolFi
     }
 }
 
-fn find(bot: &Bot, file_id: &str) -> Result<(u64, File), Refusal> {
+fn find(bot: &Bot, file_id: &str) -> Result<(Record, File), Refusal> {
     let id = file_id.strip_prefix("file").and_then(|id| id.parse().ok()).unwrap_or(0);
-    let file = bot.store.with(|tables| tables.message(id))?.and_then(|record| record.content.file);
-    Ok((id, file.ok_or_else(|| Refusal::invalid("invalid file_id"))?))
+    let record = bot.store.with(|tables| tables.message(id))?;
+    let found = record.and_then(|mut record| record.content.file.take().map(|file| (record, file)));
+    found.ok_or_else(|| Refusal::invalid("invalid file_id"))
 }
 
 async fn media(bot: &Bot) -> Result<Media, Refusal> {

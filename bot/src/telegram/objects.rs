@@ -126,11 +126,11 @@ impl Objects<'_> {
                     message["reply_to_message"] = self.single_message(&answered)?;
                 }
             }
-            Action::Welcome(users) => {
+            Action::Joined(users) => {
                 message["new_chat_members"] =
                     users.iter().map(|it| self.user(it)).collect::<Stored<_>>()?;
             }
-            Action::Farewell(user) => message["left_chat_member"] = self.user(user)?,
+            Action::Left(user) => message["left_chat_member"] = self.user(user)?,
             _ => {}
         }
         Ok(message)

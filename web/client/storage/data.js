@@ -13,8 +13,9 @@ import { WriteQueue } from "./write-queue.js";
 
 /**
  * Message or report that no node has confirmed. `read` marks a report: the `seq` up to which the user has read.
+ * `bots`: access of the bots in the group, as the screen has shown it to the author.
  *
- * @typedef {Row & { cid: string, read?: number }} OutboxRow
+ * @typedef {Row & { cid: string, read?: number, bots?: Record<string, string> }} OutboxRow
  */
 
 /**
