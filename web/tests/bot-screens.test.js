@@ -120,6 +120,18 @@ browserTest("an admin adds a bot, reads its alert, presses its buttons, and dele
   await button(ann, "Silence").waitFor({ state: "detached" });
   await assertAbsent(row.filter({ hasText: /edited/ }));
 
+  const pictureOf = async (width) => {
+    const bytes = await ann.screenshot({ clip: { x: 0, y: 0, width, height: 30 } });
+    return new Blob([bytes], { type: "image/png" });
+  };
+  const widths = () =>
+    ann.locator("media-picture.loaded img.full").evaluateAll((all) => all.map((it) => it.naturalWidth));
+  const photo = await bot.chat.talk(conv).sendFile(await pictureOf(40));
+  await becomes(widths, [40]);
+  const other = await bot.chat.talk(`u:${bot.user}`).sendFile(await pictureOf(50));
+  await bot.chat.talk(conv).edit(photo, other.body);
+  await becomes(widths, [50]);
+
   await ann.locator("talk-view .identity").click();
   await button(ann, /Alerts.*Only writes.*Bot/).waitFor();
   await ann.locator(".outdated").getByText(bob.user).waitFor();

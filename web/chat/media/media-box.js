@@ -2,7 +2,7 @@
 
 import { el } from "../ui/element.js";
 import { filePage, fileTile } from "./file-tile.js";
-import { factsOf, saveFile } from "./media-files.js";
+import { factsOf, fileKey, saveFile } from "./media-files.js";
 import { MediaPicture } from "./media-picture.js";
 import { inOrder, linesOf } from "../messages/message-blocks.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
@@ -28,7 +28,7 @@ const LINE = 250;
 export class MediaBox extends HTMLElement {
   /** @type {Map<string, MediaPicture>} */
   #pictures = new Map();
-  /** Keys of the shown messages. */
+  /** Keys of the shown files. */
   #shown = "";
   /** @type {VoiceMessage | undefined} */
   #voice;
@@ -45,7 +45,8 @@ export class MediaBox extends HTMLElement {
     if (form === "photo" || form === "video") this.#showPictures(messages, context);
     else if (form === "file") this.#showFile(message, file, context);
     else {
-      this.#voice ??= new VoiceMessage();
+      if (!this.#voice || this.#shown !== fileKey(message)) this.#voice = new VoiceMessage();
+      this.#shown = fileKey(message);
       if (!this.contains(this.#voice)) this.replaceChildren(this.#voice);
       this.#voice.show(message, context);
     }
@@ -58,15 +59,15 @@ export class MediaBox extends HTMLElement {
   #showPictures(messages, context) {
     const sorted = inOrder(messages);
     for (const message of sorted) {
-      const picture = this.#pictures.get(message.key) ?? new MediaPicture();
-      this.#pictures.set(message.key, picture);
+      const picture = this.#pictures.get(fileKey(message)) ?? new MediaPicture();
+      this.#pictures.set(fileKey(message), picture);
       picture.show(message, context);
     }
     const files = sorted.map((message) => /** @type {Partial<MediaFile>} */ (mediaOf(message) ?? {}));
-    const shown = JSON.stringify([sorted.map(({ key }) => key), files.map(({ w, h }) => [w, h])]);
+    const shown = JSON.stringify([sorted.map(fileKey), files.map(({ w, h }) => [w, h])]);
     if (shown === this.#shown) return;
     this.#shown = shown;
-    const pictures = sorted.map(({ key }) => /** @type {MediaPicture} */ (this.#pictures.get(key)));
+    const pictures = sorted.map((each) => /** @type {MediaPicture} */ (this.#pictures.get(fileKey(each))));
     const [first] = /** @type {[MediaPicture]} */ (pictures);
     if (pictures.length === 1) {
       const [width, height] = fit(files[0] ?? {});
@@ -100,6 +101,7 @@ export class MediaBox extends HTMLElement {
    * @param {Context} context
    */
   #showFile(message, file, { chat, talk }) {
+    this.#shown = "";
     const isSending = message.state === "waiting" && message.progress !== undefined;
     const mark = ringButton(isSending ? "close" : "save", isSending ? t("Cancel sending") : t("Save"), () => {
       if (isSending) void talk.discard(message);

@@ -15,15 +15,20 @@ const KEPT = 120;
 /** Time in which the browser begins to save a file. */
 const SAVE_MS = 60_000;
 
-/** Addresses of loaded pictures by the key of the message, the one used last at the end. @type {Map<string, string>} */
+/** Addresses of loaded pictures by `fileKey`, the one used last at the end. @type {Map<string, string>} */
 const addresses = new Map();
+
+/** Key of the file that a message shows now. An edit can replace a received one, and an own one gets its id late. @param {Message} message */
+export const fileKey = (message) =>
+  message.state === "received" ? `${message.key} ${mediaOf(message)?.id}` : message.key;
 
 /**
  * Address of a picture that is already loaded.
  *
  * @param {Message} message
  */
-export function knownAddress({ key }) {
+export function knownAddress(message) {
+  const key = fileKey(message);
   const address = addresses.get(key);
   if (address) {
     addresses.delete(key);
@@ -45,7 +50,7 @@ export async function loadAddress(chat, message, options) {
   const blob = await chat.openFile(message, options);
   // The viewer and the conversation can load the same picture at the same time.
   const address = knownAddress(message) ?? URL.createObjectURL(blob);
-  addresses.set(message.key, address);
+  addresses.set(fileKey(message), address);
   for (const [key, old] of addresses) {
     if (addresses.size <= KEPT) break;
     URL.revokeObjectURL(old);
