@@ -3,8 +3,8 @@
 //! Promises  that an update was encrypted by the known keys of a person who may command the bot.
 //!           Only the changes of members are reports of the nodes.
 
-mod meaning;
 mod members;
+mod messages;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use rookery_client::protocol::{Change, Message};
@@ -125,7 +125,7 @@ impl<'a> Inbound<'a> {
         let (encryption, sealed) = (&self.session.encryption, Arrival::from(message.clone()));
         let step = match encryption.open(Event::Message { n: 0, message }).await {
             Some((Event::Message { message, .. }, Protection::Encrypted))
-                if meaning::KINDS.contains(&message.kind.as_str()) =>
+                if messages::KINDS.contains(&message.kind.as_str()) =>
             {
                 let contact = encryption.contact(&message.from).await;
                 judge(message.into(), contact.map_err(|fault| unavailable(&fault))?)
@@ -260,7 +260,7 @@ pub(crate) fn pass(tables: &Tables, message: Arrival) -> Stored<()> {
     }
     match tables.record_of_mid(&message.mid)? {
         Some(_) => Ok(()),
-        None => meaning::keep(tables, &message),
+        None => messages::keep(tables, &message),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Meaning: turns a decrypted message of a permitted sender into records for the program.
+//! Messages: turns a decrypted message of a permitted sender into records for the program.
 //!
 //! A sender can write any body, so each message that it names must be of a chat of that sender.
 
