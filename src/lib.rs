@@ -11,7 +11,7 @@
 //! sender ─ gateway ─ router ─ shard leader ─ Raft log ─ mailbox ─ router ─ gateway ─ recipient
 //! ```
 //!
-//! `docs/internals/architecture.md` follows a message through the functions on this path.
+//! `docs/internals/node.md` follows a message through the functions on this path.
 //!
 //! # Modules
 //!

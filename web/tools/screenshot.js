@@ -1,4 +1,4 @@
-// Makes the picture of the README: `node tools/screenshot.js`. It shows the demonstration of `rookery dev`, with the
+// Makes the pictures of the README and of `docs/use`: `node tools/screenshot.js`. It shows the demonstration of `rookery dev`, with the
 // pages of this working tree, as Mia sees it on a desktop and Leo on a phone. The machine needs a font with emoji,
 // such as Noto Color Emoji.
 
@@ -8,9 +8,7 @@ import { chromium } from "playwright-core";
 import { start } from "../client/tests/cluster.js";
 import { program, QUIET } from "../tests/support/chromium.js";
 
-/** @import { Browser, BrowserContextOptions, Page } from "playwright-core" */
-
-const PICTURE = fileURLToPath(new URL("../../docs/images/chat.webp", import.meta.url));
+/** @import { Browser, BrowserContextOptions, Locator, Page } from "playwright-core" */
 
 const ACCOUNTS = `demo_accounts = [
   { user = "mia-keller", name = "Mia Keller", password = "look around" },
@@ -84,6 +82,31 @@ async function toWebp(png) {
   return canvas.toDataURL("image/webp", 0.9).replace(/^.*,/, "");
 }
 
+/** Writes a picture into the manual. @param {string} name @param {Buffer} png @param {Page} page Converts it. */
+async function save(name, png, page) {
+  const path = fileURLToPath(new URL(`../../docs/images/${name}.webp`, import.meta.url));
+  await writeFile(path, await page.evaluate(toWebp, png.toString("base64")), "base64");
+  console.log(path);
+}
+
+/** Saves the small pictures for the tasks of `docs/use`. @param {Page} page With an open group. @param {Page} converter */
+async function saveTasks(page, converter) {
+  /** @param {string} name @param {Locator} part */
+  const saveAndClose = async (name, part) => {
+    await save(name, await part.screenshot({ animations: "disabled", scale: "css" }), converter);
+    await page.keyboard.press("Escape");
+  };
+  await page.getByRole("log").getByText("The forecast").click({ button: "right" });
+  await saveAndClose("message-menu", page.getByRole("menu"));
+  await page.locator("talk-view > .bar").getByRole("button", { name: "Actions" }).click();
+  await page.getByRole("menuitem", { name: "Disappearing messages" }).click();
+  await saveAndClose("timer", page.getByRole("dialog", { name: "Disappearing messages" }));
+  await page.getByRole("button", { name: "New conversation" }).click();
+  await page.getByRole("button", { name: "New group" }).click();
+  await page.getByLabel("Group name").fill("Book club");
+  await saveAndClose("new-group", page.locator("new-group-sheet"));
+}
+
 const cluster = await start(1, ACCOUNTS);
 const browser = await chromium.launch({ executablePath: program, args: QUIET });
 try {
@@ -108,8 +131,8 @@ try {
   const page = await browser.newPage({ viewport: { width: 1500, height: 800 }, deviceScaleFactor: SCALE });
   await page.setContent(`<!doctype html><style>${STYLE}</style>${screens}`);
   const png = await page.locator("body").screenshot({ omitBackground: true });
-  await writeFile(PICTURE, await page.evaluate(toWebp, png.toString("base64")), "base64");
-  console.log(PICTURE);
+  await save("chat", png, page);
+  await saveTasks(mia, page);
 } finally {
   await browser.close();
   await cluster.stop();
