@@ -15,6 +15,8 @@ export const DOMAIN = "chat.example.org";
 const SYSTEMCTL = `#!/bin/sh
 command_of() { sed -n "s|^ExecStart=||p" "$ROOT/etc/systemd/system/$1.service" | sed "s| /| $ROOT/|g; s|%i|$node|"; }
 for word; do case $word in rookery@*) node=\${word#*@} ;; esac; done
+# Like systemd, run one job of the node at a time: the caller of an earlier one can have been killed.
+case $1 in restart | enable) exec 9> "$ROOT/job"; flock 9 ;; esac
 pid=$(cat "$ROOT/pid" 2> /dev/null)
 case $1 in
   start) exec $(command_of "$2") ;;
@@ -25,7 +27,7 @@ case $1 in
 esac
 mkdir -p "$ROOT/var/lib/rookery" "$ROOT/var/log/rookery"
 sed -n 's|^ExecStartPre=-+||p' "$ROOT"/etc/systemd/system/rookery@.service.d/*.conf 2> /dev/null | sh
-$(command_of rookery@) >> "$ROOT/log" 2>&1 < /dev/null &
+$(command_of rookery@) >> "$ROOT/log" 2>&1 < /dev/null 9>&- &
 echo $! > "$ROOT/pid"
 `;
 

@@ -50,9 +50,12 @@ async function startTraffic(internet, machines) {
       await pause(400);
     }
   })();
-  return async () => {
+  const stop = () => {
     isRunning = false;
-    await sending;
+    return sending;
+  };
+  const nothingIsLost = async () => {
+    await stop();
     const stored = [];
     for (let before = ""; before !== undefined;) {
       const page = await call("bob", `/v1/conversations/u:ann/messages?limit=100${before && `&before=${before}`}`);
@@ -65,6 +68,7 @@ async function startTraffic(internet, machines) {
       confirmed,
     );
   };
+  return { stop, nothingIsLost };
 }
 
 /** A program that passes the checks, but cannot run a node, is swapped back. So it is after a power cut. */
@@ -109,25 +113,28 @@ namespaceTest(
     await internet.copyRecords(await c.rookery(0, ...(await a.invite())));
     const [old, present] = await Promise.all([PREVIOUS.previous, program].map((path) => versionOf(a, path)));
     const [config, unit] = [await readFile(a.config, "utf8"), await backupUnit(a)];
-    const nothingIsLost = await startTraffic(internet, machines);
+    const traffic = await startTraffic(internet, machines);
+    try {
+      for (const machine of machines) machine.program = program;
+      assert.match(await a.rookery(2, "upgrade", a.config), /no usable version/);
+      assert.match(await a.rookery(2, "upgrade", "--back"), /keeps no earlier version/);
+      await survivesBrokenProgram(internet, a, old);
+      await onEach(machines, present, program);
+      assert.notEqual(await backupUnit(a), unit);
+      assert.match(await a.rookery(0, "upgrade", program), /already runs this program/);
+      assert.match(await a.rookery(2, "upgrade", PREVIOUS.previous), /--back/);
 
-    for (const machine of machines) machine.program = program;
-    assert.match(await a.rookery(2, "upgrade", a.config), /no usable version/);
-    assert.match(await a.rookery(2, "upgrade", "--back"), /keeps no earlier version/);
-    await survivesBrokenProgram(internet, a, old);
-    await onEach(machines, present, program);
-    assert.notEqual(await backupUnit(a), unit);
-    assert.match(await a.rookery(0, "upgrade", program), /already runs this program/);
-    assert.match(await a.rookery(2, "upgrade", PREVIOUS.previous), /--back/);
+      await appendFile(a.config, "\n[setting_of_the_new_version]\n");
+      await onEach(machines, old, "--back");
+      assert.deepEqual([await readFile(a.config, "utf8"), await backupUnit(a)], [config, unit]);
+      assert.match(await readFile(`${a.config}.replaced`, "utf8"), /setting_of_the_new_version/);
 
-    await appendFile(a.config, "\n[setting_of_the_new_version]\n");
-    await onEach(machines, old, "--back");
-    assert.deepEqual([await readFile(a.config, "utf8"), await backupUnit(a)], [config, unit]);
-    assert.match(await readFile(`${a.config}.replaced`, "utf8"), /setting_of_the_new_version/);
-
-    await onEach(machines, present, program, "--without-backup");
-    await a.rookery(0, "upgrade", "--finish");
-    assert.match(await a.rookery(2, "upgrade", "--back"), /keeps no earlier version/);
-    await nothingIsLost();
+      await onEach(machines, present, program, "--without-backup");
+      await a.rookery(0, "upgrade", "--finish");
+      assert.match(await a.rookery(2, "upgrade", "--back"), /keeps no earlier version/);
+    } finally {
+      await traffic.stop();
+    }
+    await traffic.nothingIsLost();
   },
 );

@@ -257,7 +257,8 @@ test("the last head of a removed device restores whole, and no later one counts"
   });
   assert.deepEqual(await phone.texts(OLD), ["honest"]);
   serve(late);
-  await phone.save();
+  // The node goes on serving this head, so only the first write succeeds. That can be an automatic one.
+  for (let run = 0; run < 2; run++) await phone.save().catch((error) => assert.equal(error.cause?.code, "conflict"));
   assert.deepEqual([phone.encryption.backup.value.notice, await phone.texts(OLD)], ["older", ["honest"]]);
   await phone.stop();
   serve(honest);
