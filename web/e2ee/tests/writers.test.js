@@ -42,10 +42,10 @@ test("with all its keys and all stored messages, a writer reads nothing of its g
   const { keyStore, rows } = recordedStore();
   const bot = await joinAsBot(url, link, { keyStore });
   clients.push(bot);
-  const alert = await bot.chat.talk(conv).send({ body: "disk full", spans: [] });
+  await bot.chat.talk(conv).send({ body: "disk full", spans: [] });
   for (const person of [ann, bob]) {
     await sees(person, conv, "disk full");
-    await person.chat.talk(conv).send({ body: `wolpertinger of ${person.user}`, replyTo: alert.mid });
+    await person.chat.talk(conv).send(`wolpertinger of ${person.user}`);
   }
   await sees(ann, conv, "wolpertinger of bob");
   const state = await until(ann.keys.state(conv), ({ bots }) => bots);

@@ -31,7 +31,10 @@ test("the checkout gets uncommitted changes, keeps builds and equal files, and l
   const status = await shell("git status --porcelain");
 
   const files = await shell(".ci/in-checkout ls . target");
-  assert.deepEqual(files.split(/\s+/), ".: Cargo.toml added edited same target tracked.log target: build".split(" "));
+  assert.deepEqual(
+    files.split(/\s+/),
+    ".: Cargo.toml added edited same target tracked.log target: build tmp".split(" "),
+  );
   assert.equal(await shell(".ci/in-checkout cat edited"), "new");
   assert.equal(await shell(".ci/in-checkout stat -c %y same"), time);
   assert.equal(await shell("git status --porcelain"), status);
@@ -69,7 +72,7 @@ test("the checkout gets the whole history after a call from a shallow clone", as
 test("builds above the limit are deleted", async (t) => {
   const shell = await repository(t);
   await shell(".ci/in-checkout sh -c 'mkdir target; head -c 4M /dev/urandom > target/build'");
-  assert.equal(await shell("ROOKERY_CACHE_MAX_MIB=8 .ci/in-checkout ls target"), "build");
+  assert.equal(await shell("ROOKERY_CACHE_MAX_MIB=8 .ci/in-checkout ls target"), "build\ntmp");
   assert.doesNotMatch(await shell("ROOKERY_CACHE_MAX_MIB=3 .ci/in-checkout ls"), /target/);
 });
 
