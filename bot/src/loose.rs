@@ -11,6 +11,11 @@ pub(crate) fn text(value: &Value) -> Option<String> {
     }
 }
 
+/// Returns a text that stands alone or in the field `text` of an object.
+pub(crate) fn label(value: &Value) -> Option<String> {
+    text(value).or_else(|| text(&value["text"]))
+}
+
 /// Returns a whole number, if it fits `T`. Decimals are cut off.
 pub(crate) fn number<T: TryFrom<i64>>(value: &Value) -> Option<T> {
     let text = text(value)?;

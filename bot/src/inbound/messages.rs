@@ -6,7 +6,6 @@ use rookery_client::media::{self, Attachment};
 use serde::Deserialize;
 
 use crate::account::Account;
-use crate::refusal::Refusal;
 use crate::store::content::{Content, File, POLL, Place, Playable, Poll};
 use crate::store::held::Arrival;
 use crate::store::records::{Action, Origin, Record, State};
@@ -101,10 +100,7 @@ fn press(tables: &Tables, message: &Arrival) -> Stored<()> {
     let answer = Action::Answer { press: message.mid.clone(), is_alert: false };
     let answer =
         Record::new(&message.conv, &target.from, State::Queued, answer, Content::default());
-    match tables.add(answer) {
-        Ok(_) | Err(Refusal::QueueFull(_)) => Ok(()),
-        Err(refusal) => Err(refusal),
-    }
+    tables.add_if_room(answer)
 }
 
 fn vote(tables: &Tables, message: &Arrival) -> Stored<()> {

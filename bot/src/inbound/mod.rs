@@ -218,10 +218,7 @@ impl<'a> Inbound<'a> {
             "@{user} has new keys, so I hold their messages. Ask them if that is right, and then run \
              this on my machine: rookery-bot trust @{user}"
         ));
-        match tables.add(self.bot.draft(&direct(owner), Action::Alert, text.into())) {
-            Ok(_) | Err(Refusal::QueueFull(_)) => Ok(()),
-            Err(refusal) => Err(refusal),
-        }
+        tables.add_if_room(self.bot.draft(&direct(owner), Action::Alert, text.into()))
     }
 }
 

@@ -214,6 +214,14 @@ impl Tables {
         Ok(record)
     }
 
+    /// Adds a record that the bot sends on its own. If the queue is full, the record is dropped.
+    pub(crate) fn add_if_room(&self, record: Record) -> Stored<()> {
+        match self.add(record) {
+            Ok(_) | Err(Refusal::QueueFull(_)) => Ok(()),
+            Err(refusal) => Err(refusal),
+        }
+    }
+
     pub(crate) fn save(&self, record: &Record) -> Stored<()> {
         if let Some(mid) = &record.mid {
             self.put(&MIDS, mid, &record.id)?;

@@ -34,7 +34,7 @@ pub(super) fn markup(buttons: &Buttons) -> Value {
 
 /// Reads a key of a reply keyboard. Its label can be longer than the data of a press.
 fn reply_key(key: &Value, data: String) -> Option<Button> {
-    let text = loose::text(key).or_else(|| loose::text(&key["text"])).unwrap_or_default();
+    let text = loose::label(key).unwrap_or_default();
     let asks = |(name, value): (&String, &Value)| {
         (name.starts_with("request_") || name == "web_app") && (value.is_object() || *value == true)
     };

@@ -84,8 +84,7 @@ pub(super) async fn send_dice(bot: &Bot, given: &Parameters) -> Result<Value, Re
 }
 
 pub(super) async fn send_poll(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
-    let option = |it: &Value| loose::text(it).or_else(|| loose::text(&it["text"]));
-    let options: Option<Vec<String>> = given.list("options")?.iter().map(option).collect();
+    let options: Option<Vec<String>> = given.list("options")?.iter().map(loose::label).collect();
     let options = options
         .filter(|all| (1..=OPTIONS_MAX).contains(&all.len()))
         .ok_or_else(|| Refusal::invalid(format!("`options` must have 1 to {OPTIONS_MAX} texts")))?;
