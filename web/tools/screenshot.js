@@ -1,6 +1,6 @@
-// Makes the pictures of the README and of `docs/use`: `node tools/screenshot.js`. It shows the demonstration of `rookery dev`, with the
-// pages of this working tree, as Mia sees it on a desktop and Leo on a phone. The machine needs a font with emoji,
-// such as Noto Color Emoji.
+// Makes the pictures of the README and of the manual: `node tools/screenshot.js`. It shows the demonstration of
+// `rookery dev`, with the pages of this working tree, as Mia sees it on a desktop and Leo on a phone. The machine needs
+// a font with emoji, such as Noto Color Emoji.
 
 import { writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
@@ -30,17 +30,14 @@ const STYLE = `
   .desktop { border: 1px solid #8b909a; border-radius: 12px; }
   .phone { border: 8px solid #3b3f47; border-radius: 32px; }`;
 
+/** Distance from the port of a node's chat to its admin port. */
+const ADMIN_PORT_OFFSET = 100;
+
 /** Longest wait for a step, in milliseconds. */
 const DEADLINE = 60_000;
 
-/**
- * Signs in as one of the invented people.
- *
- * @param {Browser} browser
- * @param {string} url
- * @param {{ name: string, device: BrowserContextOptions }} visitor
- */
-async function signIn(browser, url, { name, device }) {
+/** Opens a page on a new device. @param {Browser} browser @param {string} url @param {BrowserContextOptions} device */
+async function openPage(browser, url, device) {
   const page = await browser.newPage({
     locale: "en-GB",
     reducedMotion: "reduce",
@@ -50,8 +47,23 @@ async function signIn(browser, url, { name, device }) {
   });
   page.setDefaultTimeout(DEADLINE);
   await page.goto(url);
+  return page;
+}
+
+/** @param {Page} page */
+const ready = (page) => page.locator("html[data-ready]").waitFor({ state: "attached" });
+
+/**
+ * Signs in as one of the invented people.
+ *
+ * @param {Browser} browser
+ * @param {string} url
+ * @param {{ name: string, device: BrowserContextOptions }} visitor
+ */
+async function signIn(browser, url, { name, device }) {
+  const page = await openPage(browser, url, device);
   await page.getByRole("button", { name: `Look around as ${name}` }).click();
-  await page.locator("html[data-ready]").waitFor({ state: "attached" });
+  await ready(page);
   return page;
 }
 
@@ -107,10 +119,61 @@ async function saveTasks(page, converter) {
   await saveAndClose("new-group", page.locator("new-group-sheet"));
 }
 
-const cluster = await start(1, ACCOUNTS);
+/**
+ * Saves screens side by side.
+ *
+ * @param {Browser} browser @param {string} name @param {string} screens Results of `imageOf`. @param {number} scale
+ */
+async function saveScreens(browser, name, screens, scale) {
+  const page = await browser.newPage({ viewport: { width: 1500, height: 800 }, deviceScaleFactor: scale });
+  await page.setContent(`<!doctype html><style>${STYLE}</style>${screens}`);
+  await save(name, await page.locator("body").screenshot({ omitBackground: true }), page);
+}
+
+/** @param {Page} page */
+async function enterAnnsPassword(page) {
+  await page.getByLabel("User name").fill("ann");
+  await page.getByLabel("Password", { exact: true }).fill("correct horse");
+  await page.keyboard.press("Enter");
+}
+
+/** Saves both sides of the approval of a device. @param {Browser} browser @param {string} url */
+async function saveApproval(browser, url) {
+  /** @type {BrowserContextOptions} */
+  const phone = { ...PHONE, colorScheme: "light" };
+  const inUse = await openPage(browser, url, phone);
+  await inUse.getByRole("group", { name: "Account" }).getByRole("button", { name: "Create account" }).click();
+  await inUse.getByLabel("Your name").fill("Ann");
+  await enterAnnsPassword(inUse);
+  await ready(inUse);
+  const added = await openPage(browser, url, phone);
+  await enterAnnsPassword(added);
+  await added.getByRole("img", { name: "QR code of this device" }).waitFor();
+  await inUse.getByRole("button", { name: "Approve it" }).click();
+  await inUse.getByRole("button", { name: "Scan QR code" }).waitFor();
+  await inUse.getByText("This device", { exact: true }).waitFor();
+  await saveScreens(browser, "approval", (await imageOf(added, "phone")) + (await imageOf(inUse, "phone")), 0.8);
+  await Promise.all([inUse.close(), added.close()]);
+}
+
+/** Saves the top of the operator's page. @param {Browser} browser @param {string} url @param {Page} converter */
+async function saveOperatorsPage(browser, url, converter) {
+  const admin = new URL(url);
+  admin.port = `${Number(admin.port) + ADMIN_PORT_OFFSET}`;
+  const page = await openPage(browser, admin.href, { ...DESKTOP, viewport: { width: 900, height: 420 } });
+  await page.getByRole("heading", { name: "The cluster is complete." }).waitFor();
+  await save("operator", await page.screenshot({ animations: "disabled", scale: "css" }), converter);
+  await page.close();
+}
+
+const cluster = await start(3, ACCOUNTS);
 const browser = await chromium.launch({ executablePath: program, args: QUIET });
 try {
   const [url = ""] = cluster.urls;
+  const converter = await browser.newPage();
+  await saveOperatorsPage(browser, url, converter);
+  await saveApproval(browser, url);
+
   const mia = await signIn(browser, url, { name: "Mia", device: DESKTOP });
   const leo = await signIn(browser, url, { name: "Leo", device: PHONE });
 
@@ -128,11 +191,8 @@ try {
     .evaluate((text) => text.scrollIntoView());
 
   const screens = (await imageOf(mia, "desktop")) + (await imageOf(leo, "phone"));
-  const page = await browser.newPage({ viewport: { width: 1500, height: 800 }, deviceScaleFactor: SCALE });
-  await page.setContent(`<!doctype html><style>${STYLE}</style>${screens}`);
-  const png = await page.locator("body").screenshot({ omitBackground: true });
-  await save("chat", png, page);
-  await saveTasks(mia, page);
+  await saveScreens(browser, "chat", screens, SCALE);
+  await saveTasks(mia, converter);
 } finally {
   await browser.close();
   await cluster.stop();
