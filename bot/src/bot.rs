@@ -54,11 +54,12 @@ pub(crate) enum Status {
     /// The nodes refuse the account, for example because it is locked.
     Refused(String),
     /// The bot has read all events that waited.
-    Online(Session),
+    Online(BotSession),
 }
 
+/// Client of a bot that is logged in, with its encryption and its token.
 #[derive(Clone)]
-pub(crate) struct Session {
+pub(crate) struct BotSession {
     pub(crate) client: Client,
     pub(crate) encryption: Encryption,
     pub(crate) token: Arc<str>,
@@ -191,7 +192,7 @@ impl Bot {
         locked(&self.obstacles)
     }
 
-    pub(crate) fn session(&self) -> Option<Session> {
+    pub(crate) fn session(&self) -> Option<BotSession> {
         match &*self.status.borrow() {
             Status::Online(session) => Some(session.clone()),
             Status::Offline(_) | Status::Refused(_) => None,
@@ -199,7 +200,7 @@ impl Bot {
     }
 
     /// Waits for a connection.
-    pub(crate) async fn online(&self, patience: Duration) -> Result<Session, Refusal> {
+    pub(crate) async fn online(&self, patience: Duration) -> Result<BotSession, Refusal> {
         let mut status = self.status.subscribe();
         let decided = status.wait_for(|status| !matches!(status, Status::Offline(_)));
         // The status tells the result.
@@ -258,7 +259,7 @@ impl Order {
     }
 }
 
-impl Session {
+impl BotSession {
     /// Calls the HTTP API of the client's first node.
     pub(crate) async fn call<T: DeserializeOwned>(
         &self,

@@ -15,7 +15,7 @@ use rookery_client::media::{Attachment, MediaError};
 use rookery_client::{Fault, Letter};
 use serde_json::{Map, Value, json};
 
-use crate::bot::{Bot, ENCRYPTION, Session};
+use crate::bot::{Bot, BotSession, ENCRYPTION};
 use crate::refusal::Refusal;
 use crate::store::content::{Content, Place};
 use crate::store::records::{Action, Record, State};
@@ -87,7 +87,7 @@ fn due_chats(tables: &Tables) -> Stored<Vec<String>> {
 }
 
 /// Delivers the oldest records of a conversation, and returns its id.
-async fn deliver(bot: &Bot, session: Session, conv: String) -> Stored<String> {
+async fn deliver(bot: &Bot, session: BotSession, conv: String) -> Stored<String> {
     let (mut answers, mut stopped) = (Vec::new(), None);
     for id in bot.store.with(|tables| tables.queued(&conv, WINDOW))? {
         let record = bot.store.with(|tables| tables.record(id))?;
@@ -122,7 +122,7 @@ async fn deliver(bot: &Bot, session: Session, conv: String) -> Stored<String> {
 /// Takes finished records from the queue. Returns the reason if one must be tried again.
 async fn conclude(
     bot: &Bot,
-    session: &Session,
+    session: &BotSession,
     conv: &str,
     results: Vec<(u64, Result<Option<String>, Fault>)>,
 ) -> Stored<Option<Fault>> {
@@ -176,7 +176,7 @@ fn refusal_of(tables: &Tables, conv: &str, fault: Fault) -> Stored<Refusal> {
 }
 
 /// Returns the way to accept new keys of the owner, which stop the messages of all its chats.
-async fn remedy(bot: &Bot, session: &Session) -> String {
+async fn remedy(bot: &Bot, session: &BotSession) -> String {
     let owner = &bot.account.owner;
     match session.encryption.contact(owner).await {
         Ok(Some(keys)) if keys.new_keys => format!(". Begin with `rookery-bot trust @{owner}`"),
@@ -187,7 +187,7 @@ async fn remedy(bot: &Bot, session: &Session) -> String {
 /// Passes a record to the client.
 async fn submit<'a>(
     bot: &Bot,
-    session: &'a Session,
+    session: &'a BotSession,
     mut record: Record,
 ) -> Result<Answer<'a>, Stop> {
     check_source(bot, &record)?;
@@ -241,7 +241,7 @@ async fn submit<'a>(
 }
 
 /// Moves the file of a record from the spool to the cluster.
-async fn upload(bot: &Bot, session: &Session, record: &mut Record) -> Result<(), Stop> {
+async fn upload(bot: &Bot, session: &BotSession, record: &mut Record) -> Result<(), Stop> {
     let Some(name) = record.spooled().map(str::to_owned) else { return Ok(()) };
     let uploaded = session.client.media().upload(bot.spool.path(&name)).finish().await;
     let attachment = uploaded.map_err(|error| match error {
@@ -304,7 +304,7 @@ fn edited_body(tables: &Tables, target: u64, edit: &Content) -> Stored<String> {
     Ok(content.body())
 }
 
-async fn publish(session: &Session, commands: &Value) -> Result<(), Stop> {
+async fn publish(session: &BotSession, commands: &Value) -> Result<(), Stop> {
     let body = json!({"commands": commands});
     match session.call(Method::PUT, "/v1/bot/commands", Some(&body)).await {
         Ok(()) => Ok(()),

@@ -12,7 +12,7 @@ use rookery_client::{Acks, Client, Credential, Event, Options, Why};
 use rookery_client_encryption::{Encryption, Notice, ReaderWarning, StoreError};
 use tokio::sync::mpsc::Receiver;
 
-use crate::bot::{Bot, Session, Status};
+use crate::bot::{Bot, BotSession, Status};
 use crate::inbound::Inbound;
 use crate::outbound;
 use crate::refusal::Refusal;
@@ -66,7 +66,7 @@ pub(crate) async fn keep(bot: &Arc<Bot>) -> Refusal {
 
 /// Sends the waiting messages, answers requests for earlier ones, and closes the connection.
 pub(crate) async fn close(bot: &Bot) {
-    let Some(Session { client, encryption, .. }) = bot.session() else { return };
+    let Some(BotSession { client, encryption, .. }) = bot.session() else { return };
     let work = async {
         outbound::finish(bot).await;
         encryption.finish_answers().await;
@@ -100,7 +100,7 @@ async fn attempt(bot: &Arc<Bot>) -> Result<Infallible, End> {
         let connected = first_connection(bot, &mut events).await?;
         let (encryption, notices) = start_encryption(bot, &client)?;
         encryption.open(connected).await;
-        let session = Session { client: client.clone(), encryption, token: token.into() };
+        let session = BotSession { client: client.clone(), encryption, token: token.into() };
         tokio::select! {
             ended = receive(bot, &session, events, notices) => ended,
             failure = outbound::keep(bot) => Err(failure.into()),
@@ -161,7 +161,7 @@ fn start_encryption(bot: &Bot, client: &Client) -> Result<(Encryption, Receiver<
 /// Passes events to `inbound`, and acknowledges them when their results are on disk.
 async fn receive(
     bot: &Bot,
-    session: &Session,
+    session: &BotSession,
     mut events: Receiver<Event>,
     mut notices: Receiver<Notice>,
 ) -> Result<Infallible, End> {

@@ -8,7 +8,7 @@ use rookery_client::{Fault, Profile};
 use rookery_client_encryption::Contact;
 use serde::{Deserialize, Serialize};
 
-use crate::bot::{Bot, Session};
+use crate::bot::{Bot, BotSession};
 use crate::chat_id::{ChatId, direct};
 use crate::inbound;
 use crate::refusal::Refusal;
@@ -125,7 +125,7 @@ pub(crate) fn revoke(bot: &Bot, user: &str) -> Stored<String> {
 }
 
 /// Trusts a person, and stores the display name if a node tells it.
-pub(crate) async fn add_person(bot: &Bot, session: &Session, user: &str) -> Stored<()> {
+pub(crate) async fn add_person(bot: &Bot, session: &BotSession, user: &str) -> Stored<()> {
     let path = format!("/v1/users/{user}/profile");
     let profile = session.call::<Profile>(Method::GET, &path, None).await;
     let name = profile.ok().and_then(|profile| profile.name);

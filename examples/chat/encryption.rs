@@ -18,8 +18,8 @@ use super::{Arguments, Chat, Moment, one_line};
 /// Longest time for which the result of a message waits for the report about its protection.
 const REPORT_WAIT: Duration = Duration::from_secs(1);
 
-/// News about keys.
-pub(super) enum News {
+/// Event about keys.
+pub(super) enum EncryptionEvent {
     Notice(Notice),
     Warning(ReaderWarning),
     /// Text about the backup or a spare key.
@@ -31,7 +31,7 @@ pub(super) enum News {
 /// Result of a sent message.
 pub(super) type SendFuture = Pin<Box<dyn Future<Output = Result<Accepted, Fault>> + Send>>;
 
-/// Opens the keys of this device, and reports news about them.
+/// Opens the keys of this device, and reports events about them.
 pub(super) fn start(
     client: &Client,
     arguments: &Arguments,
@@ -48,7 +48,7 @@ pub(super) fn start(
     let moments = moments.clone();
     tokio::spawn(async move {
         while let Some(notice) = notices.recv().await {
-            if moments.send(Moment::Keys(News::Notice(notice))).await.is_err() {
+            if moments.send(Moment::Keys(EncryptionEvent::Notice(notice))).await.is_err() {
                 return;
             }
         }
@@ -58,7 +58,7 @@ pub(super) fn start(
 
 async fn report_warnings(encryption: Encryption, moments: mpsc::Sender<Moment>) {
     while let Some(warning) = encryption.next_warning().await {
-        if moments.send(Moment::Keys(News::Warning(warning))).await.is_err() {
+        if moments.send(Moment::Keys(EncryptionEvent::Warning(warning))).await.is_err() {
             return;
         }
     }
@@ -196,25 +196,29 @@ impl Chat {
             if let Some(encryption) = encryption
                 && let Ok(next) = encryption.next(&conv).await
             {
-                let _ = moments.send(Moment::Keys(News::Next(conv, next))).await;
+                let _ = moments.send(Moment::Keys(EncryptionEvent::Next(conv, next))).await;
             }
         }
     }
 
-    /// Handles news about keys. Returns the line to print in pipe mode.
-    pub(super) fn learned(&mut self, news: News, moments: &mpsc::Sender<Moment>) -> Option<String> {
-        let notice = match news {
-            News::Next(conv, next) => return self.protected(&conv, next),
-            News::Warning(warning) => {
+    /// Handles an event about keys. Returns the line to print in pipe mode.
+    pub(super) fn learned(
+        &mut self,
+        event: EncryptionEvent,
+        moments: &mpsc::Sender<Moment>,
+    ) -> Option<String> {
+        let notice = match event {
+            EncryptionEvent::Next(conv, next) => return self.protected(&conv, next),
+            EncryptionEvent::Warning(warning) => {
                 return Some(self.of(&warning.conv).note(warning_text(&warning)));
             }
-            News::Note(text) => return Some(self.conversation.note(text)),
-            News::Notice(Notice::Readable(messages)) => {
+            EncryptionEvent::Note(text) => return Some(self.conversation.note(text)),
+            EncryptionEvent::Notice(Notice::Readable(messages)) => {
                 let lines = messages.into_iter().filter_map(|message| self.readable(message));
                 let lines: Vec<String> = lines.collect();
                 return (!lines.is_empty()).then(|| lines.join("\n"));
             }
-            News::Notice(notice) => notice,
+            EncryptionEvent::Notice(notice) => notice,
         };
         self.check_protection(moments);
         let was_waiting = std::mem::take(&mut self.waits_for_approval);

@@ -56,7 +56,7 @@ enum Moment {
     /// Reply to a message, identified by its conversation and its index there.
     Answered(String, usize, Result<Accepted, Fault>),
     Done(Outcome),
-    Keys(encryption::News),
+    Keys(encryption::EncryptionEvent),
     /// Progress of a file, identified by its conversation and the index of its notice there.
     Moved(String, usize, String),
     Seen {

@@ -11,7 +11,7 @@ use rookery_client_encryption::{Approval, BackupStatus, Encryption, RecoveryCode
 use tokio::sync::mpsc;
 
 use super::commands::Outcome;
-use super::encryption::{News, off};
+use super::encryption::{EncryptionEvent, off};
 use super::history::{PAGE, Page};
 use super::{Arguments, Chat, Moment, ago, one_line};
 
@@ -100,7 +100,7 @@ pub(super) async fn watch(encryption: Encryption, moments: mpsc::Sender<Moment>)
             Err(fault) => notes.push(fault.message),
         }
         for note in notes {
-            if moments.send(Moment::Keys(News::Note(one_line(&note)))).await.is_err() {
+            if moments.send(Moment::Keys(EncryptionEvent::Note(one_line(&note)))).await.is_err() {
                 return;
             }
         }

@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::default_config::{self, OF_DEV};
-use super::http::{self, Call};
+use super::http::{self, NodeRequest};
 use super::{Failure, check};
 
 /// Environment variable with the admin token, for machines without the configuration file.
@@ -192,7 +192,7 @@ impl AdminClient {
         body: Option<Value>,
         within: Duration,
     ) -> Result<(StatusCode, Bytes), Failure> {
-        let call = Call { method, path, token: Some(&self.token), body };
+        let call = NodeRequest { method, path, token: Some(&self.token), body };
         let answer = http::send_by(&self.pool, &self.url, call, within).await;
         answer.map_err(|why| Failure::new(format!("{}: {why}", self.url)))
     }
@@ -204,7 +204,7 @@ impl AdminClient {
         mut write: impl FnMut(&[u8]) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
         let failed = |why| Failure::new(format!("{}: {why}; repeat the command", self.url));
-        let call = Call { method: Method::GET, path, token: Some(&self.token), body: None };
+        let call = NodeRequest { method: Method::GET, path, token: Some(&self.token), body: None };
         let response = http::in_time(ANSWER_WITHIN, http::open(&self.pool, &self.url, call)).await;
         let (head, mut body) = response.map_err(failed)?.into_parts();
         if !head.status.is_success() {

@@ -71,7 +71,7 @@ fn lines(mid: &str, user: &UserId, message: &Explanation, place: &WhereView) -> 
         lines.push(format!("devices   none: {user} has never connected"));
     }
     if let Some(knows) = sender {
-        lines.push(format!("sender    {from} {}", told(knows)));
+        lines.push(format!("sender    {from} {}", knowledge_text(knows)));
     }
     lines
 }
@@ -86,7 +86,7 @@ fn state(device: &Reached) -> String {
     format!("{has}: acknowledged up to {}, {seen}", device.acked)
 }
 
-const fn told(knows: &SenderKnows) -> &'static str {
+const fn knowledge_text(knows: &SenderKnows) -> &'static str {
     match knows {
         SenderKnows { read: true, .. } => "was told: read",
         SenderKnows { delivered: true, .. } => "was told: delivered",

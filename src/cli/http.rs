@@ -75,7 +75,7 @@ pub(crate) enum RequestError {
 
 /// Request to a node.
 #[derive(Debug, Clone)]
-pub(crate) struct Call<'a> {
+pub(crate) struct NodeRequest<'a> {
     pub(crate) method: Method,
     pub(crate) path: &'a str,
     pub(crate) token: Option<&'a str>,
@@ -89,13 +89,13 @@ pub(crate) async fn get(
     path: &str,
     within: Duration,
 ) -> Result<(StatusCode, Bytes), RequestError> {
-    send(base, Call { method: Method::GET, path, token: None, body: None }, within).await
+    send(base, NodeRequest { method: Method::GET, path, token: None, body: None }, within).await
 }
 
 /// Sends a request on a new connection.
 pub(crate) async fn send(
     base: &str,
-    call: Call<'_>,
+    call: NodeRequest<'_>,
     within: Duration,
 ) -> Result<(StatusCode, Bytes), RequestError> {
     send_by(&Pool::new(), base, call, within).await
@@ -105,7 +105,7 @@ pub(crate) async fn send(
 pub(crate) async fn send_by(
     client: &Pool,
     base: &str,
-    call: Call<'_>,
+    call: NodeRequest<'_>,
     within: Duration,
 ) -> Result<(StatusCode, Bytes), RequestError> {
     let exchange = async {
@@ -119,7 +119,7 @@ pub(crate) async fn send_by(
 pub(crate) async fn open(
     client: &Pool,
     base: &str,
-    call: Call<'_>,
+    call: NodeRequest<'_>,
 ) -> Result<Response<Incoming>, RequestError> {
     let scheme = if base.contains("://") { "" } else { "http://" };
     let uri: Uri = format!("{scheme}{}{}", base.trim_end_matches('/'), call.path)

@@ -288,7 +288,7 @@ enum Command {
     /// The configuration file has the addresses of the nodes and the admin token. On a machine
     /// without that file, set --url and the environment variable ROOKERY_ADMIN_TOKEN.
     #[command(after_help = "Example: rookery user add alice --config cluster.toml")]
-    User(user::User),
+    User(user::Options),
     /// Print a link with which people create an account, or replace a forgotten password.
     ///
     /// Works also while registration is closed. A terminal shows the link as a QR code, too.

@@ -16,7 +16,7 @@ use rookery::admin::{
 
 use super::admin::Access;
 use super::check::plural;
-use super::http::Call;
+use super::http::NodeRequest;
 use super::snapshots::Date;
 use super::{Failure, Outcome, Status, check, default_config, http, say, setup, upgrade, watch};
 
@@ -102,7 +102,7 @@ pub(crate) async fn ask(
     token: Option<&str>,
     within: Duration,
 ) -> Result<(Bytes, ClusterView), String> {
-    let call = Call { method: Method::GET, path: "/admin/cluster", token, body: None };
+    let call = NodeRequest { method: Method::GET, path: "/admin/cluster", token, body: None };
     let (status, body) = http::send(url, call, within).await.map_err(|error| error.to_string())?;
     if status == StatusCode::UNAUTHORIZED {
         return Err("the node needs its admin token; add --config cluster.toml".to_owned());

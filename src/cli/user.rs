@@ -24,7 +24,7 @@ use super::{Failure, Outcome, say};
 
 /// Arguments of `rookery user`.
 #[derive(Args)]
-pub(crate) struct User {
+pub(crate) struct Options {
     #[command(flatten)]
     admin: AdminOptions,
     #[command(subcommand)]
@@ -154,9 +154,9 @@ enum UserCommand {
 }
 
 /// Runs a command about accounts.
-pub(crate) async fn run(user: User) -> Outcome {
-    let client = AdminClient::connect(&user.admin).await?;
-    execute(&client, user.command, user.json).await
+pub(crate) async fn run(options: Options) -> Outcome {
+    let client = AdminClient::connect(&options.admin).await?;
+    execute(&client, options.command, options.json).await
 }
 
 async fn execute(client: &AdminClient, command: UserCommand, json: bool) -> Outcome {

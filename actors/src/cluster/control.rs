@@ -15,7 +15,7 @@ use ractor::rpc::CallResult;
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use ractor_cluster::RactorClusterMessage;
 
-use super::session::Position;
+use super::peer_session::Position;
 use super::shared_state::SharedState;
 use super::tickets::Ticket;
 use crate::ids::{BootId, NodeId};

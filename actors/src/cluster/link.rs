@@ -19,9 +19,9 @@ use super::bulk_connection::BulkConnection;
 use super::dialer::dial;
 use super::flow_control::Confirmations;
 use super::frame::{self, Head, Hello, Joiner, Kind, Rest};
+use super::peer_session::{ControlConnection, PeerSession, Position};
 use super::rules::{Class, Detector, Handshake, Health, Redial};
 use super::send_buffer::{Route, SendBuffer};
-use super::session::{ControlConnection, Position, Session};
 use super::shared_state::SharedState;
 use super::substitute_heartbeat::SubstituteHeartbeat;
 use crate::ids::BootId;
@@ -81,7 +81,7 @@ pub(super) struct State {
     addresses: Vec<String>,
     /// Ready sessions. The last one is in use. Several exist only until the node servers have
     /// chosen one.
-    sessions: Vec<Session>,
+    sessions: Vec<PeerSession>,
     handshake: Handshake,
     detector: Detector,
     redial: Redial,
@@ -297,7 +297,8 @@ impl State {
             }
             return;
         }
-        let Some(new) = Session::start(connection, self.shared.clone(), self.buffer.clone()) else {
+        let Some(new) = PeerSession::start(connection, self.shared.clone(), self.buffer.clone())
+        else {
             return;
         };
         // Sessions with an earlier process of the peer are dead, even if their connections seem
@@ -316,7 +317,7 @@ impl State {
     }
 
     /// Gives a bulk connection to its session. Closes it if the session has ended.
-    fn attach(&mut self, connection: BulkConnection, is_owner: impl Fn(&Session) -> bool) {
+    fn attach(&mut self, connection: BulkConnection, is_owner: impl Fn(&PeerSession) -> bool) {
         let Some(at) = self.sessions.iter().rposition(is_owner) else { return };
         self.sessions[at].attach(connection);
         if at + 1 == self.sessions.len() {
@@ -325,7 +326,7 @@ impl State {
     }
 
     fn session_lost(&mut self, id: ActorId) {
-        let current = self.sessions.last().map(Session::id);
+        let current = self.sessions.last().map(PeerSession::id);
         self.sessions.retain(|session| session.id() != id);
         match (current == Some(id), self.sessions.is_empty()) {
             (true, true) => self.all_lost(),
@@ -340,7 +341,7 @@ impl State {
         self.is_replaceable = false;
         self.handshake.opened(self.buffer.next_generation());
         // The peer cannot send a frame before the bulk connection is open.
-        let is_opening = self.sessions.last().is_some_and(Session::is_opening);
+        let is_opening = self.sessions.last().is_some_and(PeerSession::is_opening);
         let grace = if is_opening { self.shared.timing.bulk_open() } else { Duration::ZERO };
         self.detector.opened(self.shared.now() + grace);
         self.clock = None;

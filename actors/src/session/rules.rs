@@ -269,7 +269,7 @@ impl Session {
             ShardEvent::NotLeader { shard } => self.not_leader(shard, now, out),
             ShardEvent::Closed { generation, why } => self.closed(generation, why, now, out),
             ShardEvent::Answer { request, answer } if cids::is_own(request) => {
-                self.cids_told(request, answer, now, out);
+                self.cids_answered(request, answer, now, out);
             }
             ShardEvent::Answer { request, answer } => {
                 self.answered(RequestRef(request), answer, out)

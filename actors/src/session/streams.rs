@@ -190,7 +190,7 @@ impl Streams {
     }
 
     /// Handles the mailbox's answer about the oldest waiting sends: forwards or refuses each.
-    pub(super) fn told(
+    pub(super) fn cids_answered(
         &mut self,
         context: Context<'_>,
         request: u32,

@@ -107,7 +107,7 @@ fn ready() -> Session {
     let (request, uses, true) = asked(&out).remove(0) else {
         panic!("the first question must request all ids in use")
     };
-    session.tell(cids_told(request, &vec![true; uses.len()], Some(&[])), at(0), &mut out);
+    session.tell(cids_answered(request, &vec![true; uses.len()], Some(&[])), at(0), &mut out);
     session.check();
     session
 }
@@ -124,7 +124,7 @@ fn asked(out: &[Output]) -> Vec<(u32, Vec<CidUse>, bool)> {
     out.iter().filter_map(question).collect()
 }
 
-fn cids_told(request: u32, taken: &[bool], all: Option<&[u32]>) -> ShardEvent {
+fn cids_answered(request: u32, taken: &[bool], all: Option<&[u32]>) -> ShardEvent {
     let answer = Answer::Cids { taken: taken.to_vec(), all: all.map(<[u32]>::to_vec) };
     ShardEvent::Answer { request, answer: Ok(answer) }
 }
@@ -472,7 +472,7 @@ fn a_cid_used_for_something_else_is_a_conflict() {
         assert_eq!(out, conflict(request));
     }
     let out = did(|out| session.send(RequestRef(4), message("bob", "c1", "hi"), at(2), out));
-    let reply = cids_told(asked(&out)[0].0, &[false], None);
+    let reply = cids_answered(asked(&out)[0].0, &[false], None);
     let out = did(|out| session.tell(reply, at(3), out));
     assert_eq!(positions(&out), [(1, 2, "c1")]);
 }
@@ -508,16 +508,16 @@ fn the_first_messages_wait_for_the_list_of_used_cids() {
     session.check();
     // The client was not sent the whole log, so other devices may have used further ids.
     out.clear();
-    session.tell(cids_told(first, &[false], Some(&[])), at(12), &mut out);
+    session.tell(cids_answered(first, &[false], Some(&[])), at(12), &mut out);
     assert_eq!(positions(&out), [(1, 1, "c1")]);
     let [(second, uses, false)] = &asked(&out)[..] else { panic!("{out:?}") };
     assert_eq!((uses.len(), session.needs_tick()), (3, true));
     let second = *second;
     // Answers to an earlier question are ignored.
     out.clear();
-    session.tell(cids_told(first, &[true, true, true], None), at(13), &mut out);
+    session.tell(cids_answered(first, &[true, true, true], None), at(13), &mut out);
     assert_eq!(out, []);
-    session.tell(cids_told(second, &[false, true, false], None), at(13), &mut out);
+    session.tell(cids_answered(second, &[false, true, false], None), at(13), &mut out);
     assert_eq!(positions(&out), [(2, 1, "c2"), (1, 2, "c4")]);
     assert_eq!(refused(&out), [(3, Refusal::Conflict)]);
     session.check();
@@ -535,7 +535,7 @@ fn the_session_asks_only_about_doubtful_cids() {
     let out = did(|out| session.send(RequestRef(2), message("bob", "c9", "no"), at(4), out));
     let [(request, _, false)] = asked(&out)[..] else { panic!("{out:?}") };
     assert_eq!(positions(&out), []);
-    let out = did(|out| session.tell(cids_told(request, &[true], None), at(5), out));
+    let out = did(|out| session.tell(cids_answered(request, &[true], None), at(5), out));
     assert_eq!(refused(&out), [(2, Refusal::Conflict)]);
     // The next `cid` is certainly unused, so the session does not ask about it.
     let out = did(|out| session.send(RequestRef(3), message("bob", "c3", "hi"), at(6), out));
@@ -555,7 +555,7 @@ fn a_user_with_two_sessions_asks_about_each_cid() {
         let out = did(|out| session.send(RequestRef(1), message("bob", cid, "hi"), at(ms), out));
         let asked = asked(&out);
         for (request, ..) in &asked {
-            session.tell(cids_told(*request, &[false], None), at(ms), &mut Vec::new());
+            session.tell(cids_answered(*request, &[false], None), at(ms), &mut Vec::new());
         }
         !asked.is_empty()
     };
@@ -597,7 +597,7 @@ fn the_cid_of_an_unanswered_message_stays_in_use() {
     );
     out.clear();
     session.send(RequestRef(1), message("bob", "c1", "hi"), at(0), &mut out);
-    session.tell(cids_told(asked(&out)[0].0, &[false], Some(&[])), at(1), &mut out);
+    session.tell(cids_answered(asked(&out)[0].0, &[false], Some(&[])), at(1), &mut out);
     for n in 2..6 {
         session.send(RequestRef(n), message("carol", &format!("c{n}"), "hi"), at(2), &mut out);
         session.tell(sent("carol", 2, n - 1, 1), at(3), &mut out);
@@ -612,7 +612,7 @@ fn with_too_many_cids_each_one_is_checked() {
     let mut session = attached();
     let out = did(|out| session.send(RequestRef(1), message("bob", "c1", "hi"), at(1), out));
     let request = asked(&out)[0].0;
-    did(|out| session.tell(cids_told(request, &[false], None), at(2), out));
+    did(|out| session.tell(cids_answered(request, &[false], None), at(2), out));
     let out = did(|out| session.send(RequestRef(2), message("bob", "c2", "hi"), at(3), out));
     let [(_, _, false)] = asked(&out)[..] else { panic!("{out:?}") };
 }
@@ -630,7 +630,7 @@ fn a_question_of_cids_survives_a_failover_or_its_messages_are_refused() {
     let tell = ShardEvent::Attached { generation: 2, position: Ok(position(10, 20)) };
     let out = did(|out| session.tell(tell, at(1_700), out));
     assert_eq!(asked(&out)[0].1.len(), 2);
-    assert_eq!(did(|out| session.tell(cids_told(lost, &[false], None), at(1_800), out)), []);
+    assert_eq!(did(|out| session.tell(cids_answered(lost, &[false], None), at(1_800), out)), []);
     let out = did(|out| session.tick(at(3_000), out));
     assert_eq!(refused(&out), [(1, Refusal::Unavailable), (2, Refusal::Unavailable)]);
     assert!(session.streams_are_empty() && !session.needs_tick());
@@ -654,7 +654,7 @@ fn a_message_that_waits_for_its_cid_is_refused_with_the_one_before_it() {
     session.check();
     // The message that only waited behind the refused one is sent, and the late answer is ignored.
     assert_eq!(positions(&out), [(2, 1, "c3")]);
-    assert_eq!(did(|out| session.tell(cids_told(question, &[false], None), at(5), out)), []);
+    assert_eq!(did(|out| session.tell(cids_answered(question, &[false], None), at(5), out)), []);
 }
 
 #[test]
@@ -789,7 +789,7 @@ fn a_session_with_the_lease_sends_without_a_question_and_returns_its_ids() {
         let out = did(|out| session.send(RequestRef(number), message("bob", cid, "hi"), now, out));
         let questions = asked(&out);
         for (request, ..) in &questions {
-            did(|out| session.tell(cids_told(*request, &[true], None), now, out));
+            did(|out| session.tell(cids_answered(*request, &[true], None), now, out));
         }
         !questions.is_empty()
     };

@@ -18,7 +18,7 @@ use crate::{system, text};
 // Without this, an unquoted `-h` in a text would end the command with success.
 #[derive(Args)]
 #[command(disable_help_flag = true)]
-pub(super) struct Send {
+pub(super) struct SendOptions {
     /// Title of a group, @NAME of a person, or a chat id.
     #[arg(allow_negative_numbers = true)]
     chat: String,
@@ -59,7 +59,7 @@ pub(super) struct Trust {
     undo: bool,
 }
 
-impl Send {
+impl SendOptions {
     pub(super) async fn run(self, folder: &Folder) -> Outcome {
         let file = self.file.as_deref().map(open).transpose()?;
         let text = match self.text.join(" ") {

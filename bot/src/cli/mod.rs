@@ -43,7 +43,7 @@ enum Command {
     /// Use the link from "Add a bot": get the account, and create its keys.
     Join(join::Join),
     /// Send a text or a file.
-    Send(commands::Send),
+    Send(commands::SendOptions),
     /// Offer hooks and Telegram's Bot API over HTTP.
     Serve(serve::Serve),
     /// Print the chats with their ids and hooks, and the token for Telegram's API.

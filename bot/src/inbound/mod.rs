@@ -12,7 +12,7 @@ use rookery_client::{Event, Group, GroupRefused};
 use rookery_client_encryption::{Contact, Notice, Protection, Unreadable};
 
 use crate::account::is_bot_device;
-use crate::bot::{Bot, Session};
+use crate::bot::{Bot, BotSession};
 use crate::chat_id::direct;
 use crate::refusal::Refusal;
 use crate::store::held::{Arrival, Held, Reason};
@@ -29,7 +29,7 @@ const UNREADABLE_MAX_MS: u64 = 30 * 86_400_000;
 
 pub(crate) struct Inbound<'a> {
     bot: &'a Bot,
-    session: &'a Session,
+    session: &'a BotSession,
     /// Results of events since the last commit.
     steps: Vec<Step>,
 }
@@ -48,7 +48,7 @@ enum Step {
 }
 
 impl<'a> Inbound<'a> {
-    pub(crate) const fn new(bot: &'a Bot, session: &'a Session) -> Self {
+    pub(crate) const fn new(bot: &'a Bot, session: &'a BotSession) -> Self {
         Self { bot, session, steps: Vec::new() }
     }
 

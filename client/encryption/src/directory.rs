@@ -51,7 +51,7 @@ impl Stock {
 
 /// Group as the nodes describe it.
 #[derive(Deserialize)]
-pub(super) struct Group {
+pub(super) struct GroupDescription {
     members: Vec<Member>,
     #[serde(default)]
     post: Posters,
@@ -66,7 +66,7 @@ struct Member {
     role: String,
 }
 
-impl Group {
+impl GroupDescription {
     pub(super) fn users(&self) -> Vec<String> {
         self.members.iter().map(|member| member.user.clone()).collect()
     }
@@ -178,7 +178,7 @@ impl Directory {
         Ok(devices.devices.into_iter().map(|device| device.device).collect())
     }
 
-    pub(super) async fn group(&self, group: &str) -> Result<Group, Fault> {
+    pub(super) async fn group(&self, group: &str) -> Result<GroupDescription, Fault> {
         self.call(Method::GET, &format!("/v1/groups/{group}"), None).await
     }
 

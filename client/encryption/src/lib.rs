@@ -149,7 +149,7 @@ struct EncryptionState {
     store: Mutex<Store>,
     turns: Turns,
     /// Descriptions of groups, until the next change of the group.
-    groups: Mutex<BTreeMap<String, Arc<directory::Group>>>,
+    groups: Mutex<BTreeMap<String, Arc<directory::GroupDescription>>>,
     /// Held during an upload of key packages.
     uploads: tokio::sync::Mutex<()>,
     /// Epoch of the log from which the events come.

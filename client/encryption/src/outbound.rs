@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 
 use super::{Encryption, EncryptionState, refused};
 use crate::clock;
-use crate::directory::Group;
+use crate::directory::GroupDescription;
 use crate::turns::Turn;
 
 /// Attempts to get a key package of a user who has just begun to use encryption.
@@ -187,7 +187,7 @@ impl EncryptionState {
     }
 
     /// Returns a group as the nodes have described it since its last change.
-    async fn group_of(&self, conv: &str) -> Result<Arc<Group>, Fault> {
+    async fn group_of(&self, conv: &str) -> Result<Arc<GroupDescription>, Fault> {
         let known = self.groups.lock().unwrap_or_else(PoisonError::into_inner).get(conv).cloned();
         if let Some(group) = known {
             return Ok(group);

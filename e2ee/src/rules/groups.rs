@@ -7,7 +7,7 @@ use std::time::Duration;
 use data_encoding::BASE64;
 
 use super::outbound::{INVITATION, padded};
-use super::{CHAIN_FRESH, CHAIN_RECENT, Group, Need, Refusal, Rules, identity, name_of};
+use super::{CHAIN_FRESH, CHAIN_RECENT, MlsGroupState, Need, Refusal, Rules, identity, name_of};
 use crate::mls::{self, Members, Unusable, ValidPackage};
 use crate::streams::{GENERATION_MAX, GroupName};
 
@@ -57,7 +57,7 @@ impl Rules {
         stream: &str,
         devices: &Members,
         now: Duration,
-    ) -> Option<(&String, &Group)> {
+    ) -> Option<(&String, &MlsGroupState)> {
         let (id, group) = self.newest_group(stream)?;
         let can_wait = |name: &String| {
             let pause =
@@ -67,8 +67,9 @@ impl Rules {
         group.lacking(devices, now)?.keys().all(can_wait).then_some((id, group))
     }
 
-    pub(super) fn newest_group(&self, stream: &str) -> Option<(&String, &Group)> {
-        let is_current = |group: &Group| group.stream == stream && group.replaced_at.is_none();
+    pub(super) fn newest_group(&self, stream: &str) -> Option<(&String, &MlsGroupState)> {
+        let is_current =
+            |group: &MlsGroupState| group.stream == stream && group.replaced_at.is_none();
         let groups = self.groups.iter().filter(|(_, group)| is_current(group));
         // Of several groups with the highest generation, all devices choose the smallest id.
         groups.rev().max_by_key(|(_, group)| group.generation)
@@ -168,7 +169,7 @@ impl Rules {
         let random = mls::random_digits()?;
         let id = format!("{stream}/{generation}/{random}");
         let created = mls::create(&id, identity(&self.identity_name(), &self.key), invited, now)?;
-        let mut group = Group {
+        let mut group = MlsGroupState {
             stream: stream.to_owned(),
             generation,
             secrets: created.secrets,
@@ -185,7 +186,7 @@ impl Rules {
             let (kind, content) = INVITATION;
             let (secrets, message) = self.encrypt(&id, &group.secrets, &padded(kind, content)?)?;
             let (cid, body) = (format!("mls-{random}"), format!("{welcome} {message}"));
-            group = Group { secrets, invitation: Some((cid, body)), ..group };
+            group = MlsGroupState { secrets, invitation: Some((cid, body)), ..group };
         }
         self.keep_group(id, group, now);
         Ok(())
@@ -202,7 +203,7 @@ impl Rules {
     }
 
     /// Adds or updates a group. Marks older generations of its stream as replaced.
-    pub(super) fn keep_group(&mut self, id: String, group: Group, now: Duration) {
+    pub(super) fn keep_group(&mut self, id: String, group: MlsGroupState, now: Duration) {
         for other in self.groups.values_mut().filter(|other| other.stream == group.stream) {
             if other.generation < group.generation || other.generation >= GENERATION_MAX {
                 other.replaced_at.get_or_insert(now);
@@ -214,7 +215,7 @@ impl Rules {
     }
 }
 
-impl Group {
+impl MlsGroupState {
     /// Returns whether a device of this user is a member.
     fn has_user(&self, user: &str) -> bool {
         let next = self.members.range(name_of(user, "")..).next();

@@ -9,7 +9,7 @@ use super::backup::BACKUP;
 use super::earlier_messages::{EARLIER, MISSING, is_about_keys};
 use super::groups::user_of;
 use super::outbound::{INVITATION, digest};
-use super::{Approval, Group, KEPT, Kept, Need, Rules, UnknownFields, name_of};
+use super::{Approval, KEPT, Kept, MlsGroupState, Need, Rules, UnknownFields, name_of};
 use crate::body::Body;
 use crate::chain::is_spare;
 use crate::keys::PublicKey;
@@ -164,7 +164,7 @@ impl Rules {
         self.check_sender(incoming, stream, &joined.inviter)?;
         let stream = stream.to_owned();
         let JoinedGroup { id, secrets, members, .. } = joined;
-        let group = Group {
+        let group = MlsGroupState {
             stream,
             generation,
             secrets,
@@ -189,11 +189,11 @@ impl Rules {
     }
 
     /// Stores a group. Deletes the private keys of the single-use package that has opened it.
-    fn keep_joined(&mut self, body: &Body, id: String, group: Group, now: Duration) {
+    fn keep_joined(&mut self, body: &Body, id: String, group: MlsGroupState, now: Duration) {
         let invited = body.invited();
         self.packages.retain(|reference, keys| keys.last_resort || !invited.contains(reference));
         let replaced_at = (self.generation_of(&group.stream) > group.generation).then_some(now);
-        self.keep_group(id, Group { replaced_at, ..group }, now);
+        self.keep_group(id, MlsGroupState { replaced_at, ..group }, now);
     }
 
     fn decrypt(

@@ -92,7 +92,7 @@ pub struct Rules {
     #[serde(default)]
     own: own_chain::OwnChains,
     /// MLS groups by id.
-    groups: BTreeMap<String, Group>,
+    groups: BTreeMap<String, MlsGroupState>,
     /// Private keys of this device's key packages, by their reference.
     packages: BTreeMap<String, PackageKeys>,
     /// Key packages that no node has confirmed yet.
@@ -183,7 +183,7 @@ struct LoadedChain {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Group {
+struct MlsGroupState {
     stream: String,
     generation: u64,
     secrets: Secrets,

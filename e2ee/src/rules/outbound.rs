@@ -10,7 +10,9 @@ use super::backup::BACKUP;
 use super::earlier_messages::{EARLIER, is_about_keys};
 use super::envelope::{ENVELOPE, ENVELOPE_MAX};
 use super::groups::long_welcome;
-use super::{Group, KEPT, Kept, Need, Readers, Rules, Unencrypted, UnknownFields, identity};
+use super::{
+    KEPT, Kept, MlsGroupState, Need, Readers, Rules, Unencrypted, UnknownFields, identity,
+};
 use crate::chain::ChainError;
 use crate::keys::sha256;
 use crate::mls::{self, Members, MlsError, Secrets};
@@ -159,7 +161,7 @@ impl Rules {
             Err(step) => return Ok(step),
         };
         let (secrets, body) = self.encrypt(&id, &group.secrets, &content)?;
-        self.keep_group(id, Group { secrets, ..group }, now);
+        self.keep_group(id, MlsGroupState { secrets, ..group }, now);
         self.encrypted.insert(outgoing.conv.to_owned());
         // This device cannot decrypt its own message.
         let members = self.keep_members(outgoing.conv, outgoing.members);
@@ -229,7 +231,7 @@ impl Rules {
         stream: &str,
         devices: &Members,
         now: Duration,
-    ) -> Result<Result<(String, Group), Sealed>, Refusal> {
+    ) -> Result<Result<(String, MlsGroupState), Sealed>, Refusal> {
         if self.usable_group(stream, devices, now).is_none() {
             let needs = self.missing_packages(&self.wanted_devices(stream, devices, now), now);
             if !needs.is_empty() {

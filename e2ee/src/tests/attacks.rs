@@ -199,7 +199,7 @@ fn damaged_messages_are_reported() {
         format!("{welcome} {}", &message[..middle / 4 * 4]),
         format!("{welcome} {changed}"),
     ] {
-        let damaged = super::Letter { body, ..letter.clone() };
+        let damaged = super::DeliveredMessage { body, ..letter.clone() };
         assert_eq!(world.read(&mut bob, &damaged), None, "{}", damaged.body);
     }
     assert_eq!(world.read(&mut bob, &letter), text(""));

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{Letter, World, text};
+use super::{DeliveredMessage, World, text};
 use crate::rules::{Incoming, Opened, Outgoing, Rules, Sealed};
 use crate::store::{Store, StoreError};
 
@@ -32,7 +32,8 @@ fn the_encrypted_body_is_kept_until_the_cluster_has_it() {
     assert!(has_body(&ann));
     ann.accepted("1", "m1");
     assert!(!has_body(&ann));
-    let letter = Letter { mid: "m1".to_owned(), ..world.letter("ann", "u:bob", body.clone()) };
+    let letter =
+        DeliveredMessage { mid: "m1".to_owned(), ..world.letter("ann", "u:bob", body.clone()) };
     assert_eq!(world.read(&mut ann, &letter), text("hi"));
 }
 

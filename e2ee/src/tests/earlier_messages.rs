@@ -4,13 +4,17 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::{HOUR, Letter, World, text};
+use super::{DeliveredMessage, HOUR, World, text};
 use crate::rules::{Outgoing, Readable, Rules, Sealed, Task, split_answer};
 
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Carries out the tasks of a device that are due. Returns the sent messages.
-pub(super) fn work(world: &mut World, rules: &mut Rules, members: &[&str]) -> Vec<Letter> {
+pub(super) fn work(
+    world: &mut World,
+    rules: &mut Rules,
+    members: &[&str],
+) -> Vec<DeliveredMessage> {
     let mut sent = Vec::new();
     while let Some(task) = rules.next_task(world.now) {
         match task {
@@ -296,7 +300,7 @@ fn a_device_asks_four_times() {
     let [mut ann, _bob, mut late] = with_unreachable(&mut world);
     work(&mut world, &mut late, &[]);
     world.now += HOUR;
-    let letters: Vec<Letter> =
+    let letters: Vec<DeliveredMessage> =
         (0..150).map(|n| world.send(&mut ann, "u:bob", &[], &n.to_string())).collect();
     for letter in &letters {
         assert_eq!(world.read(&mut late, letter), None);

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 
-use super::{HOUR, Letter, World, text};
+use super::{DeliveredMessage, HOUR, World, text};
 use crate::body::Body;
 use crate::rules::Rules;
 
@@ -45,7 +45,7 @@ fn concurrent_generations_are_readable_and_end_in_one() {
     let mut devices = world.devices(names);
     let members = ["ann", "bob", "eve"];
     // No device has seen the message of another one yet.
-    let letters: Vec<Letter> = devices
+    let letters: Vec<DeliveredMessage> = devices
         .iter_mut()
         .map(|device| {
             let name = device.device().to_owned();
@@ -123,7 +123,7 @@ proptest! {
         let mut devices = world.devices(["ann/a", "ann/b", "bob/c", "eve/d"]);
         let users = ["ann", "bob", "eve"];
         let mut is_member = [true; 3];
-        let mut sent: Vec<(Letter, [bool; 3])> = Vec::new();
+        let mut sent: Vec<(DeliveredMessage, [bool; 3])> = Vec::new();
         for step in steps {
             let members: Vec<&str> =
                 users.iter().zip(is_member).filter(|(_, is)| *is).map(|(user, _)| *user).collect();
@@ -150,7 +150,7 @@ proptest! {
 }
 
 /// Checks that a device can read exactly the messages that were sent to its user.
-fn check(world: &mut World, device: &mut Rules, sent: &[(Letter, [bool; 3])]) {
+fn check(world: &mut World, device: &mut Rules, sent: &[(DeliveredMessage, [bool; 3])]) {
     let user = ["ann", "bob", "eve"].iter().position(|user| *user == device.user()).unwrap();
     for (number, (letter, members)) in sent.iter().enumerate() {
         let expected = members[user].then(|| number.to_string());

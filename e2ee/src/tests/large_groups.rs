@@ -8,7 +8,7 @@
 
 use std::time::Instant;
 
-use super::{Letter, World, text};
+use super::{DeliveredMessage, World, text};
 use crate::rules::{GroupSize, Outgoing, Refusal, Rules, Sealed, SizeLimits, Unencrypted};
 use crate::store::Store;
 
@@ -59,7 +59,12 @@ fn a_large_group_changes_its_members() {
 }
 
 /// Stores a device in a large group, and measures the store.
-fn keeps_a_large_group(world: &mut World, rules: &mut Rules, members: &[&str], read: &Letter) {
+fn keeps_a_large_group(
+    world: &mut World,
+    rules: &mut Rules,
+    members: &[&str],
+    read: &DeliveredMessage,
+) {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("keys");
     let mut store = Store::open(&path, rules.user(), rules.device()).unwrap();
@@ -94,7 +99,7 @@ fn a_missing_file_makes_only_its_group_unreadable() {
         (format!("file:../{file} {message}"), None),
     ] {
         world.files = content.map(|content| (file.clone(), content)).into_iter().collect();
-        let damaged = Letter { body, ..invitation.clone() };
+        let damaged = DeliveredMessage { body, ..invitation.clone() };
         assert_eq!(world.read(&mut bob, &damaged), None);
     }
     assert_eq!(world.read(&mut bob, &invitation), text(""));

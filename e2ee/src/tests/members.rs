@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use serde_json::json;
 
 use super::earlier_messages::work;
-use super::{Letter, World};
+use super::{DeliveredMessage, World};
 use crate::rules::Rules;
 
 const GROUP: &str = "g:group";
@@ -21,7 +21,7 @@ struct TestGroup {
     /// Number of invitations that were delivered.
     invitations: usize,
     /// Messages that each device has received.
-    received: [Vec<Letter>; 4],
+    received: [Vec<DeliveredMessage>; 4],
 }
 
 impl TestGroup {
@@ -43,7 +43,7 @@ impl TestGroup {
     }
 
     /// Encrypts a text for the present members.
-    fn write(&mut self, at: usize) -> Letter {
+    fn write(&mut self, at: usize) -> DeliveredMessage {
         let names = self.names();
         self.world.send(&mut self.devices[at], GROUP, &names, "text")
     }
@@ -62,7 +62,7 @@ impl TestGroup {
     }
 
     /// Delivers a message, and the invitations before it, to the present participants.
-    fn deliver(&mut self, letter: &Letter) {
+    fn deliver(&mut self, letter: &DeliveredMessage) {
         let invitations = self.world.invitations[self.invitations..].to_vec();
         self.invitations += invitations.len();
         for letter in invitations.iter().chain([letter]) {
@@ -89,7 +89,7 @@ impl TestGroup {
         }
     }
 
-    fn can_read(&mut self, at: usize, letter: &Letter) -> bool {
+    fn can_read(&mut self, at: usize, letter: &DeliveredMessage) -> bool {
         self.world.read_alone(&mut self.devices[at], letter).is_some()
     }
 }

@@ -42,7 +42,7 @@ pub(super) struct World {
     pub(super) chains: BTreeMap<String, Vec<String>>,
     pub(super) packages: BTreeMap<(String, String), Packages>,
     /// Invitations in their order. Devices read them before the next message.
-    pub(super) invitations: Vec<Letter>,
+    pub(super) invitations: Vec<DeliveredMessage>,
     /// Contents of uploaded files, by their id.
     pub(super) files: BTreeMap<String, Vec<u8>>,
     /// Whether devices can store a long-lived package.
@@ -52,7 +52,7 @@ pub(super) struct World {
 
 /// Message as a node delivers it.
 #[derive(Debug, Clone)]
-pub(super) struct Letter {
+pub(super) struct DeliveredMessage {
     pub(super) mid: String,
     /// Recipient: `u:<user>` or `g:<group>`.
     pub(super) to: String,
@@ -183,7 +183,7 @@ impl World {
                 Sealed::Invitation { cid, body } => {
                     let letter = self.letter(rules.user(), outgoing.conv, body);
                     rules.accepted(&cid, &letter.mid);
-                    self.invitations.push(Letter { kind: ".mls", ..letter });
+                    self.invitations.push(DeliveredMessage { kind: ".mls", ..letter });
                 }
                 Sealed::Welcome { cid, welcome } => {
                     let file = self.store(welcome);
@@ -210,7 +210,7 @@ impl World {
         to: &str,
         members: &[&str],
         text: &str,
-    ) -> Letter {
+    ) -> DeliveredMessage {
         self.post(rules, to, members, "text", text)
     }
 
@@ -222,13 +222,13 @@ impl World {
         members: &[&str],
         kind: &str,
         body: &str,
-    ) -> Letter {
+    ) -> DeliveredMessage {
         let cid = format!("{}-{}", rules.device(), self.sent);
         let members: Vec<String> = members.iter().map(|name| (*name).to_owned()).collect();
         let outgoing = Outgoing { cid: &cid, conv: to, members: &members, kind, body, ttl: None };
         match self.seal(rules, &outgoing) {
             Ok(Sealed::Encrypted { kind, body }) => {
-                let letter = Letter { kind, ..self.letter(rules.user(), to, body) };
+                let letter = DeliveredMessage { kind, ..self.letter(rules.user(), to, body) };
                 rules.accepted(&cid, &letter.mid);
                 letter
             }
@@ -236,16 +236,16 @@ impl World {
         }
     }
 
-    pub(super) fn letter(&mut self, from: &str, to: &str, body: String) -> Letter {
+    pub(super) fn letter(&mut self, from: &str, to: &str, body: String) -> DeliveredMessage {
         self.sent += 1;
         let (from, to) = (from.to_owned(), to.to_owned());
         // Ids begin with a time. This one is far ahead, so that no message is too old.
         let (mid, invitations) = (format!("7{:025}", self.sent), self.invitations.len());
-        Letter { mid, to, from, kind: "mls", body, at: self.now, invitations }
+        DeliveredMessage { mid, to, from, kind: "mls", body, at: self.now, invitations }
     }
 
     /// Opens a message and the invitations before it. Loads keys if necessary.
-    pub(super) fn open(&mut self, rules: &mut Rules, letter: &Letter) -> Opened {
+    pub(super) fn open(&mut self, rules: &mut Rules, letter: &DeliveredMessage) -> Opened {
         for index in 0..letter.invitations {
             let invitation = self.invitations[index].clone();
             if invitation.to == letter.to && invitation.from == letter.from
@@ -258,7 +258,7 @@ impl World {
     }
 
     /// Opens a message alone.
-    pub(super) fn open_one(&mut self, rules: &mut Rules, letter: &Letter) -> Opened {
+    pub(super) fn open_one(&mut self, rules: &mut Rules, letter: &DeliveredMessage) -> Opened {
         let conv = match letter.to.strip_prefix("u:") {
             Some(_) if letter.from != rules.user() => format!("u:{}", letter.from),
             _ => letter.to.clone(),
@@ -267,8 +267,13 @@ impl World {
     }
 
     /// Opens a message alone, in the conversation that a node names.
-    pub(super) fn open_in(&mut self, rules: &mut Rules, conv: &str, letter: &Letter) -> Opened {
-        let Letter { mid, from, kind, body, at, .. } = letter;
+    pub(super) fn open_in(
+        &mut self,
+        rules: &mut Rules,
+        conv: &str,
+        letter: &DeliveredMessage,
+    ) -> Opened {
+        let DeliveredMessage { mid, from, kind, body, at, .. } = letter;
         let (at, received) = (*at, self.now);
         let incoming = Incoming { mid, conv, from, kind, body, at, ttl: None, received };
         for _ in 0..4 {
@@ -281,12 +286,16 @@ impl World {
     }
 
     /// Returns the text of a message. `None` if the device cannot read it.
-    pub(super) fn read(&mut self, rules: &mut Rules, letter: &Letter) -> Option<String> {
+    pub(super) fn read(&mut self, rules: &mut Rules, letter: &DeliveredMessage) -> Option<String> {
         text_of(self.open(rules, letter))
     }
 
     /// Like `read`, without the invitations before the message.
-    pub(super) fn read_alone(&mut self, rules: &mut Rules, letter: &Letter) -> Option<String> {
+    pub(super) fn read_alone(
+        &mut self,
+        rules: &mut Rules,
+        letter: &DeliveredMessage,
+    ) -> Option<String> {
         text_of(self.open_one(rules, letter))
     }
 }

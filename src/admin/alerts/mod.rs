@@ -121,7 +121,7 @@ impl Alerts {
         };
         let (text, ledger) = match progress.postponed.take() {
             Some(postponed) => postponed,
-            None => (self.news(&mut ledger, &mut progress.changes).await, ledger),
+            None => (self.due_text(&mut ledger, &mut progress.changes).await, ledger),
         };
         let mut refusals = Vec::new();
         for to in recipients.iter().filter(|_| !text.is_empty()) {
@@ -151,12 +151,12 @@ impl Alerts {
     }
 
     /// Returns the text of the due message, which is empty if there is none. Records it in `ledger`.
-    async fn news(&self, ledger: &mut Ledger, changes: &mut Changes) -> String {
+    async fn due_text(&self, ledger: &mut Ledger, changes: &mut Changes) -> String {
         let reports = usage::open_reports(&self.api.accounts).await.ok();
         let view = self.observed.cluster();
         let troubles = [view.missing, view.warnings].concat();
-        let news = ledger.news(changes, &troubles, reports, self.cluster.agreed());
-        news.join("\n\n").chars().take(TEXT_MAX).collect()
+        let paragraphs = ledger.due_paragraphs(changes, &troubles, reports, self.cluster.agreed());
+        paragraphs.join("\n\n").chars().take(TEXT_MAX).collect()
     }
 
     /// Changes the settings, and returns them. This node then knows their sender and their hint.

@@ -34,7 +34,7 @@ pub(super) struct Changes(BTreeMap<String, (bool, Timestamp)>);
 impl Ledger {
     /// Returns the paragraphs of the message that is due, and records them as told. If the message is
     /// not stored, the caller keeps the earlier ledger, and the next call returns them again.
-    pub(super) fn news(
+    pub(super) fn due_paragraphs(
         &mut self,
         changes: &mut Changes,
         troubles: &[MissingView],
@@ -103,8 +103,12 @@ mod tests {
             let trouble =
                 MissingView::new(Part::Settings, &[], format!("{text}: {second}"), String::new());
             let troubles = is_present(second).then_some(trouble);
-            let news =
-                ledger.news(&mut changes, troubles.as_slice(), None, Timestamp(second * 1_000));
+            let news = ledger.due_paragraphs(
+                &mut changes,
+                troubles.as_slice(),
+                None,
+                Timestamp(second * 1_000),
+            );
             all.extend(news.iter().map(|text| (second, headline(text))));
         }
         all
@@ -128,7 +132,10 @@ mod tests {
         let (ledger, mut changes) = (Ledger::default(), Changes::default());
         let full = [MissingView::new(Part::Settings, &[], "disk full".to_owned(), String::new())];
         let mut due = |troubles: &[MissingView], second: u64| {
-            ledger.clone().news(&mut changes, troubles, None, Timestamp(second * 1_000)).len()
+            ledger
+                .clone()
+                .due_paragraphs(&mut changes, troubles, None, Timestamp(second * 1_000))
+                .len()
         };
         assert_eq!([0, 60, 70].map(|second| due(&full, second)), [0, 1, 1]);
         assert_eq!([80, 200].map(|second| due(&[], second)), [0, 0]);
@@ -137,8 +144,9 @@ mod tests {
     #[test]
     fn only_further_reports_are_told() {
         let mut ledger = Ledger::default();
-        let told = [Some(0), Some(2), None, Some(2), Some(1), Some(2)]
-            .map(|open| ledger.news(&mut Changes::default(), &[], open, Timestamp(0)).len());
+        let told = [Some(0), Some(2), None, Some(2), Some(1), Some(2)].map(|open| {
+            ledger.due_paragraphs(&mut Changes::default(), &[], open, Timestamp(0)).len()
+        });
         assert_eq!(told, [0, 1, 0, 0, 0, 1]);
     }
 }

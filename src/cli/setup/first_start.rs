@@ -35,7 +35,7 @@ pub(super) async fn is_running(configuration: &Configuration) -> bool {
         return false;
     }
     let tokens = AdminTokens::of(&configuration.config);
-    let call = http::Call {
+    let call = http::NodeRequest {
         method: Method::GET,
         path: "/admin/users?limit=1",
         token: Some(tokens.newest()),

@@ -23,7 +23,7 @@ use super::checks::{self, Circumstances};
 use super::configuration::{FIRST, Membership, new_cluster};
 use super::{Configuration, Layout, Options, Report, first_start, layout, port_test};
 use crate::cli::admin::{AdminClient, other_version};
-use crate::cli::http::{self, Call, Pool};
+use crate::cli::http::{self, NodeRequest, Pool};
 use crate::cli::secrets::secret;
 use crate::cli::{Failure, Outcome, nodes};
 
@@ -80,7 +80,7 @@ impl Inviter {
 
     async fn send(&self, step: JoinStep) -> Result<(StatusCode, Value), Failure> {
         let body = json!(JoinRequest { secret: self.secret, machine: self.machine.clone(), step });
-        let call = Call { method: Method::POST, path: PATH, token: None, body: Some(body) };
+        let call = NodeRequest { method: Method::POST, path: PATH, token: None, body: Some(body) };
         let (status, body) = http::send_by(&self.pool, &self.url, call, ANSWER_WITHIN).await.map_err(|why| {
             Failure::new(format!(
                 "{}: {why}\n  to do: check the domain, that this port is open, and that the node there has \

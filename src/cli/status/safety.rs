@@ -6,7 +6,7 @@ use rookery::admin::{
 };
 
 use crate::cli::check::{plural, size};
-use crate::cli::http::{self, Call};
+use crate::cli::http::{self, NodeRequest};
 use crate::cli::user::ago;
 
 /// Time for the search of the largest accounts.
@@ -15,7 +15,7 @@ const USAGE_WITHIN: std::time::Duration = std::time::Duration::from_secs(5);
 /// Asks a node for the open reports and the largest accounts. They need the token and all shards.
 pub(super) async fn usage(view: &ClusterView, url: &str, token: Option<&str>) -> Option<UsageView> {
     let token = Some(token.filter(|_| leaderless(view) == 0)?);
-    let call = Call { method: Method::GET, path: "/admin/usage", token, body: None };
+    let call = NodeRequest { method: Method::GET, path: "/admin/usage", token, body: None };
     serde_json::from_slice(&http::send(url, call, USAGE_WITHIN).await.ok()?.1).ok()
 }
 

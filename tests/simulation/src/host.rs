@@ -39,7 +39,7 @@ pub(crate) enum Timer {
     MergeDue(ActorId),
 }
 
-struct MailboxActor {
+struct SimulatedMailbox {
     owner: UserId,
     port: Arc<dyn mailbox::Port>,
     send_queue: SendQueue,
@@ -48,7 +48,7 @@ struct MailboxActor {
     inbox: VecDeque<group::Msg>,
 }
 
-struct UserActor {
+struct SimulatedUser {
     user: UserId,
     port: Arc<dyn user::Port>,
     rules: User,
@@ -62,8 +62,8 @@ struct Inner {
     ready: Vec<Recipient>,
     worker: VecDeque<Msg>,
     timers: Vec<(Duration, Timer)>,
-    mailboxes: BTreeMap<ActorId, MailboxActor>,
-    users: BTreeMap<ActorId, UserActor>,
+    mailboxes: BTreeMap<ActorId, SimulatedMailbox>,
+    users: BTreeMap<ActorId, SimulatedUser>,
     started: u64,
 }
 
@@ -132,7 +132,7 @@ impl Actors {
         inner.started += 1;
         let id = ActorId::Local(inner.started);
         let (inbox, group) = (VecDeque::new(), group.map(|port| (GroupQueue::default(), port)));
-        inner.mailboxes.insert(id, MailboxActor { owner, port, send_queue, group, inbox });
+        inner.mailboxes.insert(id, SimulatedMailbox { owner, port, send_queue, group, inbox });
         Box::new(ChildHandle { actors: self.clone(), id })
     }
 
@@ -274,7 +274,7 @@ impl Host for Actors {
         let mut inner = self.inner();
         inner.started += 1;
         let id = ActorId::Local(inner.started);
-        inner.users.insert(id, UserActor { user, port, rules: known, inbox: VecDeque::new() });
+        inner.users.insert(id, SimulatedUser { user, port, rules: known, inbox: VecDeque::new() });
         Some(Box::new(ChildHandle { actors: self.clone(), id }))
     }
 }

@@ -225,8 +225,8 @@ impl Session {
         };
         // Entries outside the requested range are a duplicate reply to an earlier pull.
         let wanted = pull.after.0 + 1..=pull.after.0.saturating_add(u64::from(pull.limit));
-        let strange = entries.first().is_some_and(|entry| !wanted.contains(&entry.n.0));
-        if pull.asked.is_none() || strange {
+        let is_stale = entries.first().is_some_and(|entry| !wanted.contains(&entry.n.0));
+        if pull.asked.is_none() || is_stale {
             return;
         }
         let request = pull.request;
@@ -235,7 +235,7 @@ impl Session {
         pending.pulls.pop_front();
         out.push(Output::Pulled { request, result: Ok(entries) });
         self.ask_pull(now, out);
-        self.tidy();
+        self.drop_pending_if_empty();
     }
 
     pub(super) fn answered(
@@ -260,7 +260,7 @@ impl Session {
         let own = pending.questions.remove(&request).is_some();
         if own || pending.group_questions.remove(&request).is_some() {
             out.push(Output::Answered { request, answer });
-            self.tidy();
+            self.drop_pending_if_empty();
         }
     }
 
@@ -305,7 +305,7 @@ impl Session {
         }
         self.ask_pull(now, out);
         self.tick_group_questions(now, out);
-        self.tidy();
+        self.drop_pending_if_empty();
     }
 
     /// Asks the user's mailbox about `cid`s, if sends wait for the answer and no question is open.
@@ -321,7 +321,7 @@ impl Session {
         }
     }
 
-    pub(super) fn cids_told(
+    pub(super) fn cids_answered(
         &mut self,
         request: u32,
         answer: Result<Answer, Refusal>,
@@ -330,7 +330,7 @@ impl Session {
     ) {
         if let Some(reserved) = answer.ok().and_then(Answer::into_reserved) {
             self.with_streams(now, |streams, context| {
-                streams.told(context, request, reserved, out);
+                streams.cids_answered(context, request, reserved, out);
             });
         }
     }
@@ -340,7 +340,7 @@ impl Session {
     }
 
     /// Releases the memory of an idle session.
-    fn tidy(&mut self) {
+    fn drop_pending_if_empty(&mut self) {
         if self.pending.as_ref().is_some_and(|pending| pending.is_empty()) {
             self.pending = None;
         }

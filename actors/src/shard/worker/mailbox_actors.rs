@@ -15,7 +15,7 @@ use crate::supervision::ActorStatus;
 /// The running mailbox actors of a worker.
 pub(super) struct MailboxActors {
     host: Arc<dyn Host>,
-    by_owner: HashMap<UserId, MailboxActor>,
+    by_owner: HashMap<UserId, RunningActor>,
     owner_of: HashMap<ActorId, UserId>,
     /// Owners of the actors with undelivered inputs.
     due: Vec<UserId>,
@@ -24,7 +24,7 @@ pub(super) struct MailboxActors {
 }
 
 /// A running mailbox actor.
-struct MailboxActor {
+struct RunningActor {
     actor: Handle,
     /// Number of inputs sent to the actor, including the undelivered ones.
     sent: u64,
@@ -135,7 +135,7 @@ impl MailboxActors {
         let Some(actor) = actor else { return };
         self.owner_of.insert(actor.id(), owner.clone());
         self.by_owner
-            .insert(owner.clone(), MailboxActor { actor, sent: 0, undelivered: Vec::new() });
+            .insert(owner.clone(), RunningActor { actor, sent: 0, undelivered: Vec::new() });
     }
 
     /// Returns kind and id of an owner's actor, if it runs.

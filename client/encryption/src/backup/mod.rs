@@ -29,7 +29,7 @@ use std::time::Duration;
 
 use rookery_client_core::protocol::Fault;
 use rookery_e2ee::{BackupError, SavedMessage};
-use sync::{Goal, Session};
+use sync::{Goal, SyncState};
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
@@ -71,7 +71,7 @@ pub struct BackupStatus {
 pub(super) struct Backup {
     /// Tells the background task to look at the backup.
     pub(super) work: Arc<Notify>,
-    session: Mutex<Session>,
+    sync_state: Mutex<SyncState>,
     status: watch::Sender<BackupStatus>,
 }
 
@@ -156,13 +156,13 @@ impl Encryption {
         before: Option<&str>,
         limit: usize,
     ) -> Result<Vec<SavedMessage>, Fault> {
-        let mut session = self.0.backup.session.lock().await;
-        let archive = session.read(&self.0).await?;
+        let mut sync_state = self.0.backup.sync_state.lock().await;
+        let archive = sync_state.read(&self.0).await?;
         let mut ids = archive.message_ids();
         ids.retain(|mid, of| *of == conv && before.is_none_or(|before| mid.as_str() < before));
         let ids: BTreeSet<String> = ids.into_keys().rev().take(limit).cloned().collect();
         let messages = archive.messages(&self.0.backup_files(), &ids).await;
-        self.0.publish(&mut session);
+        self.0.publish(&mut sync_state);
         messages
     }
 }

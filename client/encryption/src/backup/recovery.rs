@@ -195,7 +195,7 @@ impl EncryptionState {
     /// Opens all heads that a code can open.
     async fn unlock(&self, code: &RecoveryCode) -> Result<(), Fault> {
         // A running write would take the rescued roots for saved.
-        let _session = self.backup.session.lock().await;
+        let _sync_state = self.backup.sync_state.lock().await;
         let Replaced { heads, chains } =
             self.backup_call(Method::GET, "/v1/backup/earlier", None).await?;
         let present = self.served_backup().await?.head;

@@ -34,7 +34,7 @@ pub(super) enum Goal {
 
 /// State between two comparisons.
 #[derive(Default)]
-pub(super) struct Session {
+pub(super) struct SyncState {
     archive: Archive,
     status: BackupStatus,
     /// Number of the head whose key this device has asked for.
@@ -59,21 +59,24 @@ struct Stored {
 
 impl EncryptionState {
     pub(super) async fn sync(&self, goal: Goal) -> Result<BackupStatus, Fault> {
-        let mut session = self.backup.session.lock().await;
+        let mut sync_state = self.backup.sync_state.lock().await;
         let mut result = Ok(());
         for _ in 0..ATTEMPTS {
-            result = session.attempt(self, goal).await;
+            result = sync_state.attempt(self, goal).await;
             if !result.as_ref().is_err_and(|fault| fault.code == "conflict") {
                 break;
             }
         }
-        session.status.problem = result.clone().err();
-        let status = self.publish(&mut session);
+        sync_state.status.problem = result.clone().err();
+        let status = self.publish(&mut sync_state);
         result.map(|()| status)
     }
 
     /// Tells the application the state of the backup.
-    pub(super) fn publish(&self, Session { archive, status, .. }: &mut Session) -> BackupStatus {
+    pub(super) fn publish(
+        &self,
+        SyncState { archive, status, .. }: &mut SyncState,
+    ) -> BackupStatus {
         status.damaged_parts = archive.damaged();
         status.messages.clear();
         for conv in archive.message_ids().into_values() {
@@ -120,7 +123,7 @@ impl EncryptionState {
     }
 }
 
-impl Session {
+impl SyncState {
     /// Reads the backup. Of an unreadable one, returns the replaced heads that a code has opened.
     pub(super) async fn read(&mut self, state: &EncryptionState) -> Result<&mut Archive, Fault> {
         let served = state.served_backup().await?;

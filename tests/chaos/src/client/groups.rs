@@ -41,7 +41,7 @@ struct Led {
 }
 
 /// Request without a final reply.
-struct Call {
+struct OpenRequest {
     op: &'static str,
     d: Value,
     /// Members of the new group, for `group.create`.
@@ -59,7 +59,7 @@ pub(crate) struct Groups {
     known: BTreeMap<String, KnownGroup>,
     to_make: VecDeque<NewGroup>,
     led: BTreeMap<String, Led>,
-    call: Option<Call>,
+    call: Option<OpenRequest>,
     count: u64,
     next_at: Instant,
     /// Whether this device may leave groups.
@@ -125,19 +125,19 @@ impl Groups {
         Some(json!({"id": id, "op": call.op, "d": call.d}))
     }
 
-    fn call(&mut self, op: &'static str, d: Value, now: Instant) -> Call {
+    fn call(&mut self, op: &'static str, d: Value, now: Instant) -> OpenRequest {
         self.count += 1;
-        Call { op, d, members: Vec::new(), tries: 0, due: Some(now), sent_at: now }
+        OpenRequest { op, d, members: Vec::new(), tries: 0, due: Some(now), sent_at: now }
     }
 
-    fn make(&mut self, now: Instant) -> Option<Call> {
+    fn make(&mut self, now: Instant) -> Option<OpenRequest> {
         let NewGroup { title, members } = self.to_make.pop_front()?;
         let d = json!({"title": title, "members": members, "cid": title});
-        Some(Call { members, ..self.call("group.create", d, now) })
+        Some(OpenRequest { members, ..self.call("group.create", d, now) })
     }
 
     /// Adds former members, removes members, or leaves a group.
-    fn change(&mut self, now: Instant, rng: &mut SimRng) -> Option<Call> {
+    fn change(&mut self, now: Instant, rng: &mut SimRng) -> Option<OpenRequest> {
         let pause = if self.led.is_empty() { LEAVES_AFTER_MS } else { LEADER_PAUSE_MS };
         self.next_at = now + Duration::from_millis(rng.between(1, 2 * pause));
         if self.led.is_empty() {

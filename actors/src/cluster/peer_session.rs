@@ -47,7 +47,7 @@ pub(super) struct Position {
 }
 
 /// Session as its link holds it. Dropping it closes the bulk connection.
-pub(super) struct Session {
+pub(super) struct PeerSession {
     context: Context,
     pub(super) boot: BootId,
     is_incoming: bool,
@@ -76,7 +76,7 @@ struct Context {
     received_ms: Arc<AtomicU64>,
 }
 
-impl Session {
+impl PeerSession {
     /// Chooses the transport by the actors that the peer has announced. Ends the connection if the
     /// peer has none.
     pub(super) fn start(
