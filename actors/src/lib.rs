@@ -1,5 +1,13 @@
 //! Chat core: actors, mailboxes, consensus and storage, without HTTP, WebSocket or JSON.
 //!
+//! # The three actors
+//!
+//! | actor | holds in memory | stored counterpart |
+//! |---|---|---|
+//! | [`user::User`] | the sessions of a connected user ([`user::rules::User`]) | the user's mailbox |
+//! | [`mailbox::Mailbox`] | the send queue of a mailbox | [`mailbox::rules::Mailbox`] |
+//! | [`group::GroupActor`] | the send queue and the waiting messages of a group | [`group::Group`] |
+//!
 //! # Supervision tree
 //!
 //! ```text

@@ -46,7 +46,8 @@ pub trait Port: Send + Sync {
     fn carry_out(&self, group: &UserId, output: Output);
 }
 
-/// Actor of one group.
+/// Group actor: holds the send queue and the waiting messages of one group. The stored members and
+/// roles are in [`Group`].
 pub struct GroupActor;
 
 /// Start arguments of the actor.

@@ -1,5 +1,8 @@
 //! Mailbox actor: orders and proposes the changes of one mailbox on the node that leads its shard.
 //!
+//! Two types have this name. [`Mailbox`] is the actor, and holds only the send queue.
+//! [`rules::Mailbox`] is the stored queue of entries, which each replica of the shard has.
+//!
 //! Owns      the send queue (`SendQueue`): proposals in flight, and acknowledgements waiting to be
 //!           merged. The mailbox's lasting content is part of the shard's replicated state
 //!           (`rules`, `log`, `dedup_ledger`, `cids`). Its disk format is in `checkpoint`.
@@ -93,7 +96,12 @@ pub trait Port: Send + Sync {
     fn carry_out(&self, user: &UserId, outputs: Vec<Output>);
 }
 
-/// Actor of one mailbox, on the node that leads the mailbox's shard.
+/// Mailbox actor: holds the send queue of one mailbox. The stored messages are in
+/// [`rules::Mailbox`].
+///
+/// The actor runs on the node that leads the mailbox's shard, and only while the mailbox is in use.
+/// Its [`SendQueue`] orders the proposals that change the stored mailbox.
+#[doc(alias = "MailboxActor")]
 pub struct Mailbox;
 
 /// Start arguments of the actor.

@@ -96,8 +96,10 @@ pub struct Fanout {
     pub refers: bool,
 }
 
-/// Mailbox: a first-in-first-out queue of entries, with the indexes for deduplication and history.
+/// Stored mailbox: a first-in-first-out queue of entries, with the indexes for deduplication and
+/// history. The actor that proposes its changes is [`mailbox::Mailbox`](super::Mailbox).
 ///
+/// Each replica of the shard has this state, and it outlives the actor.
 /// Each part keeps its own invariants. The methods of `Mailbox` combine the parts and report the
 /// effects.
 #[derive(Debug, Clone, PartialEq, Eq)]

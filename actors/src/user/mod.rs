@@ -1,4 +1,8 @@
-//! Connected user: an actor that delivers the user's log to their sessions.
+//! User actor: delivers the log of a connected user to their sessions.
+//!
+//! Two types have this name. [`User`] is the actor, and [`rules::User`] is its state with the rules
+//! of delivery. Neither is stored: the account is part of the user's
+//! [stored mailbox](crate::mailbox::rules::Mailbox).
 //!
 //! Owns      the list of attached sessions, and how far each one was sent the log and has
 //!           acknowledged it.
@@ -52,7 +56,9 @@ pub trait Port: Send + Sync {
     fn idle(&self, actor: ActorId, user: &UserId, known: rules::User);
 }
 
-/// Actor of one connected user.
+/// User actor: delivers entries to the sessions of one connected user. Its state and its decisions
+/// are in [`rules::User`].
+#[doc(alias = "UserActor")]
 pub struct User;
 
 /// Start arguments of the actor.

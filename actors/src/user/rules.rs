@@ -35,7 +35,8 @@ struct Attachment {
     pulling: Option<Number>,
 }
 
-/// State of a connected user: the attached sessions and their progress.
+/// State of a connected user: the attached sessions and their progress. The actor that holds it is
+/// [`user::User`](super::User).
 #[derive(Debug, Clone)]
 pub struct User {
     limits: Limits,

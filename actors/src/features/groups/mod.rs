@@ -114,7 +114,8 @@ pub struct Watermarks {
     pub read: Seq,
 }
 
-/// A group.
+/// Stored group: title, members, roles and receipts. The actor that admits its messages is
+/// [`GroupActor`](crate::group::GroupActor).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
     title: Box<str>,

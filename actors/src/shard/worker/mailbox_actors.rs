@@ -23,7 +23,7 @@ pub(super) struct MailboxActors {
     started: u64,
 }
 
-/// A running mailbox actor.
+/// Running actor of a mailbox or a group, with its inputs.
 struct RunningActor {
     actor: Handle,
     /// Number of inputs sent to the actor, including the undelivered ones.
