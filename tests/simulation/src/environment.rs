@@ -304,6 +304,7 @@ pub(crate) struct Environment {
     pub(crate) changes: Option<Changes>,
     pub(crate) oracle: Oracle,
     pub(crate) plant: Plant,
+    pub(crate) has_released_host: bool,
     pub(crate) shards: u16,
     pub(crate) connections: u64,
     /// Slowdown factor of the clients.
@@ -343,6 +344,7 @@ impl Environment {
             changes: None,
             oracle: Oracle::default(),
             plant,
+            has_released_host: false,
             shards,
             connections: 0,
             pace: 1,

@@ -279,6 +279,31 @@ impl Host for Actors {
     }
 }
 
+/// Host with only the methods of version 0.3.0. Never add one: such hosts must keep working.
+pub(crate) struct ReleasedHost(pub(crate) Actors);
+
+impl Host for ReleasedHost {
+    fn send(&self, message: Msg) {
+        self.0.send(message);
+    }
+
+    fn send_after(&self, wait: Duration, message: fn() -> Msg) {
+        self.0.send_after(wait, message);
+    }
+
+    fn random(&self) -> u128 {
+        self.0.random()
+    }
+
+    fn start_mailbox(&self, arguments: mailbox::Arguments) -> Option<Box<dyn Child<mailbox::Msg>>> {
+        self.0.start_mailbox(arguments)
+    }
+
+    fn start_user(&self, arguments: user::Arguments) -> Option<Box<dyn Child<user::Msg>>> {
+        self.0.start_user(arguments)
+    }
+}
+
 /// Handle of the worker to a child actor.
 struct ChildHandle {
     actors: Actors,

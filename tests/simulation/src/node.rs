@@ -26,14 +26,14 @@ use actors::session::{Identity, Limits};
 use actors::shard::leader::{Notice, Quota};
 use actors::shard::replica::{Pace, Replica};
 use actors::shard::state::State;
-use actors::shard::worker::{self, Host as _, Msg, Push, Settings, WorkerCore};
+use actors::shard::worker::{self, Host, Msg, Push, Settings, WorkerCore};
 use actors::store;
 use actors::user::{self, rules as user_rules};
 
 use super::disk::{Drive, cold_users};
 use super::environment::{At, Clock, DiskAge, Environment, Event, Plant};
 use super::fitness::Vitals;
-use super::host::{Actors, Links, Recipient};
+use super::host::{Actors, Links, Recipient, ReleasedHost};
 use super::network::Network;
 use super::operator::{Changes, commit};
 use super::sockets::{Frame, Socket};
@@ -152,7 +152,7 @@ impl Node {
         let (drive, settings) =
             (env.disks[index].clone(), settings(env, clock.clone(), levels.clone(), push));
         let worker = WorkerCore::new(
-            Arc::new(actors.clone()),
+            host(env, &actors),
             Arc::new(drive.clone()),
             router.clone(),
             settings.clone(),
@@ -591,4 +591,9 @@ fn planted_sends(message: &Msg, env: &Environment) -> Vec<ProposedMessage> {
         _ => None,
     });
     sends.collect()
+}
+
+fn host(env: &Environment, actors: &Actors) -> Arc<dyn Host> {
+    let actors = actors.clone();
+    if env.has_released_host { Arc::new(ReleasedHost(actors)) } else { Arc::new(actors) }
 }

@@ -39,6 +39,15 @@ fn equal_seeds_give_equal_runs() {
     }
 }
 
+#[test]
+fn a_host_of_version_0_3_runs_groups() {
+    let posts = (0..4).map(|seed| {
+        let scenario = Scenario { has_released_host: true, ..Scenario::new(seed, Plant::Nothing) };
+        outcome(&scenario).unwrap().counts.posts
+    });
+    assert!(posts.sum::<u64>() > 0, "no group message was acknowledged");
+}
+
 /// Removes the unnecessary faults from a failing run. The run must still fail with the others.
 #[test]
 fn a_failing_seed_is_reduced_to_the_necessary_faults() {

@@ -67,11 +67,13 @@ pub(crate) struct Scenario {
     pub(crate) skip: BTreeSet<u64>,
     /// Whether to print each fault.
     pub(crate) told: bool,
+    /// Whether the workers run on a `ReleasedHost`.
+    pub(crate) has_released_host: bool,
 }
 
 impl Scenario {
     pub(crate) const fn new(seed: u64, plant: Plant) -> Self {
-        Self { seed, plant, skip: BTreeSet::new(), told: false }
+        Self { seed, plant, skip: BTreeSet::new(), told: false, has_released_host: false }
     }
 }
 
@@ -154,6 +156,7 @@ impl World {
         let nodes = changes.map_or(fixed, |_| MACHINES);
         let shards = 2 + u16::try_from((shape >> 8) % 3).unwrap();
         let mut env = Environment::new(seed, nodes, shards, plant);
+        env.has_released_host = scenario.has_released_host;
         env.pace = PACES[usize::try_from((shape >> 24) % 4).unwrap()];
         env.network.loss_in_1000 = [0, 10, 100][usize::try_from((shape >> 16) % 3).unwrap()];
         let users: Vec<UserId> =

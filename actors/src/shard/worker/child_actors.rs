@@ -86,8 +86,8 @@ impl WorkerCore {
     /// Handles the end of one actor. The sessions of a user's actor attach again.
     pub(super) fn child_gone(&mut self, kind: Kind, id: ActorId) {
         match kind {
-            Kind::Mailboxes => self.mailboxes.actor_gone(id),
-            Kind::Groups => {
+            // The default of `Host::start_group` runs a group on a mailbox actor.
+            Kind::Mailboxes | Kind::Groups => {
                 self.mailboxes.actor_gone(id);
                 self.forget_held_messages();
             }

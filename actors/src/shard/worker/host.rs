@@ -3,13 +3,15 @@
 //! The worker is a state machine that never waits. A node runs it in an actor (`actor`), and the
 //! simulation runs it with simulated time, disks and actors.
 
+use std::cell::RefCell;
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::ActorId;
 
 use super::Msg;
-use crate::ids::ShardId;
+use crate::ids::{ShardId, UserId};
 use crate::store::{
     Checkpoint, Checkpoints, Chunk, EntriesRead, Journal, Pairs, Record, Reply, ShardImage, Store,
     StoreError, Stored, Written,
@@ -32,7 +34,15 @@ pub trait Host: Send + Sync {
     fn start_mailbox(&self, arguments: mailbox::Arguments) -> Option<Box<dyn Child<mailbox::Msg>>>;
 
     /// Starts the actor of a group. Returns `None` if the supervisor of these actors has failed.
-    fn start_group(&self, arguments: group::Arguments) -> Option<Box<dyn Child<group::Msg>>>;
+    ///
+    /// The default starts a mailbox actor for the group's send queue, and keeps the group's waiting
+    /// messages in the worker.
+    fn start_group(&self, arguments: group::Arguments) -> Option<Box<dyn Child<group::Msg>>> {
+        let group::Arguments { mailbox, port } = arguments;
+        let owner = mailbox.owner.clone();
+        let actor = self.start_mailbox(mailbox)?;
+        Some(Box::new(GroupOnMailbox { owner, actor, queue: RefCell::default(), port }))
+    }
 
     /// Starts the actor of a connected user. Returns `None` if the supervisor of these actors has
     /// failed.
@@ -49,6 +59,36 @@ pub trait Child<M>: Send {
 
     /// Stops the actor. Messages that it has not handled are lost.
     fn stop(&self);
+}
+
+/// Group of a host without group actors: a mailbox actor, and the waiting messages beside it.
+struct GroupOnMailbox {
+    owner: UserId,
+    actor: Box<dyn Child<mailbox::Msg>>,
+    queue: RefCell<group::GroupQueue>,
+    port: Arc<dyn group::Port>,
+}
+
+impl Child<group::Msg> for GroupOnMailbox {
+    fn id(&self) -> ActorId {
+        self.actor.id()
+    }
+
+    fn send(&self, message: group::Msg) {
+        match message {
+            group::Msg::Mailbox(message) => self.actor.send(message),
+            group::Msg::Queue(input) => {
+                let output = self.queue.borrow_mut().handle(input);
+                if let Some(output) = output {
+                    self.port.carry_out(&self.owner, output);
+                }
+            }
+        }
+    }
+
+    fn stop(&self) {
+        self.actor.stop();
+    }
 }
 
 /// Storage of a worker's shards: the journal with their logs, and their checkpoints. The methods
