@@ -38,7 +38,7 @@ pub struct Records {
 }
 
 /// Zone of a name. It also answers for the names below that one.
-pub struct Zone {
+pub(crate) struct Zone {
     resolvers: Vec<SocketAddr>,
     /// Name servers. Empty if they are unknown.
     servers: Vec<SocketAddr>,
@@ -65,7 +65,7 @@ pub async fn look_up(name: &str) -> Records {
 
 impl Zone {
     /// Finds the name servers of a name.
-    pub async fn of(name: &str) -> Self {
+    pub(crate) async fn of(name: &str) -> Self {
         let text = std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
         let lines = text.lines().filter_map(|line| line.trim().strip_prefix("nameserver"));
         let addresses = lines.filter_map(|rest| rest.split_whitespace().next()?.parse().ok());
@@ -87,7 +87,7 @@ impl Zone {
     }
 
     /// Returns the addresses of a name in this zone.
-    pub async fn look_up(&self, name: &str) -> Records {
+    pub(crate) async fn look_up(&self, name: &str) -> Records {
         let (mut addresses, is_authoritative) = match self.authoritative(name).await {
             Some(addresses) => (addresses, true),
             None => (self.resolved(name).await, false),

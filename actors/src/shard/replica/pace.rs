@@ -58,7 +58,7 @@ impl Replica {
     /// The host calls this at each tick for the preferred replica, because the other nodes drop
     /// requests until their replicas run. The request is a pre-vote, which changes no term. So a
     /// leader that the others have elected meanwhile stays, and its term ends the requests.
-    pub fn campaign_if_new(&mut self, linked: impl Fn(NodeId) -> bool) -> bool {
+    pub(crate) fn campaign_if_new(&mut self, linked: impl Fn(NodeId) -> bool) -> bool {
         let can_lead = self.votes() && !self.lacks_state && !self.installing;
         if !self.is_new() || !can_lead || !self.reaches_majority(linked) {
             return false;
@@ -70,8 +70,7 @@ impl Replica {
     }
 
     /// Whether this replica knows of no election in its shard.
-    #[must_use]
-    pub fn is_new(&self) -> bool {
+    pub(crate) fn is_new(&self) -> bool {
         self.raft.raft.term == 0
     }
 
