@@ -267,6 +267,11 @@ impl Packer {
         std::mem::take(&mut self.full)
     }
 
+    /// Removes all packets.
+    pub fn clear(&mut self) {
+        *self = Self::default();
+    }
+
     /// Keeps the memory of a sent frame for the next one, unless it is large.
     pub fn reuse(&mut self, mut frame: Vec<u8>) {
         if (self.spare.capacity() + 1..=SPARE_BYTES_MAX).contains(&frame.capacity()) {

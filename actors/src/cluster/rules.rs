@@ -7,6 +7,10 @@
 
 use std::time::Duration;
 
+pub use super::flow_control::{
+    CONTROL_BYTES_MAX, CREDIT_BYTES_MAX, CREDIT_BYTES_MIN, CREDIT_BYTES_NEAR as CREDIT_BYTES_FIRST,
+    Confirmations, Credit,
+};
 use crate::ids::BootId;
 
 /// Intervals and timeouts of the links.
