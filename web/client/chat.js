@@ -461,7 +461,12 @@ export class Client {
   }
 
   /** @param {string} device */
-  removeDevice(device) {
+  async removeDevice(device) {
+    await this.logOutDevice(device);
+  }
+
+  /** @param {string} device */
+  logOutDevice(device) {
     return account.removeDevice(this, device);
   }
 

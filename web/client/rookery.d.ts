@@ -151,9 +151,11 @@ export interface Chat {
   devices(): Promise<readonly Device[]>;
   /**
    * Frees the place of a device. Within ten minutes of a login, a connected device also deletes its messages and keys: warn
-   * the user before. With encryption, both devices must be approved for that. Resolves with whether they were.
+   * the user before. With encryption, both devices must be approved for that.
    */
-  removeDevice(device: string): Promise<boolean>;
+  removeDevice(device: string): Promise<void>;
+  /** Like `removeDevice`. Resolves with whether both devices were approved, so that the device can delete its messages. */
+  logOutDevice(device: string): Promise<boolean>;
   /**
    * Returns the content of a file, from this device or from the cluster. A file that was changed on the way is refused.
    * `onProgress` gets the loaded part, 0 to 1.

@@ -14,7 +14,7 @@ export function removeDevices(chat, running, devices) {
   return confirmed(chat, async (_, isFresh) => {
     let isOrdered = isFresh;
     for (const device of devices) {
-      if (!(await chat.removeDevice(device))) isOrdered = false;
+      if (!(await chat.logOutDevice(device))) isOrdered = false;
       await running?.remove(device);
     }
     if (!isOrdered) toast(t("The device is logged out, but keeps its messages."));
