@@ -23,7 +23,8 @@ pub(super) struct EventQuery {
 
 /// Returns events from the audit log of this node, the newest first.
 ///
-/// A page can be empty although more follow.
+/// Reads only the present file of the log. One request examines 1 MiB, so a page can be empty
+/// although more follow.
 #[utoipa::path(
     get,
     path = "/admin/audit",

@@ -62,6 +62,8 @@ pub(super) async fn offboard(
 }
 
 /// Lists the files that a user has uploaded.
+///
+/// The `state` of a file is `own`, `shared` or `deleting`.
 #[utoipa::path(
     get,
     path = "/admin/users/{user}/files",
@@ -85,6 +87,9 @@ pub(super) async fn list_files(
 }
 
 /// Deletes one page of a deleted account's files.
+///
+/// Returns that page, in which finished files have the `state` `deleted`. Without `all=true`, only
+/// finishes the files that are `deleting`.
 #[utoipa::path(
     delete,
     path = "/admin/users/{user}/files",

@@ -44,7 +44,7 @@ pub fn drain_routes<O: StatusSource + 'static, D: Drain + 'static>(
     tag = "cluster",
     params((
         "anyway" = Option<String>, Query,
-        description = "Without a value: drains a needed node, too.",
+        description = "Also drains a node that the cluster needs. Takes no value.",
     )),
     responses((status = 202, description = "The drain has begun.")),
     extensions(("x-codes" = json!(["conflict"]))),

@@ -200,6 +200,11 @@ pub(crate) fn calls() -> utoipa::openapi::OpenApi {
 }
 
 /// Returns nodes, shards and problems, as this node knows them.
+///
+/// `rookery status` shows this answer as a table. Nodes have selected metrics and the verdict
+/// `unfit`, and shards have their leaders and replicas. `missing` has the reasons why the cluster
+/// is incomplete, and `losses` the effect of the loss of each machine. The answer waits up to a
+/// second for shards that change their leader.
 #[utoipa::path(
     get,
     path = "/admin/cluster",

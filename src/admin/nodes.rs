@@ -94,6 +94,10 @@ async fn plan(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanV
 }
 
 /// Adds, removes or renames nodes, or moves shards.
+///
+/// The body has `add` and `remove` (lists of names), or `rename` (old and new name), or `copies`,
+/// or `rebalance` (`true`). `version` from the plan makes the change conditional. So does `lost`,
+/// with the names of the plan's `nodes` in that `state`.
 #[utoipa::path(
     post,
     path = "/admin/nodes",

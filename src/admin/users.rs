@@ -324,6 +324,8 @@ async fn account(api: &Api, user: UserId) -> Result<Account, Problem> {
 }
 
 /// Sets the password, and revokes all tokens.
+///
+/// Also removes the passkeys, unless `keep_passkeys` is `true`.
 #[utoipa::path(
     put,
     path = "/admin/users/{user}/password",
@@ -369,7 +371,7 @@ pub(super) async fn password(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Sets or removes the mail address.
+/// Sets the mail address. An empty text removes the address.
 #[utoipa::path(
     put,
     path = "/admin/users/{user}/mail",

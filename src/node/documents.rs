@@ -51,7 +51,7 @@ pub(super) fn admin_routes() -> Router {
     Router::new().route("/admin/openapi.json", get(admin_document))
 }
 
-/// Returns this document.
+/// Returns the OpenAPI document of the admin API.
 #[utoipa::path(
     get,
     path = "/admin/openapi.json",

@@ -308,7 +308,7 @@ pub(super) async fn export(
     Ok(response)
 }
 
-/// Streams the export of an account, like `GET /v1/export`.
+/// Streams the export of an account like `GET /v1/export`, without the lines of files.
 #[utoipa::path(
     get,
     path = "/admin/users/{user}/export",

@@ -93,8 +93,8 @@ pub(super) async fn login(
 ///
 /// The old token stays valid until its own expiry time. Revoking one of them revokes both. Fails
 /// with 401 `unauthenticated` if the token was revoked, or if the last login with a password is too
-/// long ago: log in again. Fails with 403 `forbidden` for a token of an external issuer: get the new
-/// token from that issuer.
+/// long ago (`session_days`): log in again. Fails with 403 `forbidden` for a token of an external
+/// issuer: get the new token from that issuer.
 #[utoipa::path(
     post,
     path = "/v1/token",

@@ -66,8 +66,8 @@ struct CommonGroup {
 
 /// Returns the given users whose messages to the caller are message requests.
 ///
-/// Leaves out the caller's contacts, and users whose conversation began before level 3. The list is
-/// empty on a server with `auth.all_known`. The answer does not tell whether a user exists.
+/// Leaves out the caller's contacts. The list is empty on a server with `auth.all_known`. The
+/// answer does not tell whether a user exists.
 #[utoipa::path(
     get,
     path = "/v1/strangers",
@@ -95,7 +95,8 @@ pub(super) async fn strangers(
 
 /// Makes a user a contact of the caller, which accepts a message request.
 ///
-/// The user is not told. A repeated request has no effect. Counts as a message for the rate limit.
+/// A message to the user has the same effect. The caller's devices get the event `changed`, and the
+/// user is not told. A repeated request has no effect. Counts as a message for the rate limit.
 #[utoipa::path(
     put,
     path = "/v1/contacts/{user}",
@@ -121,8 +122,9 @@ pub(super) async fn add(
 
 /// Returns the age of a user's account, and the groups that the user shares with the caller.
 ///
-/// A block by the user hides neither fact, because the sender of a message request could otherwise
-/// withhold them. Fails with 404 `not_found` if the user does not exist.
+/// `created_at` is exact to the hour, and missing if unknown. A block by the user hides neither
+/// fact, because the sender of a message request could otherwise withhold them. Fails with 404
+/// `not_found` if the user does not exist.
 #[utoipa::path(
     get,
     path = "/v1/users/{user}/introduction",

@@ -128,7 +128,7 @@ pub(super) async fn remove(
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-/// Revokes the access token of this request, or all tokens of the user.
+/// Revokes the access token of this request, or with `everywhere: true` all tokens of the user.
 ///
 /// All tokens that were renewed after the same login are revoked together. Their WebSockets close
 /// with code 4303. A repeated request gets 401 `unauthenticated`, because the token is revoked.

@@ -31,7 +31,7 @@ pub(super) struct SearchQuery {
     /// Value of `next` from the previous answer: returns the following people.
     #[param(value_type = User, required = false)]
     after: Option<String>,
-    /// Maximum number of people in the answer, 1 to 200.
+    /// Maximum number of people in the answer, 1 to 200. The default is 50.
     #[param(value_type = u16, required = false, minimum = 1, maximum = 200, default = 50)]
     limit: Option<String>,
 }
@@ -82,9 +82,9 @@ struct DirectorySettingResponse {
 
 /// Finds people by any part of their names.
 ///
-/// Leaves out the caller, locked and deleted accounts, and users who have left the directory. Fails
-/// with 403 `forbidden` if the server has no directory. 60 searches are possible at once, then five
-/// per second (429 `rate_limited`).
+/// The people are in the order of their user names. Leaves out the caller, locked and deleted
+/// accounts, and users who have left the directory. Fails with 403 `forbidden` if the server has no
+/// directory. 60 searches are possible at once, then five per second (429 `rate_limited`).
 #[utoipa::path(
     get,
     path = "/v1/directory",

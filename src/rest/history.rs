@@ -157,9 +157,11 @@ struct Chat<'a> {
     /// Highest `seq` such that the caller's messages up to and including it are read. In a group:
     /// by all other members.
     read: u64,
-    /// Highest `seq` that the caller has received from the other user or from the group.
+    /// Highest `seq` that the caller has received from the other user or from the group. In a
+    /// group, all messages and changes count.
     received: u64,
-    /// Highest `seq` of received messages that the caller has read.
+    /// Highest `seq` of received messages that the caller has read. In a group, all messages and
+    /// changes count.
     read_up_to: u64,
     /// Title of the group. Missing in conversations with a user.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -214,6 +216,8 @@ struct MessagesResponse<'a> {
 }
 
 /// Lists the caller's conversations, most recently active first.
+///
+/// Leaves out conversations that have only silent messages.
 #[utoipa::path(
     get,
     path = "/v1/conversations",

@@ -142,7 +142,7 @@ struct DeviceKey {
 /// Returns the device chain of a user.
 ///
 /// The chain lists the devices that can read the user's encrypted messages. Verify its signatures,
-/// and compare it with the chain that you know.
+/// and compare it with the chain that you know. The chain of a user without keys is empty.
 #[utoipa::path(
     get,
     path = "/v1/users/{user}/devices",
@@ -307,9 +307,9 @@ pub(super) async fn left(
 /// Takes one key package of each device of a user.
 ///
 /// Needed for the first encrypted message to these devices. Each package is given out once. When a
-/// device has none left, its last package is given out repeatedly. If the user is the caller, the
-/// device of the access token is left out. A user without keys, or who does not exist, has no
-/// packages.
+/// device has none left, its last package is given out repeatedly. Each package comes with the
+/// device's `long` one. If the user is the caller, the device of the access token is left out. A
+/// user without keys, or who does not exist, has no packages.
 ///
 /// A caller who has had two packages of an upload leaves the last three to others, and gets the
 /// last package instead. A blocked caller always gets the last package.

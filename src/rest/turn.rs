@@ -84,7 +84,7 @@ impl Turn {
     }
 }
 
-/// Get credentials for calls.
+/// Returns credentials for the relay of calls.
 ///
 /// Devices that cannot connect directly use the operator's TURN server as a relay. Request new
 /// credentials for each call. Without a TURN server, the answer is `not_found`.

@@ -953,9 +953,9 @@ export type Conversation = {
   name?: string;
   /** Highest `seq` such that the caller's messages up to and including it are read. In a group: by all other members. */
   read: number;
-  /** Highest `seq` of received messages that the caller has read. */
+  /** Highest `seq` of received messages that the caller has read. In a group, all messages and changes count. */
   read_up_to: number;
-  /** Highest `seq` that the caller has received from the other user or from the group. */
+  /** Highest `seq` that the caller has received from the other user or from the group. In a group, all messages and changes count. */
   received: number;
   /** Title of the group. Missing in conversations with a user. */
   title?: string;
@@ -2118,7 +2118,7 @@ export interface Calls {
   "GET /v1/backup": { given: {}; ok: BackupResponse };
   /** Stores the next head of the caller's backup. The nodes then keep the listed files. */
   "PUT /v1/backup": { given: WriteBackupRequest; ok: WriteBackupResponse };
-  /** Returns the caller's heads and device chains that were replaced within 30 days. */
+  /** Returns the caller's heads and device chains that were replaced within 30 days, the newest first. */
   "GET /v1/backup/earlier": { given: {}; ok: EarlierBackups };
   /** Lists the users blocked by the caller. */
   "GET /v1/blocked": { given: {}; ok: BlockedUsersResponse };
@@ -2210,7 +2210,7 @@ export interface Calls {
     q?: string;
     /** Value of `next` from the previous answer: returns the following people. */
     after?: UserId;
-    /** Maximum number of people in the answer, 1 to 200. */
+    /** Maximum number of people in the answer, 1 to 200. The default is 50. */
     limit?: number;
   }; ok: DirectoryResponse };
   /** Shows the HTTP API in a browser, with forms to try each call. */
@@ -2320,7 +2320,7 @@ export interface Calls {
   "POST /v1/keys": { given: KeyBatchRequest; ok: KeyBatchResponse };
   /** Logs a user in with a password and returns an access token. */
   "POST /v1/login": { given: LoginRequest; ok: TokenResponse };
-  /** Revokes the access token of this request, or all tokens of the user. */
+  /** Revokes the access token of this request, or with `everywhere: true` all tokens of the user. */
   "POST /v1/logout": { given: LogoutRequest | null; ok: void };
   /** Revokes all access tokens of the user, except those of this login. */
   "POST /v1/logout/others": { given: {}; ok: void };
@@ -2349,7 +2349,7 @@ export interface Calls {
     /** Expected stored size, in bytes. A larger file is refused, and costs the caller no storage. */
     size_max?: number;
   }; ok: Kept };
-  /** Returns a link to a file that needs no token. */
+  /** Returns a link to a file. The link works without a token, for 6 to 12 hours. */
   "POST /v1/media/{id}/link": { given: {
     /** Id of the file. */
     id: string;
@@ -2456,7 +2456,7 @@ export interface Calls {
   }; ok: StrangersResponse };
   /** Exchanges a valid access token for a new one with a later expiry time. */
   "POST /v1/token": { given: {}; ok: TokenResponse };
-  /** Get credentials for calls. */
+  /** Returns credentials for the relay of calls. */
   "GET /v1/turn": { given: {}; ok: TurnResponse };
   /** Starts an upload (tus 1.0, extension *creation*). */
   "POST /v1/uploads": { given: {}; ok: void };

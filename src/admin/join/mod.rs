@@ -223,6 +223,8 @@ fn record(event: &str, result: Result<(), &Problem>, machine: Option<&str>) {
 }
 
 /// Creates a token with which one machine joins the cluster within an hour.
+///
+/// `replaces` names a lost node whose place the machine takes.
 #[utoipa::path(
     post,
     path = "/admin/nodes/invitations",

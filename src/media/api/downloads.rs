@@ -67,8 +67,8 @@ fn not_found() -> Problem {
 
 /// Returns a file, or a part of it.
 ///
-/// A single `Range` is supported, also with `If-Range`. The `ETag` is the id, and the content never
-/// changes.
+/// A single `Range` is supported, and so are `If-Range` and `If-None-Match`. The `ETag` is the id,
+/// and the content never changes.
 #[utoipa::path(
     get,
     path = "/v1/media/{id}",
@@ -267,7 +267,7 @@ pub(crate) struct SignedLink {
     until_ms: u64,
 }
 
-/// Returns a link to a file that needs no token.
+/// Returns a link to a file. The link works without a token, for 6 to 12 hours.
 ///
 /// All clients get the same link within six hours, so that caches need a single copy of the file.
 #[utoipa::path(

@@ -31,7 +31,8 @@ pub(crate) struct StoredFile {
 /// Uploads a whole file in one request, for scripts: `curl -T FILE`.
 ///
 /// The path ends with the SHA-256 of the file in hexadecimal digits. The answer has the id of the
-/// file. Send `Upload-Metadata: sealed` with an encrypted file.
+/// file. Its status is 201, or 200 if the file was already stored. Send `Upload-Metadata: sealed`
+/// with an encrypted file.
 #[utoipa::path(
     put,
     path = "/v1/media/{id}",

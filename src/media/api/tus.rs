@@ -183,8 +183,9 @@ pub(crate) async fn head(
 
 /// Sends bytes of an upload (tus 1.0).
 ///
-/// The request can end at any point. The upload then continues at the offset of all bytes that every
-/// storage node has on disk, at any node of the cluster.
+/// The request can end at any point. The upload then continues at the offset of all bytes that
+/// every storage node has on disk, at any node of the cluster. For generated clients, the body can
+/// also be `application/octet-stream`.
 #[utoipa::path(
     patch,
     path = "/v1/uploads/{upload}",

@@ -142,8 +142,8 @@ pub(in crate::rest) async fn preview(
 
 /// Uses a reset link: replaces the password and all passkeys, and logs the user in.
 ///
-/// Revokes all other access tokens and the invitations of the user. The devices stay, with their
-/// messages.
+/// Revokes all other access tokens and the invitations of the user. With `keep_others: true`, the
+/// tokens stay valid. The devices stay, with their messages.
 ///
 /// Fails like the preview. If the answer was lost, a repeated request gets 410: log in instead.
 #[utoipa::path(

@@ -129,8 +129,8 @@ impl<T> Gathered<T> {
 
 /// Returns the changed device chains of several users.
 ///
-/// Each user counts like one request for a device chain. Older nodes answer `not_found`: ask those
-/// for one user at a time.
+/// Each user counts like one request for a device chain. Leaves out a chain if `known` has the
+/// SHA-256 of its newest entry, in hexadecimal digits.
 #[utoipa::path(
     post,
     path = "/v1/chains",
@@ -162,7 +162,7 @@ pub(in crate::rest) async fn chains(
 /// Takes one key package of each device of several users.
 ///
 /// Each user counts like one request for key packages, and the same single-use packages stay for
-/// others. Older nodes answer `not_found`: ask those for one user at a time.
+/// others.
 #[utoipa::path(
     post,
     path = "/v1/keys",

@@ -85,6 +85,8 @@ pub(super) async fn write(
 }
 
 /// Deletes the head of the caller's backup. It stays among the replaced heads for 30 days.
+///
+/// A new device chain has the same effect. The number `n` keeps counting.
 #[utoipa::path(
     delete,
     path = "/v1/backup",
@@ -106,7 +108,8 @@ pub(super) async fn delete(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Returns the caller's heads and device chains that were replaced within 30 days.
+/// Returns the caller's heads and device chains that were replaced within 30 days, the newest
+/// first.
 ///
 /// The nodes keep the first replaced head of each day, and the first that a spare key has lost.
 #[utoipa::path(
