@@ -19,8 +19,10 @@ async fn the_document_has_the_calls_of_the_manual_and_describes_their_answers() 
     };
     let document = web::ok(get("/admin/openapi.json").await);
     let paths = document["paths"].as_object().unwrap();
-    let named: BTreeSet<&str> =
-        MANUAL.split(['`', ' ', '?']).filter(|word| word.starts_with("/admin/")).collect();
+    // The marks of the generated tables have patterns instead of paths.
+    let lines = MANUAL.lines().filter(|line| !line.starts_with("<!--"));
+    let words = lines.flat_map(|line| line.split(['`', ' ', '?']));
+    let named: BTreeSet<&str> = words.filter(|word| word.starts_with("/admin/")).collect();
     let missing: Vec<_> = named.into_iter().filter(|path| !paths.contains_key(*path)).collect();
     assert!(missing.is_empty(), "missing in the document: {missing:?}");
 

@@ -33,7 +33,9 @@ pub(super) fn markdown() -> String {
         text = text.replace(&format!("]({name}.md#"), "](#");
         text = text.replace(&format!("]({name}.md)"), &format!("](#{name})"));
     }
-    name_other_pages(&text)
+    // Comments mark the generated tables, and would only disturb readers of the Markdown.
+    let lines = text.split_inclusive('\n').filter(|line| !line.starts_with("<!--"));
+    name_other_pages(&lines.collect::<String>())
 }
 
 /// Replaces each link that leaves the folder by its text and the path of its page. Nodes serve no
@@ -84,5 +86,11 @@ mod tests {
         let text = markdown();
         assert!(text.contains("[`send`](#send)") && text.contains("[Events](#events)"));
         assert!(text.contains("use the HTTP API (`docs/clients/http-api.md`), which"));
+    }
+
+    #[test]
+    fn generated_tables_stay_and_their_marks_go() {
+        let text = markdown();
+        assert!(text.contains("\n| `token` | text |") && !text.contains("<!--"));
     }
 }
