@@ -438,3 +438,56 @@ impl Outbound for Links {
         panic!("{node} is the expected node");
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use actors::ids::{Cid, Conversation, DeviceId, GroupId, MessageId, SessionId, ShardId};
+    use actors::message::{Content, Extra, Send};
+    use actors::packet::{LeaderRequest, ShardRequest, StreamPosition};
+
+    use super::*;
+
+    #[derive(Default)]
+    struct Outputs(Mutex<Vec<group::Output>>);
+
+    impl group::Port for Outputs {
+        fn carry_out(&self, _: &UserId, output: group::Output) {
+            self.0.lock().unwrap().push(output);
+        }
+    }
+
+    impl mailbox::Port for Outputs {
+        fn carry_out(&self, _: &UserId, _: Vec<send_queue::Output>) {}
+    }
+
+    fn message(group: &GroupId) -> Box<group::HeldMessage> {
+        let kind = actors::ids::Kind::parse("text").unwrap();
+        let content = Content { kind, body: "".into(), reply_to: None, extra: Extra::None };
+        let send = Box::new(Send {
+            from: UserId::parse("ann").unwrap(),
+            device: DeviceId::parse("phone").unwrap(),
+            to: Conversation::Group(group.clone()),
+            cid: Cid::parse("c").unwrap(),
+            content: Arc::new(content),
+        });
+        let session = SessionId { node: NodeId(1), boot: BootId(1), count: 1 };
+        let ask = ShardRequest::Send { position: StreamPosition { generation: 1, count: 1 }, send };
+        let user = UserId::of_group(group);
+        Box::new((LeaderRequest { shard: ShardId(1), user, session, ask }, MessageId(1)))
+    }
+
+    #[test]
+    fn a_host_of_version_0_3_holds_the_messages_of_a_busy_group() {
+        let (club, port) = (GroupId::parse("club").unwrap(), Arc::new(Outputs::default()));
+        let owner = UserId::of_group(&club);
+        let mailbox = mailbox::Arguments { owner, tickets: 0, port: port.clone() };
+        let host = ReleasedHost(Actors::new(1, Plant::Nothing));
+        let actor = host.start_group(group::Arguments { mailbox, port: port.clone() }).unwrap();
+        let hold = group::Input::Hold { message: message(&club), is_full: false };
+        for input in [hold, group::Input::Release, group::Input::Release] {
+            actor.send(group::Msg::Queue(input));
+        }
+        let released = [Some(message(&club)), None].map(group::Output::Released);
+        assert_eq!(*port.0.lock().unwrap(), released);
+    }
+}
