@@ -1,8 +1,8 @@
 //! AsyncAPI document: machine-readable description of the WebSocket protocol (AsyncAPI 3.0).
 //!
-//! The tables in `wire::schemas` are the source. Each payload has a `title`, which code generators
-//! use as the type name. Examples are `SendFrame` and `SendReply` for the request `send`, and
-//! `MessageEvent` for the event `message`.
+//! The tables `OPS` and `EVENTS` of `wire` are the source. Each payload has a `title`, which code
+//! generators use as the type name. Examples are `SendFrame` and `SendReply` for the request `send`,
+//! and `MessageEvent` for the event `message`.
 
 #[cfg(test)]
 mod tests;

@@ -39,10 +39,9 @@ impl Connection {
         now: Now,
         actions: &mut Vec<Action>,
     ) {
-        let Login { device, resume, heartbeat, .. } = login;
         let left = verified.expires_at.since(now.wall);
         self.token_ends = Some(now.running.saturating_add(left));
-        self.set_interval(heartbeat, now);
+        self.set_interval(login.heartbeat(), now);
         // The network can deliver the `auth` of an abandoned connection late. Of two connections of a
         // device, the one that was opened later stays.
         let opened = match self.stage {
@@ -51,8 +50,8 @@ impl Connection {
         };
         self.stage = Stage::Authenticating { re };
         let (user, running, mut out) = (verified.user, now.running, Vec::new());
-        let identity = Identity::new(user, device, verified.grant);
-        self.session.authenticate(identity, resume, opened, running, &mut out);
+        let identity = Identity::new(user, login.device, verified.grant);
+        self.session.authenticate(identity, login.resume, opened, running, &mut out);
         self.carry(out, now, actions);
     }
 
@@ -85,7 +84,7 @@ impl Connection {
             return actions.push(refuse(re, Error::new(Code::BadRequest, message)));
         }
         let ends = now.running.saturating_add(verified.expires_at.since(now.wall));
-        let renewal = Renewal { ends, heartbeat: login.heartbeat, grant: verified.grant };
+        let renewal = Renewal { ends, heartbeat: login.heartbeat(), grant: verified.grant };
         let request = self.in_flight.start(re, None, RequestSubject::Nothing);
         self.lookups.push((request, Lookup::Token(Box::new(renewal))));
         self.session.question(request, Question::Access, now.running, out);

@@ -7,7 +7,7 @@ use actors::session::{Output, RequestRef};
 use super::action::{Action, done, refuse};
 use super::in_flight::RequestSubject;
 use super::rules::Connection;
-use super::wire::{Code, Error, PresenceRequest};
+use super::wire::{Code, Error, PresenceRequest, TypingRequest};
 use super::{Limits, Now};
 
 impl Connection {
@@ -34,7 +34,7 @@ impl Connection {
                 self.session.unwatch(&users, out);
                 done(id, actions);
             }
-            PresenceRequest::Typing { to, on } => {
+            PresenceRequest::Typing(TypingRequest { to, on }) => {
                 let (rate, burst) = (limits.typings_per_second, limits.typings_burst);
                 if let Err(wait) = self.typings.take(10, rate, burst, now.running) {
                     let error = Error::too_fast("too many typing requests; try again later", wait);

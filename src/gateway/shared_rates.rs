@@ -51,7 +51,7 @@ impl Cost {
                 per_second: limits.signals_per_second,
                 burst: limits.signals_burst,
             }),
-            Request::Presence(PresenceRequest::Typing { .. }) => Some(Self {
+            Request::Presence(PresenceRequest::Typing(_)) => Some(Self {
                 limit: "typing",
                 weight: 10,
                 per_second: limits.typings_per_second,

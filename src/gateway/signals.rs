@@ -39,6 +39,7 @@ impl Connection {
         }
         let request = self.in_flight.start(id, None, RequestSubject::To(conv.clone()));
         let (from, device) = (from.clone(), device.clone());
+        let (body, urgent) = (body.into(), urgent.unwrap_or_default());
         // The router chooses an id for each recipient.
         let signal = Signal { id: 0, conv, from, device, body, urgent };
         actions.push(Action::Signal(request, Box::new(signal)));

@@ -242,11 +242,12 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
         let hello = Encoder { format: self.format, device: None }.hello(&Greeting {
             server: &env.server,
             node: &env.node,
+            protocol: 1,
             heartbeat_ms: millis(limits.heartbeat),
             auth_deadline_ms: millis(limits.auth_deadline),
             frame_bytes_max: limits.frame_bytes_max as u64,
             window: u64::from(limits.window),
-            server_time: env.now().wall,
+            server_time_ms: env.now().wall.0,
             nodes: &nodes,
         });
         let hello = message(self.format, hello);

@@ -1,53 +1,12 @@
 //! AsyncAPI document tests: completeness, valid references, and examples that a node accepts.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use testkit::client::schema_check::ApiDocument;
 
 use super::asyncapi;
 use crate::gateway::wire::{EVENTS, Format, OPS, decode};
-use crate::protocol::codes::Code;
-
-/// Returns whether a node knows a request of this name.
-fn is_op(name: &str) -> bool {
-    let frame = json!({"op": name, "d": {}}).to_string();
-    let frame = decode(Format::Json, frame.as_bytes()).expect("a frame");
-    !matches!(frame.request, Err(error) if error.code == Code::UnknownOp)
-}
-
-/// Collects all strings in the sources below a folder that could be names of requests.
-fn words(folder: &Path, found: &mut BTreeSet<String>) {
-    for entry in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
-        if entry.is_dir() {
-            words(&entry, found);
-            continue;
-        }
-        let text = std::fs::read_to_string(&entry).unwrap();
-        let word = |part: &&str| {
-            !part.is_empty() && part.bytes().all(|b| b.is_ascii_lowercase() || b"._".contains(&b))
-        };
-        found.extend(text.split('"').filter(word).map(str::to_owned));
-    }
-}
-
-#[test]
-fn every_op_is_described_and_there_is_no_other() {
-    let mut found = BTreeSet::new();
-    words(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/gateway"), &mut found);
-    let known: BTreeSet<&str> =
-        found.iter().map(String::as_str).filter(|word| is_op(word)).collect();
-    let described: BTreeSet<&str> = OPS.iter().map(|op| op.name).collect();
-    assert!(known.len() > 10, "too few requests found in the sources: {known:?}");
-    assert!(
-        known.is_subset(&described),
-        "add a row to OPS of src/gateway/wire/schemas.rs for {:?}",
-        known.difference(&described).collect::<Vec<_>>()
-    );
-    let gone: Vec<&&str> = described.iter().filter(|name| !is_op(name)).collect();
-    assert!(gone.is_empty(), "no node knows these requests; remove them from OPS: {gone:?}");
-}
 
 #[test]
 fn the_protocol_page_has_the_same_ops_and_events() {
@@ -64,7 +23,7 @@ fn the_protocol_page_has_the_same_ops_and_events() {
 #[test]
 fn every_example_matches_its_schema_and_is_accepted_by_a_node() {
     let described = ApiDocument::new(asyncapi());
-    for op in OPS {
+    for op in &*OPS {
         let message = &described.document()["components"]["messages"][op.name];
         let example = &message["examples"][0]["payload"];
         described

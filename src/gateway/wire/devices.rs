@@ -1,26 +1,83 @@
-//! Device frames: encode the result of `device.list`.
+//! Device frames: list and remove devices, and subscribe to push notifications.
 
 use actors::ids::DeviceId;
 use actors::message::DeviceInfo;
 
-use super::writer::Writer;
+use super::Error;
+use super::encode::outgoing;
+use super::field::{self, Field, incoming, optional};
+use crate::protocol::schemas::{Device, DeviceLabel};
 
-/// Writes a list of devices. `current` is the device of the connection.
-pub(super) fn write_body(frame: &mut Writer, list: &[DeviceInfo], current: Option<&DeviceId>) {
-    frame.map(1);
-    frame.key("devices").list(list.len());
-    for info in list {
-        frame.item();
-        frame.map(5 + usize::from(info.label.is_some()));
-        frame.key("device").text(info.device.as_str());
-        if let Some(label) = &info.label {
-            frame.key("label").text(label);
-        }
-        frame.key("last_seen_ms").number(info.last_seen.0);
-        frame.key("acked_n").number(info.acked.0);
-        frame.key("connected").flag(info.connected);
-        frame.key("current").flag(current == Some(&info.device));
-        frame.end_map();
+/// Maximum size of a push subscription, in bytes.
+const SUBSCRIPTION_BYTES_MAX: usize = 2_048;
+
+incoming! {
+    /// Device to remove.
+    pub(super) struct RemoveDeviceRequest {
+        /// Name of the device.
+        #[schema(value_type = Device)]
+        pub device: DeviceId = read_device,
     }
-    frame.end_list();
+
+    /// Push subscription of the client's browser.
+    pub(super) struct SubscribeRequest {
+        /// JSON text of the browser's `PushSubscription`: at most 2 KiB. An empty string ends the
+        /// subscription. Without this field, the request changes nothing.
+        #[schema(max_length = 2048)]
+        pub subscription: Option<Box<str>> =
+            optional(field::limited_text::<SUBSCRIPTION_BYTES_MAX>),
+    }
+}
+
+fn read_device(field: Field<'_>) -> Result<DeviceId, Error> {
+    field.parse(DeviceId::parse)
+}
+
+outgoing! {
+    /// Key of the server for push subscriptions.
+    pub(super) struct SubscribeResponse<'a> {
+        /// Public key in base64url, for `applicationServerKey` of `PushManager.subscribe`. Missing
+        /// if the server sends no notifications to browsers.
+        #[schema(nullable = false)]
+        pub key: Option<&'a str>,
+    }
+
+    /// Devices of the caller.
+    pub(super) struct DevicesResponse<'a> {
+        /// All devices of the caller, at most 8.
+        devices: Vec<DeviceStatus<'a>>,
+    }
+
+    /// Device with its last activity and its position in the user's log.
+    struct DeviceStatus<'a> {
+        /// Name of the device.
+        #[schema(value_type = Device)]
+        device: &'a DeviceId,
+        /// Name of the device for people. Missing if no login has given one.
+        #[schema(value_type = Option<DeviceLabel>, nullable = false)]
+        label: Option<&'a str>,
+        /// Time of the device's last activity, in milliseconds since the Unix epoch.
+        last_seen_ms: u64,
+        /// Number of the newest log entry that the device has acknowledged.
+        acked_n: u64,
+        /// Whether the device has an open connection.
+        connected: bool,
+        /// Whether this is the device of this connection.
+        current: bool,
+    }
+}
+
+impl<'a> DevicesResponse<'a> {
+    /// `current` is the device of the connection.
+    pub(super) fn new(list: &'a [DeviceInfo], current: Option<&DeviceId>) -> Self {
+        let status = |info: &'a DeviceInfo| DeviceStatus {
+            device: &info.device,
+            label: info.label.as_deref(),
+            last_seen_ms: info.last_seen.0,
+            acked_n: info.acked.0,
+            connected: info.connected,
+            current: current == Some(&info.device),
+        };
+        Self { devices: list.iter().map(status).collect() }
+    }
 }

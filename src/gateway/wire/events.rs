@@ -3,20 +3,30 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::ids::{Conversation, DeviceId, MessageId, Number, Seq, Timestamp, UserId, millis};
+use actors::ids::{Conversation, DeviceId, MessageId, Number, Timestamp, UserId};
 use actors::message::people::AccountPart;
-use actors::message::{Accepted, Content, DeviceInfo, Entry, EntryKind, Position, Resumed};
+use actors::message::{Accepted, Content, DeviceInfo, Entry, EntryKind, Position};
 use actors::packet::{
     Answer, GetPresence, GetProfile, GetProgress, GetSettings, ListBlocked, ListDevices,
     ListGroups, Presence, SendSignal, Signal, Wire,
 };
 
-use super::content::{write_content, written};
-use super::group::{self, GroupBody};
-use super::nodes::{self, Greeting};
-use super::people::{self, PeopleBody};
+use super::delivery::{CatchUpPosition, NoContent, PongStatus};
+use super::devices::{DevicesResponse, SubscribeResponse};
+use super::encode::{Encode, Nullable, outgoing};
+use super::group_events::GroupChange;
+use super::group_replies::GroupBody;
+use super::login::AuthResponse;
+use super::messages::{
+    ErasedMessage, ExpiredMessage, Message, ReadPosition, Receipt, SendMessageResponse, SentMessage,
+};
+use super::nodes::{ClusterNodes, Greeting, ShutdownNotice};
+use super::people::{AccountChange, PeopleBody};
+use super::presence::{PresenceResponse, TypingStatus, UserPresence};
+use super::shape::{Shape, shape};
+use super::signal::{DeviceSignal, SignalResponse};
 use super::writer::Writer;
-use super::{Error, Format, devices, presence, signal};
+use super::{Code, Error, Format};
 
 /// Frame for a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -143,6 +153,32 @@ impl From<Answer> for Body {
     }
 }
 
+outgoing! {
+    /// Empty object: the request succeeded and has no further result.
+    pub(super) struct EmptyResponse {}
+
+    /// Error of a refused request.
+    pub(super) struct RequestError<'a> {
+        /// Machine-readable reason.
+        #[schema(value_type = Code)]
+        code: &'a str,
+        /// Explanation for developers. With the code `bad_request`, the text begins with the name
+        /// of the wrong field.
+        message: &'a str,
+        /// Whether the same request can succeed later.
+        retry: bool,
+        /// Time to wait before a retry, in milliseconds. Missing if no time is known.
+        #[schema(nullable = false)]
+        retry_after_ms: Option<u64>,
+        /// Name of the limit that was reached, such as `stored_bytes`. Missing in other errors.
+        #[schema(nullable = false)]
+        limit: Option<&'a str>,
+    }
+}
+
+/// Schema of the field `err` of a reply.
+pub(crate) const REFUSED: Shape = shape::<RequestError>();
+
 /// Encoder for the frames of one connection.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Encoder<'a> {
@@ -152,26 +188,14 @@ pub(crate) struct Encoder<'a> {
     pub device: Option<&'a DeviceId>,
 }
 
-/// Message fields besides the content.
-struct MessageHeader<'a> {
-    mid: MessageId,
-    conv: Conversation,
-    from: &'a UserId,
-    device: &'a DeviceId,
-    seq: Seq,
-    at: Timestamp,
-}
-
-/// Approximate size of a frame without names and content, in bytes.
+/// Approximate size of a frame without its content, in bytes.
 const FRAME_ABOUT: usize = 240;
 
 impl Encoder<'_> {
     /// Encodes the event `hello`.
     #[must_use]
     pub(crate) fn hello(self, greeting: &Greeting<'_>) -> Vec<u8> {
-        let mut frame = self.event("hello", None, FRAME_ABOUT);
-        nodes::write_greeting(&mut frame, greeting);
-        finish(frame)
+        self.event("hello", greeting)
     }
 
     /// Encodes a frame.
@@ -182,266 +206,119 @@ impl Encoder<'_> {
             Outgoing::Err { re, error } => self.err(re.as_deref(), error),
             Outgoing::Entry(entry) => self.entry(entry, false),
             Outgoing::Stored(entry) => self.entry(entry, true),
-            Outgoing::CaughtUp(head) => {
-                let mut frame = self.event("caught_up", None, 64);
-                frame.map(1);
-                frame.key("n").number(head.0);
-                finish(frame)
-            }
+            Outgoing::CaughtUp(head) => self.event("caught_up", &CatchUpPosition { n: head.0 }),
             Outgoing::Pong { head, server_time } => {
-                let mut frame = self.event("pong", None, 80);
-                frame.map(2);
-                frame.key("server_time_ms").number(server_time.0);
-                frame.key("head").number(head.0);
-                finish(frame)
+                self.event("pong", &PongStatus { server_time_ms: server_time.0, head: head.0 })
             }
-            Outgoing::Presence(user, told) => {
-                let mut frame = self.event("presence", None, 120);
-                presence::write(&mut frame, user, *told);
-                finish(frame)
+            Outgoing::Presence(user, presence) => {
+                self.event("presence", &UserPresence::new(user, *presence))
             }
             Outgoing::Typing { conv, from, on } => {
-                let mut frame = self.event("typing", None, 160);
-                frame.map(3);
-                conversation(&mut frame, conv);
-                frame.key("from").text(from.as_str());
-                frame.key("on").flag(*on);
-                finish(frame)
+                self.event("typing", &TypingStatus { conv, from, on: *on })
             }
             Outgoing::Signal(signal) => {
-                let mut frame = self.event("signal", None, FRAME_ABOUT + signal.body.len());
-                signal::write(&mut frame, signal);
-                finish(frame)
+                let Signal { conv, from, device, body, .. } = &**signal;
+                self.event("signal", &DeviceSignal { conv, from, device, body })
             }
-            Outgoing::Changed(part) => {
-                let mut frame = self.event("changed", None, 64);
-                people::write_change(&mut frame, *part);
-                finish(frame)
-            }
-            Outgoing::Nodes(urls) => {
-                let mut frame = self.event("nodes", None, FRAME_ABOUT);
-                nodes::write_members(&mut frame, urls);
-                finish(frame)
-            }
+            Outgoing::Changed(part) => self.event("changed", &AccountChange { what: *part }),
+            Outgoing::Nodes(urls) => self.event("nodes", &ClusterNodes { urls }),
             Outgoing::GoAway { wait_ms, url } => {
-                let mut frame = self.event("goaway", None, 80);
-                nodes::write_farewell(&mut frame, *wait_ms, url.as_deref());
-                finish(frame)
+                let (wait_ms, url) = (*wait_ms, url.as_deref());
+                self.event("goaway", &ShutdownNotice { reason: "drain", wait_ms, url })
             }
         }
     }
 
     fn ok(self, re: &str, body: &Body) -> Vec<u8> {
-        let mut frame = Writer::new(self.format, FRAME_ABOUT);
-        frame.map(2);
-        frame.key("re").text(re);
-        frame.key("ok");
-        match body {
-            Body::Done => frame.map(0),
+        let ok: &dyn Encode = match body {
+            Body::Done => &EmptyResponse {},
             Body::Auth { user, device, position, heartbeat } => {
-                authenticated(&mut frame, user, device, position, *heartbeat);
+                &AuthResponse::new(user, device, position, *heartbeat)
             }
-            Body::Sent(accepted) => {
-                frame.map(4);
-                mid(&mut frame, accepted.mid);
-                frame.key("seq").number(accepted.seq.0);
-                frame.key("at").number(accepted.at.0);
-                frame.key("dup").flag(accepted.dup);
+            Body::Sent(Accepted { mid, seq, at, dup }) => {
+                &SendMessageResponse { mid: *mid, seq: seq.0, at: at.0, dup: *dup }
             }
-            Body::Devices(list) => devices::write_body(&mut frame, list, self.device),
-            Body::PushKey(key) => {
-                frame.map(usize::from(key.is_some()));
-                if let Some(key) = key {
-                    frame.key("key").text(key);
-                }
-            }
-            Body::Group(body) => group::write_body(&mut frame, body),
-            Body::Told(devices) => {
-                frame.map(1);
-                frame.key("told").number((*devices).into());
-            }
-            Body::Presence(rows) => presence::write_body(&mut frame, rows),
-            Body::People(body) => people::write_body(&mut frame, body),
-        }
-        finish(frame)
+            Body::Devices(list) => &DevicesResponse::new(list, self.device),
+            Body::PushKey(key) => &SubscribeResponse { key: key.as_deref() },
+            Body::Group(body) => body,
+            Body::Told(told) => &SignalResponse { told: *told },
+            Body::Presence(rows) => &PresenceResponse::new(rows),
+            Body::People(body) => body,
+        };
+        self.frame(0, &[("re", &re), ("ok", ok)])
     }
 
     fn err(self, re: Option<&str>, error: &Error) -> Vec<u8> {
-        let mut frame = Writer::new(self.format, FRAME_ABOUT);
-        frame.map(2);
-        frame.key("re");
-        match re {
-            Some(re) => frame.text(re),
-            None => frame.null(),
-        }
-        frame.key("err");
-        error.write(&mut frame);
-        finish(frame)
-    }
-
-    fn event(self, name: &str, n: Option<Number>, about: usize) -> Writer {
-        let mut frame = Writer::new(self.format, about);
-        frame.map(2 + usize::from(n.is_some()));
-        if let Some(n) = n {
-            frame.key("n").number(n.0);
-        }
-        frame.key("ev").text(name);
-        frame.key("d");
-        frame
+        let err = RequestError {
+            code: error.code.as_str(),
+            message: &error.message,
+            retry: error.code.retry(),
+            retry_after_ms: error.retry_after_ms,
+            limit: error.limit,
+        };
+        self.frame(0, &[("re", &Nullable(re)), ("err", &err)])
     }
 
     fn entry(self, entry: &Entry, is_stored: bool) -> Vec<u8> {
+        let event = |name: &str, content_bytes, d: &dyn Encode| {
+            self.frame(content_bytes, &[("n", &entry.n.0), ("ev", &name), ("d", d)])
+        };
         match &entry.what {
             EntryKind::Message { mid, from, device, seq, content } => {
                 let conv = Conversation::User(from.clone());
-                let message =
-                    MessageHeader { mid: *mid, conv, from, device, seq: *seq, at: entry.at };
-                self.message(entry.n, &message, content)
+                let d = Message::new(*mid, &conv, from, device, *seq, entry.at, content);
+                event("message", content.weight(), &d)
             }
             EntryKind::GroupMessage { group, mid, from, device, seq, at, content } => {
                 let conv = Conversation::Group(group.clone());
-                let message = MessageHeader { mid: *mid, conv, from, device, seq: *seq, at: *at };
-                self.message(entry.n, &message, content)
+                let d = Message::new(*mid, &conv, from, device, *seq, *at, content);
+                event("message", content.weight(), &d)
+            }
+            EntryKind::Sent { mid, conv, seq, at, cid, device, content } => {
+                // The sending device already has the content.
+                let is_own = self.device == Some(device) && !is_stored && !content.is_erased();
+                let content = (!is_own).then_some(&**content);
+                let d = SentMessage::new(*mid, conv, *seq, *at, cid, device, content);
+                event("sent", content.map_or(0, Content::weight), &d)
             }
             EntryKind::Group { group, seq, at, by, news } => {
-                let mut frame = self.event("group", Some(entry.n), FRAME_ABOUT + news.weight());
-                frame.map(5 + group::fields_of(news));
-                conversation(&mut frame, &Conversation::Group(group.clone()));
-                frame.key("seq").number(seq.0);
-                frame.key("at").number(at.0);
-                frame.key("by").text(by.as_str());
-                frame.key("change").text(group::name_of(news));
-                group::write_news(&mut frame, news);
-                finish(frame)
+                let conv = Conversation::Group(group.clone());
+                event("group", news.weight(), &GroupChange::new(&conv, seq.0, at.0, by, news))
             }
             // Shard leaders replace this reference by the group message. If the cluster has lost
             // that message, the client gets `expired` and can continue with the next entry.
             EntryKind::Referred { group, seq, .. } => {
-                let (conv, mid) = (Conversation::Group(group.clone()), MessageId(0));
-                let what = EntryKind::Expired { conv, mid, seq: *seq };
-                self.entry(&Entry { what, ..*entry }, is_stored)
+                let conv = &Conversation::Group(group.clone());
+                event("expired", 0, &ExpiredMessage { conv, mid: MessageId(0), seq: seq.0 })
             }
-            EntryKind::Sent { .. } => self.sent(entry, is_stored),
             EntryKind::Receipt { conv, by, delivered, read } => {
-                let mut frame = self.event("receipt", Some(entry.n), FRAME_ABOUT);
-                frame.map(4 + usize::from(by.is_some()));
-                conversation(&mut frame, conv);
-                if let Some(by) = by {
-                    frame.key("by").text(by.as_str());
-                }
-                frame.key("delivered").number(delivered.0);
-                frame.key("read").number(read.0);
-                frame.key("at").number(entry.at.0);
-                finish(frame)
+                let (by, delivered, read, at) = (by.as_ref(), delivered.0, read.0, entry.at.0);
+                event("receipt", 0, &Receipt { conv, by, delivered, read, at })
             }
             // The log has no gaps, so the device that has read gets an event without content.
             EntryKind::Read { device, .. } if self.device == Some(device) => {
-                let mut frame = self.event("none", Some(entry.n), 48);
-                frame.map(0);
-                finish(frame)
+                event("none", 0, &NoContent {})
             }
             EntryKind::Read { conv, seq, .. } => {
-                let mut frame = self.event("read", Some(entry.n), FRAME_ABOUT);
-                frame.map(2);
-                conversation(&mut frame, conv);
-                frame.key("seq").number(seq.0);
-                finish(frame)
+                event("read", 0, &ReadPosition { conv, seq: seq.0 })
             }
-            EntryKind::Expired { conv, mid: id, seq } => {
-                let mut frame = self.event("expired", Some(entry.n), FRAME_ABOUT);
-                frame.map(3);
-                conversation(&mut frame, conv);
-                mid(&mut frame, *id);
-                frame.key("seq").number(seq.0);
-                finish(frame)
+            EntryKind::Expired { conv, mid, seq } => {
+                event("expired", 0, &ExpiredMessage { conv, mid: *mid, seq: seq.0 })
             }
-            EntryKind::Erased { conv, mid: id, seq } => {
-                let mut frame = self.event("erased", Some(entry.n), FRAME_ABOUT);
-                frame.map(3);
-                conversation(&mut frame, conv);
-                mid(&mut frame, *id);
-                frame.key("seq").number(seq.0);
-                finish(frame)
+            EntryKind::Erased { conv, mid, seq } => {
+                event("erased", 0, &ErasedMessage { conv, mid: *mid, seq: seq.0 })
             }
         }
     }
 
-    fn message(self, n: Number, message: &MessageHeader<'_>, content: &Content) -> Vec<u8> {
-        let mut frame = self.event("message", Some(n), FRAME_ABOUT + content.weight());
-        frame.map(6 + written(content));
-        mid(&mut frame, message.mid);
-        conversation(&mut frame, &message.conv);
-        frame.key("from").text(message.from.as_str());
-        frame.key("device").text(message.device.as_str());
-        frame.key("seq").number(message.seq.0);
-        frame.key("at").number(message.at.0);
-        write_content(&mut frame, content);
-        finish(frame)
+    /// Encodes an event without a number.
+    fn event(self, name: &str, d: &dyn Encode) -> Vec<u8> {
+        self.frame(0, &[("ev", &name), ("d", d)])
     }
 
-    /// Encodes the event `sent`. The sending device already has the content.
-    fn sent(self, entry: &Entry, is_stored: bool) -> Vec<u8> {
-        let EntryKind::Sent { mid: id, conv, seq, at, cid, device, content } = &entry.what else {
-            return Vec::new();
-        };
-        let own = self.device == Some(device) && !is_stored && !content.is_erased();
-        let about = if own { FRAME_ABOUT } else { FRAME_ABOUT + content.weight() };
-        let mut frame = self.event("sent", Some(entry.n), about);
-        frame.map(6 + if own { 0 } else { written(content) });
-        mid(&mut frame, *id);
-        conversation(&mut frame, conv);
-        frame.key("seq").number(seq.0);
-        frame.key("at").number(at.0);
-        frame.key("cid").text(cid.as_str());
-        frame.key("device").text(device.as_str());
-        if !own {
-            write_content(&mut frame, content);
-        }
-        finish(frame)
+    fn frame(self, content_bytes: usize, fields: &[(&str, &dyn Encode)]) -> Vec<u8> {
+        let mut frame = Writer::new(self.format, FRAME_ABOUT + content_bytes);
+        frame.object(fields);
+        frame.into_bytes()
     }
-}
-
-fn authenticated(
-    frame: &mut Writer,
-    user: &UserId,
-    device: &DeviceId,
-    position: &Position,
-    heartbeat: Duration,
-) {
-    let reason = match position.resumed {
-        Resumed::Yes | Resumed::NotAsked => None,
-        Resumed::UnknownEpoch => Some("unknown_epoch"),
-        Resumed::Trimmed => Some("trimmed"),
-    };
-    frame.map(7 + usize::from(reason.is_some()));
-    frame.key("user").text(user.as_str());
-    frame.key("device").text(device.as_str());
-    ulid(frame.key("epoch"), position.epoch.0);
-    frame.key("n").number(position.from.0);
-    frame.key("head").number(position.head.0);
-    frame.key("resumed").flag(position.resumed == Resumed::Yes);
-    frame.key("heartbeat_ms").number(millis(heartbeat));
-    if let Some(reason) = reason {
-        frame.key("reason").text(reason);
-    }
-}
-
-fn mid(frame: &mut Writer, mid: MessageId) {
-    ulid(frame.key("mid"), mid.0);
-}
-
-pub(super) fn ulid(frame: &mut Writer, id: u128) {
-    let mut text = [0; ulid::ULID_LEN];
-    frame.text(ulid::Ulid(id).array_to_str(&mut text));
-}
-
-pub(super) fn conversation(frame: &mut Writer, conv: &Conversation) {
-    frame.key("conv").text(&conv.to_string());
-}
-
-/// Closes the inner and the outer map.
-fn finish(mut frame: Writer) -> Vec<u8> {
-    frame.end_map();
-    frame.end_map();
-    frame.into_bytes()
 }

@@ -7,18 +7,30 @@
 //! Never     builds a tree of values. Requests are read in place, events are written directly into
 //!           the output buffer.
 //! Fails by  returning an error.
+//!
+//! Each request, reply and event is one type in the file of its subject. The macros in `field` and
+//! `encode` give such a type its schema, and its decoding or encoding. `operations` and
+//! `event_list` list the types with their names.
 
-mod content;
+mod delivery;
 mod devices;
+mod encode;
+mod event_list;
 mod events;
-mod group;
+mod field;
+mod group_events;
+mod group_replies;
+mod group_requests;
+mod login;
+mod messages;
 mod msgpack;
 mod nodes;
+mod operations;
 mod people;
 mod presence;
 mod raw;
 mod request;
-mod schemas;
+mod shape;
 mod signal;
 #[cfg(test)]
 mod tests;
@@ -27,13 +39,17 @@ mod writer;
 use std::borrow::Cow;
 use std::time::Duration;
 
-pub(crate) use events::{Body, Encoder, Outgoing};
-pub(crate) use group::{GroupBody, GroupRequest};
+pub(crate) use event_list::{EVENTS, Event};
+pub(crate) use events::{Body, Encoder, Outgoing, REFUSED};
+pub(crate) use group_replies::GroupBody;
+pub(crate) use group_requests::GroupRequest;
+pub(crate) use login::Login;
 pub(crate) use nodes::Greeting;
+pub(crate) use operations::{COMMON_ERRORS, OPS, Op};
 pub(crate) use people::PeopleRequest;
-pub(crate) use presence::PresenceRequest;
-pub(crate) use request::{Frame, FrameError, Login, Request, decode};
-pub(crate) use schemas::{COMMON_ERRORS, EVENTS, Event, OPS, Op, REFUSED, Shape};
+pub(crate) use presence::{PresenceRequest, TypingRequest};
+pub(crate) use request::{Frame, FrameError, Request, decode};
+pub(crate) use shape::Shape;
 pub(crate) use signal::SignalRequest;
 
 use actors::ids::{DeviceId, MessageId, Number, Seq, Timestamp, millis};
@@ -99,21 +115,6 @@ impl Error {
     #[must_use]
     pub fn limit(self, limit: &'static str) -> Self {
         Self { limit: Some(limit), ..self }
-    }
-
-    fn write(&self, frame: &mut writer::Writer) {
-        let optional =
-            usize::from(self.retry_after_ms.is_some()) + usize::from(self.limit.is_some());
-        frame.map(3 + optional);
-        frame.key("code").text(self.code.as_str());
-        frame.key("message").text(&self.message);
-        frame.key("retry").flag(self.code.retry());
-        if let Some(after) = self.retry_after_ms {
-            frame.key("retry_after_ms").number(after);
-        }
-        if let Some(limit) = self.limit {
-            frame.key("limit").text(limit);
-        }
     }
 }
 

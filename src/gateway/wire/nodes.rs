@@ -2,66 +2,52 @@
 
 use std::sync::Arc;
 
-use actors::ids::Timestamp;
+use super::encode::outgoing;
 
-use super::writer::Writer;
-
-/// Content of the event `hello`.
-#[derive(Debug, Clone)]
-pub(crate) struct Greeting<'a> {
-    /// Name and version of the software.
-    pub server: &'a str,
-    /// Name of the node.
-    pub node: &'a str,
-    /// Maximum time between two frames of the client, in milliseconds.
-    pub heartbeat_ms: u64,
-    /// Time in which the client must authenticate, in milliseconds.
-    pub auth_deadline_ms: u64,
-    /// Maximum size of a frame from the client, in bytes.
-    pub frame_bytes_max: u64,
-    /// Maximum number of numbered events without acknowledgement.
-    pub window: u64,
-    /// Wall clock time of the node.
-    pub server_time: Timestamp,
-    /// Client addresses of the nodes that are up, this one first.
-    pub nodes: &'a [Arc<str>],
-}
-
-/// Writes the fields of the event `hello`.
-pub(super) fn write_greeting(frame: &mut Writer, greeting: &Greeting<'_>) {
-    frame.map(9);
-    frame.key("server").text(greeting.server);
-    frame.key("node").text(greeting.node);
-    frame.key("protocol").number(1);
-    frame.key("heartbeat_ms").number(greeting.heartbeat_ms);
-    frame.key("auth_deadline_ms").number(greeting.auth_deadline_ms);
-    frame.key("frame_bytes_max").number(greeting.frame_bytes_max);
-    frame.key("window").number(greeting.window);
-    frame.key("server_time_ms").number(greeting.server_time.0);
-    write_urls(frame.key("nodes"), greeting.nodes);
-}
-
-/// Writes the fields of the event `nodes`.
-pub(super) fn write_members(frame: &mut Writer, urls: &[Arc<str>]) {
-    frame.map(1);
-    write_urls(frame.key("urls"), urls);
-}
-
-/// Writes the fields of the event `goaway`.
-pub(super) fn write_farewell(frame: &mut Writer, wait_ms: u64, url: Option<&str>) {
-    frame.map(2 + usize::from(url.is_some()));
-    frame.key("reason").text("drain");
-    frame.key("wait_ms").number(wait_ms);
-    if let Some(url) = url {
-        frame.key("url").text(url);
+outgoing! {
+    /// Server version, and limits of the connection.
+    #[schema(as = ConnectionLimits)]
+    pub(crate) struct Greeting<'a> {
+        /// Name and version of the server software.
+        pub server: &'a str,
+        /// Name of the node that serves this connection.
+        pub node: &'a str,
+        /// Version of the WebSocket protocol: 1.
+        pub protocol: u64,
+        /// Maximum time between two frames of the client, in milliseconds, unless `auth` requests
+        /// another one. The server closes the connection after three times this time without a
+        /// frame.
+        pub heartbeat_ms: u64,
+        /// Time in which the client must authenticate, in milliseconds.
+        pub auth_deadline_ms: u64,
+        /// Maximum size of a frame that the client sends, in bytes.
+        pub frame_bytes_max: u64,
+        /// Maximum number of numbered events without acknowledgement. The server sends no further
+        /// ones until the client sends `ack`.
+        pub window: u64,
+        /// Current time of the node, in milliseconds since the Unix epoch.
+        pub server_time_ms: u64,
+        /// Addresses of the nodes that are up, for later connections. The first one is the node
+        /// that serves this connection.
+        #[schema(value_type = Vec<String>)]
+        pub nodes: &'a [Arc<str>],
     }
-}
 
-fn write_urls(frame: &mut Writer, urls: &[Arc<str>]) {
-    frame.list(urls.len());
-    for url in urls {
-        frame.item();
-        frame.text(url);
+    /// Nodes of the cluster.
+    pub(super) struct ClusterNodes<'a> {
+        /// Addresses of all nodes, also of those that are down at present.
+        #[schema(value_type = Vec<String>)]
+        pub urls: &'a [Arc<str>],
     }
-    frame.end_list();
+
+    /// Announcement that the node ends its connections.
+    pub(super) struct ShutdownNotice<'a> {
+        /// Reason of the announcement. Always `drain`.
+        pub reason: &'a str,
+        /// Time to wait before the client reconnects, in milliseconds.
+        pub wait_ms: u64,
+        /// Address of another node that accepts connections. Missing if none is known.
+        #[schema(nullable = false)]
+        pub url: Option<&'a str>,
+    }
 }

@@ -1,14 +1,16 @@
-//! User settings frames: decode requests about blocking, settings and profiles, and encode their
-//! results.
+//! User settings frames: requests, replies and events about blocking, settings and profiles.
 
 use actors::ids::UserId;
 use actors::message::people::{AccountPart, BadText, Call, Permitted, Profile, Settings};
 use actors::message::privacy::{Options, Update};
+use utoipa::ToSchema;
 
-use super::raw::Raw;
-use super::request::{Request, fields, flag, parsed, text, wrong};
+use super::encode::{Encode, outgoing};
+use super::field::{self, Field, incoming, optional};
+use super::request::Request;
 use super::writer::Writer;
 use super::{Code, Error};
+use crate::protocol::schemas::{AddedBy, SeenBy, User};
 
 /// Request about blocking, settings or profiles.
 #[derive(Debug, PartialEq, Eq)]
@@ -30,55 +32,58 @@ impl PeopleRequest {
     }
 }
 
-/// Decodes a request about user settings; `None` if `op` is no such request.
-pub(super) fn request(op: &str, d: Raw<'_>) -> Option<Result<Request, Error>> {
-    let asked = match op {
-        "block" => user(d, Call::Block),
-        "unblock" => user(d, Call::Unblock),
-        "blocked" => fields(d, &[]).map(|[]| PeopleRequest::Blocked),
-        "settings" => settings(d),
-        "profile" => profile(d),
-        _ => return None,
-    };
-    Some(asked.map(|asked| Request::People(Box::new(asked))))
+incoming! {
+    /// User that the request is about.
+    pub(super) struct UserReference {
+        /// Name of the user.
+        #[schema(value_type = User)]
+        pub user: UserId = field::user,
+    }
+
+    /// New privacy settings. An empty object changes nothing.
+    pub(super) struct SettingsRequest {
+        /// Users who can see the caller's online status and last-seen time.
+        #[schema(value_type = Option<SeenBy>)]
+        last_seen: Option<Permitted> = optional(read_audience),
+        /// Users who can add the caller to groups.
+        #[schema(value_type = Option<AddedBy>)]
+        group_add: Option<Permitted> = optional(read_audience),
+        /// Whether other users learn that the caller has read their messages.
+        read_receipts: Option<bool> = optional(field::flag),
+    }
+
+    /// New profile values. Missing fields keep their value; an empty object changes nothing.
+    pub(super) struct ProfileRequest {
+        /// Display name: at most 128 bytes, not blank. An empty string removes the display name.
+        #[schema(max_length = 128)]
+        name: Option<Box<str>> = optional(field::text),
+        /// Description: at most 512 bytes. An empty string removes the description.
+        #[schema(max_length = 512)]
+        about: Option<Box<str>> = optional(field::text),
+        /// Avatar, for example the address of a picture: at most 1 KiB. The server does not
+        /// interpret the value. An empty string removes the avatar.
+        #[schema(max_length = 1024)]
+        avatar: Option<Box<str>> = optional(field::text),
+    }
 }
 
-fn user(d: Raw<'_>, call: fn(UserId) -> Call) -> Result<PeopleRequest, Error> {
-    let [user] = fields(d, &["user"])?;
-    Ok(PeopleRequest::Call(call(parsed("user", user, UserId::parse)?)))
+fn read_audience(field: Field<'_>) -> Result<Permitted, Error> {
+    Permitted::parse(&field.string()?).ok_or_else(|| field.must_be("everyone, contacts or nobody"))
 }
 
-fn settings(d: Raw<'_>) -> Result<PeopleRequest, Error> {
-    let given = fields(d, &["last_seen", "group_add", "read_receipts"])?;
-    let [last_seen, group_add, read_receipts] = given.map(|raw| raw.filter(|raw| !raw.is_null()));
-    let update = Update {
-        last_seen: last_seen.map(|raw| audience("last_seen", raw)).transpose()?,
-        group_add: group_add.map(|raw| audience("group_add", raw)).transpose()?,
-        read_receipts: read_receipts.map(|raw| flag("read_receipts", Some(raw))).transpose()?,
-    };
-    Ok(update.into_call().map_or(PeopleRequest::Settings, PeopleRequest::Call))
+pub(super) fn settings(request: SettingsRequest) -> Result<Request, Error> {
+    let SettingsRequest { last_seen, group_add, read_receipts } = request;
+    let update = Update { last_seen, group_add, read_receipts };
+    Ok(update.into_call().map_or(PeopleRequest::Settings, PeopleRequest::Call).into())
 }
 
-fn audience(field: &str, raw: Raw<'_>) -> Result<Permitted, Error> {
-    Permitted::parse(&text(field, Some(raw))?)
-        .ok_or_else(|| wrong(field, "everyone, contacts or nobody"))
-}
-
-fn profile(d: Raw<'_>) -> Result<PeopleRequest, Error> {
-    let [name, about, avatar] = fields(d, &["name", "about", "avatar"])?;
-    let optional = |field: &str, raw: Option<Raw<'_>>| {
-        let raw = raw.filter(|raw| !raw.is_null());
-        raw.map(|raw| text(field, Some(raw)).map(Box::from)).transpose()
-    };
-    let profile = Profile {
-        name: optional("name", name)?,
-        about: optional("about", about)?,
-        avatar: optional("avatar", avatar)?,
-    };
+pub(super) fn profile(request: ProfileRequest) -> Result<Request, Error> {
+    let ProfileRequest { name, about, avatar } = request;
+    let profile = Profile { name, about, avatar };
     profile.check()?;
     match profile.is_empty() {
-        true => Ok(PeopleRequest::Profile),
-        false => Ok(PeopleRequest::Call(Call::Describe(profile))),
+        true => Ok(PeopleRequest::Profile.into()),
+        false => Ok(PeopleRequest::Call(Call::Describe(profile)).into()),
     }
 }
 
@@ -103,49 +108,93 @@ pub(crate) enum PeopleBody {
     Profile(Box<Profile>),
 }
 
-/// Writes the content of the event `changed`.
-pub(super) fn write_change(frame: &mut Writer, part: AccountPart) {
-    frame.map(1);
-    frame.key("what").text(match part {
-        AccountPart::Profile => "profile",
-        AccountPart::Settings => "settings",
-        AccountPart::Blocked => "blocked",
-        AccountPart::Devices => "devices",
-        AccountPart::Contacts => "contacts",
-    });
+outgoing! {
+    /// Users blocked by the caller.
+    pub(super) struct BlockedUsersResponse<'a> {
+        /// Names of the blocked users, in alphabetical order.
+        #[schema(value_type = Vec<User>)]
+        users: &'a [UserId],
+    }
+
+    /// Privacy settings of the caller.
+    pub(super) struct SettingsResponse<'a> {
+        /// Users who can see the caller's online status and last-seen time.
+        #[schema(value_type = SeenBy)]
+        last_seen: &'a str,
+        /// Users who can add the caller to groups. Missing for `everyone`.
+        #[schema(value_type = Option<AddedBy>, nullable = false)]
+        group_add: Option<&'a str>,
+        /// Whether other users learn that the caller has read their messages. Missing for `true`.
+        #[schema(nullable = false)]
+        read_receipts: Option<bool>,
+    }
+
+    /// Profile of the caller.
+    pub(super) struct ProfileResponse<'a> {
+        /// Display name. Missing if the caller has none.
+        #[schema(nullable = false)]
+        name: Option<&'a str>,
+        /// Description. Missing if the caller has none.
+        #[schema(nullable = false)]
+        about: Option<&'a str>,
+        /// Avatar, for example the address of a picture. Missing if the caller has none.
+        #[schema(nullable = false)]
+        avatar: Option<&'a str>,
+    }
+
+    /// Part of the user's account that has changed.
+    pub(super) struct AccountChange {
+        /// The part to request again.
+        #[schema(value_type = AccountPartName)]
+        pub what: AccountPart,
+    }
 }
 
-pub(super) fn write_body(frame: &mut Writer, body: &PeopleBody) {
-    match body {
-        PeopleBody::Blocked(users) => {
-            frame.map(1);
-            frame.key("users").list(users.len());
-            for user in users {
-                frame.item();
-                frame.text(user.as_str());
+/// Part of an account of which clients keep a copy.
+#[expect(dead_code, reason = "the crate `actors` has the type, and knows no schemas")]
+#[derive(ToSchema)]
+#[schema(as = AccountPart, rename_all = "snake_case")]
+enum AccountPartName {
+    /// Request `profile`.
+    Profile,
+    /// Request `settings`.
+    Settings,
+    /// Request `blocked`.
+    Blocked,
+    /// Request `device.list`.
+    Devices,
+    /// Call `GET /v1/strangers`.
+    Contacts,
+}
+
+impl Encode for AccountPart {
+    fn encode(&self, frame: &mut Writer) {
+        frame.text(match self {
+            Self::Profile => "profile",
+            Self::Settings => "settings",
+            Self::Blocked => "blocked",
+            Self::Devices => "devices",
+            Self::Contacts => "contacts",
+        });
+    }
+}
+
+impl Encode for PeopleBody {
+    fn encode(&self, frame: &mut Writer) {
+        match self {
+            Self::Blocked(users) => BlockedUsersResponse { users }.encode(frame),
+            Self::Settings(settings, options) => SettingsResponse {
+                last_seen: settings.last_seen.as_str(),
+                group_add: options.group_add_field(),
+                read_receipts: options.read_receipts_field(),
             }
-            frame.end_list();
-        }
-        PeopleBody::Settings(settings, options) => {
-            let (group_add, receipts) = (options.group_add_field(), options.read_receipts_field());
-            frame.map(1 + usize::from(group_add.is_some()) + usize::from(receipts.is_some()));
-            frame.key("last_seen").text(settings.last_seen.as_str());
-            if let Some(word) = group_add {
-                frame.key("group_add").text(word);
+            .encode(frame),
+            Self::Profile(profile) => ProfileResponse {
+                name: profile.name.as_deref(),
+                about: profile.about.as_deref(),
+                avatar: profile.avatar.as_deref(),
             }
-            if let Some(on) = receipts {
-                frame.key("read_receipts").flag(on);
-            }
-        }
-        PeopleBody::Profile(profile) => {
-            let Profile { name, about, avatar } = &**profile;
-            let all = [("name", name), ("about", about), ("avatar", avatar)];
-            frame.map(all.iter().filter(|(_, text)| text.is_some()).count());
-            for (key, text) in all {
-                if let Some(text) = text {
-                    frame.key(key).text(text);
-                }
-            }
+            .encode(frame),
         }
     }
 }

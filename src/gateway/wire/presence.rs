@@ -1,13 +1,12 @@
-//! Presence frames: decode requests about online status and typing, and encode their results.
+//! Presence frames: requests, replies and events about online status and typing.
 
 use actors::ids::{Conversation, UserId};
 use actors::packet::Presence;
 
 use super::Error;
-use super::raw::Raw;
-use super::request::{Request, fields, flag, parsed, present, wrong};
-use super::writer::Writer;
-use crate::protocol::names;
+use super::encode::{Nullable, outgoing};
+use super::field::{self, Field, incoming};
+use crate::protocol::schemas::{Conv, User};
 
 /// Maximum number of users in one request.
 const NAMED_MAX: usize = 100;
@@ -20,12 +19,7 @@ pub(crate) enum PresenceRequest {
     /// `unwatch`
     Unwatch(Vec<UserId>),
     /// `typing`
-    Typing {
-        /// Recipient.
-        to: Conversation,
-        /// Whether the user still types.
-        on: bool,
-    },
+    Typing(TypingRequest),
 }
 
 impl PresenceRequest {
@@ -35,59 +29,75 @@ impl PresenceRequest {
             Self::Watch(users) | Self::Unwatch(users) => {
                 u32::try_from(users.len()).unwrap_or(u32::MAX)
             }
-            Self::Typing { .. } => 0,
+            Self::Typing(_) => 0,
         }
     }
 }
 
-/// Decodes a request about presence; `None` if `op` is no such request.
-pub(super) fn request(op: &str, d: Raw<'_>) -> Option<Result<Request, Error>> {
-    let asked = match op {
-        "watch" => users(d).map(PresenceRequest::Watch),
-        "unwatch" => users(d).map(PresenceRequest::Unwatch),
-        "typing" => typing(d),
-        _ => return None,
-    };
-    Some(asked.map(Request::Presence))
-}
-
-fn users(d: Raw<'_>) -> Result<Vec<UserId>, Error> {
-    let [users] = fields(d, &["users"])?;
-    let users =
-        present("users", users)?.texts().ok_or_else(|| wrong("users", "a list of user names"))?;
-    if users.len() > NAMED_MAX {
-        return Err(wrong("users", "a list of at most 100 user names"));
+incoming! {
+    /// Users whose online status is requested, or no longer needed.
+    pub(super) struct UserListRequest {
+        /// Names of the users, at most 100.
+        #[schema(value_type = Vec<User>, max_items = 100)]
+        pub users: Vec<UserId> = read_users,
     }
-    let user = |user: &String| UserId::parse(user).map_err(|bad| wrong("users", bad.shape));
-    users.iter().map(user).collect()
-}
 
-fn typing(d: Raw<'_>) -> Result<PresenceRequest, Error> {
-    let [to, on] = fields(d, &["to", "on"])?;
-    let to = parsed("to", to, names::conversation)?;
-    Ok(PresenceRequest::Typing { to, on: flag("on", on)? })
-}
-
-/// Writes the online status of a user.
-pub(super) fn write(frame: &mut Writer, user: &UserId, presence: Presence) {
-    frame.map(3);
-    frame.key("user").text(user.as_str());
-    frame.key("online").flag(presence.online);
-    frame.key("last_seen_ms");
-    match presence.last_seen {
-        Some(at) => frame.number(at.0),
-        None => frame.null(),
+    /// Typing status of the user in a conversation.
+    #[derive(Debug, PartialEq, Eq)]
+    pub(crate) struct TypingRequest {
+        /// Recipient: `u:<user>` for a user, `g:<group>` for a group.
+        #[schema(value_type = Conv)]
+        pub to: Conversation = field::conversation,
+        /// `true` while the user types, `false` when the user has stopped.
+        pub on: bool = field::flag,
     }
 }
 
-/// Writes the result of `watch`.
-pub(super) fn write_body(frame: &mut Writer, rows: &[(UserId, Presence)]) {
-    frame.map(1);
-    frame.key("presence").list(rows.len());
-    for (user, presence) in rows {
-        frame.item();
-        write(frame, user, *presence);
-        frame.end_map();
+fn read_users(field: Field<'_>) -> Result<Vec<UserId>, Error> {
+    field.users(NAMED_MAX, || field.must_be("a list of at most 100 user names"))
+}
+
+outgoing! {
+    /// Online status of the requested users.
+    pub(super) struct PresenceResponse<'a> {
+        /// Status of each user, in the order of the request.
+        presence: Vec<UserPresence<'a>>,
     }
-    frame.end_list();
+
+    /// Online status of a user, as the caller may see it.
+    pub(super) struct UserPresence<'a> {
+        /// Name of the user.
+        #[schema(value_type = User)]
+        user: &'a UserId,
+        /// Whether a device of the user is connected.
+        online: bool,
+        /// Time at which a device of the user was last connected, in milliseconds since the Unix
+        /// epoch, exact to 30 seconds. `null` if the time is unknown or hidden from the caller.
+        #[schema(value_type = Option<u64>, required = true)]
+        last_seen_ms: Nullable<u64>,
+    }
+
+    /// Typing status of another user in a conversation.
+    pub(super) struct TypingStatus<'a> {
+        /// Conversation in which the user types.
+        #[schema(value_type = Conv)]
+        pub conv: &'a Conversation,
+        /// Name of the user who types.
+        #[schema(value_type = User)]
+        pub from: &'a UserId,
+        /// `true` while the user types, `false` when the user has stopped.
+        pub on: bool,
+    }
+}
+
+impl<'a> PresenceResponse<'a> {
+    pub(super) fn new(rows: &'a [(UserId, Presence)]) -> Self {
+        Self { presence: rows.iter().map(|(user, seen)| UserPresence::new(user, *seen)).collect() }
+    }
+}
+
+impl<'a> UserPresence<'a> {
+    pub(super) fn new(user: &'a UserId, Presence { online, last_seen }: Presence) -> Self {
+        Self { user, online, last_seen_ms: Nullable(last_seen.map(|at| at.0)) }
+    }
 }

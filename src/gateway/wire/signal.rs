@@ -1,48 +1,51 @@
-//! Signal frames: decode the request `signal`, and encode the event.
+//! Signal frames: the request `signal`, its reply and its event.
 
-use std::sync::Arc;
+use actors::ids::{Conversation, DeviceId, UserId};
 
-use actors::ids::Conversation;
-use actors::packet::Signal;
-
-use super::events::conversation;
-use super::raw::Raw;
-use super::request::{fields, flag, parsed, text};
-use super::writer::Writer;
-use super::{Code, Error};
-use crate::protocol::names;
+use super::Error;
+use super::encode::outgoing;
+use super::field::{self, incoming, optional};
+use crate::protocol::schemas::{Conv, Device, User};
 
 /// Maximum size of a signal's body, in bytes.
 const BODY_BYTES_MAX: usize = 16 * 1024;
 
-/// Parameters of `signal`.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct SignalRequest {
-    /// Recipient.
-    pub to: Conversation,
-    /// Content.
-    pub body: Arc<str>,
-    /// Whether sleeping devices get a push notification.
-    pub urgent: bool,
-}
-
-pub(super) fn request(d: Raw<'_>) -> Result<SignalRequest, Error> {
-    let [to, body, urgent] = fields(d, &["to", "body", "urgent"])?;
-    let to = parsed("to", to, names::conversation)?;
-    let body = text("body", body)?;
-    if body.len() > BODY_BYTES_MAX {
-        return Err(Error::new(Code::TooLarge, "body: at most 16384 bytes"));
+incoming! {
+    /// Signal to send.
+    #[derive(Debug, PartialEq, Eq)]
+    pub(crate) struct SignalRequest {
+        /// Recipient: `u:<user>` for a user, `g:<group>` for the other members of a group.
+        #[schema(value_type = Conv)]
+        pub to: Conversation = field::conversation,
+        /// Content, which the server does not interpret: at most 16 KiB.
+        #[schema(max_length = 16384)]
+        pub body: Box<str> = field::limited_text::<BODY_BYTES_MAX>,
+        /// Whether sleeping devices get a push notification at once.
+        pub urgent: Option<bool> = optional(field::flag),
     }
-    let urgent = urgent.filter(|urgent| !urgent.is_null());
-    let urgent = urgent.map(|urgent| flag("urgent", Some(urgent))).transpose()?;
-    Ok(SignalRequest { to, body: body.into(), urgent: urgent.unwrap_or_default() })
 }
 
-/// Writes the content of the event `signal`.
-pub(super) fn write(frame: &mut Writer, signal: &Signal) {
-    frame.map(4);
-    conversation(frame, &signal.conv);
-    frame.key("from").text(signal.from.as_str());
-    frame.key("device").text(signal.device.as_str());
-    frame.key("body").text(&signal.body);
+outgoing! {
+    /// Receivers of a signal.
+    pub(super) struct SignalResponse {
+        /// Number of devices that received the signal, without those of users whose online status
+        /// is hidden from the caller.
+        pub told: u32,
+    }
+
+    /// Signal of a device.
+    pub(super) struct DeviceSignal<'a> {
+        /// Conversation that the signal belongs to.
+        #[schema(value_type = Conv)]
+        pub conv: &'a Conversation,
+        /// User who has sent the signal.
+        #[schema(value_type = User)]
+        pub from: &'a UserId,
+        /// Device that has sent the signal.
+        #[schema(value_type = Device)]
+        pub device: &'a DeviceId,
+        /// Content.
+        #[schema(max_length = 16384)]
+        pub body: &'a str,
+    }
 }

@@ -1,5 +1,7 @@
 //! Frame codec tests: valid and invalid frames in both formats.
 
+mod recorded;
+
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -18,7 +20,7 @@ use testkit::client::schema_check::ApiDocument;
 
 use super::people::PeopleBody;
 use super::{Body, Code, Draft, Error, Format, Greeting, GroupBody, GroupRequest, Outgoing};
-use super::{Encoder, Login, PresenceRequest, Request, decode};
+use super::{Encoder, Login, PresenceRequest, Request, TypingRequest, decode};
 use crate::protocol::group_links::GroupLinks;
 
 fn ask(text: &str) -> Result<Request, Error> {
@@ -86,11 +88,10 @@ fn requests_are_understood() {
     let read = Request::Read { conv, seq: Seq(57) };
     assert_eq!(ask(r#"{"op":"read","d":{"conv":"u:al","seq":57}}"#), Ok(read));
     assert_eq!(ask(r#"{"op":"device.list"}"#), Ok(Request::Devices));
-    let auth = |heartbeat: Option<u64>| {
+    let auth = |heartbeat_ms: Option<u64>| {
         let (token, device) = ("t".into(), DeviceId::parse("d").unwrap());
         let resume = Some(Resume { n: Number(4), epoch: Epoch::default() });
-        let heartbeat = heartbeat.map(Duration::from_millis);
-        Ok(Request::Auth(Box::new(Login { token, device, resume, heartbeat })))
+        Ok(Request::Auth(Box::new(Login { token, device, resume, heartbeat_ms })))
     };
     let login = r#"{"op":"auth","d":{"token":"t","device":"d","resume":{"n":4,"epoch":"what"}"#;
     assert_eq!(ask(&format!("{login}}}}}")), auth(None));
@@ -436,11 +437,12 @@ fn replies_are_as_the_protocol_says() {
     let greeting = Greeting {
         server: "rookery/0.1.0",
         node: "a",
+        protocol: 1,
         heartbeat_ms: 5000,
         auth_deadline_ms: 10000,
         frame_bytes_max: 262_144,
         window: 256,
-        server_time: Timestamp(7),
+        server_time_ms: 7,
         nodes: &["http://a:1".into(), "http://b:1".into()],
     };
     let hello = Encoder { format: Format::Msgpack, device: None }.hello(&greeting);
@@ -611,9 +613,13 @@ fn requests_about_presence_are_understood_in_both_formats() {
         (
             "typing",
             json!({"to": "g:G1", "on": true}),
-            PresenceRequest::Typing { to: to.clone(), on: true },
+            PresenceRequest::Typing(TypingRequest { to: to.clone(), on: true }),
         ),
-        ("typing", json!({"to": "g:G1", "on": false}), PresenceRequest::Typing { to, on: false }),
+        (
+            "typing",
+            json!({"to": "g:G1", "on": false}),
+            PresenceRequest::Typing(TypingRequest { to, on: false }),
+        ),
     ] {
         let value = json!({"op": op, "d": d});
         let asked = Ok(Request::Presence(asked));

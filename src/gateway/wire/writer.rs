@@ -5,75 +5,62 @@ use std::io::Write;
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 use super::Format;
+use super::encode::Encode;
 
-/// Frame in progress. The length of a map or list is written before its parts.
+/// Frame in progress.
 #[derive(Debug)]
 pub(super) struct Writer {
     format: Format,
     bytes: Vec<u8>,
-    /// JSON: whether the next key or item is the first of its map or list.
-    first: bool,
 }
 
 impl Writer {
     pub(super) fn new(format: Format, about: usize) -> Self {
-        Self { format, bytes: Vec::with_capacity(about), first: true }
+        Self { format, bytes: Vec::with_capacity(about) }
     }
 
     pub(super) fn into_bytes(self) -> Vec<u8> {
         self.bytes
     }
 
-    pub(super) fn map(&mut self, length: usize) {
+    /// Writes an object with the fields that are present. The keys must not need escaping.
+    pub(super) fn object(&mut self, fields: &[(&str, &dyn Encode)]) {
+        let present = fields.iter().filter(|(_, value)| value.is_present());
         match self.format {
             Format::Json => self.bytes.push(b'{'),
-            Format::Msgpack => self.length(length, 15, [0x80, 0xde, 0xde, 0xdf]),
+            Format::Msgpack => self.length(present.clone().count(), 15, [0x80, 0xde, 0xde, 0xdf]),
         }
-        self.first = true;
+        for (index, (key, value)) in present.enumerate() {
+            match self.format {
+                Format::Json => {
+                    self.bytes.extend(if index == 0 { &b"\""[..] } else { b",\"" });
+                    self.bytes.extend(key.as_bytes());
+                    self.bytes.extend(b"\":");
+                }
+                Format::Msgpack => self.text(key),
+            }
+            value.encode(self);
+        }
+        self.punctuate(b'}');
     }
 
-    pub(super) fn end_map(&mut self) {
-        if self.format == Format::Json {
-            self.bytes.push(b'}');
-        }
-        self.first = false;
-    }
-
-    pub(super) fn list(&mut self, length: usize) {
+    pub(super) fn list(&mut self, items: &[impl Encode]) {
         match self.format {
             Format::Json => self.bytes.push(b'['),
-            Format::Msgpack => self.length(length, 15, [0x90, 0xdc, 0xdc, 0xdd]),
+            Format::Msgpack => self.length(items.len(), 15, [0x90, 0xdc, 0xdc, 0xdd]),
         }
-        self.first = true;
-    }
-
-    pub(super) fn end_list(&mut self) {
-        if self.format == Format::Json {
-            self.bytes.push(b']');
-        }
-        self.first = false;
-    }
-
-    /// Starts the next item of a list.
-    pub(super) fn item(&mut self) {
-        if self.format == Format::Json && !self.first {
-            self.bytes.push(b',');
-        }
-        self.first = false;
-    }
-
-    /// Writes a key. The key must not need escaping.
-    pub(super) fn key(&mut self, key: &str) -> &mut Self {
-        self.item();
-        match self.format {
-            Format::Json => {
-                self.bytes.push(b'"');
-                self.bytes.extend(key.as_bytes());
-                self.bytes.extend(b"\":");
+        for (index, item) in items.iter().enumerate() {
+            if index > 0 {
+                self.punctuate(b',');
             }
-            Format::Msgpack => self.text(key),
+            item.encode(self);
         }
-        self
+        self.punctuate(b']');
+    }
+
+    pub(super) fn ulid(&mut self, id: u128) {
+        let mut text = [0; ulid::ULID_LEN];
+        self.text(ulid::Ulid(id).array_to_str(&mut text));
     }
 
     pub(super) fn text(&mut self, text: &str) {
@@ -121,6 +108,13 @@ impl Writer {
                     self.null();
                 }
             }
+        }
+    }
+
+    /// Writes a character that only JSON needs.
+    fn punctuate(&mut self, character: u8) {
+        if self.format == Format::Json {
+            self.bytes.push(character);
         }
     }
 
@@ -206,7 +200,7 @@ impl<'de> DeserializeSeed<'de> for MsgpackConverter<'_> {
 impl MsgpackConverter<'_> {
     fn write(self, action: impl FnOnce(&mut Writer)) {
         let bytes = std::mem::take(self.0);
-        let mut writer = Writer { format: Format::Msgpack, bytes, first: true };
+        let mut writer = Writer { format: Format::Msgpack, bytes };
         action(&mut writer);
         *self.0 = writer.bytes;
     }

@@ -158,13 +158,11 @@ impl ApiDocument {
         let Some(message) = self.document["components"]["messages"].get(&name) else {
             return Err(format!(
                 "the AsyncAPI document has no message `{name}`: add a row to OPS or EVENTS of \
-                 src/gateway/wire/schemas.rs for {frame}"
+                 src/gateway/wire for {frame}"
             ));
         };
         self.fits(&message["payload"], frame).map_err(|why| {
-            format!(
-                "`{name}` differs from its schema in src/gateway/wire/schemas.rs: {why}\n{frame}"
-            )
+            format!("`{name}` differs from its schema in src/gateway/wire: {why}\n{frame}")
         })?;
         let operation = op.and_then(|op| self.document["operations"].get(op));
         let (code, codes) =
@@ -175,7 +173,7 @@ impl ApiDocument {
         }
         let op = op.unwrap_or_default();
         Err(format!(
-            "`{op}` fails with {code}: add the code to its row in OPS of src/gateway/wire/schemas.rs\n{frame}"
+            "`{op}` fails with {code}: add the code to its row in OPS of src/gateway/wire/operations.rs\n{frame}"
         ))
     }
 }

@@ -1,0 +1,137 @@
+//! Group events: the changes of a group, as its members get them.
+
+use actors::ids::{Conversation, UserId};
+use actors::message::group::News;
+use utoipa::ToSchema;
+
+use super::encode::Encode;
+use super::group_replies::{posters_name, role_name};
+use super::writer::Writer;
+use crate::protocol::schemas::{self, Conv, Role, User};
+
+/// Declares `GroupChange` with its encoding. Every variant begins with the same four fields.
+macro_rules! group_changes {
+    ($(
+        $(#[$about:meta])*
+        $change:ident = $name:tt { $($(#[$field_about:meta])* $field:ident: $type:ty,)* }
+    )*) => {
+        /// Change of a group. The field `change` names the kind of change.
+        #[derive(ToSchema)]
+        #[serde(tag = "change")]
+        pub(super) enum GroupChange<'a> {$(
+            $(#[$about])*
+            #[serde(rename = $name)]
+            $change {
+                /// Conversation of the group.
+                #[schema(value_type = Conv)]
+                conv: &'a Conversation,
+                /// Number of the change in the order of the group, which also counts messages.
+                seq: u64,
+                /// Time of the change, in milliseconds since the Unix epoch.
+                at: u64,
+                /// Member who made the change.
+                #[schema(value_type = User)]
+                by: &'a UserId,
+                $($(#[$field_about])* $field: $type,)*
+            },
+        )*}
+
+        impl Encode for GroupChange<'_> {
+            fn encode(&self, frame: &mut Writer) {
+                match self {$(
+                    Self::$change { conv, seq, at, by, $($field,)* } => frame.object(&[
+                        ("conv", conv), ("seq", seq), ("at", at), ("by", by), ("change", &$name),
+                        $((stringify!($field), $field),)*
+                    ]),
+                )*}
+            }
+        }
+    };
+}
+
+group_changes! {
+    /// Creation of the group.
+    #[schema(title = "GroupCreated")]
+    Created = "created" {
+        /// Title of the group.
+        title: &'a str,
+        /// Names of all members.
+        #[schema(value_type = Vec<User>)]
+        users: &'a [UserId],
+    }
+    /// New title, icon, status text or permission to post. Values that the admin did not set are missing.
+    #[schema(title = "GroupUpdated")]
+    Updated = "updated" {
+        /// New title of the group.
+        #[schema(nullable = false)]
+        title: Option<&'a str>,
+        /// New icon of the group. Empty if the icon was removed.
+        #[schema(nullable = false)]
+        icon: Option<&'a str>,
+        /// New status text of the group. Empty if the status text was removed.
+        #[schema(nullable = false)]
+        status: Option<&'a str>,
+        /// Members who can post.
+        #[schema(nullable = false, value_type = Option<schemas::Posters>)]
+        post: Option<&'a str>,
+    }
+    /// New members. A user who joined by the group's link is `by` and the only one of `users`.
+    #[schema(title = "GroupMembersAdded")]
+    Added = "added" {
+        /// Title of the group.
+        title: &'a str,
+        /// Names of the new members.
+        #[schema(value_type = Vec<User>)]
+        users: &'a [UserId],
+    }
+    /// Removal of members by an admin.
+    #[schema(title = "GroupMembersRemoved")]
+    Removed = "removed" {
+        /// Names of the removed members.
+        #[schema(value_type = Vec<User>)]
+        users: &'a [UserId],
+    }
+    /// Departure of the member `by`.
+    #[schema(title = "GroupMemberLeft")]
+    Left = "left" {}
+    /// New role of a member. If a group loses its last admin, another member becomes admin; `by` then
+    /// names that member.
+    #[schema(title = "GroupRoleChanged")]
+    Role = "role" {
+        /// User name of the member.
+        #[schema(value_type = User)]
+        user: &'a UserId,
+        /// New role of the member.
+        #[schema(value_type = Role)]
+        role: &'a str,
+    }
+}
+
+impl<'a> GroupChange<'a> {
+    pub(super) fn new(
+        conv: &'a Conversation,
+        seq: u64,
+        at: u64,
+        by: &'a UserId,
+        news: &'a News,
+    ) -> Self {
+        match news {
+            News::Created { title, users } => Self::Created { conv, seq, at, by, title, users },
+            News::Added { title, users } => Self::Added { conv, seq, at, by, title, users },
+            News::Removed(users) => Self::Removed { conv, seq, at, by, users },
+            News::Left => Self::Left { conv, seq, at, by },
+            News::Role { user, admin } => {
+                Self::Role { conv, seq, at, by, user, role: role_name(*admin) }
+            }
+            News::Updated { title, icon, status }
+            | News::Configured { title, icon, status, .. } => {
+                let [title, icon, status] = [title, icon, status].map(Option::as_deref);
+                let post = match news {
+                    News::Configured { posters, .. } => Some(posters_name(*posters)),
+                    _ => None,
+                };
+                Self::Updated { conv, seq, at, by, title, icon, status, post }
+            }
+        }
+    }
+}

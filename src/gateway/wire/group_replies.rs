@@ -1,0 +1,183 @@
+//! Group replies: the results of requests about groups.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use actors::ids::{GroupId, UserId};
+use actors::message::group::{Access, Info, Posters, Progress};
+
+use super::encode::{Encode, outgoing};
+use super::writer::Writer;
+use crate::protocol::group_links::GroupLink;
+use crate::protocol::schemas::{self, Group, Role, User};
+
+/// Result of a group request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum GroupBody {
+    /// Result of `group.create`.
+    Made(GroupId),
+    /// Result of `group.info`, with the known display names of the members.
+    Info(GroupId, Box<Info>, Access, BTreeMap<UserId, Arc<str>>),
+    /// Result of `group.link`.
+    Link(Box<GroupLink>),
+    /// Result of `group.list`: id, title, and whether the caller is an admin.
+    List(Vec<(GroupId, Box<str>, bool)>),
+    /// Result of `receipts`.
+    Receipts(Vec<Progress>),
+}
+
+outgoing! {
+    /// Id of the created group.
+    pub(super) struct CreateGroupResponse<'a> {
+        /// Id of the group. `g:` and this id together name the group's conversation.
+        #[schema(value_type = Group)]
+        group: &'a GroupId,
+    }
+
+    /// Group with its members.
+    pub(super) struct GroupDetails<'a> {
+        /// Id of the group.
+        #[schema(value_type = Group)]
+        group: &'a GroupId,
+        /// Title of the group.
+        title: &'a str,
+        /// Icon of the group, for example the address of a picture. Missing if the group has none.
+        #[schema(nullable = false)]
+        icon: Option<&'a str>,
+        /// Status text of the group. Missing if the group has none.
+        #[schema(nullable = false)]
+        status: Option<&'a str>,
+        /// Members who can post.
+        #[schema(value_type = schemas::Posters)]
+        post: &'a str,
+        /// Whether users can join by a link.
+        link: bool,
+        /// `true` if the group has had an end-to-end encrypted message. Missing otherwise.
+        #[schema(nullable = false)]
+        encrypted: Option<bool>,
+        /// Members of the group, longest-standing member first.
+        members: Vec<GroupMember<'a>>,
+        /// Creation time of the group, in milliseconds since the Unix epoch.
+        created_at: u64,
+        /// Number of members.
+        count: u64,
+    }
+
+    /// Member of a group.
+    struct GroupMember<'a> {
+        /// User name of the member.
+        #[schema(value_type = User)]
+        user: &'a UserId,
+        /// Role of the member in the group.
+        #[schema(value_type = Role)]
+        role: &'a str,
+        /// Display name from the member's profile. Missing if the member has none, or if the
+        /// profile could not be read in time.
+        #[schema(nullable = false)]
+        name: Option<&'a str>,
+    }
+
+    /// Link by which users can join a group. Empty after the end of a link.
+    pub(super) struct GroupLinkResponse<'a> {
+        /// Secret of the link. Everyone who knows it can join.
+        #[schema(nullable = false)]
+        secret: Option<&'a str>,
+        /// Address with the secret, to share with other people. Missing if the operator has
+        /// configured no address for links.
+        #[schema(nullable = false)]
+        url: Option<&'a str>,
+    }
+
+    /// Groups of the caller.
+    pub(super) struct GroupsResponse<'a> {
+        /// All groups that the caller is a member of.
+        groups: Vec<GroupSummary<'a>>,
+    }
+
+    /// Group with the caller's role.
+    struct GroupSummary<'a> {
+        /// Id of the group.
+        #[schema(value_type = Group)]
+        group: &'a GroupId,
+        /// Title of the group.
+        title: &'a str,
+        /// Role of the caller in the group.
+        #[schema(value_type = Role)]
+        role: &'a str,
+    }
+
+    /// Delivery and read positions of all members of a group.
+    pub(super) struct GroupReceiptsResponse<'a> {
+        /// One entry for each member.
+        receipts: Vec<MemberReceipt<'a>>,
+    }
+
+    /// Delivery and read position of a group member.
+    struct MemberReceipt<'a> {
+        /// User name of the member.
+        #[schema(value_type = User)]
+        user: &'a UserId,
+        /// Highest `seq` such that all messages up to and including it have reached a device of the
+        /// member.
+        delivered: u64,
+        /// Highest `seq` such that the member has read all messages up to and including it.
+        read: u64,
+    }
+}
+
+impl Encode for GroupBody {
+    fn encode(&self, frame: &mut Writer) {
+        match self {
+            Self::Made(group) => CreateGroupResponse { group }.encode(frame),
+            Self::Link(link) => {
+                let (secret, url) = (Some(&*link.secret), link.url.as_deref());
+                GroupLinkResponse { secret, url }.encode(frame);
+            }
+            Self::Info(group, info, access, names) => {
+                let members = info.members.iter().map(|(user, admin)| GroupMember {
+                    user,
+                    role: role_name(*admin),
+                    name: names.get(user).map(|name| &**name),
+                });
+                let details = GroupDetails {
+                    group,
+                    title: &info.title,
+                    icon: info.icon.as_deref(),
+                    status: info.status.as_deref(),
+                    post: posters_name(access.posters),
+                    link: access.has_link,
+                    encrypted: access.is_encrypted.then_some(true),
+                    members: members.collect(),
+                    created_at: info.created_at.0,
+                    count: info.members.len() as u64,
+                };
+                details.encode(frame);
+            }
+            Self::List(groups) => {
+                let groups = groups.iter().map(|(group, title, admin)| GroupSummary {
+                    group,
+                    title,
+                    role: role_name(*admin),
+                });
+                GroupsResponse { groups: groups.collect() }.encode(frame);
+            }
+            Self::Receipts(members) => {
+                let receipts = members.iter().map(|Progress { user, delivered, read }| {
+                    MemberReceipt { user, delivered: delivered.0, read: read.0 }
+                });
+                GroupReceiptsResponse { receipts: receipts.collect() }.encode(frame);
+            }
+        }
+    }
+}
+
+pub(super) const fn posters_name(posters: Posters) -> &'static str {
+    match posters {
+        Posters::All => "all",
+        Posters::Admins => "admins",
+    }
+}
+
+pub(super) const fn role_name(admin: bool) -> &'static str {
+    if admin { "admin" } else { "member" }
+}

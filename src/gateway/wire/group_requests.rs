@@ -1,0 +1,217 @@
+//! Group requests: create, change, join and read groups.
+
+use actors::ids::{Cid, Conversation, GroupId, UserId};
+use actors::message::group::{
+    Call, LinkHash, MEMBERS_MAX, Posters, TEXT_BYTES_MAX, TITLE_BYTES_MAX,
+};
+use actors::message::people::is_visible;
+
+use super::field::{self, Field, incoming, optional, wrong};
+use super::request::Request;
+use super::{Code, Error};
+use crate::protocol::group_links;
+use crate::protocol::schemas::{self, Conv, Group, Role, Title, User};
+
+/// Request about a group.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum GroupRequest {
+    /// `group.create`
+    Create {
+        /// Id that makes a retry safe.
+        cid: Cid,
+        /// Title of the group.
+        title: Box<str>,
+        /// Members besides the caller.
+        members: Vec<UserId>,
+    },
+    /// `group.update`, `group.add`, `group.remove`, `group.leave`, `group.role`, and `group.link` to
+    /// end a link
+    Call(GroupId, Call),
+    /// `group.link` to create a link
+    CreateLink(GroupId),
+    /// `group.join`
+    Join(GroupId, LinkHash),
+    /// `group.info`
+    Info(GroupId),
+    /// `group.list`
+    List,
+    /// `receipts`
+    Receipts(GroupId),
+}
+
+impl GroupRequest {
+    /// Returns the number of users that the gateway must look up.
+    pub(crate) fn names(&self) -> u32 {
+        let names = match self {
+            Self::Create { members: users, .. } | Self::Call(_, Call::Add(users)) => users.len(),
+            _ => 0,
+        };
+        u32::try_from(names).unwrap_or(u32::MAX)
+    }
+}
+
+incoming! {
+    /// Title, members and `cid` of a new group.
+    pub(super) struct CreateGroupRequest {
+        /// Title of the group.
+        #[schema(value_type = Title)]
+        title: Box<str> = read_title,
+        /// Initial members besides the caller, who always becomes a member. A group has at most
+        /// 1,024 members.
+        #[schema(value_type = Option<Vec<User>>, max_items = 1024)]
+        members: Option<Vec<UserId>> = optional(read_members),
+        /// Id that makes a retry safe. Each group of a user needs its own id.
+        #[schema(value_type = schemas::Cid)]
+        cid: Cid = field::cid,
+    }
+
+    /// Group that the request is about.
+    pub(super) struct GroupReference {
+        /// Id of the group.
+        #[schema(value_type = Group)]
+        pub group: GroupId = field::group,
+    }
+
+    /// New values for a group. At least one of `title`, `icon`, `status` and `post` is required;
+    /// missing fields keep their value.
+    pub(super) struct UpdateGroupRequest {
+        /// Id of the group.
+        #[schema(value_type = Group)]
+        group: GroupId = field::group,
+        /// New title of the group.
+        #[schema(value_type = Option<Title>)]
+        title: Option<Box<str>> = optional(read_title),
+        /// New icon, for example the address of a picture: at most 1,024 bytes. An empty string
+        /// removes the icon.
+        #[schema(max_length = 1024)]
+        icon: Option<Box<str>> = optional(field::limited_text::<TEXT_BYTES_MAX>),
+        /// New status text: at most 1,024 bytes. An empty string removes the status text.
+        #[schema(max_length = 1024)]
+        status: Option<Box<str>> = optional(field::limited_text::<TEXT_BYTES_MAX>),
+        /// Members who can post.
+        #[schema(value_type = Option<schemas::Posters>)]
+        post: Option<Posters> = optional(read_posters),
+    }
+
+    /// Group whose link is created or ended.
+    pub(super) struct GroupLinkRequest {
+        /// Id of the group.
+        #[schema(value_type = Group)]
+        group: GroupId = field::group,
+        /// `true` to create a link, `false` to end it.
+        on: bool = field::flag,
+    }
+
+    /// Secret of a group's link.
+    pub(super) struct JoinGroupRequest {
+        /// Secret of the link.
+        secret: Box<str> = field::text,
+    }
+
+    /// Users to add to a group, or to remove from a group.
+    pub(super) struct GroupMembersRequest {
+        /// Id of the group.
+        #[schema(value_type = Group)]
+        pub group: GroupId = field::group,
+        /// Names of the users, 1 to 1,024.
+        #[schema(value_type = Vec<User>, min_items = 1, max_items = 1024)]
+        pub users: Vec<UserId> = read_some_members,
+    }
+
+    /// New role of a group member.
+    pub(super) struct SetMemberRoleRequest {
+        /// Id of the group.
+        #[schema(value_type = Group)]
+        group: GroupId = field::group,
+        /// User name of the member.
+        #[schema(value_type = User)]
+        user: UserId = field::user,
+        /// New role: `admin` or `member`.
+        #[schema(value_type = Role)]
+        role: bool = read_is_admin,
+    }
+
+    /// Group whose delivery and read positions are requested.
+    pub(super) struct GroupReceiptsRequest {
+        /// Number of a message. Has no effect: the reply always has the positions of all members.
+        #[expect(dead_code, reason = "the number is only checked")]
+        seq: Option<u64> = optional(field::whole),
+        /// Conversation of the group: `g:<group>`.
+        #[schema(value_type = Conv)]
+        conv: Conversation = field::conversation,
+    }
+}
+
+pub(super) fn create(request: CreateGroupRequest) -> Result<Request, Error> {
+    let CreateGroupRequest { title, members, cid } = request;
+    Ok(GroupRequest::Create { cid, title, members: members.unwrap_or_default() }.into())
+}
+
+pub(super) fn update(request: UpdateGroupRequest) -> Result<Request, Error> {
+    let UpdateGroupRequest { group, title, icon, status, post } = request;
+    let call = match post {
+        Some(posters) => Call::Configure { title, icon, status, posters },
+        None if title.is_none() && icon.is_none() && status.is_none() => {
+            return Err(wrong("d", "an object with title, icon, status or post"));
+        }
+        None => Call::Update { title, icon, status },
+    };
+    Ok(GroupRequest::Call(group, call).into())
+}
+
+pub(super) fn link(request: GroupLinkRequest) -> Result<Request, Error> {
+    Ok(match request.on {
+        true => GroupRequest::CreateLink(request.group).into(),
+        false => GroupRequest::Call(request.group, Call::Link(None)).into(),
+    })
+}
+
+pub(super) fn join(request: JoinGroupRequest) -> Result<Request, Error> {
+    let (group, hash) = group_links::read(&request.secret)
+        .ok_or_else(|| Error::new(Code::NotFound, group_links::UNKNOWN_SECRET))?;
+    Ok(GroupRequest::Join(group, hash).into())
+}
+
+pub(super) fn role(request: SetMemberRoleRequest) -> Result<Request, Error> {
+    let SetMemberRoleRequest { group, user, role: admin } = request;
+    Ok(GroupRequest::Call(group, Call::Role { user, admin }).into())
+}
+
+pub(super) fn receipts(request: GroupReceiptsRequest) -> Result<Request, Error> {
+    match request.conv {
+        Conversation::Group(group) => Ok(GroupRequest::Receipts(group).into()),
+        Conversation::User(_) => Err(wrong("conv", "g:<group>")),
+    }
+}
+
+fn read_title(field: Field<'_>) -> Result<Box<str>, Error> {
+    if !is_visible(&field.string()?) {
+        return Err(field.must_be("a string with a visible character"));
+    }
+    field::limited_text::<TITLE_BYTES_MAX>(field)
+}
+
+fn read_members(field: Field<'_>) -> Result<Vec<UserId>, Error> {
+    field.users(MEMBERS_MAX, || field.at_most(MEMBERS_MAX, "users"))
+}
+
+fn read_some_members(field: Field<'_>) -> Result<Vec<UserId>, Error> {
+    let users = Some(read_members(field)?).filter(|users| !users.is_empty());
+    users.ok_or_else(|| field.must_be("a list with at least one user name"))
+}
+
+fn read_posters(field: Field<'_>) -> Result<Posters, Error> {
+    match &*field.string()? {
+        "all" => Ok(Posters::All),
+        "admins" => Ok(Posters::Admins),
+        _ => Err(field.must_be("all or admins")),
+    }
+}
+
+fn read_is_admin(field: Field<'_>) -> Result<bool, Error> {
+    match &*field.string()? {
+        "admin" => Ok(true),
+        "member" => Ok(false),
+        _ => Err(field.must_be("admin or member")),
+    }
+}

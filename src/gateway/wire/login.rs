@@ -1,0 +1,147 @@
+//! Login frames: the request `auth` and its reply.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use actors::ids::{DeviceId, Epoch, Number, UserId, millis};
+use actors::message::recovery::ordinary_device;
+use actors::message::{Position, Resume, Resumed};
+use utoipa::ToSchema;
+
+use super::Error;
+use super::encode::{Encode, outgoing};
+use super::field::{self, Field, incoming, optional};
+use super::writer::Writer;
+use crate::protocol::draft::FieldValue;
+use crate::protocol::schemas::{self, Device, User};
+
+/// Heartbeat intervals that a client can choose, in milliseconds.
+const HEARTBEAT_MS: RangeInclusive<u64> = 1_000..=300_000;
+
+incoming! {
+    /// Access token, device name and position of a client that logs in.
+    #[derive(Debug, PartialEq, Eq)]
+    #[schema(as = AuthRequest)]
+    pub(crate) struct Login {
+        /// Access token from `/v1/register`, `/v1/login` or the operator's external issuer.
+        pub token: Box<str> = field::text,
+        /// Name of the client's device. Each device of a user needs its own name.
+        #[schema(value_type = Device)]
+        pub device: DeviceId = read_device,
+        /// Position up to which the client has stored the log. Without a position, delivery
+        /// continues after the last entry that this device has acknowledged.
+        #[schema(value_type = Option<LogPosition>)]
+        pub resume: Option<Resume> = optional(read_resume),
+        /// Maximum time between two frames of the client, in milliseconds. Replaces the value from
+        /// the event `hello`.
+        #[schema(minimum = 1_000, maximum = 300_000)]
+        pub heartbeat_ms: Option<u64> = optional(read_heartbeat),
+    }
+
+    /// Position in the user's log.
+    struct LogPosition {
+        /// Number of the newest entry that the client has stored. Acknowledges all entries up to
+        /// and including this number.
+        n: u64 = field::whole,
+        /// Epoch of the log that `n` belongs to, from the reply to `auth`. An unknown epoch starts
+        /// delivery again with the oldest stored entry.
+        epoch: Box<str> = field::text,
+    }
+}
+
+impl Login {
+    /// Returns the time in which the client will send at least one frame, if it has chosen one.
+    pub(crate) fn heartbeat(&self) -> Option<Duration> {
+        self.heartbeat_ms.map(Duration::from_millis)
+    }
+}
+
+fn read_device(field: Field<'_>) -> Result<DeviceId, Error> {
+    field.parse(ordinary_device)
+}
+
+fn read_resume(field: Field<'_>) -> Result<Resume, Error> {
+    let LogPosition { n, epoch } = field::object(field)?;
+    // Text that is no valid epoch counts as an unknown epoch.
+    Ok(Resume { n: Number(n), epoch: Epoch::parse(&epoch).unwrap_or_default() })
+}
+
+fn read_heartbeat(field: Field<'_>) -> Result<u64, Error> {
+    let ms = field.value()?.number().filter(|ms| HEARTBEAT_MS.contains(ms));
+    ms.ok_or_else(|| field.must_be("an integer from 1000 to 300000"))
+}
+
+outgoing! {
+    /// Identity of the client, and position at which delivery starts.
+    pub(super) struct AuthResponse<'a> {
+        /// Name of the user, from the access token.
+        #[schema(value_type = User)]
+        user: &'a UserId,
+        /// Name of the client's device, from the request.
+        #[schema(value_type = Device)]
+        device: &'a DeviceId,
+        /// Epoch of the user's log. Send the value in `resume` at the next login.
+        #[schema(value_type = schemas::Epoch)]
+        epoch: Epoch,
+        /// Number of the entry after which delivery starts.
+        n: u64,
+        /// Number of the newest entry in the user's log. The event `caught_up` follows after this
+        /// entry.
+        head: u64,
+        /// Whether delivery continues at the position in `resume`.
+        resumed: bool,
+        /// Maximum time between two frames of the client, in milliseconds. The server closes the
+        /// connection after three times this time without a frame.
+        heartbeat_ms: u64,
+        /// Reason why the log lacks entries that the client has not received. Missing if the log
+        /// has all of them.
+        #[schema(nullable = false)]
+        reason: Option<ResetReason>,
+    }
+}
+
+/// Reason why delivery does not continue at the requested position.
+///
+/// `unknown_epoch`: the position belongs to another epoch of the log. `trimmed`: the server has
+/// deleted entries after the position.
+#[derive(ToSchema)]
+#[schema(rename_all = "snake_case")]
+enum ResetReason {
+    /// The position belongs to another epoch of the log.
+    UnknownEpoch,
+    /// The server has deleted entries after the position.
+    Trimmed,
+}
+
+impl Encode for ResetReason {
+    fn encode(&self, frame: &mut Writer) {
+        frame.text(match self {
+            Self::UnknownEpoch => "unknown_epoch",
+            Self::Trimmed => "trimmed",
+        });
+    }
+}
+
+impl<'a> AuthResponse<'a> {
+    pub(super) fn new(
+        user: &'a UserId,
+        device: &'a DeviceId,
+        position: &Position,
+        heartbeat: Duration,
+    ) -> Self {
+        Self {
+            user,
+            device,
+            epoch: position.epoch,
+            n: position.from.0,
+            head: position.head.0,
+            resumed: position.resumed == Resumed::Yes,
+            heartbeat_ms: millis(heartbeat),
+            reason: match position.resumed {
+                Resumed::Yes | Resumed::NotAsked => None,
+                Resumed::UnknownEpoch => Some(ResetReason::UnknownEpoch),
+                Resumed::Trimmed => Some(ResetReason::Trimmed),
+            },
+        }
+    }
+}

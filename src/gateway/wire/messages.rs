@@ -1,0 +1,305 @@
+//! Message frames: send, read and erase messages, and the events about them.
+
+use actors::ids::{Cid, Conversation, DeviceId, Kind, MessageId, Seq, Timestamp, UserId};
+use actors::message::Content;
+use serde_json::Value;
+use utoipa::ToSchema;
+
+use super::Error;
+use super::encode::{Json, outgoing};
+use super::field::{self, Field, incoming, missing, too_large, wrong};
+use crate::protocol::draft::{Draft, DraftFields, Fault, InvalidField};
+use crate::protocol::schemas::{self, Conv, Device, MessageBody, Mid, User};
+use crate::protocol::strict_json;
+
+/// Maximum size of a message body, in bytes.
+const BODY_BYTES_MAX: usize = 32 * 1024;
+
+/// Message to send.
+#[expect(dead_code, reason = "`read_draft` reads these fields by the rules that HTTP shares")]
+#[derive(ToSchema)]
+pub(super) struct SendMessageRequest {
+    /// Recipient: `u:<user>` for a user, `g:<group>` for a group.
+    to: Conv,
+    /// Id that makes a retry safe. Each message of a user needs its own id.
+    cid: schemas::Cid,
+    /// Type of the body, such as `text`, which is the default.
+    kind: Option<schemas::Kind>,
+    /// Content of the message.
+    body: MessageBody,
+    /// Id of the message that this message replies to.
+    reply_to: Option<Mid>,
+    /// Additional data of the client, which the server delivers unchanged: a JSON object of at most
+    /// 1 KiB and 16 levels, without repeated keys.
+    #[schema(value_type = Option<Object>)]
+    client: Option<Value>,
+    /// Time after which the message disappears for everyone, in seconds.
+    #[schema(minimum = 5, maximum = 2_592_000)]
+    ttl_s: Option<u32>,
+    /// Whether sleeping devices of the recipient get a push notification at once.
+    urgent: Option<bool>,
+}
+
+/// Reads a [`SendMessageRequest`]. Unlike other requests, it must not repeat a field.
+pub(super) fn read_draft(d: Field<'_>) -> Result<Draft, Error> {
+    let names = ["to", "cid", "kind", "body", "reply_to", "client", "ttl_s", "urgent"];
+    let found = d.value()?.scan(&names).ok_or_else(|| d.must_be("an object"))?;
+    if let Some(index) = found.repeated {
+        return Err(wrong(names[index], "sent only once"));
+    }
+    let [to, cid, kind, body, reply_to, client, ttl_s, urgent] =
+        found.values.map(|value| value.filter(|value| !value.is_null()));
+    let fields = DraftFields { to, kind, body, reply_to, client, ttl_s, urgent };
+    fields.validate(field::cid(Field::new("cid", cid)), BODY_BYTES_MAX)
+}
+
+impl From<InvalidField> for Error {
+    fn from(InvalidField { field, fault }: InvalidField) -> Self {
+        match fault {
+            Fault::Missing => missing(field),
+            Fault::MustBe(shape) => wrong(field, &shape),
+            Fault::NoConversation(bad) => wrong(field, bad.shape),
+            Fault::NoObject => {
+                wrong(field, "an object with strings as keys and with values that JSON has")
+            }
+            Fault::NoFlag => wrong(field, "true or false"),
+            Fault::TooLarge(max) => too_large(field, max, "bytes"),
+        }
+    }
+}
+
+incoming! {
+    /// Position up to which the user has read a conversation.
+    pub(super) struct MarkReadRequest {
+        /// Conversation that the user has read.
+        #[schema(value_type = Conv)]
+        pub conv: Conversation = field::conversation,
+        /// `seq` of the newest message that the user has read.
+        pub seq: u64 = field::whole,
+    }
+
+    /// Message to erase for everyone.
+    pub(super) struct EraseMessageRequest {
+        /// Conversation that the message belongs to.
+        #[schema(value_type = Conv)]
+        pub conv: Conversation = field::conversation,
+        /// Id of the message.
+        #[schema(value_type = Mid)]
+        pub mid: MessageId = read_mid,
+    }
+}
+
+fn read_mid(field: Field<'_>) -> Result<MessageId, Error> {
+    field.parse(MessageId::parse)
+}
+
+outgoing! {
+    /// Stored message.
+    pub(super) struct SendMessageResponse {
+        /// Id that the server gave to the message.
+        #[schema(value_type = Mid)]
+        pub mid: MessageId,
+        /// Number of the message: in the order of messages from the caller to this user, or in the
+        /// order of the group.
+        pub seq: u64,
+        /// Time at which the server accepted the message, in milliseconds since the Unix epoch.
+        pub at: u64,
+        /// `true` if an earlier request with the same `cid` had stored the message. All other
+        /// fields then repeat its reply.
+        pub dup: bool,
+    }
+
+    /// Message that the user has received.
+    pub(super) struct Message<'a> {
+        /// Id of the message.
+        #[schema(value_type = Mid)]
+        mid: MessageId,
+        /// Conversation that the message belongs to.
+        #[schema(value_type = Conv)]
+        conv: &'a Conversation,
+        /// User who sent the message.
+        #[schema(value_type = User)]
+        from: &'a UserId,
+        /// Device that sent the message. `http` for messages sent over HTTP.
+        #[schema(value_type = Device)]
+        device: &'a DeviceId,
+        /// Number of the message: in the order of messages from its sender to this user, or in the
+        /// order of the group.
+        seq: u64,
+        /// Time at which the server accepted the message, in milliseconds since the Unix epoch.
+        at: u64,
+        /// Type of the body, such as `text`. Missing if the message is erased.
+        #[schema(value_type = Option<schemas::Kind>, nullable = false)]
+        kind: Option<&'a Kind>,
+        /// Content of the message. Missing if the message is erased.
+        #[schema(value_type = Option<MessageBody>, nullable = false)]
+        body: Option<&'a str>,
+        /// Id of the message that this message replies to. Missing if the message is no reply.
+        #[schema(value_type = Option<Mid>, nullable = false)]
+        reply_to: Option<MessageId>,
+        /// Additional data of the sender's client. Missing if the sender added none.
+        #[schema(value_type = Object, required = false)]
+        client: Option<Json<'a>>,
+        /// Time after `at` at which the message disappears, in seconds. Missing if it does not.
+        #[schema(nullable = false)]
+        ttl_s: Option<u32>,
+        /// `true` if the message was erased, or has disappeared. Missing otherwise.
+        #[schema(nullable = false)]
+        erased: Option<bool>,
+    }
+
+    /// Message that the user has sent from any device. The sending connection gets no `kind`,
+    /// `body`, `reply_to` and `client`.
+    pub(super) struct SentMessage<'a> {
+        /// Id of the message.
+        #[schema(value_type = Mid)]
+        mid: MessageId,
+        /// Conversation that the message belongs to.
+        #[schema(value_type = Conv)]
+        conv: &'a Conversation,
+        /// Number of the message: in the order of messages from this user to the recipient, or in
+        /// the order of the group.
+        seq: u64,
+        /// Time at which the server accepted the message, in milliseconds since the Unix epoch.
+        at: u64,
+        /// Id that the sending client gave to the message.
+        #[schema(value_type = schemas::Cid)]
+        cid: &'a Cid,
+        /// Device that sent the message. `http` for messages sent over HTTP.
+        #[schema(value_type = Device)]
+        device: &'a DeviceId,
+        /// Type of the body, such as `text`. Missing on the sending connection.
+        #[schema(value_type = Option<schemas::Kind>, nullable = false)]
+        kind: Option<&'a Kind>,
+        /// Content of the message. Missing on the sending connection.
+        #[schema(value_type = Option<MessageBody>, nullable = false)]
+        body: Option<&'a str>,
+        /// Id of the message that this message replies to. Missing on the sending connection, and
+        /// if the message is no reply.
+        #[schema(value_type = Option<Mid>, nullable = false)]
+        reply_to: Option<MessageId>,
+        /// Additional data of the sending client. Missing on the sending connection, and if the
+        /// client added none.
+        #[schema(value_type = Object, required = false)]
+        client: Option<Json<'a>>,
+        /// Time after `at` at which the message disappears, in seconds. Missing on the sending
+        /// device, and if the message does not disappear.
+        #[schema(nullable = false)]
+        ttl_s: Option<u32>,
+        /// `true` if the message was erased, or has disappeared. Missing otherwise.
+        #[schema(nullable = false)]
+        erased: Option<bool>,
+    }
+
+    /// Delivery and read position of the user's messages in a conversation.
+    pub(super) struct Receipt<'a> {
+        /// Conversation that the positions belong to.
+        #[schema(value_type = Conv)]
+        pub conv: &'a Conversation,
+        /// User who received or read the messages. Missing in a group, where the positions cover
+        /// all other members.
+        #[schema(value_type = Option<User>, nullable = false)]
+        pub by: Option<&'a UserId>,
+        /// Highest `seq` such that the user's messages up to and including it are delivered. In a
+        /// group: to all other members.
+        pub delivered: u64,
+        /// Highest `seq` such that the user's messages up to and including it are read. In a group:
+        /// by all other members.
+        pub read: u64,
+        /// Time of the change, in milliseconds since the Unix epoch.
+        pub at: u64,
+    }
+
+    /// Conversation that another device of the user has read.
+    pub(super) struct ReadPosition<'a> {
+        /// The conversation.
+        #[schema(value_type = Conv)]
+        pub conv: &'a Conversation,
+        /// Newest message read. Covers all earlier ones.
+        pub seq: u64,
+    }
+
+    /// Message that was deleted before delivery.
+    pub(super) struct ExpiredMessage<'a> {
+        /// Conversation that the message belongs to.
+        #[schema(value_type = Conv)]
+        pub conv: &'a Conversation,
+        /// Id of the message. Only zeros for a received group message that the cluster has lost.
+        #[schema(value_type = Mid)]
+        pub mid: MessageId,
+        /// Number of the message: in the order of messages from this user to the recipient, or in
+        /// the order of the group.
+        pub seq: u64,
+    }
+
+    /// Message that was erased for everyone.
+    pub(super) struct ErasedMessage<'a> {
+        /// Conversation that the message belongs to.
+        #[schema(value_type = Conv)]
+        pub conv: &'a Conversation,
+        /// Id of the message.
+        #[schema(value_type = Mid)]
+        pub mid: MessageId,
+        /// Number of the message: in the order of messages from its sender to its recipient, or in
+        /// the order of the group.
+        pub seq: u64,
+    }
+}
+
+impl<'a> Message<'a> {
+    pub(super) fn new(
+        mid: MessageId,
+        conv: &'a Conversation,
+        from: &'a UserId,
+        device: &'a DeviceId,
+        Seq(seq): Seq,
+        Timestamp(at): Timestamp,
+        content: &'a Content,
+    ) -> Self {
+        let ContentFields { kind, body, reply_to, client, ttl_s, erased } = content.into();
+        Self { mid, conv, from, device, seq, at, kind, body, reply_to, client, ttl_s, erased }
+    }
+}
+
+impl<'a> SentMessage<'a> {
+    pub(super) fn new(
+        mid: MessageId,
+        conv: &'a Conversation,
+        Seq(seq): Seq,
+        Timestamp(at): Timestamp,
+        cid: &'a Cid,
+        device: &'a DeviceId,
+        content: Option<&'a Content>,
+    ) -> Self {
+        let ContentFields { kind, body, reply_to, client, ttl_s, erased } =
+            content.map(Into::into).unwrap_or_default();
+        Self { mid, conv, seq, at, cid, device, kind, body, reply_to, client, ttl_s, erased }
+    }
+}
+
+/// Fields of a message that its sender chose.
+#[derive(Default)]
+struct ContentFields<'a> {
+    kind: Option<&'a Kind>,
+    body: Option<&'a str>,
+    reply_to: Option<MessageId>,
+    client: Option<Json<'a>>,
+    ttl_s: Option<u32>,
+    erased: Option<bool>,
+}
+
+impl<'a> From<&'a Content> for ContentFields<'a> {
+    fn from(content: &'a Content) -> Self {
+        if content.is_erased() {
+            return Self { erased: Some(true), ..Self::default() };
+        }
+        Self {
+            kind: Some(&content.kind),
+            body: Some(&content.body),
+            reply_to: content.reply_to,
+            client: content.extra.client().map(|client| Json(strict_json::mended(client))),
+            ttl_s: content.extra.ttl_s(),
+            erased: None,
+        }
+    }
+}
