@@ -12,6 +12,13 @@ const ELECTION_MS = 5_000;
 const sentence = (text) => `${text.charAt(0).toUpperCase()}${text.slice(1)}${/[.?!]$/.test(text) ? "" : "."}`;
 
 /**
+ * Returns the nodes of a text in which backticks enclose commands and settings.
+ *
+ * @param {string} text
+ */
+const withCode = (text) => text.split(/`([^`]+)`/).map((part, index) => (index % 2 ? el("code", {}, part) : part));
+
+/**
  * Returns a sentence about the tolerated failures of a complete cluster.
  *
  * @param {Cluster} cluster
@@ -98,7 +105,7 @@ export class Health {
         ...(missing.length > 0
           ? this.#incomplete(cluster, missing)
           : [el("h1", { text: "The cluster is complete." }), el("p", { text: electing ?? tolerance(cluster) })]),
-        ...notes(cluster).map((text) => el("p", { text })),
+        ...notes(cluster).map((text) => el("p", {}, ...withCode(text))),
       );
     }
     this.element.className = missing.length === 0 ? "good" : missing[0].part === "leaders" ? "bad" : "warning";
@@ -121,8 +128,8 @@ export class Health {
       return el(
         "div",
         { class: "missing" },
-        el(index === 0 ? "h1" : "h2", { text: sentence(part.text) }),
-        el("p", {}, since, " ", ...(part.action ? [el("strong", { text: sentence(part.action) })] : [])),
+        el(index === 0 ? "h1" : "h2", {}, ...withCode(sentence(part.text))),
+        el("p", {}, since, " ", ...(part.action ? [el("strong", {}, ...withCode(sentence(part.action)))] : [])),
       );
     });
     const lost = cluster.shards.filter(({ leader }) => !leader).length;
