@@ -68,13 +68,13 @@ pub(in crate::rest) async fn of_user(
     rest: &Rest,
     user: &UserId,
 ) -> Result<(Vec<SpareKey>, Option<BackupSummary>), Refusal> {
-    let Present { spares, backup, .. } = present(rest, user).await?.unwrap_or_default();
+    let (spares, backup) = spares::describe(rest, user).await?.unwrap_or_default();
     let summary = backup.head.map(|head| BackupSummary {
         stored_at: head.stored_at.0,
         bytes: head.bytes,
         head: head.text.into(),
     });
-    Ok((spares::describe(rest, user, spares).await?, summary))
+    Ok((spares, summary))
 }
 
 /// Returns chain, spare keys and backup of a user. `None` while the cluster has an older level.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use actors::ids::{DeviceId, UserId};
 use actors::message::keys::{ChainEntry, hash};
-use actors::message::recovery::{Call, Spare, is_spare};
+use actors::message::recovery::{Backup, Call, Present, is_spare};
 use actors::message::{Refusal, provisional};
 use actors::packet::ChangeRecovery;
 use axum::Json;
@@ -35,10 +35,8 @@ pub(super) async fn list(
     State(rest): State<Arc<Rest>>,
     Caller(user, _slot): Caller,
 ) -> Result<Json<SpareKeyList>, Problem> {
-    let present = present(&rest, &user).await?;
-    let enabled = present.is_some();
-    let spares = describe(&rest, &user, present.unwrap_or_default().spares).await?;
-    Ok(Json(SpareKeyList { enabled, spares }))
+    let spares = describe(&rest, &user).await?.map(|(spares, _)| spares);
+    Ok(Json(SpareKeyList { enabled: spares.is_some(), spares: spares.unwrap_or_default() }))
 }
 
 /// Stores the record of one of the caller's active spare keys.
@@ -120,16 +118,19 @@ pub(in crate::rest::keys) fn protect(
     Err(problem.because("spares"))
 }
 
+/// Returns the spare keys and the backup of a user. `None` while the cluster has an older level.
 pub(super) async fn describe(
     rest: &Rest,
     user: &UserId,
-    spares: Vec<(DeviceId, Spare)>,
-) -> Result<Vec<SpareKey>, Refusal> {
+) -> Result<Option<(Vec<SpareKey>, Backup)>, Refusal> {
+    let (Present { spares, backup, .. }, marks) = match rest.accounts.provisional(user).await {
+        Err(Refusal::Upgrading) => return Ok(None),
+        both => both.map(|(present, provisional)| (present, provisional.marks))?,
+    };
     if spares.is_empty() {
-        return Ok(Vec::new());
+        return Ok(Some((Vec::new(), backup)));
     }
-    let (gate, marks) =
-        (LoginGate::of(rest, user).await?, rest.accounts.provisional(user).await?.1.marks);
+    let gate = LoginGate::of(rest, user).await?;
     let keys = spares.into_iter().map(|(name, spare)| {
         let signs_in = gate.admits(&name, &spare, &marks);
         let (used_at, used_by) = spare.used.map(|(at, by)| (at.0, by.to_string())).unzip();
@@ -142,5 +143,5 @@ pub(super) async fn describe(
             signs_in,
         }
     });
-    Ok(keys.collect())
+    Ok(Some((keys.collect(), backup)))
 }
