@@ -38,7 +38,7 @@ pub(crate) use bots::FoundBot;
 pub use departure::{LeftGroup, Offboarded};
 pub(crate) use invitation_use::FoundInvitation;
 pub(crate) use registration::NotRegistered;
-pub(crate) use standing::device_of;
+pub(crate) use standing::{device_of, known_device};
 
 /// Maximum number of searches for one message. Each search reads some thousand entries of the log.
 const SEARCHES_MAX: usize = 16;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actors::ids::{Cid, Conversation, DeviceId, GroupId, Kind, UserId};
-use actors::message::access::Grant;
+use actors::message::access::{Access, Grant};
 use actors::message::provisional::{self, Provisional};
 use actors::message::recovery::Present;
 use actors::message::sign_in::{Attempt, Credential};
@@ -116,6 +116,11 @@ impl Accounts {
             ended => ended,
         }
     }
+}
+
+/// Returns the device that a token names, or else the one that has last used its login.
+pub(crate) fn known_device(grant: &Grant, access: &Access) -> Option<DeviceId> {
+    grant.device.as_ref().or(access.device_of(grant.login)).cloned()
 }
 
 /// Returns the device of a token, or `http` if any device can use it.

@@ -32,6 +32,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::authentication::{Caller, CallerToken};
 use super::{Rest, bots};
+use crate::accounts::known_device;
 use crate::api::rate_limits::Lookup;
 use crate::api::{Code, Problem, input};
 use crate::auth::{VerifiedToken, access_of};
@@ -216,9 +217,9 @@ pub(super) async fn append(
     }
     let begin = async {
         let access = access_of(user, &rest.accounts).await?;
-        let known = caller.grant.device.as_ref().or(access.device_of(caller.grant.login));
-        let call =
-            provisional::Call::Begin(text.as_str().into(), known.unwrap_or(&entry.device).clone());
+        // The first entry of a chain adds the device that writes it.
+        let device = known_device(&caller.grant, &access).unwrap_or_else(|| entry.device.clone());
+        let call = provisional::Call::Begin(text.as_str().into(), device);
         rest.accounts.change_provisional(user, call).await
     };
     if entry.number > 1 || rest.if_older(&caller, begin).await?.is_none() {

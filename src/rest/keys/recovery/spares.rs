@@ -15,7 +15,7 @@ use axum::http::{Request, StatusCode};
 use super::forms::{SpareKey, SpareKeyList, StoreSpareKeyRequest};
 use super::login::LoginGate;
 use super::{present, rules};
-use crate::accounts::device_of;
+use crate::accounts::{device_of, known_device};
 use crate::api::{Code, Problem, input};
 use crate::auth::{VerifiedToken, access_of};
 use crate::protocol::schemas::Device;
@@ -90,9 +90,8 @@ pub(in crate::rest::keys) async fn save(
     let chain = hash(chain.last().ok_or(Refusal::ChainMoved)?).into();
     let (record, revocations) = (record.map(Into::into), access.revocations());
     let call = Call::Spare { entry, chain, name, record, revocations };
-    let device = access.device_of(caller.grant.login).cloned();
-    let marked =
-        provisional::Call::Spare(call.clone(), device.unwrap_or_else(|| device_of(&caller.grant)));
+    let device = known_device(&caller.grant, &access).unwrap_or_else(|| device_of(&caller.grant));
+    let marked = provisional::Call::Spare(call.clone(), device);
     let mark = rest.accounts.change_provisional(&caller.user, marked);
     if rest.if_older(caller, mark).await?.is_none() {
         rest.accounts.ask(&caller.user, ChangeRecovery { call: Box::new(call) }).await?;
