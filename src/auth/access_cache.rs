@@ -92,6 +92,10 @@ pub async fn reopen(
     grant: &Grant,
     mailboxes: &dyn Mailboxes,
 ) -> Result<(), Refusal> {
+    // A closure counts as a revocation, so a login that has seen none has found an open account.
+    if grant.revocations == Some(0) {
+        return Ok(());
+    }
     let call = Box::new(standing::Call::Reopen(grant.clone()));
     match mailboxes.request(user, ChangeStanding { call }).await {
         Err(Refusal::NotFound | Refusal::Upgrading) => Ok(()),
@@ -171,6 +175,16 @@ mod tests {
         assert_eq!(cache.check(&ann, &leader).await, Err(Refusal::Revoked));
         assert_eq!(cache.check(&token_of("gone"), &leader).await, Err(Refusal::Gone));
         assert_eq!(cache.check(&token_of("unknown"), &leader).await, Ok(()));
+    }
+
+    #[tokio::test]
+    async fn only_a_login_after_a_revocation_asks_to_reopen_the_account() {
+        let (leader, VerifiedToken { user, grant, .. }) = (Leader::default(), token_of("unknown"));
+        for (revocations, questions) in [(Some(0), 0), (Some(1), 1), (None, 2)] {
+            let grant = Grant { revocations, ..grant.clone() };
+            assert_eq!(reopen(&user, &grant, &leader).await, Ok(()));
+            assert_eq!(leader.questions.load(Ordering::Relaxed), questions);
+        }
     }
 
     #[test]
