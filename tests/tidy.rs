@@ -131,7 +131,7 @@ const SERVER: &[(&str, &[&str])] = &[
         ],
     ),
     ("accounts", &["audit", "auth"]),
-    ("previews", &["addresses"]),
+    ("previews", &["addresses", "http"]),
     ("dns", &["addresses"]),
     ("relay", &["addresses", "config", "http"]),
     ("pages", &[]),

@@ -143,12 +143,10 @@ async fn call(url: &str) -> Result<(), String> {
         Url::parse(url).ok().filter(is_web).ok_or("its URL must begin with https:// or http://")?;
     let request = Request::get(url.as_str()).header("user-agent", "rookery");
     let request = request.body(Empty::<Bytes>::new()).map_err(|error| error.to_string())?;
-    let response = match url.scheme() {
-        "http" => client::plain(KeepAlive::Off).request(request),
-        _ => client::https(KeepAlive::Off).map_err(|error| error.to_string())?.request(request),
-    };
+    let client =
+        client::for_url(url.as_str(), KeepAlive::Off).map_err(|error| error.to_string())?;
     let host = url.host_str().unwrap_or_default();
-    match timeout(ANSWER_WITHIN, response).await {
+    match timeout(ANSWER_WITHIN, client.request(request)).await {
         Ok(Ok(response)) if response.status().is_success() => Ok(()),
         Ok(Ok(response)) => Err(format!("{host} answers {}", response.status())),
         Ok(Err(error)) => Err(format!("cannot reach {host}: {}", client::root_cause(&error))),

@@ -19,8 +19,9 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) struct IssuerHttp(HttpsClient<Full<Bytes>>);
 
 impl IssuerHttp {
-    pub(super) fn new() -> Result<Self, String> {
-        client::https(KeepAlive::Off).map(Self).map_err(|error| format!("cannot use TLS: {error}"))
+    pub(super) fn new(url: &str) -> Result<Self, String> {
+        let client = client::for_url(url, KeepAlive::Off);
+        client.map(Self).map_err(|error| format!("cannot use TLS: {error}"))
     }
 
     /// Returns the body of a successful answer.

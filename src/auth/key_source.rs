@@ -43,7 +43,7 @@ impl KeySource {
         let place = PathBuf::from(url);
         let malformed = |what| KeysRefused::Malformed { path: place.clone(), what };
         url.parse::<Uri>().map_err(|error| malformed(format!("is no URL: {error}")))?;
-        let http = IssuerHttp::new().map_err(malformed)?;
+        let http = IssuerHttp::new(url).map_err(malformed)?;
         Ok(Self { place, form: Form::Jwks, server: Some(Server { address, http }) })
     }
 

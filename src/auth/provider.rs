@@ -138,7 +138,7 @@ impl Provider {
             client_id: client_id.clone(),
             client_secret: settings.client_secret.clone(),
             admission_claims: settings.admission_claims().map(str::to_owned).collect(),
-            http: IssuerHttp::new().map_err(malformed)?,
+            http: IssuerHttp::new(address).map_err(malformed)?,
             starts: Semaphore::new(WAITING_MAX),
             exchanges: Semaphore::new(WAITING_MAX),
         }))

@@ -44,8 +44,31 @@ pub enum KeepAlive {
 /// # Errors
 /// This machine has no CA certificates.
 pub fn https<B: Body<Data: Send> + Send>(keep_alive: KeepAlive) -> io::Result<HttpsClient<B>> {
-    let connector = HttpsConnectorBuilder::new().with_tls_config(machine_settings()?);
-    Ok(builder(keep_alive).build(connector.https_or_http().enable_http1().build()))
+    Ok(with_settings(machine_settings()?, keep_alive))
+}
+
+/// Returns a client like [`https`] for the service at `url`. For `http://`, this machine needs no CA
+/// certificates. Without them, the client trusts no server at `https://`.
+pub(crate) fn for_url<B: Body<Data: Send> + Send>(
+    url: &str,
+    keep_alive: KeepAlive,
+) -> io::Result<HttpsClient<B>> {
+    Ok(with_settings(settings_for(url, machine_settings())?, keep_alive))
+}
+
+fn settings_for(url: &str, machine: io::Result<ClientConfig>) -> io::Result<ClientConfig> {
+    if machine.is_err() && url.starts_with("http://") {
+        return Ok(tls()?.with_root_certificates(RootCertStore::empty()).with_no_client_auth());
+    }
+    machine
+}
+
+fn with_settings<B: Body<Data: Send> + Send>(
+    settings: ClientConfig,
+    keep_alive: KeepAlive,
+) -> HttpsClient<B> {
+    let connector = HttpsConnectorBuilder::new().with_tls_config(settings);
+    builder(keep_alive).build(connector.https_or_http().enable_http1().build())
 }
 
 /// Returns a client like [`https`] that requires the certificate for `name` from each address, and
@@ -70,7 +93,8 @@ fn with_fixed_name<B: Body<Data: Send> + Send>(
     Ok(builder(KeepAlive::Off).build(connector.enable_http1().build()))
 }
 
-fn machine_settings() -> io::Result<ClientConfig> {
+/// Returns the TLS settings with the CA certificates of this machine.
+pub(crate) fn machine_settings() -> io::Result<ClientConfig> {
     static MACHINE: OnceLock<ClientConfig> = OnceLock::new();
     if let Some(settings) = MACHINE.get() {
         return Ok(settings.clone());
@@ -142,4 +166,16 @@ fn builder(keep_alive: KeepAlive) -> Builder {
         KeepAlive::Default => &mut builder,
     };
     builder
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_service_at_https_needs_ca_certificates() {
+        let without = |url| settings_for(url, Err(io::ErrorKind::NotFound.into()));
+        assert!(without("http://127.0.0.1:9000").is_ok());
+        assert!(without("https://127.0.0.1:9000").is_err());
+    }
 }

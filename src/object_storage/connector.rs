@@ -13,6 +13,7 @@ use object_store::client::{
     HttpResponse, HttpResponseBody, HttpService,
 };
 
+use crate::config;
 use crate::http::client::{self, HttpsClient, KeepAlive};
 
 /// Time in which the bucket must begin its answer. A part of 8 MiB can take a while to send.
@@ -27,9 +28,11 @@ pub(super) struct Connector(pub(super) HttpClient);
 #[derive(Debug)]
 struct Service(HttpsClient<HttpRequestBody>);
 
-/// Returns a client that sends each request once. Fails if this machine has no CA certificates.
-pub(super) fn http_client() -> std::io::Result<HttpClient> {
-    Ok(HttpClient::new(Service(client::https(KeepAlive::For(IDLE))?)))
+/// Returns a client that sends each request once. Fails if the bucket needs CA certificates, and
+/// this machine has none.
+pub(super) fn http_client(bucket: &config::Bucket) -> std::io::Result<HttpClient> {
+    let url = bucket.endpoint.as_ref().unwrap_or(&bucket.url);
+    Ok(HttpClient::new(Service(client::for_url(url, KeepAlive::For(IDLE))?)))
 }
 
 impl HttpConnector for Connector {

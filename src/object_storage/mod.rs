@@ -43,7 +43,7 @@ pub fn open(settings: &config::Bucket) -> Result<(Arc<dyn Backend>, Path), BadBu
         retry_timeout: Duration::from_secs(30),
         ..RetryConfig::default()
     };
-    build(settings, Connector(http_client()?), retry, AmazonS3Builder::new())
+    build(settings, Connector(http_client(settings)?), retry, AmazonS3Builder::new())
 }
 
 /// Returns a client like [`open`] for backups. `with_retries` wraps the HTTP client, and alone repeats
@@ -54,7 +54,7 @@ pub fn open_for_backups(
 ) -> Result<(Arc<dyn Backend>, Path), BadBucket> {
     let retry = RetryConfig { max_retries: 0, ..RetryConfig::default() };
     let s3 = AmazonS3Builder::new().with_checksum_algorithm(Checksum::SHA256);
-    build(settings, Connector(with_retries(http_client()?)), retry, s3)
+    build(settings, Connector(with_retries(http_client(settings)?)), retry, s3)
 }
 
 fn build(

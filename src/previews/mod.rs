@@ -27,9 +27,7 @@ use futures_util::stream::FuturesUnordered;
 use http_body_util::Empty;
 use hyper::Request;
 use hyper::header::{ACCEPT, ACCEPT_ENCODING, HOST, USER_AGENT};
-use hyper_rustls::ConfigBuilderExt;
 use hyper_util::rt::TokioIo;
-use rustls::ClientConfig;
 use rustls::client::Resumption;
 use serde::Serialize;
 use tokio::net::TcpStream;
@@ -37,6 +35,7 @@ use tokio::time::{sleep, timeout_at};
 use tokio_rustls::TlsConnector;
 use utoipa::ToSchema;
 
+use crate::http::client;
 use metadata::Metadata;
 use network::Network;
 use response::{Body, PAGE, PICTURE, Reply, Wanted, read};
@@ -89,12 +88,7 @@ pub(crate) struct Fetcher<N> {
 impl Fetcher<Internet> {
     /// Fails if this machine has no CA certificates.
     pub(crate) fn new() -> io::Result<Self> {
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let mut tls = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .map_err(io::Error::other)?
-            .with_native_roots()?
-            .with_no_client_auth();
+        let mut tls = client::machine_settings()?;
         // The cache of sessions would keep the names of the sites.
         tls.resumption = Resumption::disabled();
         Ok(Self { network: Internet::default(), tls: Arc::new(tls).into() })

@@ -46,7 +46,7 @@ impl Previews {
     /// Returns `None` if previews are off, or impossible on this machine.
     pub(super) fn of(config: &Config) -> Option<Self> {
         let warn = |error: &std::io::Error| {
-            tracing::warn!(%error, "no link previews: install the package ca-certificates");
+            tracing::warn!(%error, "no link previews");
         };
         let fetcher = config.http.previews.then(Fetcher::new)?.inspect_err(warn).ok()?;
         let places = Arc::new(Semaphore::new(PARALLEL_MAX));

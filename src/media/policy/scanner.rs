@@ -34,9 +34,9 @@ pub(crate) struct Scanner {
 }
 
 impl Scanner {
-    /// Creates the client. Fails if this machine has no CA certificates.
+    /// Creates the client. Fails for `https://` if this machine has no CA certificates.
     pub(crate) fn new(url: &str) -> std::io::Result<Self> {
-        let client = client::https(KeepAlive::Default)?;
+        let client = client::for_url(url, KeepAlive::Default)?;
         Ok(Self { url: url.to_owned(), client, known: Mutex::default() })
     }
 
