@@ -5,12 +5,8 @@
 //! Never     accepts a user name without the prefix `u:` as a conversation.
 //! Fails by  describing a valid name.
 
-use std::ops::RangeInclusive;
-
 use actors::ids::{BadName, Conversation, GroupId};
-
-/// Lengths of the group ids that the cluster makes for operators and for users.
-const GROUP_ID_CHARACTERS: RangeInclusive<usize> = 21..=22;
+use rookery_client::protocol::conversation_id;
 
 /// Parses the id of a group: `abc` or `g:abc`.
 pub(crate) fn group(text: &str) -> Result<GroupId, BadName> {
@@ -21,9 +17,8 @@ pub(crate) fn group(text: &str) -> Result<GroupId, BadName> {
 ///
 /// Other texts without a prefix are refused, because most of them are user names without `u:`.
 pub(crate) fn conversation(text: &str) -> Result<Conversation, BadName> {
-    let is_group_id = GROUP_ID_CHARACTERS.contains(&text.len())
-        && text.bytes().all(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase());
-    if is_group_id { GroupId::parse(text).map(Conversation::Group) } else { text.parse() }
+    // Nearly all requests have a prefix, and need no copy of the text.
+    if text.contains(':') { text.parse() } else { conversation_id(text).parse() }
 }
 
 #[cfg(test)]

@@ -150,7 +150,8 @@ mod tests {
         let schema = jsonschema::validator_for(&schema).unwrap();
         let long = "x".repeat(65);
         let bad = ["", " ", "a b", "\u{e9}", "a\n", "u:", "x:a", "g:a b", &long];
-        for text in good.iter().copied().chain(bad) {
+        let group_ids = (20..=23).map(|length| &"XEQFQBPNY8S2KN2NMB33Y75"[..length]);
+        for text in good.iter().copied().chain(bad).chain(group_ids) {
             assert_eq!(schema.is_valid(&text.into()), parse(text).is_ok(), "{text:?}");
         }
         assert!(good.iter().all(|text| parse(text).is_ok()));
