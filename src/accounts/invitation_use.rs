@@ -14,14 +14,15 @@ use std::time::Duration;
 use actors::ids::{GroupId, Timestamp, UserId};
 use actors::message::group::LinkHash;
 use actors::message::invitation::{Call, Invitation, Stage, Use};
-use actors::message::sign_in::{Account, Refused};
+use actors::message::sign_in::{Account, Credential, Refused};
 use actors::message::{Refusal, group, sign_in, standing};
 use actors::packet::{
-    AcceptContact, ChangeGroup, ChangeSignIn, FindInvitation, GetCredentials, GetGroup,
+    AcceptContact, ChangeGroup, ChangeSignIn, FindInvitation, GetCredentials, GetGroup, Question,
 };
 use futures_util::future::BoxFuture;
 
 use super::Accounts;
+use super::registration::{CREATE_WITHIN, new_registration};
 use crate::{audit, auth};
 
 /// Time between the deadline of a reservation and its release. It covers differences of clocks.
@@ -82,8 +83,15 @@ impl<'a> FoundInvitation<'a> {
         account.registration.and_then(|made| made.invitation) == Some(self.invitation.id())
     }
 
+    /// Reserves a use for a name. Returns the deadline for the creation of its account.
+    pub(super) async fn reserve(&self, user: &UserId) -> Result<Timestamp, Refusal> {
+        self.check()?;
+        let until = self.accounts.backend.now().after(CREATE_WITHIN);
+        self.take(user, Stage::Reserved(until)).await.map(|()| until)
+    }
+
     /// Takes a use for a user, or keeps the one that the user has.
-    pub(super) async fn take(&self, user: &UserId, stage: Stage) -> Result<(), Refusal> {
+    async fn take(&self, user: &UserId, stage: Stage) -> Result<(), Refusal> {
         let mut taken = self.advance(user, stage).await;
         if taken == Err(Refused::ReservedLink.into()) {
             for (user, until) in self.reservations() {
@@ -145,7 +153,10 @@ impl<'a> FoundInvitation<'a> {
         let Accounts { backend, timeout, .. } = self.accounts;
         let is_overdue = backend.now() >= until.after(RELEASE_AFTER);
         let is_void = match self.accounts.ask(user, GetCredentials).await {
-            Ok(account) if self.has_created(&account) => return self.complete(user).await,
+            Ok(account) if self.has_created(&account) => {
+                skip_if_final(self.record_inviter(user).await)?;
+                return self.complete(user).await;
+            }
             Ok(_) => true,
             Err(Refusal::Gone) => return self.advance(user, Stage::Complete).await,
             // A former leader may lack the account. `unknown_of` asks a majority.
@@ -195,12 +206,21 @@ pub(super) fn skip_if_final<T>(step: Result<T, Refusal>) -> Result<(), Refusal> 
 }
 
 impl auth::Invitation for FoundInvitation<'_> {
-    /// The account of a single sign-on does not name its invitation, so its use cannot be a
-    /// reservation, which `settle` would release. `accept` completes it.
     fn take_use<'a>(&'a self, name: &'a UserId) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(async move { self.reserve(name).await.map(drop) })
+    }
+
+    /// The account names this invitation, so `settle` keeps its use. `accept` completes the use.
+    fn creation<'a>(
+        &'a self,
+        name: &'a UserId,
+        mark: Box<str>,
+    ) -> BoxFuture<'a, Result<Question, Refusal>> {
         Box::pin(async move {
-            self.check()?;
-            self.take(name, Stage::Accepted).await
+            let (credential, until) = (Credential::Password(mark), self.reserve(name).await?);
+            let registration = new_registration(Some(self));
+            let call = Box::new(sign_in::Call::Register { credential, registration, until });
+            Ok(ChangeSignIn { call }.into())
         })
     }
 }

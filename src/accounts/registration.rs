@@ -64,12 +64,11 @@ impl Accounts {
         credential: Credential,
         found: Option<&FoundInvitation<'_>>,
     ) -> Result<(), NotRegistered> {
-        let until = self.backend.now().after(CREATE_WITHIN);
-        if let Some(found) = found {
-            found.take(user, Stage::Reserved(until)).await.map_err(NotRegistered::Invitation)?;
-        }
-        let invitation = found.map(|found| found.invitation.id());
-        let registration = Registration { attempt: Attempt(rand::rng().random()), invitation };
+        let until = match found {
+            Some(found) => found.reserve(user).await.map_err(NotRegistered::Invitation)?,
+            None => self.backend.now().after(CREATE_WITHIN),
+        };
+        let registration = new_registration(found);
         let call = Box::new(Call::Register { credential, registration, until });
         let created = self.ask(user, ChangeSignIn { call }).await;
         // The node repeats a request whose reply was lost.
@@ -99,4 +98,10 @@ impl Accounts {
         found.record_inviter(user).await?;
         found.complete(user).await
     }
+}
+
+/// Returns the record by which a new account names its request and its invitation.
+pub(super) fn new_registration(found: Option<&FoundInvitation<'_>>) -> Registration {
+    let invitation = found.map(|found| found.invitation.id());
+    Registration { attempt: Attempt(rand::rng().random()), invitation }
 }

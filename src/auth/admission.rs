@@ -4,6 +4,7 @@
 
 use actors::ids::UserId;
 use actors::message::Refusal;
+use actors::packet::{CreateAccount, Question};
 use futures_util::future::BoxFuture;
 use serde_json::{Map, Value};
 
@@ -17,6 +18,16 @@ const SHOWN_MAX: usize = 200;
 pub trait Invitation: Sync {
     /// Takes a use for the account that is about to be created. A repetition takes no second one.
     fn take_use<'a>(&'a self, name: &'a UserId) -> BoxFuture<'a, Result<(), Refusal>>;
+
+    /// Takes a use, and returns the request that creates the account with the issuer's mark.
+    fn creation<'a>(
+        &'a self,
+        name: &'a UserId,
+        mark: Box<str>,
+    ) -> BoxFuture<'a, Result<Question, Refusal>> {
+        let taken = self.take_use(name);
+        Box::pin(async { taken.await.map(|()| CreateAccount { password: mark }.into()) })
+    }
 }
 
 /// Reason why a user of the issuer has no mailbox.
@@ -51,11 +62,21 @@ impl<'a> Entry<'a> {
         match self {
             Self::Free => Ok(()),
             Self::Closed => Err(NotSettled::Stranger),
-            Self::Invited(invitation) => invitation.take_use(name).await.map_err(|refusal| {
-                if refusal.retry() { refusal.into() } else { NotSettled::Stranger }
-            }),
+            Self::Invited(invitation) => invitation.take_use(name).await.map_err(not_invited),
         }
     }
+
+    /// Like `pass`, and returns the request that creates the account.
+    pub(super) async fn creation(self, name: &UserId, mark: &str) -> Result<Question, NotSettled> {
+        if let Self::Invited(invitation) = self {
+            return invitation.creation(name, mark.into()).await.map_err(not_invited);
+        }
+        self.pass(name).await.map(|()| CreateAccount { password: mark.into() }.into())
+    }
+}
+
+fn not_invited(refusal: Refusal) -> NotSettled {
+    if refusal.retry() { refusal.into() } else { NotSettled::Stranger }
 }
 
 /// Returns why verified claims admit no user without an invitation. `None` if they do.

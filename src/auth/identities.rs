@@ -115,8 +115,12 @@ impl Identities {
         if let Some(Known::Marked(name)) = self.known().get(&identity.mark) {
             return Ok(name.clone());
         }
-        let found =
+        let mut found =
             find(identity, Entry::new(identity.mismatch.is_none(), invitation), mailboxes).await;
+        if invitation.is_some() && matches!(found, Err(NotSettled::Stranger)) {
+            // Another login of this user may just have completed the last use.
+            found = find(identity, Entry::Closed, mailboxes).await;
+        }
         if matches!(found, Err(NotSettled::Stranger)) {
             self.remember(identity, Known::Stranger);
         }
@@ -230,8 +234,7 @@ async fn create(
 ) -> Result<Owner, NotSettled> {
     let (mark, owner) = match mailboxes.request(name, GetPassword).await {
         Err(Refusal::NotFound) => {
-            entry.pass(name).await?;
-            match mailboxes.request(name, CreateAccount { password: identity.mark.clone() }).await {
+            match mailboxes.ask(name, entry.creation(name, &identity.mark).await?).await {
                 Ok(_) => return Ok(Owner::New),
                 // Also the answer to a repeated question.
                 Err(Refusal::Taken) => (mailboxes.request(name, GetPassword).await?, Owner::New),
@@ -271,10 +274,7 @@ async fn claim(
     for _ in 0..2 {
         let new = identity.mark.clone();
         let question = match mailboxes.request(name, GetPassword).await {
-            Err(Refusal::NotFound) => {
-                entry.pass(name).await?;
-                CreateAccount { password: new }.into()
-            }
+            Err(Refusal::NotFound) => entry.creation(name, &new).await?,
             Ok(None) => ChangePassword { old: Box::default(), new, revocation: None }.into(),
             Ok(Some(mark)) => return Ok(owner(&mark)),
             Err(refusal) => return Err(refusal.into()),

@@ -2,6 +2,7 @@
 
 use actors::files::{DIRECTORIES, FileId};
 use actors::ids::{DeviceId, GroupId, Timestamp, UserId};
+use actors::mailbox::rules::ISSUER_MARK;
 use actors::message::Refusal;
 use actors::message::access::{Grant, LoginId};
 use actors::message::bots::{Bot, BotAccess, Link};
@@ -11,14 +12,15 @@ use actors::message::people::Profile;
 use actors::message::sign_in::{self, Credential};
 use actors::message::uploaders::{self, FileKey};
 use actors::packet::{
-    ChangeGroup, ChangeSignIn, GetAccess, GetPassword, GetProfile, InspectGroup, ListContacts,
-    ListDevices, ListGroups, LogIn, SetProfile,
+    ChangeGroup, ChangeSignIn, GetAccess, GetCredentials, GetPassword, GetProfile, InspectGroup,
+    ListContacts, ListDevices, ListGroups, LogIn, SetProfile,
 };
 use rand::Rng;
 
 use super::faulty_node::{DAY, DISK, fail_each_step, wait_until};
 use crate::accounts::files::FileStorage;
 use crate::accounts::{Accounts, FoundBot, FoundInvitation, NotRegistered};
+use crate::auth::Invitation as _;
 
 /// Ann is the only admin of two groups, and Bob is a member. Cat has no account.
 struct Club {
@@ -172,6 +174,29 @@ async fn a_repeated_registration_gives_the_whole_account_for_one_use() {
         };
         assert_eq!(fail_each_step(prepare, register_cat, check).await, steps);
     }
+}
+
+#[tokio::test]
+async fn an_interrupted_single_sign_on_loses_no_use() {
+    let prepare = async |accounts: &Accounts, tag: &str| {
+        Club::new(accounts, tag).await.with_invitation(accounts, None).await
+    };
+    let sign_on = async |accounts: &Accounts, club: &Club| {
+        let found = club.invitation(accounts).await?;
+        if accounts.find(&club.cat, GetPassword).await?.is_none() {
+            found.take_use(&club.cat).await?;
+            let creation = found.creation(&club.cat, ISSUER_MARK.into()).await?;
+            accounts.backend.ask(&club.cat, creation, accounts.timeout).await?;
+        }
+        club.invitation(accounts).await?.accept(&club.cat).await.map(drop)
+    };
+    let check = async |accounts: &Accounts, club: &Club| {
+        let account = accounts.ask(&club.cat, GetCredentials).await.unwrap();
+        assert_eq!(account.password.as_deref(), Some(ISSUER_MARK));
+        assert!(club.invitation(accounts).await.unwrap().has_created(&account));
+        club.has_welcomed_cat(accounts).await;
+    };
+    assert_eq!(fail_each_step(prepare, sign_on, check).await, 16);
 }
 
 #[tokio::test]

@@ -170,7 +170,7 @@ pub(in crate::rest) async fn exchange(
     if let Some(used) = &used {
         // The code is spent, so the login must succeed. `POST /v1/invitations/accept` can finish this.
         let _unfinished = used.accept(&login.user).await;
-        if used.invitation.stage_of(&login.user) == Some(Stage::Accepted) {
+        if used.invitation.stage_of(&login.user) != Some(Stage::Complete) {
             let _unknown = used.record_inviter(&login.user).await;
         }
     }
