@@ -17,6 +17,8 @@ import { signIn, withLabel } from "./sign-in.js";
 const CLOSING = 2;
 /** Age from which a token of the cluster is renewed, in seconds. The user can then stay away for nearly its whole life. */
 const RENEW_AFTER = 86_400;
+/** Calls that would count a wrong credential twice, or end the login of the new token. */
+const NOT_WITH_NEW_TOKEN = /\/(login|logout|recover|sso\/\w+)$/;
 const NO_WEBSOCKET = {
   code: "bad_request",
   retry: false,
@@ -136,7 +138,29 @@ export class Session {
 
   /** Makes a call with the token. @template {keyof Calls} C @param {C} call @param {Calls[C]["given"]} given */
   async call(call, given) {
-    return this.nodes.call(call, given, this.freshToken ?? (await this.get("start")));
+    const send = (/** @type {string} */ token) => this.nodes.call(call, given, token);
+    if (this.freshToken) return send(this.freshToken);
+    return NOT_WITH_NEW_TOKEN.test(call) ? send(await this.get("start")) : this.withToken(send);
+  }
+
+  /**
+   * Runs an action with the token. If that is refused, runs it once more with a new one from the application's function.
+   * A password is not used for this, because its login would bring back a device that was just removed.
+   *
+   * @template T
+   * @param {(token: string) => Promise<T>} act
+   */
+  async withToken(act) {
+    const token = await this.get("start");
+    try {
+      return await act(token);
+    } catch (error) {
+      if (Object(error).code !== "unauthenticated" || typeof this.login?.token !== "function") throw error;
+      // Another call may have replaced the token meanwhile.
+      const next = await this.get(token === this.token ? "refused" : "start");
+      if (next === token) throw error;
+      return act(next);
+    }
   }
 }
 

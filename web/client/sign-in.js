@@ -61,11 +61,7 @@ export async function userOf(chat, session) {
   const known = chat.remembered(name());
   if (known) return known;
   // The cluster can give the users of another issuer other names.
-  const ask = () => session.call("GET /v1/profile", {});
-  const { user } = await ask().catch((error) => {
-    if (error?.code !== "unauthenticated" || !session.isRenewable) throw error;
-    return session.get("refused").then(ask);
-  });
+  const { user } = await session.call("GET /v1/profile", {});
   chat.remember(user, name());
   return user;
 }

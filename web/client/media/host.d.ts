@@ -13,7 +13,11 @@ export interface Host {
   readonly nodes: Nodes;
   readonly link: Live<Link>;
   readonly signedIn: Promise<void>;
-  readonly session?: { get(why: "start" | "refused"): Promise<string>; readonly isRenewable: boolean };
+  readonly session?: {
+    get(why: "start"): Promise<string>;
+    /** Missing in an open page of an earlier release, which can load these files. */
+    withToken?<T>(act: (token: string) => Promise<T>): Promise<T>;
+  };
   readonly data: Data;
   readonly tables: Data["tables"];
   /** Missing in an open page of an earlier release, which can load these files. */

@@ -110,13 +110,16 @@ export async function atNode(chat, act, { signal, isEndless } = {}) {
     const url = urls[nodes.turn % urls.length];
     const silence = chat.nodes.signalOf(url);
     let hasService = false;
-    try {
-      const token = await chat.session?.get("start");
+    const attempt = async (/** @type {string | undefined} */ token) => {
       const service =
         nodes.services.get(url) ?? (await new Nodes(url).call("GET /v1/media", {}, token, { signal: silence }));
       nodes.services.set(url, service);
       hasService = true;
-      return await act(new Node(service, token, silence));
+      return act(new Node(service, token, silence));
+    };
+    try {
+      const { session } = chat;
+      return await (session?.withToken ? session.withToken(attempt) : attempt(await session?.get("start")));
     } catch (error) {
       if (signal?.aborted || !(error instanceof Refusal)) throw error;
       left--;
