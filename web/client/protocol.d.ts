@@ -23,7 +23,7 @@ export type AuthRequest = {
   heartbeat_ms?: number | null;
   /** Position up to which the client has stored the log. Without a position, delivery continues after the last entry that this device has acknowledged. */
   resume?: LogPosition | null;
-  /** Access token from `/v1/register`, `/v1/login` or the operator's external issuer. */
+  /** Access token from `/v1/register`, `/v1/login`, `/v1/token` or the operator's external issuer. */
   token: string;
 };
 
@@ -37,11 +37,11 @@ export type AuthResponse = {
   head: number;
   /** Maximum time between two frames of the client, in milliseconds. The server closes the connection after three times this time without a frame. */
   heartbeat_ms: number;
-  /** Number of the entry after which delivery starts. */
+  /** Number of the entry after which delivery starts: event `n + 1` comes next. */
   n: number;
   /** Reason why the log lacks entries that the client has not received. Missing if the log has all of them. */
   reason?: ResetReason;
-  /** Whether delivery continues at the position in `resume`. */
+  /** Whether delivery continues at the position in `resume`. Always `false` without `resume`. */
   resumed: boolean;
   /** Name of the user, from the access token. */
   user: UserId;
@@ -61,21 +61,21 @@ export type CatchUpPosition = {
 
 /** Nodes of the cluster. */
 export type ClusterNodes = {
-  /** Addresses of all nodes, also of those that are down at present. */
+  /** Client addresses of all nodes, also of those that are down at present. */
   urls: string[];
 };
 
 /** Server version, and limits of the connection. */
 export type ConnectionLimits = {
-  /** Time in which the client must authenticate, in milliseconds. */
+  /** Time in which the client must authenticate, in milliseconds. Default: 10,000. */
   auth_deadline_ms: number;
-  /** Maximum size of a frame that the client sends, in bytes. */
+  /** Maximum size of a frame that the client sends, in bytes. Default: 262,144. */
   frame_bytes_max: number;
-  /** Maximum time between two frames of the client, in milliseconds, unless `auth` requests another one. The server closes the connection after three times this time without a frame. */
+  /** Maximum time between two frames of the client, in milliseconds, unless `auth` requests another one. Default: 5,000. The server closes the connection after three times this time without a frame. */
   heartbeat_ms: number;
   /** Name of the node that serves this connection. */
   node: string;
-  /** Addresses of the nodes that are up, for later connections. The first one is the node that serves this connection. */
+  /** Client addresses of the nodes that are up, for later connections. The first one is the node that serves this connection. */
   nodes: string[];
   /** Version of the WebSocket protocol: 1. */
   protocol: number;
@@ -83,7 +83,7 @@ export type ConnectionLimits = {
   server: string;
   /** Current time of the node, in milliseconds since the Unix epoch. */
   server_time_ms: number;
-  /** Maximum number of numbered events without acknowledgement. The server sends no further ones until the client sends `ack`. */
+  /** Maximum number of numbered events without acknowledgement. Default: 256. The server sends no further ones until the client sends `ack`. */
   window: number;
 };
 
@@ -92,7 +92,7 @@ export type ConversationId = string;
 
 /** Title, members and `cid` of a new group. */
 export type CreateGroupRequest = {
-  /** Id that makes a retry safe. Each group of a user needs its own id. */
+  /** Id that makes a retry safe: the same request returns the same group. Each group of a user needs its own id. */
   cid: IdempotencyKey;
   /** Initial members besides the caller, who always becomes a member. A group has at most 1,024 members. */
   members?: UserId[] | null;
@@ -116,7 +116,7 @@ export type DeviceLabel = string;
 export type DeviceSignal = {
   /** Content. */
   body: string;
-  /** Conversation that the signal belongs to. */
+  /** Conversation that the signal belongs to: `u:<from>` or `g:<group>`. */
   conv: ConversationId;
   /** Device that has sent the signal. */
   device: DeviceId;
@@ -197,7 +197,7 @@ export type GroupChange = {
   by: UserId;
   /** Always `"created"`. */
   change: "created";
-  /** Conversation of the group. */
+  /** Conversation of the group: `g:<group>`. */
   conv: ConversationId;
   /** Number of the change in the order of the group, which also counts messages. */
   seq: number;
@@ -212,7 +212,7 @@ export type GroupChange = {
   by: UserId;
   /** Always `"updated"`. */
   change: "updated";
-  /** Conversation of the group. */
+  /** Conversation of the group: `g:<group>`. */
   conv: ConversationId;
   /** New icon of the group. Empty if the icon was removed. */
   icon?: string;
@@ -231,7 +231,7 @@ export type GroupChange = {
   by: UserId;
   /** Always `"added"`. */
   change: "added";
-  /** Conversation of the group. */
+  /** Conversation of the group: `g:<group>`. */
   conv: ConversationId;
   /** Number of the change in the order of the group, which also counts messages. */
   seq: number;
@@ -246,7 +246,7 @@ export type GroupChange = {
   by: UserId;
   /** Always `"removed"`. */
   change: "removed";
-  /** Conversation of the group. */
+  /** Conversation of the group: `g:<group>`. */
   conv: ConversationId;
   /** Number of the change in the order of the group, which also counts messages. */
   seq: number;
@@ -259,7 +259,7 @@ export type GroupChange = {
   by: UserId;
   /** Always `"left"`. */
   change: "left";
-  /** Conversation of the group. */
+  /** Conversation of the group: `g:<group>`. */
   conv: ConversationId;
   /** Number of the change in the order of the group, which also counts messages. */
   seq: number;
@@ -270,7 +270,7 @@ export type GroupChange = {
   by: UserId;
   /** Always `"role"`. */
   change: "role";
-  /** Conversation of the group. */
+  /** Conversation of the group: `g:<group>`. */
   conv: ConversationId;
   /** New role of the member. */
   role: MemberRole;
@@ -286,7 +286,7 @@ export type GroupDetails = {
   count: number;
   /** Creation time of the group, in milliseconds since the Unix epoch. */
   created_at: number;
-  /** `true` if the group has had an end-to-end encrypted message. Missing otherwise. */
+  /** `true` if the group has had an end-to-end encrypted message, of the kind `mls` or `.mls`. Missing otherwise. */
   encrypted?: boolean;
   /** Id of the group. */
   group: GroupId;
@@ -317,9 +317,9 @@ export type GroupLinkRequest = {
 
 /** Link by which users can join a group. Empty after the end of a link. */
 export type GroupLinkResponse = {
-  /** Secret of the link. Everyone who knows it can join. */
+  /** Secret of the link. Missing if `on` is `false`. */
   secret?: string;
-  /** Address with the secret, to share with other people. Missing if the operator has configured no address for links. */
+  /** Address with the secret, to share with other people. Missing unless the operator has set `[http] group_link_url`. */
   url?: string;
 };
 
@@ -354,7 +354,7 @@ export type GroupReceiptsRequest = {
 
 /** Delivery and read positions of all members of a group. */
 export type GroupReceiptsResponse = {
-  /** One entry for each member. */
+  /** One entry for each member, including the caller. */
   receipts: MemberReceipt[];
 };
 
@@ -407,7 +407,7 @@ export type LogPosition = {
 export type MarkReadRequest = {
   /** Conversation that the user has read. */
   conv: ConversationId;
-  /** `seq` of the newest message that the user has read. */
+  /** `seq` of the newest message that the user has read. Covers all earlier ones. In a conversation of two, this is the number of the *other* user's message. */
   seq: number;
 };
 
@@ -514,7 +514,7 @@ export type PullRequest = {
 
 /** Conversation that another device of the user has read. */
 export type ReadPosition = {
-  /** The conversation. */
+  /** Conversation that the user has read. */
   conv: ConversationId;
   /** Newest message read. Covers all earlier ones. */
   seq: number;
@@ -528,7 +528,7 @@ export type Receipt = {
   by?: UserId;
   /** Conversation that the positions belong to. */
   conv: ConversationId;
-  /** Highest `seq` such that the user's messages up to and including it are delivered. In a group: to all other members. */
+  /** Highest `seq` such that the user's messages up to and including it are on a device of the recipient. In a group: of all other members. */
   delivered: number;
   /** Highest `seq` such that the user's messages up to and including it are read. In a group: by all other members. */
   read: number;
@@ -571,9 +571,9 @@ export type SendMessageRequest = {
   reply_to?: MessageId | null;
   /** Recipient: `u:<user>` for a user, `g:<group>` for a group. */
   to: ConversationId;
-  /** Time after which the message disappears for everyone, in seconds. */
+  /** Time after `at` at which the message disappears for everyone, in seconds. */
   ttl_s?: number | null;
-  /** Whether sleeping devices of the recipient get a push notification at once. */
+  /** Whether sleeping devices of the recipient get a push notification at once, also if they got one shortly before. */
   urgent?: boolean | null;
 };
 
@@ -613,7 +613,7 @@ export type SentMessage = {
   reply_to?: MessageId;
   /** Number of the message: in the order of messages from this user to the recipient, or in the order of the group. */
   seq: number;
-  /** Time after `at` at which the message disappears, in seconds. Missing on the sending device, and if the message does not disappear. */
+  /** Time after `at` at which the message disappears, in seconds. Missing on the sending connection, and if the message does not disappear. */
   ttl_s?: number;
 };
 
@@ -621,7 +621,7 @@ export type SentMessage = {
 export type SetMemberRoleRequest = {
   /** Id of the group. */
   group: GroupId;
-  /** New role: `admin` or `member`. */
+  /** New role of the member. */
   role: MemberRole;
   /** User name of the member. */
   user: UserId;
@@ -651,7 +651,7 @@ export type SettingsResponse = {
 export type ShutdownNotice = {
   /** Reason of the announcement. Always `drain`. */
   reason: string;
-  /** Address of another node that accepts connections. Missing if none is known. */
+  /** Address of another node, `http://…` or `https://…`. Missing if no other node is up. */
   url?: string;
   /** Time to wait before the client reconnects, in milliseconds. */
   wait_ms: number;
@@ -661,7 +661,7 @@ export type ShutdownNotice = {
 export type SignalRequest = {
   /** Content, which the server does not interpret: at most 16 KiB. */
   body: string;
-  /** Recipient: `u:<user>` for a user, `g:<group>` for the other members of a group. */
+  /** Recipient: `u:<user>` for a user, `g:<group>` for the other members of a group. With the caller's own name, the caller's other devices. */
   to: ConversationId;
   /** Whether sleeping devices get a push notification at once. */
   urgent?: boolean | null;
@@ -695,7 +695,7 @@ export type TypingRequest = {
 
 /** Typing status of another user in a conversation. */
 export type TypingStatus = {
-  /** Conversation in which the user types. */
+  /** Conversation in which the user types: `u:<from>` or `g:<group>`. */
   conv: ConversationId;
   /** Name of the user who types. */
   from: UserId;
@@ -728,7 +728,7 @@ export type UserListRequest = {
 
 /** Online status of a user, as the caller may see it. */
 export type UserPresence = {
-  /** Time at which a device of the user was last connected, in milliseconds since the Unix epoch, exact to 30 seconds. `null` if the time is unknown or hidden from the caller. */
+  /** Time at which a device of the user was last connected, in milliseconds since the Unix epoch, exact to 30 seconds even after failures, or to `heartbeat_ms` if that is longer. `null` if the time is hidden from the caller, or if the cluster remembers no device. */
   last_seen_ms: number | null;
   /** Whether a device of the user is connected. */
   online: boolean;

@@ -22,7 +22,7 @@ macro_rules! group_changes {
             $(#[$about])*
             #[serde(rename = $name)]
             $change {
-                /// Conversation of the group.
+                /// Conversation of the group: `g:<group>`.
                 #[schema(value_type = Conv)]
                 conv: &'a Conversation,
                 /// Number of the change in the order of the group, which also counts messages.
@@ -50,7 +50,7 @@ macro_rules! group_changes {
 }
 
 group_changes! {
-    /// Creation of the group.
+    /// The group was created with the members in `users`.
     #[schema(title = "GroupCreated")]
     Created = "created" {
         /// Title of the group.
@@ -59,7 +59,8 @@ group_changes! {
         #[schema(value_type = Vec<User>)]
         users: &'a [UserId],
     }
-    /// New title, icon, status text or permission to post. Values that the admin did not set are missing.
+    /// New title, icon, status text or permission to post. Values that the admin did not set are
+    /// missing. An empty string means that the value was removed.
     #[schema(title = "GroupUpdated")]
     Updated = "updated" {
         /// New title of the group.
@@ -75,7 +76,8 @@ group_changes! {
         #[schema(nullable = false, value_type = Option<schemas::Posters>)]
         post: Option<&'a str>,
     }
-    /// New members. A user who joined by the group's link is `by` and the only one of `users`.
+    /// The `users` have joined. A user who joined by the group's link is `by` and the only one of
+    /// `users`. Otherwise `by` is an admin.
     #[schema(title = "GroupMembersAdded")]
     Added = "added" {
         /// Title of the group.
@@ -84,18 +86,18 @@ group_changes! {
         #[schema(value_type = Vec<User>)]
         users: &'a [UserId],
     }
-    /// Removal of members by an admin.
+    /// An admin has removed the `users`.
     #[schema(title = "GroupMembersRemoved")]
     Removed = "removed" {
         /// Names of the removed members.
         #[schema(value_type = Vec<User>)]
         users: &'a [UserId],
     }
-    /// Departure of the member `by`.
+    /// The member `by` has left.
     #[schema(title = "GroupMemberLeft")]
     Left = "left" {}
-    /// New role of a member. If a group loses its last admin, another member becomes admin; `by` then
-    /// names that member.
+    /// The member `user` has a new `role`, `admin` or `member`. If a group loses its last admin,
+    /// another member becomes admin, and `by` names that member.
     #[schema(title = "GroupRoleChanged")]
     Role = "role" {
         /// User name of the member.

@@ -52,7 +52,8 @@ outgoing! {
         post: &'a str,
         /// Whether users can join by a link.
         link: bool,
-        /// `true` if the group has had an end-to-end encrypted message. Missing otherwise.
+        /// `true` if the group has had an end-to-end encrypted message, of the kind `mls` or
+        /// `.mls`. Missing otherwise.
         #[schema(nullable = false)]
         encrypted: Option<bool>,
         /// Members of the group, longest-standing member first.
@@ -79,11 +80,11 @@ outgoing! {
 
     /// Link by which users can join a group. Empty after the end of a link.
     pub(super) struct GroupLinkResponse<'a> {
-        /// Secret of the link. Everyone who knows it can join.
+        /// Secret of the link. Missing if `on` is `false`.
         #[schema(nullable = false)]
         secret: Option<&'a str>,
-        /// Address with the secret, to share with other people. Missing if the operator has
-        /// configured no address for links.
+        /// Address with the secret, to share with other people. Missing unless the operator has set
+        /// `[http] group_link_url`.
         #[schema(nullable = false)]
         url: Option<&'a str>,
     }
@@ -108,7 +109,7 @@ outgoing! {
 
     /// Delivery and read positions of all members of a group.
     pub(super) struct GroupReceiptsResponse<'a> {
-        /// One entry for each member.
+        /// One entry for each member, including the caller.
         receipts: Vec<MemberReceipt<'a>>,
     }
 

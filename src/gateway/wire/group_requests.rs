@@ -60,7 +60,8 @@ incoming! {
         /// 1,024 members.
         #[schema(value_type = Option<Vec<User>>, max_items = 1024)]
         members: Option<Vec<UserId>> = optional(read_members),
-        /// Id that makes a retry safe. Each group of a user needs its own id.
+        /// Id that makes a retry safe: the same request returns the same group. Each group of a
+        /// user needs its own id.
         #[schema(value_type = schemas::Cid)]
         cid: Cid = field::cid,
     }
@@ -126,7 +127,7 @@ incoming! {
         /// User name of the member.
         #[schema(value_type = User)]
         user: UserId = field::user,
-        /// New role: `admin` or `member`.
+        /// New role of the member.
         #[schema(value_type = Role)]
         role: bool = read_is_admin,
     }

@@ -23,7 +23,8 @@ incoming! {
     #[derive(Debug, PartialEq, Eq)]
     #[schema(as = AuthRequest)]
     pub(crate) struct Login {
-        /// Access token from `/v1/register`, `/v1/login` or the operator's external issuer.
+        /// Access token from `/v1/register`, `/v1/login`, `/v1/token` or the operator's external
+        /// issuer.
         pub token: Box<str> = field::text,
         /// Name of the client's device. Each device of a user needs its own name.
         #[schema(value_type = Device)]
@@ -83,12 +84,12 @@ outgoing! {
         /// Epoch of the user's log. Send the value in `resume` at the next login.
         #[schema(value_type = schemas::Epoch)]
         epoch: Epoch,
-        /// Number of the entry after which delivery starts.
+        /// Number of the entry after which delivery starts: event `n + 1` comes next.
         n: u64,
         /// Number of the newest entry in the user's log. The event `caught_up` follows after this
         /// entry.
         head: u64,
-        /// Whether delivery continues at the position in `resume`.
+        /// Whether delivery continues at the position in `resume`. Always `false` without `resume`.
         resumed: bool,
         /// Maximum time between two frames of the client, in milliseconds. The server closes the
         /// connection after three times this time without a frame.

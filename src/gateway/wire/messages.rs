@@ -33,10 +33,11 @@ pub(super) struct SendMessageRequest {
     /// 1 KiB and 16 levels, without repeated keys.
     #[schema(value_type = Option<Object>)]
     client: Option<Value>,
-    /// Time after which the message disappears for everyone, in seconds.
+    /// Time after `at` at which the message disappears for everyone, in seconds.
     #[schema(minimum = 5, maximum = 2_592_000)]
     ttl_s: Option<u32>,
-    /// Whether sleeping devices of the recipient get a push notification at once.
+    /// Whether sleeping devices of the recipient get a push notification at once, also if they got
+    /// one shortly before.
     urgent: Option<bool>,
 }
 
@@ -74,7 +75,8 @@ incoming! {
         /// Conversation that the user has read.
         #[schema(value_type = Conv)]
         pub conv: Conversation = field::conversation,
-        /// `seq` of the newest message that the user has read.
+        /// `seq` of the newest message that the user has read. Covers all earlier ones. In a
+        /// conversation of two, this is the number of the *other* user's message.
         pub seq: u64 = field::whole,
     }
 
@@ -183,7 +185,7 @@ outgoing! {
         #[schema(value_type = Object, required = false)]
         client: Option<Json<'a>>,
         /// Time after `at` at which the message disappears, in seconds. Missing on the sending
-        /// device, and if the message does not disappear.
+        /// connection, and if the message does not disappear.
         #[schema(nullable = false)]
         ttl_s: Option<u32>,
         /// `true` if the message was erased, or has disappeared. Missing otherwise.
@@ -200,8 +202,8 @@ outgoing! {
         /// all other members.
         #[schema(value_type = Option<User>, nullable = false)]
         pub by: Option<&'a UserId>,
-        /// Highest `seq` such that the user's messages up to and including it are delivered. In a
-        /// group: to all other members.
+        /// Highest `seq` such that the user's messages up to and including it are on a device of
+        /// the recipient. In a group: of all other members.
         pub delivered: u64,
         /// Highest `seq` such that the user's messages up to and including it are read. In a group:
         /// by all other members.
@@ -212,7 +214,7 @@ outgoing! {
 
     /// Conversation that another device of the user has read.
     pub(super) struct ReadPosition<'a> {
-        /// The conversation.
+        /// Conversation that the user has read.
         #[schema(value_type = Conv)]
         pub conv: &'a Conversation,
         /// Newest message read. Covers all earlier ones.

@@ -15,27 +15,27 @@ outgoing! {
         /// Version of the WebSocket protocol: 1.
         pub protocol: u64,
         /// Maximum time between two frames of the client, in milliseconds, unless `auth` requests
-        /// another one. The server closes the connection after three times this time without a
-        /// frame.
+        /// another one. Default: 5,000. The server closes the connection after three times this
+        /// time without a frame.
         pub heartbeat_ms: u64,
-        /// Time in which the client must authenticate, in milliseconds.
+        /// Time in which the client must authenticate, in milliseconds. Default: 10,000.
         pub auth_deadline_ms: u64,
-        /// Maximum size of a frame that the client sends, in bytes.
+        /// Maximum size of a frame that the client sends, in bytes. Default: 262,144.
         pub frame_bytes_max: u64,
-        /// Maximum number of numbered events without acknowledgement. The server sends no further
-        /// ones until the client sends `ack`.
+        /// Maximum number of numbered events without acknowledgement. Default: 256. The server
+        /// sends no further ones until the client sends `ack`.
         pub window: u64,
         /// Current time of the node, in milliseconds since the Unix epoch.
         pub server_time_ms: u64,
-        /// Addresses of the nodes that are up, for later connections. The first one is the node
-        /// that serves this connection.
+        /// Client addresses of the nodes that are up, for later connections. The first one is the
+        /// node that serves this connection.
         #[schema(value_type = Vec<String>)]
         pub nodes: &'a [Arc<str>],
     }
 
     /// Nodes of the cluster.
     pub(super) struct ClusterNodes<'a> {
-        /// Addresses of all nodes, also of those that are down at present.
+        /// Client addresses of all nodes, also of those that are down at present.
         #[schema(value_type = Vec<String>)]
         pub urls: &'a [Arc<str>],
     }
@@ -46,7 +46,7 @@ outgoing! {
         pub reason: &'a str,
         /// Time to wait before the client reconnects, in milliseconds.
         pub wait_ms: u64,
-        /// Address of another node that accepts connections. Missing if none is known.
+        /// Address of another node, `http://…` or `https://…`. Missing if no other node is up.
         #[schema(nullable = false)]
         pub url: Option<&'a str>,
     }

@@ -72,14 +72,15 @@ outgoing! {
         /// Whether a device of the user is connected.
         online: bool,
         /// Time at which a device of the user was last connected, in milliseconds since the Unix
-        /// epoch, exact to 30 seconds. `null` if the time is unknown or hidden from the caller.
+        /// epoch, exact to 30 seconds even after failures, or to `heartbeat_ms` if that is longer.
+        /// `null` if the time is hidden from the caller, or if the cluster remembers no device.
         #[schema(value_type = Option<u64>, required = true)]
         last_seen_ms: Nullable<u64>,
     }
 
     /// Typing status of another user in a conversation.
     pub(super) struct TypingStatus<'a> {
-        /// Conversation in which the user types.
+        /// Conversation in which the user types: `u:<from>` or `g:<group>`.
         #[schema(value_type = Conv)]
         pub conv: &'a Conversation,
         /// Name of the user who types.

@@ -14,7 +14,8 @@ incoming! {
     /// Signal to send.
     #[derive(Debug, PartialEq, Eq)]
     pub(crate) struct SignalRequest {
-        /// Recipient: `u:<user>` for a user, `g:<group>` for the other members of a group.
+        /// Recipient: `u:<user>` for a user, `g:<group>` for the other members of a group. With the
+        /// caller's own name, the caller's other devices.
         #[schema(value_type = Conv)]
         pub to: Conversation = field::conversation,
         /// Content, which the server does not interpret: at most 16 KiB.
@@ -35,7 +36,7 @@ outgoing! {
 
     /// Signal of a device.
     pub(super) struct DeviceSignal<'a> {
-        /// Conversation that the signal belongs to.
+        /// Conversation that the signal belongs to: `u:<from>` or `g:<group>`.
         #[schema(value_type = Conv)]
         pub conv: &'a Conversation,
         /// User who has sent the signal.
