@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use actors::ids::DeviceId;
 use actors::message::Refusal;
-use actors::packet::Question;
+use actors::packet::{ListDevices, RemoveDevice};
 use actors::session::Output;
 
 use super::action::{Action, refuse};
@@ -63,11 +63,16 @@ impl Connection {
                 }
                 Ok(_) => actions.push(refuse(id, Error::new(Code::BadRequest, Self::OTHER_USER))),
             },
-            Request::Devices => self.ask(id, Question::Devices, now, &mut out),
+            Request::Devices => self.list_devices(id, now, &mut out),
             Request::RemoveDevice(device) => self.remove_device(id, device, now, &mut out),
             _ => actions.push(refuse(id, Refusal::TooManyDevices.into())),
         }
         self.carry(out, now, actions);
+    }
+
+    pub(super) fn list_devices(&mut self, id: Option<Box<str>>, now: Now, out: &mut Vec<Output>) {
+        let request = self.in_flight.start(id, None, RequestSubject::Nothing);
+        self.ask(request, ListDevices, now, out);
     }
 
     pub(super) fn remove_device(
@@ -77,8 +82,8 @@ impl Connection {
         now: Now,
         out: &mut Vec<Output>,
     ) {
-        let by = self.session.login();
-        self.ask(id, Question::RemoveDevice { device, by }, now, out);
+        let request = self.in_flight.start(id, None, RequestSubject::Device(device.clone()));
+        self.ask(request, RemoveDevice { device, by: self.session.login() }, now, out);
     }
 
     /// Converts the answer to a repeated `device.remove`. The reply to the first request can be lost

@@ -3,8 +3,7 @@
 use actors::ids::{Conversation, GroupId, UserId};
 use actors::message::Refusal;
 use actors::message::group::Call;
-use actors::message::people;
-use actors::packet::Question;
+use actors::packet::{Block, ChangeGroup, GetGroup, GetProgress, ListGroups};
 use actors::router::{Addition, NotAdded};
 use actors::session::{Output, RequestRef};
 
@@ -27,55 +26,44 @@ impl Connection {
         actions: &mut Vec<Action>,
     ) {
         let Some(by) = self.session.user().cloned() else { return };
-        let (group, question) = match asked {
-            GroupRequest::List => return self.ask(id, Question::Groups, now, out),
+        let mut start = |id, named| self.in_flight.start(id, None, named);
+        let to = |group: &GroupId| RequestSubject::To(Conversation::Group(group.clone()));
+        match asked {
+            GroupRequest::List => {
+                let request = start(id, RequestSubject::Nothing);
+                self.ask(request, ListGroups, now, out);
+            }
             GroupRequest::Create { cid, title, members } => {
                 let (rate, burst) = (limits.groups_per_second, limits.groups_burst);
                 if let Err(wait) = self.creations.take(10, rate, burst, now.running) {
-                    return actions.push(refuse(
-                        id,
-                        Error::too_fast("too many new groups; try again later", wait),
-                    ));
+                    let error = Error::too_fast("too many new groups; try again later", wait);
+                    return actions.push(refuse(id, error));
                 }
-                let group = GroupId::made_by(&by, &cid);
-                let named = RequestSubject::Made(group.clone());
-                let call = Call::Create { title, members };
-                let request = self.in_flight.start(id, None, named);
-                return self.check_members(
-                    request,
-                    Addition { by, group, call },
-                    now,
-                    out,
-                    actions,
-                );
+                let (group, call) = (GroupId::made_by(&by, &cid), Call::Create { title, members });
+                let request = start(id, RequestSubject::Made(group.clone()));
+                self.check_members(request, Addition { by, group, call }, now, out, actions);
             }
             GroupRequest::Call(group, call) => {
-                let named = RequestSubject::To(Conversation::Group(group.clone()));
-                let request = self.in_flight.start(id, None, named);
-                return self.check_members(
-                    request,
-                    Addition { by, group, call },
-                    now,
-                    out,
-                    actions,
-                );
+                let request = start(id, to(&group));
+                self.check_members(request, Addition { by, group, call }, now, out, actions);
             }
             GroupRequest::CreateLink(group) => {
-                let named = RequestSubject::To(Conversation::Group(group.clone()));
-                let request = self.in_flight.start(id, None, named);
-                return actions.push(Action::CreateLink(request, group));
+                actions.push(Action::CreateLink(start(id, to(&group)), group));
             }
             GroupRequest::Join(group, link) => {
-                let request = self.in_flight.start(id, None, RequestSubject::Joined(group.clone()));
-                let question = Question::Group { by, call: Box::new(Call::Join(link)) };
-                return self.session.question_group(request, &group, question, now.running, out);
+                let request = start(id, RequestSubject::Joined(group.clone()));
+                let join = ChangeGroup { by, call: Box::new(Call::Join(link)) };
+                self.ask_group(request, &group, join, now, out);
             }
-            GroupRequest::Info(group) => (group, Question::GroupInfo { by }),
-            GroupRequest::Receipts(group) => (group, Question::Progress { by }),
-        };
-        let named = RequestSubject::To(Conversation::Group(group.clone()));
-        let request = self.in_flight.start(id, None, named);
-        self.session.question_group(request, &group, question, now.running, out);
+            GroupRequest::Info(group) => {
+                let request = start(id, to(&group));
+                self.ask_group(request, &group, GetGroup { by }, now, out);
+            }
+            GroupRequest::Receipts(group) => {
+                let request = start(id, to(&group));
+                self.ask_group(request, &group, GetProgress { by }, now, out);
+            }
+        }
     }
 
     /// Stores a link that was created for a request, and returns it with the reply.
@@ -88,10 +76,10 @@ impl Connection {
         actions: &mut Vec<Action>,
     ) {
         let Some(by) = self.session.user().cloned() else { return };
-        let question = Question::Group { by, call: Box::new(Call::Link(Some(link.hash()))) };
+        let change = ChangeGroup { by, call: Box::new(Call::Link(Some(link.hash()))) };
         self.in_flight.rename(request, RequestSubject::Link(group.clone(), Box::new(link)));
         let mut out = Vec::new();
-        self.session.question_group(request, &group, question, now.running, &mut out);
+        self.ask_group(request, &group, change, now, &mut out);
         self.carry(out, now, actions);
     }
 
@@ -121,8 +109,7 @@ impl Connection {
     ) {
         match result {
             Ok(Addition { by, group, call }) => {
-                let question = Question::Group { by, call: Box::new(call) };
-                self.session.question_group(request, &group, question, now.running, out);
+                self.ask_group(request, &group, ChangeGroup { by, call: Box::new(call) }, now, out);
             }
             Err(NotAdded { user, refusal }) => {
                 if let Some(user) = user {
@@ -145,10 +132,7 @@ impl Connection {
     ) {
         let Some(waiting) = self.looked_for(request) else { return };
         match (unknown, waiting) {
-            (Ok(None), Lookup::Block(user)) => {
-                let question = Question::People(people::Call::Block(user));
-                self.session.question(request, question, now.running, out);
-            }
+            (Ok(None), Lookup::Block(user)) => self.ask(request, Block { user }, now, out),
             (Ok(Some(user)), ..) => {
                 self.in_flight.rename(request, RequestSubject::To(Conversation::User(user)));
                 self.answer(request, Err(Refusal::NotFound), now, actions);

@@ -7,6 +7,7 @@ use actors::message::Refusal;
 use actors::rate_limit::charge;
 use actors::session::RequestRef;
 
+use super::leader_requests::Decode;
 use super::load_limit::Share;
 use super::message_order::Mark;
 use super::wire::{Body, Error, GroupBody, Request};
@@ -40,6 +41,8 @@ pub(super) struct PendingRequest {
     /// Mark and arrival time of a message.
     pub(super) message: Option<(Mark, Duration)>,
     pub(super) named: RequestSubject,
+    /// Decoder of the answer, after the request was passed to a shard leader.
+    decode: Option<Decode>,
     /// Place in the window of the account.
     ticket: Option<Ticket>,
 }
@@ -92,7 +95,14 @@ impl InFlight {
             self.share.take();
         }
         self.has_progress |= self.waiting.is_empty();
-        self.waiting.push(PendingRequest { request, id, message, named, ticket: None });
+        self.waiting.push(PendingRequest {
+            request,
+            id,
+            message,
+            named,
+            decode: None,
+            ticket: None,
+        });
         request
     }
 
@@ -109,6 +119,18 @@ impl InFlight {
         }
     }
 
+    /// Records how the answer of a shard leader to a request is decoded.
+    pub(super) fn set_decode(&mut self, request: RequestRef, decode: Decode) {
+        if let Some(waiting) = self.waiting.iter_mut().find(|waiting| waiting.request == request) {
+            waiting.decode = Some(decode);
+        }
+    }
+
+    /// Returns the decoder of a request that waits for a shard leader.
+    pub(super) fn decode_of(&self, request: RequestRef) -> Option<Decode> {
+        self.waiting.iter().find(|waiting| waiting.request == request)?.decode
+    }
+
     /// Removes a request that gets its reply.
     pub(super) fn finish(&mut self, request: RequestRef) -> PendingRequest {
         let found = self.waiting.iter().position(|waiting| waiting.request == request);
@@ -118,6 +140,7 @@ impl InFlight {
                 id: None,
                 message: None,
                 named: RequestSubject::Nothing,
+                decode: None,
                 ticket: None,
             };
         };

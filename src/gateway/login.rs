@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use actors::message::access::Grant;
 use actors::message::{Position, Refusal};
-use actors::packet::{Answer, GetAccess, Question, Wire};
+use actors::packet::{Answer, GetAccess, Wire};
 use actors::session::{Identity, Output, RequestRef};
 
 use super::action::{Action, refuse};
@@ -87,7 +87,7 @@ impl Connection {
         let renewal = Renewal { ends, heartbeat: login.heartbeat(), grant: verified.grant };
         let request = self.in_flight.start(re, None, RequestSubject::Nothing);
         self.lookups.push((request, Lookup::Token(Box::new(renewal))));
-        self.session.question(request, Question::Access, now.running, out);
+        self.session.question(request, GetAccess.into(), now.running, out);
     }
 
     /// Takes a newer token into use, unless the answer of the shard leader shows that it was revoked.

@@ -28,6 +28,7 @@ mod groups;
 mod handshake;
 mod heartbeat;
 mod in_flight;
+mod leader_requests;
 mod load_limit;
 mod login;
 mod message_order;

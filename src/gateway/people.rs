@@ -5,9 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actors::ids::{Conversation, GroupId, UserId};
+use actors::message::Refusal;
 use actors::message::group::{Access, Info};
-use actors::message::{Refusal, people};
-use actors::packet::{Answer, GetGroup, Question, Wire};
+use actors::message::people::Call;
+use actors::packet::{
+    AcceptContact, Answer, GetProfile, GetSettings, ListBlocked, Mute, SetLastSeen, SetPrivacy,
+    SetProfile, Unblock,
+};
 use actors::session::{Output, RequestRef};
 
 use super::Now;
@@ -43,28 +47,34 @@ impl Connection {
         actions: &mut Vec<Action>,
     ) {
         let Some(by) = self.session.user().cloned() else { return };
-        let question = match asked {
-            PeopleRequest::Blocked => Question::Blocked,
-            PeopleRequest::Settings => Question::Settings,
-            PeopleRequest::Profile => Question::Profile { by },
-            PeopleRequest::Call(people::Call::Block(user)) => {
-                let named = RequestSubject::To(Conversation::User(user.clone()));
-                let request = self.in_flight.start(id, None, named);
-                self.lookups.push((request, Lookup::Block(user.clone())));
-                return actions.push(Action::LookUp(request, vec![user]));
-            }
-            PeopleRequest::Call(call) => {
-                let (rate, burst) = (SETTINGS_PER_SECOND, SETTINGS_AT_ONCE);
-                if matches!(call, people::Call::LastSeen(_) | people::Call::Privacy(_))
-                    && let Err(wait) = self.settings.take(10, rate, burst, now.running)
-                {
-                    let error = Error::too_fast("too many settings changes; try again later", wait);
-                    return actions.push(refuse(id, error));
-                }
-                Question::People(call)
-            }
+        let (rate, burst) = (SETTINGS_PER_SECOND, SETTINGS_AT_ONCE);
+        if matches!(asked, PeopleRequest::Call(Call::LastSeen(_) | Call::Privacy(_)))
+            && let Err(wait) = self.settings.take(10, rate, burst, now.running)
+        {
+            let error = Error::too_fast("too many settings changes; try again later", wait);
+            return actions.push(refuse(id, error));
+        }
+        let request = self.in_flight.start(id, None, RequestSubject::Nothing);
+        let call = match asked {
+            PeopleRequest::Blocked => return self.ask(request, ListBlocked, now, out),
+            PeopleRequest::Settings => return self.ask(request, GetSettings, now, out),
+            PeopleRequest::Profile => return self.ask(request, GetProfile { by }, now, out),
+            PeopleRequest::Call(call) => call,
         };
-        self.ask(id, question, now, out);
+        match call {
+            Call::Block(user) => {
+                let named = RequestSubject::To(Conversation::User(user.clone()));
+                self.in_flight.rename(request, named);
+                self.lookups.push((request, Lookup::Block(user.clone())));
+                actions.push(Action::LookUp(request, vec![user]));
+            }
+            Call::Unblock(user) => self.ask(request, Unblock { user }, now, out),
+            Call::LastSeen(users) => self.ask(request, SetLastSeen { users }, now, out),
+            Call::Describe(profile) => self.ask(request, SetProfile { profile }, now, out),
+            Call::Privacy(update) => self.ask(request, SetPrivacy { update }, now, out),
+            Call::Accept(user) => self.ask(request, AcceptContact { user }, now, out),
+            Call::Mute(mutes) => self.ask(request, Mute { mutes }, now, out),
+        }
     }
 
     /// Removes and returns the waiting part of a request, if there is one.
@@ -85,14 +95,14 @@ impl Connection {
         if let Some(Lookup::Token(renewal)) = self.looked_for(request) {
             return self.renewed(request, *renewal, answer, now, actions);
         }
-        match answer.map(GetGroup::reply) {
-            Ok(Ok((group, info, access))) => {
+        let Some(decode) = self.in_flight.decode_of(request) else { return };
+        match decode(answer) {
+            Ok(Body::Group(GroupBody::Info(group, info, access, _))) => {
                 let users = info.members.iter().map(|(user, _)| user.clone()).collect();
                 self.lookups.push((request, Lookup::Names(group, info, access)));
                 actions.push(Action::Name(request, users));
             }
-            Ok(Err(other)) => self.answer(request, Ok(other.into()), now, actions),
-            Err(refusal) => self.answer(request, Err(refusal), now, actions),
+            result => self.answer(request, result, now, actions),
         }
     }
 

@@ -2,10 +2,12 @@
 
 use actors::ids::{Conversation, UserId};
 use actors::message::Refusal;
+use actors::packet::GetPresence;
 use actors::session::{Output, RequestRef};
 
 use super::action::{Action, done, refuse};
 use super::in_flight::RequestSubject;
+use super::leader_requests::Relayed;
 use super::rules::Connection;
 use super::wire::{Code, Error, PresenceRequest, TypingRequest};
 use super::{Limits, Now};
@@ -28,6 +30,8 @@ impl Connection {
                     return actions.push(refuse(id, error));
                 }
                 let request = self.in_flight.start(id, None, RequestSubject::Nothing);
+                // The session answers like a leader, with the presence of all these users.
+                self.in_flight.set_decode(request, GetPresence::decode);
                 self.session.watch(request, users, now.running, out);
             }
             PresenceRequest::Unwatch(users) => {

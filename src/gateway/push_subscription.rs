@@ -1,7 +1,7 @@
 //! Push subscriptions: the request `device.push`, with which a browser asks for notifications while
 //! no page is open.
 
-use actors::packet::Question;
+use actors::packet::Subscribe;
 use actors::session::RequestRef;
 
 use super::action::{Action, refuse};
@@ -43,9 +43,8 @@ impl Connection {
         };
         self.in_flight.rename(request, RequestSubject::PushKey(key));
         let subscription = Some(subscription).filter(|text| !text.is_empty());
-        let question = Question::Subscribe { device, subscription };
         let mut out = Vec::new();
-        self.session.question(request, question, now.running, &mut out);
+        self.ask(request, Subscribe { device, subscription }, now, &mut out);
         self.carry(out, now, actions);
     }
 }

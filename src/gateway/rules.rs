@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use actors::ids::{DeviceId, Number, ShardId, Timestamp};
 use actors::message::{Refusal, Send};
-use actors::packet::Question;
 use actors::router::Inbound;
 use actors::session::{Output, RequestRef, Session};
 
@@ -330,7 +329,7 @@ impl Connection {
             Request::Presence(asked) => self.presence(id, asked, limits, now, &mut out, actions),
             Request::Signal(asked) => self.signal(id, asked, limits, now, actions),
             Request::People(asked) => self.people(id, *asked, now, &mut out, actions),
-            Request::Devices => self.ask(id, Question::Devices, now, &mut out),
+            Request::Devices => self.list_devices(id, now, &mut out),
             Request::RemoveDevice(device) => self.remove_device(id, device, now, &mut out),
             Request::Subscribe(subscription) => self.subscribe(id, subscription, actions),
         }
@@ -371,21 +370,6 @@ impl Connection {
             self.order.under_way(mark);
         }
         self.session.send(request, send, now.running, out);
-    }
-
-    pub(super) fn ask(
-        &mut self,
-        id: Option<Box<str>>,
-        question: Question,
-        now: Now,
-        out: &mut Vec<Output>,
-    ) {
-        let named = match &question {
-            Question::RemoveDevice { device, .. } => RequestSubject::Device(device.clone()),
-            _ => RequestSubject::Nothing,
-        };
-        let request = self.in_flight.start(id, None, named);
-        self.session.question(request, question, now.running, out);
     }
 
     /// Converts outputs of the session into actions.

@@ -125,6 +125,14 @@ async fn requests_are_answered_once_and_refused_by_name() {
 }
 
 #[tokio::test]
+async fn an_answer_of_another_type_is_no_success() {
+    let node = node(|_| ());
+    let mut client = node.open().await;
+    client.ask("1", "blocked", json!({})).await;
+    assert_eq!(client.hear().await["err"]["code"], json!("unavailable"));
+}
+
+#[tokio::test]
 async fn no_message_overtakes_a_temporarily_refused_one() {
     let node = node(|_| ());
     let mut client = node.open().await;

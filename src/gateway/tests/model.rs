@@ -203,6 +203,10 @@ pub(super) fn answers(packet: LeaderRequest, refusal: Option<Refusal>) -> Vec<Sh
         {
             vec![ShardEvent::Answer { request, answer: done() }]
         }
+        // This answer has the wrong type.
+        ShardRequest::Question { request, question: Question::Blocked } => {
+            vec![ShardEvent::Answer { request, answer: done() }]
+        }
         ShardRequest::Question { request, question: Question::Access } => {
             vec![ShardEvent::Answer { request, answer: reply::<GetAccess>(Box::default()) }]
         }

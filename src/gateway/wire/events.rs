@@ -6,10 +6,7 @@ use std::time::Duration;
 use actors::ids::{Conversation, DeviceId, MessageId, Number, Timestamp, UserId};
 use actors::message::people::AccountPart;
 use actors::message::{Accepted, Content, DeviceInfo, Entry, EntryKind, Position};
-use actors::packet::{
-    Answer, GetPresence, GetProfile, GetProgress, GetSettings, ListBlocked, ListDevices,
-    ListGroups, Presence, SendSignal, Signal, Wire,
-};
+use actors::packet::{Presence, Signal};
 
 use super::delivery::{CatchUpPosition, NoContent, PongStatus};
 use super::devices::{DevicesResponse, SubscribeResponse};
@@ -132,25 +129,6 @@ pub(crate) enum Body {
     Presence(Vec<(UserId, Presence)>),
     /// Result of a request about blocking, settings or profiles.
     People(PeopleBody),
-}
-
-impl From<Answer> for Body {
-    fn from(answer: Answer) -> Self {
-        // `Connection::told` adds the members' names to a group. All other replies have no content.
-        ListDevices::reply(answer)
-            .map(Self::Devices)
-            .or_else(|it| ListGroups::reply(it).map(GroupBody::List).map(Self::Group))
-            .or_else(|it| GetProgress::reply(it).map(GroupBody::Receipts).map(Self::Group))
-            .or_else(|it| GetPresence::reply(it).map(Self::Presence))
-            .or_else(|it| ListBlocked::reply(it).map(PeopleBody::Blocked).map(Self::People))
-            .or_else(|it| GetProfile::reply(it).map(PeopleBody::Profile).map(Self::People))
-            .or_else(|it| {
-                GetSettings::reply(it)
-                    .map(|(set, more)| Self::People(PeopleBody::Settings(set, more)))
-            })
-            .or_else(|it| SendSignal::reply(it).map(Self::Told))
-            .unwrap_or(Self::Done)
-    }
 }
 
 outgoing! {

@@ -46,7 +46,7 @@ pub(crate) use group_requests::GroupRequest;
 pub(crate) use login::Login;
 pub(crate) use nodes::Greeting;
 pub(crate) use operations::{COMMON_ERRORS, OPS, Op};
-pub(crate) use people::PeopleRequest;
+pub(crate) use people::{PeopleBody, PeopleRequest};
 pub(crate) use presence::{PresenceRequest, TypingRequest};
 pub(crate) use request::{Frame, FrameError, Request, decode};
 pub(crate) use shape::Shape;
