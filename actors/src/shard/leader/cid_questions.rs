@@ -1,14 +1,13 @@
 //! Questions before a send: tells a session whether a `cid` is free, and reserves id and storage.
 
 use super::load_queue::needed_read;
-use super::questions::MailboxQuestion;
+use super::questions::Asked;
 use super::{Output, ShardLeader};
 use crate::ids::UserId;
 use crate::mailbox::cids::{Cids, LISTED_MAX};
 use crate::mailbox::rules::Mailbox;
 use crate::message::CidUse;
-use crate::packet::{Answer, Cost, MessageClaim, Question, Requester, Reserved, Verdict};
-use crate::shard::replica::Replica;
+use crate::packet::{Answer, Cost, MessageClaim, Requester, Reserved, Verdict};
 use crate::shard::state::State;
 
 /// Maximum number of undecided questions. A session without an answer asks again.
@@ -44,28 +43,23 @@ impl CidQuestions {
     }
 }
 
-impl ShardLeader {
-    /// Answers a question, or keeps it while it is undecided.
-    pub(super) fn answer_cids(
+impl Asked<'_> {
+    /// Answers a question about client ids, or keeps it while it is undecided.
+    pub(super) fn check_cids(
         &mut self,
-        replica: &mut Replica,
-        asked: MailboxQuestion,
-        out: &mut Vec<Output>,
+        uses: Vec<CidUse>,
+        claims: Option<Vec<MessageClaim>>,
+        all: bool,
     ) {
-        let MailboxQuestion { user, requester, question } = asked;
-        let (uses, claims, all) = match question {
-            Question::Cids { uses, all } => (uses, None, all),
-            Question::Reserve { claims, all } => {
-                (claims.iter().map(|claim| claim.cid).collect(), Some(claims), all)
-            }
-            _ => return,
-        };
+        let (user, requester) = (self.user.clone(), self.requester);
         let asked = CidQuestion { user, requester, uses, claims, all };
-        if !self.decide_cids(replica.state(), &asked, out) {
-            self.cid_questions.keep(asked);
+        if !self.leader.decide_cids(self.replica.state(), &asked, self.out) {
+            self.leader.cid_questions.keep(asked);
         }
     }
+}
 
+impl ShardLeader {
     /// Tries the undecided questions again.
     pub(super) fn retry_cids(&mut self, state: &State, out: &mut Vec<Output>) {
         for question in std::mem::take(&mut self.cid_questions.undecided) {

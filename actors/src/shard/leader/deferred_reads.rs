@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::Output;
 use super::pending_cids::PendingCids;
-use super::questions::MailboxQuestion;
+use super::read_your_writes::MailboxQuestion;
 use crate::message::CidUse;
 use crate::shard::state::State;
 

@@ -4,13 +4,13 @@
 //! erase them, too, and a user who may not erase a message must learn why.
 
 use super::pending_replies::PendingReply;
-use super::questions::MailboxQuestion;
+use super::questions::Asked;
 use super::search::Search;
 use super::{Output, ShardLeader};
 use crate::ids::{Conversation, MessageId, Timestamp, UserId, millis};
 use crate::mailbox::change::Change;
 use crate::message::{Entry, EntryKind, Refusal};
-use crate::packet::{Question, Requester};
+use crate::packet::Requester;
 use crate::shard::replica::Replica;
 
 /// Request to erase a message that the ledger does not know any more.
@@ -23,32 +23,24 @@ pub(super) struct ErasureRequest {
     pub(super) is_admin: bool,
 }
 
-impl ShardLeader {
+impl Asked<'_> {
     /// Handles the request of a user to erase a message that this mailbox has accepted.
-    pub(super) fn erase_message(
-        &mut self,
-        replica: &mut Replica,
-        asked: MailboxQuestion,
-        wall: Timestamp,
-        out: &mut Vec<Output>,
-    ) {
-        let MailboxQuestion { user: owner, requester, question } = asked;
-        let Question::EraseMessage { by, mid } = question else { return };
-        if replica.state().level() < 2 {
-            return out.push(Output::refusal(requester, Refusal::Upgrading));
-        }
-        let since = Timestamp(wall.0.saturating_sub(millis(self.quota.erase_within)));
-        let mailbox = replica.state().mailbox(&owner);
+    pub(super) fn erase_message(&mut self, by: UserId, mid: MessageId) {
+        let (owner, requester) = (self.user.clone(), self.requester);
+        let since = Timestamp(self.wall.0.saturating_sub(millis(self.leader.quota.erase_within)));
+        let mailbox = self.replica.state().mailbox(&owner);
         if let Some(mailbox) = mailbox.filter(|it| !it.is_erased() && !it.has_accepted(mid)) {
             let is_admin = mailbox.group().is_some_and(|group| group.is_admin(&by));
             let erasure = ErasureRequest { by, mid, since, is_admin };
             let search = Search::for_erasure(owner, requester, mailbox, erasure);
-            return self.start_round(replica, search, out);
+            return self.leader.start_round(self.replica, search, self.out);
         }
         let change = Change::EraseMessage { by, mid, since, place: None };
-        self.propose_erasure(replica, owner, requester, change, out);
+        self.leader.propose_erasure(self.replica, owner, requester, change, self.out);
     }
+}
 
+impl ShardLeader {
     /// Proposes the erasure of a message.
     pub fn propose_erasure(
         &mut self,

@@ -4,10 +4,11 @@
 //! then replaces references to messages of large groups (`group_fetch`), and filters the entries.
 
 use super::group_fetch::Reader;
-use super::questions::MailboxQuestion;
-use super::search::Search;
+use super::search::{Search, SearchRequest};
 use super::{Output, ShardLeader};
+use crate::ids::UserId;
 use crate::message::Refusal;
+use crate::packet::Requester;
 use crate::shard::replica::Replica;
 
 impl ShardLeader {
@@ -15,14 +16,14 @@ impl ShardLeader {
     pub(super) fn search(
         &mut self,
         replica: &Replica,
-        asked: MailboxQuestion,
+        user: UserId,
+        requester: Requester,
+        request: SearchRequest,
         out: &mut Vec<Output>,
     ) {
-        let requester = asked.requester;
-        let mailbox = replica.state().mailbox(&asked.user).ok_or(Refusal::NotFound);
-        match mailbox.and_then(|mailbox| Search::for_question(asked, mailbox)) {
-            Ok(Some(search)) => self.start_round(replica, search, out),
-            Ok(None) => {}
+        let mailbox = replica.state().mailbox(&user).ok_or(Refusal::NotFound);
+        match mailbox.and_then(|mailbox| Search::for_request(user, requester, request, mailbox)) {
+            Ok(search) => self.start_round(replica, search, out),
             Err(refusal) => out.push(Output::refusal(requester, refusal)),
         }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Output;
-use super::questions::MailboxQuestion;
+use super::read_your_writes::MailboxQuestion;
 use crate::features::request::LaterReply;
 use crate::ids::{SessionId, UserId};
 use crate::mailbox::change::Change;

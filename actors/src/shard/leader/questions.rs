@@ -1,6 +1,8 @@
 //! Questions: carries out the rules of typed requests, and handles those that need the leader.
 
 use super::pending_replies::PendingReply;
+use super::read_your_writes::{MailboxQuestion, OwnRead};
+use super::search::SearchRequest;
 use super::{Output, ShardLeader};
 use crate::directory;
 use crate::features::request::{Failure, LaterReply, Plan, Rule, View};
@@ -8,18 +10,10 @@ use crate::ids::{Epoch, SessionId, Timestamp, UserId};
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::Mailbox;
 use crate::message::{Limit, Refusal, bots, sign_in};
-use crate::packet::{self, Answer, Handler, Question, Request, Requester, Wire};
+use crate::packet::{self, Answer, Handler, Request, Requester, Wire};
 use crate::register;
 use crate::shard::replica::Replica;
 use crate::shard::state::{Command, State};
-
-/// Question to one mailbox, with its sender.
-pub(super) struct MailboxQuestion {
-    /// Owner of the mailbox.
-    pub(super) user: UserId,
-    pub(super) requester: Requester,
-    pub(super) question: Question,
-}
 
 /// Request that the leader handles at this moment.
 pub(super) struct Asked<'a> {
@@ -66,8 +60,15 @@ macro_rules! handlers {
 }
 
 handlers! {
-    CheckCids: |at, request| at.pass(request, ShardLeader::answer_cids);
-    Reserve: |at, request| at.pass(request, ShardLeader::answer_cids);
+    CheckCids: |at, request| {
+        at.check_cids(request.uses, None, request.all);
+        Ok(None)
+    };
+    Reserve: |at, request| {
+        let uses = request.claims.iter().map(|claim| claim.cid).collect();
+        at.check_cids(uses, Some(request.claims), request.all);
+        Ok(None)
+    };
     ReserveForGroup: |at, request| {
         at.leader.reserve(at.replica.state(), &at.user, at.requester, &request.claim)?;
         Ok(Some(Box::default()))
@@ -75,26 +76,31 @@ handlers! {
     FindCopy: |at, request| {
         found(at.leader.pending_cids.has_copy(at.state(), &at.user, request.cid))
     };
-    ListConversations: |at, request| at.defer(request);
-    ReadHistory: |at, request| at.defer(request);
+    ListConversations: |at, request| at.defer(SearchRequest::Conversations(request));
+    ReadHistory: |at, request| at.defer(SearchRequest::History(request));
     ReadGroupLog: |at, request| {
-        at.pass(request, |leader, replica, asked, out| leader.search(replica, asked, out))
+        let request = SearchRequest::GroupLog(request);
+        at.leader.search(at.replica, at.user.clone(), at.requester, request, at.out);
+        Ok(None)
     };
     EraseMessage: |at, request| {
         at.view().known()?;
-        let wall = at.wall;
-        at.pass(request, |leader, replica, asked, out| {
-            leader.erase_message(replica, asked, wall, out)
-        })
+        at.view().since(request.level())?;
+        at.erase_message(request.by, request.mid);
+        Ok(None)
     };
     FindErasure: |at, request| found(at.mailbox().is_ok_and(|it| it.has_erased(request.mid)));
-    ListDevices: |at, request| {
+    ListDevices: |at, _| {
         at.view().account()?;
-        at.pass(request, ShardLeader::list_devices)
+        let asked = at.question(OwnRead::Devices);
+        at.leader.list_devices(at.replica, asked, at.out);
+        Ok(None)
     };
-    ListGroups: |at, request| {
+    ListGroups: |at, _| {
         at.view().account()?;
-        at.pass(request, ShardLeader::own_question)
+        let asked = at.question(OwnRead::Groups);
+        at.leader.own_question(at.replica, asked, at.out);
+        Ok(None)
     };
     InspectGroup: |at, _| Ok(Some(at.state().inspect_group(&at.user)?));
     MayAdd: |at, request| {
@@ -161,22 +167,16 @@ impl Asked<'_> {
         Mailbox::view(self.mailbox().ok(), self.state().level(), self.epoch)
     }
 
-    /// Passes the request to a part of the leader.
-    fn pass<T>(
-        &mut self,
-        request: impl Into<Question>,
-        part: impl FnOnce(&mut ShardLeader, &mut Replica, MailboxQuestion, &mut Vec<Output>),
-    ) -> Handled<T> {
-        let (user, requester) = (self.user.clone(), self.requester);
-        let asked = MailboxQuestion { user, requester, question: request.into() };
-        part(self.leader, self.replica, asked, self.out);
-        Ok(None)
+    fn question(&self, read: OwnRead) -> MailboxQuestion {
+        MailboxQuestion { user: self.user.clone(), requester: self.requester, read }
     }
 
     /// Lets a list or page wait for the earlier writes of its user.
-    fn defer<T>(&mut self, request: impl Into<Question>) -> Handled<T> {
+    fn defer<T>(&mut self, request: SearchRequest) -> Handled<T> {
         self.view().live()?;
-        self.pass(request, |leader, _, asked, out| leader.deferred_reads.push(asked, out))
+        let asked = self.question(OwnRead::Search(request));
+        self.leader.deferred_reads.push(asked, self.out);
+        Ok(None)
     }
 
     fn tell_worker<T>(&mut self, output: Output) -> Handled<T> {

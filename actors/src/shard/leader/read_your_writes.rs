@@ -15,14 +15,29 @@
 use std::time::Duration;
 
 use super::pending_replies::PendingReply;
-use super::questions::MailboxQuestion;
+use super::search::SearchRequest;
 use super::{Output, ShardLeader};
 use crate::ids::{Conversation, DeviceId, Seq, UserId};
 use crate::mailbox::change::Change;
 use crate::message::Refusal;
-use crate::packet::{Answer, Question};
+use crate::packet::{Answer, Requester};
 use crate::shard::replica::{Origin, Replica};
 use crate::shard::state::Command;
+
+/// Question of a user to the own mailbox, with its sender.
+pub(super) struct MailboxQuestion {
+    /// Owner of the mailbox.
+    pub(super) user: UserId,
+    pub(super) requester: Requester,
+    pub(super) read: OwnRead,
+}
+
+/// List or page that must contain the earlier writes of its user.
+pub(super) enum OwnRead {
+    Devices,
+    Groups,
+    Search(SearchRequest),
+}
 
 impl ShardLeader {
     /// Records the report that a user has read a conversation up to `seq`, before it is proposed.
@@ -83,7 +98,7 @@ impl ShardLeader {
         out: &mut Vec<Output>,
     ) {
         // A session would attach again, so its questions are answered without this wait.
-        let is_list_of_groups = matches!(asked.question, Question::Groups);
+        let is_list_of_groups = matches!(asked.read, OwnRead::Groups);
         let is_on_disk = replica.state().cold(&asked.user).is_some();
         if is_on_disk || !self.pending_cids.is_complete() && !is_list_of_groups {
             // The requester repeats the question.
@@ -134,16 +149,18 @@ impl ShardLeader {
         asked: MailboxQuestion,
         out: &mut Vec<Output>,
     ) {
-        if !matches!(asked.question, Question::Groups | Question::Devices) {
-            return self.search(replica, asked, out);
+        let MailboxQuestion { user, requester, read } = asked;
+        match (read, replica.state().mailbox(&user)) {
+            (OwnRead::Search(request), _) => self.search(replica, user, requester, request, out),
+            (OwnRead::Devices, Some(mailbox)) => {
+                let devices = mailbox.devices_seen(replica.state().terms());
+                out.push(Output::Devices(user, requester, devices));
+            }
+            (OwnRead::Groups, Some(mailbox)) => {
+                out.push(Output::answer(requester, Ok(Answer::Groups(mailbox.groups()))));
+            }
+            (_, None) => out.push(Output::refusal(requester, Refusal::NotFound)),
         }
-        let mailbox = replica.state().mailbox(&asked.user);
-        if let (Question::Devices, Some(mailbox)) = (&asked.question, mailbox) {
-            let devices = mailbox.devices_seen(replica.state().terms());
-            return out.push(Output::Devices(asked.user, asked.requester, devices));
-        }
-        let answer = mailbox.map(|mailbox| Answer::Groups(mailbox.groups()));
-        out.push(Output::answer(asked.requester, answer.ok_or(Refusal::NotFound)));
     }
 }
 

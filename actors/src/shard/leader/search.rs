@@ -8,14 +8,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::erase_message::ErasureRequest;
-use super::questions::MailboxQuestion;
 use super::{Output, RunPurpose};
 use crate::ids::{Epoch, Number, Timestamp, UserId};
 use crate::mailbox::log::{ReadResult, SealedRun};
 use crate::mailbox::rules::Mailbox;
 use crate::message::history::{ConversationSummary, HistoryFilter, LIMIT_MAX};
 use crate::message::{Entry, Refusal};
-use crate::packet::{Answer, Question, Requester};
+use crate::packet::{Answer, ListConversations, ReadGroupLog, ReadHistory, Requester};
 use crate::shard::state::State;
 
 /// Maximum number of questions waiting for the disk, and of questions waiting for messages of large
@@ -32,6 +31,13 @@ const ADMIN_ROUNDS_MAX: u32 = 256;
 const CLOCKS_APART: Duration = Duration::from_secs(600);
 /// Approximate maximum size of the messages in one answer, in bytes.
 const BYTES_MAX: usize = 1024 * 1024;
+
+/// Request that a search answers.
+pub(super) enum SearchRequest {
+    Conversations(ListConversations),
+    History(ReadHistory),
+    GroupLog(ReadGroupLog),
+}
 
 /// Kind of question, and the results so far.
 enum Query {
@@ -124,18 +130,19 @@ impl SearchQueue {
 }
 
 impl Search {
-    /// Creates the search for a question, or returns its refusal. Returns `None` if the question is
-    /// not about chats or messages.
-    pub(super) fn for_question(
-        asked: MailboxQuestion,
+    /// Creates the search for a request to the mailbox of `user`, or returns its refusal.
+    pub(super) fn for_request(
+        user: UserId,
+        requester: Requester,
+        request: SearchRequest,
         mailbox: &Mailbox,
-    ) -> Result<Option<Self>, Refusal> {
-        let by = match &asked.question {
-            Question::GroupLog { by, .. } => by.clone(),
-            _ => asked.user.clone(),
+    ) -> Result<Self, Refusal> {
+        let by = match &request {
+            SearchRequest::GroupLog(request) => request.by.clone(),
+            SearchRequest::Conversations(_) | SearchRequest::History(_) => user.clone(),
         };
-        let query = match asked.question {
-            Question::Conversations { before, limit } => {
+        let query = match request {
+            SearchRequest::Conversations(ListConversations { before, limit }) => {
                 let limit = usize::from(limit.clamp(1, LIMIT_MAX));
                 let mut conversations = mailbox.conversations(before, limit + 1);
                 let more = conversations.len() > limit;
@@ -146,8 +153,8 @@ impl Search {
                     .map(|(conversation, _)| conversation.newest);
                 Query::Conversations { conversations, epoch: mailbox.epoch(), more }
             }
-            Question::History(wanted) => messages(*wanted, mailbox, None),
-            Question::GroupLog { by, mut wanted } => {
+            SearchRequest::History(ReadHistory { wanted }) => messages(*wanted, mailbox, None),
+            SearchRequest::GroupLog(ReadGroupLog { by, mut wanted }) => {
                 let group = mailbox.group().ok_or(Refusal::NotFound)?;
                 let joined = group.joined().get(&by).copied().ok_or(Refusal::NotAMember)?;
                 if group.is_writer(&by) {
@@ -156,9 +163,8 @@ impl Search {
                 wanted.floor = Number(joined.0);
                 messages(*wanted, mailbox, None)
             }
-            _ => return Ok(None),
         };
-        Ok(Some(Self::new(asked.user, by, asked.requester, mailbox, query)))
+        Ok(Self::new(user, by, requester, mailbox, query))
     }
 
     /// Creates the search for a message that a user erases.

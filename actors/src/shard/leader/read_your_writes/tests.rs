@@ -13,7 +13,7 @@ use crate::mailbox::rules::Policy;
 use crate::message::group::{Call, LinkHash, News};
 use crate::message::history::HistoryFilter;
 use crate::message::{CidUse, Content, EntryKind, Extra, Send};
-use crate::packet::{Envelope, EnvelopeKind, LeaderRequest, ShardEvent, ShardRequest};
+use crate::packet::{Envelope, EnvelopeKind, LeaderRequest, Question, ShardEvent, ShardRequest};
 use crate::shard::leader::Quota;
 use crate::shard::leader::deferred_reads::SETTLED_WITHIN;
 use crate::shard::raft_log::{LogPosition, RaftLog};
