@@ -77,11 +77,11 @@ pub(crate) mod to {
 macro_rules! requests {
     ($(
         $(#[$doc:meta])*
-        $name:ident $fields:tt -> $reply:ty, to $owner:ident, level $level:expr
+        $name:ident $fields:tt -> $reply:ty, to $owner:ident $(, level $level:expr)?
         $(, |$view:pat_param| $plan:expr)?;
     )*) => {$(
         requests!(@type $(#[$doc])* $name $fields);
-        requests!(@request $name $fields $reply, $owner, $level);
+        requests!(@request $name $fields $reply, $owner $(, $level)?);
         $(requests!(@rule $name $fields $view, $plan);)?
     )*};
     (@type $(#[$doc:meta])* $name:ident {}) => {
@@ -94,6 +94,12 @@ macro_rules! requests {
         #[derive(Clone)]
         #[allow(missing_docs, reason = "the text of the request explains its fields")]
         pub struct $name { $(pub $field: $type),+ }
+    };
+    (@request $name:ident $fields:tt $reply:ty, $owner:ident) => {
+        compile_error!(concat!(
+            "request `", stringify!($name), "` has no level; after its recipient, write ",
+            "`, level N` with the first level whose programs know the request"
+        ));
     };
     (@request $name:ident { $($field:ident: $type:ty),* } $reply:ty, $owner:ident, $level:expr) => {
         impl $name {
