@@ -67,7 +67,7 @@ impl Accounts {
         to: &Subject<R>,
         request: R,
     ) -> Result<R::Reply, Refusal> {
-        R::result(self.backend.ask(&R::Owner::owner(to), request.into(), self.timeout).await)
+        <dyn Mailboxes>::request(self, to, request).await
     }
 
     /// Like `ask`, but `None` if the mailbox does not exist.

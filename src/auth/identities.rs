@@ -47,7 +47,7 @@ pub trait Mailboxes: Sync {
 
 impl dyn Mailboxes + '_ {
     /// Sends a typed request.
-    pub(super) async fn request<R: Wire<Owner: Address>>(
+    pub(crate) async fn request<R: Wire<Owner: Address>>(
         &self,
         to: &Subject<R>,
         request: R,
