@@ -58,12 +58,6 @@ impl mailbox::Port for WorkerPort {
     }
 }
 
-impl group::Port for WorkerPort {
-    fn carry_out(&self, group: &UserId, output: group::Output) {
-        self.worker.send(Msg::Group(self.shard, self.term, group.clone(), output));
-    }
-}
-
 impl user::Port for WorkerPort {
     fn carry_out(&self, user: &UserId, outputs: Vec<user_rules::Output>) {
         self.worker.send(Msg::User(self.shard, self.term, user.clone(), outputs));
@@ -71,6 +65,19 @@ impl user::Port for WorkerPort {
 
     fn idle(&self, actor: ActorId, user: &UserId, known: user_rules::User) {
         self.worker.send(Msg::UserIdle(actor, user.clone(), known));
+    }
+}
+
+/// Sends the outputs of a group's actor to the worker, with the serial number of the actor.
+pub(super) struct GroupPort {
+    pub(super) worker: Arc<dyn Host>,
+    pub(super) shard: ShardId,
+    pub(super) serial: u64,
+}
+
+impl group::Port for GroupPort {
+    fn carry_out(&self, group: &UserId, output: group::Output) {
+        self.worker.send(Msg::Group(self.shard, self.serial, group.clone(), output));
     }
 }
 

@@ -468,67 +468,28 @@ impl ConnectedUsers {
 
 #[cfg(test)]
 mod tests {
-    use ractor::{Actor, ActorProcessingErr, ActorRef};
-    use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-
     use super::super::Msg;
-    use super::super::actor::Actors;
+    use super::super::tests::WorkerInbox;
     use super::*;
     use crate::ids::{BootId, Epoch, Timestamp};
     use crate::message::{Position, Resumed};
     use crate::packet::Start;
 
-    /// Replaces the worker and forwards its messages to the test.
-    struct Probe;
-
-    impl Actor for Probe {
-        type Msg = Msg;
-        type State = UnboundedSender<Msg>;
-        type Arguments = UnboundedSender<Msg>;
-
-        async fn pre_start(
-            &self,
-            _: ActorRef<Msg>,
-            heard: UnboundedSender<Msg>,
-        ) -> Result<Self::State, ActorProcessingErr> {
-            Ok(heard)
-        }
-
-        async fn handle(
-            &self,
-            _: ActorRef<Msg>,
-            message: Msg,
-            heard: &mut Self::State,
-        ) -> Result<(), ActorProcessingErr> {
-            let _test_has_ended = heard.send(message);
-            Ok(())
-        }
-    }
-
     struct Fixture {
         users: ConnectedUsers,
-        heard: UnboundedReceiver<Msg>,
+        heard: WorkerInbox,
     }
 
     impl Fixture {
         async fn new() -> Self {
-            let (sender, receiver) = unbounded_channel();
-            let (worker, _) = Actor::spawn(None, Probe, sender).await.expect("the probe starts");
-            let actors = Actors::start(&worker).await.expect("the supervisors start");
-            let users = ConnectedUsers::new(Arc::new(actors), rules::Limits::default());
-            Self { users, heard: receiver }
-        }
-
-        async fn hears(&mut self) -> Msg {
-            const PATIENCE: Duration = Duration::from_secs(30);
-            let message = tokio::time::timeout(PATIENCE, self.heard.recv()).await;
-            message.expect("the actor sends a message in time").expect("the probe is running")
+            let (heard, host) = WorkerInbox::with_host().await;
+            Self { users: ConnectedUsers::new(host, rules::Limits::default()), heard }
         }
 
         /// Waits for the next outputs of the user's actor.
         async fn outputs(&mut self) -> Vec<rules::Output> {
             loop {
-                if let Msg::User(_, _, _, outputs) = self.hears().await {
+                if let Msg::User(_, _, _, outputs) = self.heard.receive().await {
                     return outputs;
                 }
             }
@@ -555,7 +516,7 @@ mod tests {
             self.users.stop_idle(Duration::from_secs(1));
             self.users.stop_idle(Duration::from_secs(1) + STOP_AFTER);
             loop {
-                if let Msg::UserIdle(actor, _, known) = self.hears().await {
+                if let Msg::UserIdle(actor, _, known) = self.heard.receive().await {
                     return (actor, known);
                 }
             }

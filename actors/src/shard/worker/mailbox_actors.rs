@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ractor::ActorId;
 
-use super::child_actors::WorkerPort;
+use super::child_actors::{GroupPort, WorkerPort};
 use super::{Child, Host, Kind};
 use crate::group;
 use crate::ids::{Owner, ShardId, UserId};
@@ -26,6 +26,8 @@ pub(super) struct MailboxActors {
 /// Running actor of a mailbox or a group, with its inputs.
 struct RunningActor {
     actor: Handle,
+    /// Number of actors that the worker had started with this one.
+    serial: u64,
     /// Number of inputs sent to the actor, including the undelivered ones.
     sent: u64,
     /// Inputs for the next call of `deliver`.
@@ -84,6 +86,11 @@ impl MailboxActors {
         self.by_owner.contains_key(user)
     }
 
+    /// Returns whether the running actor of an owner has this serial number.
+    pub(super) fn is_current(&self, owner: &UserId, serial: u64) -> bool {
+        self.by_owner.get(owner).is_some_and(|active| active.serial == serial)
+    }
+
     /// Returns the owners of all running actors, in any order.
     pub(super) fn owners(&self) -> impl Iterator<Item = &UserId> {
         self.by_owner.keys()
@@ -124,18 +131,19 @@ impl MailboxActors {
         // Each actor gets its own range of tickets. So the outcome of a failed actor's proposal
         // cannot be mistaken for one of its successor's.
         self.started += 1;
-        let tickets = self.started << 32;
-        let mailbox = mailbox::Arguments { owner: owner.clone(), tickets, port: port.clone() };
+        let (serial, tickets) = (self.started, self.started << 32);
+        let mailbox = mailbox::Arguments { owner: owner.clone(), tickets, port };
         let actor = match owner.kind() {
             Owner::Group => {
+                let port = Arc::new(GroupPort { worker: Arc::clone(&self.host), shard, serial });
                 self.host.start_group(group::Arguments { mailbox, port }).map(Handle::Group)
             }
             _ => self.host.start_mailbox(mailbox).map(Handle::Mailbox),
         };
         let Some(actor) = actor else { return };
         self.owner_of.insert(actor.id(), owner.clone());
-        self.by_owner
-            .insert(owner.clone(), RunningActor { actor, sent: 0, undelivered: Vec::new() });
+        let running = RunningActor { actor, serial, sent: 0, undelivered: Vec::new() };
+        self.by_owner.insert(owner.clone(), running);
     }
 
     /// Returns kind and id of an owner's actor, if it runs.
@@ -203,5 +211,28 @@ impl MailboxActors {
             self.owner_of.remove(&active.actor.id());
             active.actor.stop();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Msg;
+    use super::super::tests::WorkerInbox;
+    use super::*;
+
+    #[tokio::test]
+    async fn an_output_from_before_the_failure_of_the_supervisor_is_not_the_successors() {
+        let (mut inbox, host) = WorkerInbox::with_host().await;
+        let mut actors = MailboxActors::new(host);
+        let club = UserId::parse_owner("g:club").unwrap();
+        let mut serials = Vec::new();
+        for _ in 0..2 {
+            actors.all_gone(Kind::Groups);
+            actors.send_to_group(ShardId(0), 1, &club, group::Input::Release);
+            let Msg::Group(_, serial, ..) = inbox.receive().await else { panic!("another output") };
+            serials.push(serial);
+        }
+        assert!(!actors.is_current(&club, serials[0]));
+        assert!(actors.is_current(&club, serials[1]));
     }
 }

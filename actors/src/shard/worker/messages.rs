@@ -75,7 +75,7 @@ pub enum Msg {
     Stored(Vec<(ShardId, u64)>),
     /// Outputs of a mailbox's send queue, with the term in which its actor was started.
     SendQueue(ShardId, u64, UserId, Vec<send_queue::Output>),
-    /// Output about the waiting messages of a group, with the term in which its actor was started.
+    /// Output about the waiting messages of a group, with the serial number of its actor.
     Group(ShardId, u64, UserId, group::Output),
     /// Outputs of a connected user's actor, with the term in which it was started.
     User(ShardId, u64, UserId, Vec<user::rules::Output>),

@@ -61,6 +61,8 @@ mod recovery;
 mod replica_placement;
 pub(crate) mod run_cache;
 mod signals;
+#[cfg(test)]
+mod tests;
 pub(crate) mod transfer;
 
 use std::collections::BTreeMap;
@@ -195,7 +197,7 @@ impl WorkerCore {
             Msg::SendQueue(shard, term, user, outputs) => {
                 self.send_queue(shard, term, &user, outputs)
             }
-            Msg::Group(shard, term, group, output) => self.group(shard, term, &group, output),
+            Msg::Group(shard, serial, group, output) => self.group(shard, serial, &group, output),
             Msg::User(shard, term, user, outputs) => self.user(shard, term, &user, outputs),
             Msg::UserIdle(actor, user, known) => self.users.user_idle(actor, &user, known),
             Msg::RowsRead(from, read, user) => self.rows_read(from, *read, &user),

@@ -206,17 +206,18 @@ impl WorkerCore {
         self.touch_if_due(shard);
     }
 
-    /// Carries out an output of a group's actor. One from an earlier term is ignored.
+    /// Carries out an output of a group's actor. One of an ended actor is ignored: the leader has
+    /// forgotten its messages, and would subtract the output from those of the successor.
     pub(super) fn group(
         &mut self,
         shard: ShardId,
-        term: u64,
+        serial: u64,
         group: &UserId,
         output: group::Output,
     ) {
         let now = self.now();
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
-        if !hosted.role.serves || hosted.role.term != term {
+        if !hosted.role.serves || !self.mailboxes.is_current(group, serial) {
             return;
         }
         let mut out = std::mem::take(&mut self.spare_outputs);
