@@ -5,8 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use actors::ids::{Cid, Conversation, GroupId, MessageId, Seq, UserId};
+use actors::mailbox::rules::Mailbox;
 use actors::message::EntryKind;
 use actors::message::group::{Call, News};
+use actors::shard::state::State;
 
 /// Entry of the group.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,6 +27,8 @@ pub(crate) struct GroupModel {
     place: BTreeMap<UserId, Option<u64>>,
     /// Newest message that each member has acknowledged or read.
     had: BTreeMap<UserId, Seq>,
+    /// Newest entry whose receipt has reached the group, by member and the entry that added them.
+    confirmed: BTreeMap<(UserId, u64), u64>,
     /// Users removed by a committed request.
     put_out: BTreeSet<UserId>,
     ticks: BTreeMap<UserId, (Seq, Seq)>,
@@ -38,6 +42,7 @@ impl GroupModel {
             order: BTreeMap::new(),
             place: BTreeMap::new(),
             had: BTreeMap::new(),
+            confirmed: BTreeMap::new(),
             put_out: BTreeSet::new(),
             ticks: BTreeMap::new(),
         }
@@ -69,6 +74,17 @@ impl GroupModel {
     pub(crate) fn committed(&mut self, call: &Call) {
         if let Call::Remove(users) = call {
             self.put_out.extend(users.iter().cloned());
+        }
+    }
+
+    /// Records the receipts that the group has applied, if it is in this shard.
+    pub(crate) fn applied(&mut self, state: &State) {
+        let Some(group) = state.mailbox(&self.owner()).and_then(Mailbox::group) else { return };
+        let Some(any) = group.joined().keys().next() else { return };
+        for member in group.progress(any).unwrap() {
+            let since = group.joined()[&member.user].0;
+            let confirmed = self.confirmed.entry((member.user, since)).or_default();
+            *confirmed = member.delivered.0.max(*confirmed);
         }
     }
 
@@ -126,8 +142,13 @@ impl GroupModel {
     /// Ignores entries after the first unknown one. A new member receives later entries, possibly
     /// before the others have received all earlier ones.
     fn members(&self) -> BTreeMap<UserId, u64> {
+        self.members_after(u64::MAX)
+    }
+
+    /// Returns the members after an entry, like `members`.
+    fn members_after(&self, last: u64) -> BTreeMap<UserId, u64> {
         let mut members = BTreeMap::new();
-        let seen = (1..).zip(&self.order).take_while(|(at, (seq, _))| at == *seq);
+        let seen = (1..).zip(self.order.range(..=last)).take_while(|(at, (seq, _))| at == *seq);
         for (_, (seq, fact)) in seen {
             let (by, news) = match fact {
                 Fact::Change(by, news) => (by, news),
@@ -166,9 +187,7 @@ impl GroupModel {
         }
         for (user, since) in &members {
             let mut own = self.order.range(since..).filter(|(_, fact)| fact.is_by(user));
-            if let Some((newest, _)) = own.next_back()
-                && members.iter().any(|(other, joined)| other != user && joined < newest)
-            {
+            if let Some((newest, _)) = own.rfind(|(seq, _)| self.is_receipt_due(user, **seq)) {
                 let reported = self.ticks.get(user).map_or(0, |ticks| ticks.0.0);
                 assert!(
                     reported >= *newest,
@@ -176,6 +195,20 @@ impl GroupModel {
                 );
             }
         }
+    }
+
+    /// Returns whether the message of a present member must get a receipt.
+    ///
+    /// Only a sender who is alone gets none: at the message, or after the removal of the last other
+    /// member, whose receipt the group did not have.
+    fn is_receipt_due(&self, sender: &UserId, seq: u64) -> bool {
+        let mut later = self.order.range(seq..).map(|(at, _)| *at);
+        let Some(alone) = later.find(|at| self.members_after(*at).len() == 1) else { return true };
+        let has_it = |member: (UserId, u64)| {
+            let confirmed = self.confirmed.get(&member).copied().unwrap_or_default();
+            member.0 == *sender || confirmed.max(member.1) >= seq
+        };
+        alone > seq && self.members_after(alone - 1).into_iter().all(has_it)
     }
 }
 
@@ -195,5 +228,26 @@ impl Fact {
 
     fn is_by(&self, user: &UserId) -> bool {
         matches!(self, Self::Post(_, from) if from == user)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_receipt_stays_due_after_its_member_was_removed() {
+        let [ann, bob, cat] = ["ann", "bob", "cat"].map(|name| UserId::parse(name).unwrap());
+        let change = |news| Fact::Change(ann.clone(), news);
+        let created = News::Created { title: "Club".into(), users: vec![ann.clone(), bob.clone()] };
+        let post = Fact::Post(MessageId(1), ann.clone());
+        let mut model = GroupModel::of(&ann);
+        let facts = [change(created), post.clone(), change(News::Removed(vec![bob.clone()])), post];
+        model.order = (1..).zip(facts).collect();
+        model.order.insert(5, change(News::Added { title: "Club".into(), users: vec![cat] }));
+        assert!(!model.is_receipt_due(&ann, 2), "the group never had bob's receipt");
+        model.confirmed.insert((bob, 1), 2);
+        assert!(model.is_receipt_due(&ann, 2));
+        assert!(!model.is_receipt_due(&ann, 4), "ann was alone");
     }
 }

@@ -79,6 +79,7 @@ impl Oracle {
             return;
         }
         self.cursors(replica, after);
+        self.group_model.iter_mut().for_each(|model| model.applied(replica.state()));
         let context = GetEntriesContext::empty(false);
         let entries = replica.log().entries(before + 1, after + 1, None, context).unwrap();
         assert_eq!(entries.len() as u64, after - before, "the log lacks applied entries");
