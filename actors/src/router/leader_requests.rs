@@ -17,7 +17,7 @@ use crate::packet::{
     Reserve, SessionPacket, ShardEvent, ShardRequest, StreamPosition, Subject, Verdict, Wire,
 };
 
-/// Time before an unanswered request is repeated. Every request is safe to repeat.
+/// Time before an unanswered request is repeated, if it [`is_repeatable`].
 const REPEAT_AFTER: Duration = Duration::from_millis(400);
 /// Maximum wait for the sender's own copy of an accepted message.
 const COPIED_WITHIN: Duration = Duration::from_secs(1);
@@ -249,11 +249,12 @@ impl Router {
         let (inbox, mut arrivals) = inbox();
         let session = SessionGuard::open(self, inbox);
         let deadline = clock::monotonic() + within;
+        let patience = if is_repeatable(&ask) { REPEAT_AFTER } else { within };
         let mut next = clock::monotonic();
         loop {
             let request =
                 LeaderRequest { shard, user: user.clone(), session: session.id, ask: ask.clone() };
-            let wait = if self.ask_leader(request).is_ok() { REPEAT_AFTER } else { NO_LEADER_WAIT };
+            let wait = if self.ask_leader(request).is_ok() { patience } else { NO_LEADER_WAIT };
             next = (next + wait).min(deadline);
             while let Ok(inbound) = timeout_at(next.into(), arrivals.recv()).await {
                 // The channel is closed, so no answer can arrive.
@@ -285,6 +286,12 @@ impl Router {
     }
 }
 
+/// Returns whether a leader may get the request twice. If not, the request is sent again only after
+/// a node has answered that it does not lead the shard.
+const fn is_repeatable(ask: &ShardRequest) -> bool {
+    !matches!(ask, ShardRequest::Question { question: Question::Actors { crash: true }, .. })
+}
+
 /// Session of the router that closes when it is dropped, even if the caller was cancelled.
 pub(super) struct SessionGuard<'a> {
     router: &'a Router,
@@ -307,9 +314,33 @@ impl Drop for SessionGuard<'_> {
 #[cfg(test)]
 mod tests {
     use std::iter::empty;
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicU32, Ordering};
 
     use super::*;
     use crate::ids::BootId;
+    use crate::packet::FindActors;
+    use crate::shard::worker::Msg;
+
+    #[tokio::test]
+    async fn an_order_to_crash_is_repeated_only_after_a_node_that_does_not_lead() {
+        let router = Router::new(NodeId(1), BootId(1), 1, empty(), clock::system());
+        let (orders, gateway) = (Arc::new(AtomicU32::new(0)), router.clone());
+        let counted = Arc::clone(&orders);
+        // The worker refuses the first order, and is too busy to answer the second.
+        router.set_workers(vec![Box::new(move |message: Msg| {
+            if let Msg::Ask(ask) = message
+                && counted.fetch_add(1, Ordering::Relaxed) == 0
+            {
+                let tell = ShardEvent::NotLeader { shard: ask.shard };
+                gateway.tell(NodeId(1), SessionPacket { session: ask.session, tell });
+            }
+        })]);
+        router.serves(ShardId(0), 1, true);
+        let bob = UserId::parse("bob").unwrap();
+        let found = router.request(&bob, FindActors { crash: true }, 5 * REPEAT_AFTER).await;
+        assert_eq!((found, orders.load(Ordering::Relaxed)), (Err(Refusal::Unavailable), 2));
+    }
 
     #[tokio::test]
     async fn a_request_ends_with_its_session() {

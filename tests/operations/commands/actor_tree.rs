@@ -52,9 +52,8 @@ async fn crashed_actors_return_and_lose_no_message() {
             assert_eq!(recipient.event("message").await["d"]["body"], number.to_string());
         }
         assert!(id(&crashed).is_some(), "{crashed}");
-        // A node repeats an order whose answer is late, and the actors then fail again.
         eventually("the tree should count the restart", || async {
-            (total(&done(&cluster, &["actors"]).await, kind, "restarts") > 0).then_some(())
+            (total(&done(&cluster, &["actors"]).await, kind, "restarts") == 1).then_some(())
         })
         .await;
         let found = done(&cluster, &["actors", &option, name]).await;
