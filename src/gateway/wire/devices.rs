@@ -15,8 +15,7 @@ incoming! {
     /// Device to remove.
     pub(super) struct RemoveDeviceRequest {
         /// Name of the device.
-        #[schema(value_type = Device)]
-        pub device: DeviceId = read_device,
+        pub device: DeviceId as Device = read_device,
     }
 
     /// Push subscription of the client's browser.
@@ -51,11 +50,10 @@ outgoing! {
     /// Device with its last activity and its position in the user's log.
     struct DeviceStatus<'a> {
         /// Name of the device.
-        #[schema(value_type = Device)]
-        device: &'a DeviceId,
+        device: &'a DeviceId as Device,
         /// Name of the device for people. Missing if no login has given one.
-        #[schema(value_type = Option<DeviceLabel>, nullable = false)]
-        label: Option<&'a str>,
+        #[schema(nullable = false)]
+        label: Option<&'a str> as Option<DeviceLabel>,
         /// Time of the device's last activity, in milliseconds since the Unix epoch.
         last_seen_ms: u64,
         /// Number of the newest log entry that the device has acknowledged.

@@ -9,18 +9,19 @@ use super::writer::Writer;
 
 /// Declares structs that give both the schema and the encoding of a reply or an event.
 ///
-/// The fields are written in their order. A field that is `None` is left out.
+/// A field is `name: Type as Schema`. Only a type without a schema of its own needs `as`. The
+/// fields are written in their order, and one that is `None` is left out.
 macro_rules! outgoing {
     ($(
         $(#[$about:meta])*
         $vis:vis struct $name:ident $(<$life:lifetime>)? {
-            $($(#[$field_about:meta])* $field_vis:vis $field:ident: $type:ty,)*
+            $($(#[$field_about:meta])* $field_vis:vis $field:ident: $type:ty $(as $schema:ty)?,)*
         }
     )*) => {$(
         #[derive(utoipa::ToSchema)]
         $(#[$about])*
         $vis struct $name $(<$life>)? {
-            $($(#[$field_about])* $field_vis $field: $type,)*
+            $($(#[$field_about])* $(#[schema(value_type = $schema)])? $field_vis $field: $type,)*
         }
 
         impl $(<$life>)? $crate::gateway::wire::encode::Encode for $name $(<$life>)? {

@@ -138,8 +138,7 @@ outgoing! {
     /// Error of a refused request.
     pub(super) struct RequestError<'a> {
         /// Machine-readable reason.
-        #[schema(value_type = Code)]
-        code: &'a str,
+        code: &'a str as Code,
         /// Explanation for developers. With the code `bad_request`, the text begins with the name
         /// of the wrong field.
         message: &'a str,

@@ -14,19 +14,21 @@ use crate::protocol::names;
 
 /// Declares structs that give both the schema and the decoding of a request.
 ///
-/// After each field stands its reader, a function from [`Field`] to the field's type. The fields
-/// are read in their order, and the first error counts.
+/// A field is `name: Type as Schema = reader`. The reader is a function from [`Field`] to the type.
+/// Only a type without a schema of its own needs `as`. The fields are read in their order, and the
+/// first error counts.
 macro_rules! incoming {
     ($(
         $(#[$about:meta])*
         $vis:vis struct $name:ident {
-            $($(#[$field_about:meta])* $field_vis:vis $field:ident: $type:ty = $read:expr,)*
+            $($(#[$field_about:meta])*
+            $field_vis:vis $field:ident: $type:ty $(as $schema:ty)? = $read:expr,)*
         }
     )*) => {$(
         #[derive(utoipa::ToSchema)]
         $(#[$about])*
         $vis struct $name {
-            $($(#[$field_about])* $field_vis $field: $type,)*
+            $($(#[$field_about])* $(#[schema(value_type = $schema)])? $field_vis $field: $type,)*
         }
 
         impl $crate::gateway::wire::field::Incoming for $name {

@@ -13,7 +13,9 @@ use crate::protocol::schemas::{self, Conv, Role, User};
 macro_rules! group_changes {
     ($(
         $(#[$about:meta])*
-        $change:ident = $name:tt { $($(#[$field_about:meta])* $field:ident: $type:ty,)* }
+        $change:ident = $name:tt {
+            $($(#[$field_about:meta])* $field:ident: $type:ty $(as $schema:ty)?,)*
+        }
     )*) => {
         /// Change of a group. The field `change` names the kind of change.
         #[derive(ToSchema)]
@@ -32,7 +34,7 @@ macro_rules! group_changes {
                 /// Member who made the change.
                 #[schema(value_type = User)]
                 by: &'a UserId,
-                $($(#[$field_about])* $field: $type,)*
+                $($(#[$field_about])* $(#[schema(value_type = $schema)])? $field: $type,)*
             },
         )*}
 
@@ -56,8 +58,7 @@ group_changes! {
         /// Title of the group.
         title: &'a str,
         /// Names of all members.
-        #[schema(value_type = Vec<User>)]
-        users: &'a [UserId],
+        users: &'a [UserId] as Vec<User>,
     }
     /// New title, icon, status text or permission to post. Values that the admin did not set are
     /// missing. An empty string means that the value was removed.
@@ -73,8 +74,8 @@ group_changes! {
         #[schema(nullable = false)]
         status: Option<&'a str>,
         /// Members who can post.
-        #[schema(nullable = false, value_type = Option<schemas::Posters>)]
-        post: Option<&'a str>,
+        #[schema(nullable = false)]
+        post: Option<&'a str> as Option<schemas::Posters>,
     }
     /// The `users` have joined. A user who joined by the group's link is `by` and the only one of
     /// `users`. Otherwise `by` is an admin.
@@ -83,15 +84,13 @@ group_changes! {
         /// Title of the group.
         title: &'a str,
         /// Names of the new members.
-        #[schema(value_type = Vec<User>)]
-        users: &'a [UserId],
+        users: &'a [UserId] as Vec<User>,
     }
     /// An admin has removed the `users`.
     #[schema(title = "GroupMembersRemoved")]
     Removed = "removed" {
         /// Names of the removed members.
-        #[schema(value_type = Vec<User>)]
-        users: &'a [UserId],
+        users: &'a [UserId] as Vec<User>,
     }
     /// The member `by` has left.
     #[schema(title = "GroupMemberLeft")]
@@ -101,11 +100,9 @@ group_changes! {
     #[schema(title = "GroupRoleChanged")]
     Role = "role" {
         /// User name of the member.
-        #[schema(value_type = User)]
-        user: &'a UserId,
+        user: &'a UserId as User,
         /// New role of the member.
-        #[schema(value_type = Role)]
-        role: &'a str,
+        role: &'a str as Role,
     }
 }
 

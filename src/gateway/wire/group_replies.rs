@@ -30,15 +30,13 @@ outgoing! {
     /// Id of the created group.
     pub(super) struct CreateGroupResponse<'a> {
         /// Id of the group. `g:` and this id together name the group's conversation.
-        #[schema(value_type = Group)]
-        group: &'a GroupId,
+        group: &'a GroupId as Group,
     }
 
     /// Group with its members.
     pub(super) struct GroupDetails<'a> {
         /// Id of the group.
-        #[schema(value_type = Group)]
-        group: &'a GroupId,
+        group: &'a GroupId as Group,
         /// Title of the group.
         title: &'a str,
         /// Icon of the group, for example the address of a picture. Missing if the group has none.
@@ -48,8 +46,7 @@ outgoing! {
         #[schema(nullable = false)]
         status: Option<&'a str>,
         /// Members who can post.
-        #[schema(value_type = schemas::Posters)]
-        post: &'a str,
+        post: &'a str as schemas::Posters,
         /// Whether users can join by a link.
         link: bool,
         /// `true` if the group has had an end-to-end encrypted message, of the kind `mls` or
@@ -67,11 +64,9 @@ outgoing! {
     /// Member of a group.
     struct GroupMember<'a> {
         /// User name of the member.
-        #[schema(value_type = User)]
-        user: &'a UserId,
+        user: &'a UserId as User,
         /// Role of the member in the group.
-        #[schema(value_type = Role)]
-        role: &'a str,
+        role: &'a str as Role,
         /// Display name from the member's profile. Missing if the member has none, or if the
         /// profile could not be read in time.
         #[schema(nullable = false)]
@@ -98,13 +93,11 @@ outgoing! {
     /// Group with the caller's role.
     struct GroupSummary<'a> {
         /// Id of the group.
-        #[schema(value_type = Group)]
-        group: &'a GroupId,
+        group: &'a GroupId as Group,
         /// Title of the group.
         title: &'a str,
         /// Role of the caller in the group.
-        #[schema(value_type = Role)]
-        role: &'a str,
+        role: &'a str as Role,
     }
 
     /// Delivery and read positions of all members of a group.
@@ -116,8 +109,7 @@ outgoing! {
     /// Delivery and read position of a group member.
     struct MemberReceipt<'a> {
         /// User name of the member.
-        #[schema(value_type = User)]
-        user: &'a UserId,
+        user: &'a UserId as User,
         /// Highest `seq` such that all messages up to and including it have reached a device of the
         /// member.
         delivered: u64,

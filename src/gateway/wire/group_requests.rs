@@ -54,34 +54,29 @@ incoming! {
     /// Title, members and `cid` of a new group.
     pub(super) struct CreateGroupRequest {
         /// Title of the group.
-        #[schema(value_type = Title)]
-        title: Box<str> = read_title,
+        title: Box<str> as Title = read_title,
         /// Initial members besides the caller, who always becomes a member. A group has at most
         /// 1,024 members.
-        #[schema(value_type = Option<Vec<User>>, max_items = 1024)]
-        members: Option<Vec<UserId>> = optional(read_members),
+        #[schema(max_items = 1024)]
+        members: Option<Vec<UserId>> as Option<Vec<User>> = optional(read_members),
         /// Id that makes a retry safe: the same request returns the same group. Each group of a
         /// user needs its own id.
-        #[schema(value_type = schemas::Cid)]
-        cid: Cid = field::cid,
+        cid: Cid as schemas::Cid = field::cid,
     }
 
     /// Group that the request is about.
     pub(super) struct GroupReference {
         /// Id of the group.
-        #[schema(value_type = Group)]
-        pub group: GroupId = field::group,
+        pub group: GroupId as Group = field::group,
     }
 
     /// New values for a group. At least one of `title`, `icon`, `status` and `post` is required;
     /// missing fields keep their value.
     pub(super) struct UpdateGroupRequest {
         /// Id of the group.
-        #[schema(value_type = Group)]
-        group: GroupId = field::group,
+        group: GroupId as Group = field::group,
         /// New title of the group.
-        #[schema(value_type = Option<Title>)]
-        title: Option<Box<str>> = optional(read_title),
+        title: Option<Box<str>> as Option<Title> = optional(read_title),
         /// New icon, for example the address of a picture: at most 1,024 bytes. An empty string
         /// removes the icon.
         #[schema(max_length = 1024)]
@@ -90,15 +85,13 @@ incoming! {
         #[schema(max_length = 1024)]
         status: Option<Box<str>> = optional(field::limited_text::<TEXT_BYTES_MAX>),
         /// Members who can post.
-        #[schema(value_type = Option<schemas::Posters>)]
-        post: Option<Posters> = optional(read_posters),
+        post: Option<Posters> as Option<schemas::Posters> = optional(read_posters),
     }
 
     /// Group whose link is created or ended.
     pub(super) struct GroupLinkRequest {
         /// Id of the group.
-        #[schema(value_type = Group)]
-        group: GroupId = field::group,
+        group: GroupId as Group = field::group,
         /// `true` to create a link, `false` to end it.
         on: bool = field::flag,
     }
@@ -112,24 +105,20 @@ incoming! {
     /// Users to add to a group, or to remove from a group.
     pub(super) struct GroupMembersRequest {
         /// Id of the group.
-        #[schema(value_type = Group)]
-        pub group: GroupId = field::group,
+        pub group: GroupId as Group = field::group,
         /// Names of the users, 1 to 1,024.
-        #[schema(value_type = Vec<User>, min_items = 1, max_items = 1024)]
-        pub users: Vec<UserId> = read_some_members,
+        #[schema(min_items = 1, max_items = 1024)]
+        pub users: Vec<UserId> as Vec<User> = read_some_members,
     }
 
     /// New role of a group member.
     pub(super) struct SetMemberRoleRequest {
         /// Id of the group.
-        #[schema(value_type = Group)]
-        group: GroupId = field::group,
+        group: GroupId as Group = field::group,
         /// User name of the member.
-        #[schema(value_type = User)]
-        user: UserId = field::user,
+        user: UserId as User = field::user,
         /// New role of the member.
-        #[schema(value_type = Role)]
-        role: bool = read_is_admin,
+        role: bool as Role = read_is_admin,
     }
 
     /// Group whose delivery and read positions are requested.
@@ -138,8 +127,7 @@ incoming! {
         #[expect(dead_code, reason = "the number is only checked")]
         seq: Option<u64> = optional(field::whole),
         /// Conversation of the group: `g:<group>`.
-        #[schema(value_type = Conv)]
-        conv: Conversation = field::conversation,
+        conv: Conversation as Conv = field::conversation,
     }
 }
 

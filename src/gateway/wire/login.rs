@@ -27,12 +27,10 @@ incoming! {
         /// issuer.
         pub token: Box<str> = field::text,
         /// Name of the client's device. Each device of a user needs its own name.
-        #[schema(value_type = Device)]
-        pub device: DeviceId = read_device,
+        pub device: DeviceId as Device = read_device,
         /// Position up to which the client has stored the log. Without a position, delivery
         /// continues after the last entry that this device has acknowledged.
-        #[schema(value_type = Option<LogPosition>)]
-        pub resume: Option<Resume> = optional(read_resume),
+        pub resume: Option<Resume> as Option<LogPosition> = optional(read_resume),
         /// Maximum time between two frames of the client, in milliseconds. Replaces the value from
         /// the event `hello`.
         #[schema(minimum = 1_000, maximum = 300_000)]
@@ -76,14 +74,11 @@ outgoing! {
     /// Identity of the client, and position at which delivery starts.
     pub(super) struct AuthResponse<'a> {
         /// Name of the user, from the access token.
-        #[schema(value_type = User)]
-        user: &'a UserId,
+        user: &'a UserId as User,
         /// Name of the client's device, from the request.
-        #[schema(value_type = Device)]
-        device: &'a DeviceId,
+        device: &'a DeviceId as Device,
         /// Epoch of the user's log. Send the value in `resume` at the next login.
-        #[schema(value_type = schemas::Epoch)]
-        epoch: Epoch,
+        epoch: Epoch as schemas::Epoch,
         /// Number of the entry after which delivery starts: event `n + 1` comes next.
         n: u64,
         /// Number of the newest entry in the user's log. The event `caught_up` follows after this

@@ -73,8 +73,7 @@ incoming! {
     /// Position up to which the user has read a conversation.
     pub(super) struct MarkReadRequest {
         /// Conversation that the user has read.
-        #[schema(value_type = Conv)]
-        pub conv: Conversation = field::conversation,
+        pub conv: Conversation as Conv = field::conversation,
         /// `seq` of the newest message that the user has read. Covers all earlier ones. In a
         /// conversation of two, this is the number of the *other* user's message.
         pub seq: u64 = field::whole,
@@ -83,11 +82,9 @@ incoming! {
     /// Message to erase for everyone.
     pub(super) struct EraseMessageRequest {
         /// Conversation that the message belongs to.
-        #[schema(value_type = Conv)]
-        pub conv: Conversation = field::conversation,
+        pub conv: Conversation as Conv = field::conversation,
         /// Id of the message.
-        #[schema(value_type = Mid)]
-        pub mid: MessageId = read_mid,
+        pub mid: MessageId as Mid = read_mid,
     }
 }
 
@@ -99,8 +96,7 @@ outgoing! {
     /// Stored message.
     pub(super) struct SendMessageResponse {
         /// Id that the server gave to the message.
-        #[schema(value_type = Mid)]
-        pub mid: MessageId,
+        pub mid: MessageId as Mid,
         /// Number of the message: in the order of messages from the caller to this user, or in the
         /// order of the group.
         pub seq: u64,
@@ -114,34 +110,30 @@ outgoing! {
     /// Message that the user has received.
     pub(super) struct Message<'a> {
         /// Id of the message.
-        #[schema(value_type = Mid)]
-        mid: MessageId,
+        mid: MessageId as Mid,
         /// Conversation that the message belongs to.
-        #[schema(value_type = Conv)]
-        conv: &'a Conversation,
+        conv: &'a Conversation as Conv,
         /// User who sent the message.
-        #[schema(value_type = User)]
-        from: &'a UserId,
+        from: &'a UserId as User,
         /// Device that sent the message. `http` for messages sent over HTTP.
-        #[schema(value_type = Device)]
-        device: &'a DeviceId,
+        device: &'a DeviceId as Device,
         /// Number of the message: in the order of messages from its sender to this user, or in the
         /// order of the group.
         seq: u64,
         /// Time at which the server accepted the message, in milliseconds since the Unix epoch.
         at: u64,
         /// Type of the body, such as `text`. Missing if the message is erased.
-        #[schema(value_type = Option<schemas::Kind>, nullable = false)]
-        kind: Option<&'a Kind>,
+        #[schema(nullable = false)]
+        kind: Option<&'a Kind> as Option<schemas::Kind>,
         /// Content of the message. Missing if the message is erased.
-        #[schema(value_type = Option<MessageBody>, nullable = false)]
-        body: Option<&'a str>,
+        #[schema(nullable = false)]
+        body: Option<&'a str> as Option<MessageBody>,
         /// Id of the message that this message replies to. Missing if the message is no reply.
-        #[schema(value_type = Option<Mid>, nullable = false)]
-        reply_to: Option<MessageId>,
+        #[schema(nullable = false)]
+        reply_to: Option<MessageId> as Option<Mid>,
         /// Additional data of the sender's client. Missing if the sender added none.
-        #[schema(value_type = Object, required = false)]
-        client: Option<Json<'a>>,
+        #[schema(required = false)]
+        client: Option<Json<'a>> as Object,
         /// Time after `at` at which the message disappears, in seconds. Missing if it does not.
         #[schema(nullable = false)]
         ttl_s: Option<u32>,
@@ -154,36 +146,32 @@ outgoing! {
     /// `body`, `reply_to` and `client`.
     pub(super) struct SentMessage<'a> {
         /// Id of the message.
-        #[schema(value_type = Mid)]
-        mid: MessageId,
+        mid: MessageId as Mid,
         /// Conversation that the message belongs to.
-        #[schema(value_type = Conv)]
-        conv: &'a Conversation,
+        conv: &'a Conversation as Conv,
         /// Number of the message: in the order of messages from this user to the recipient, or in
         /// the order of the group.
         seq: u64,
         /// Time at which the server accepted the message, in milliseconds since the Unix epoch.
         at: u64,
         /// Id that the sending client gave to the message.
-        #[schema(value_type = schemas::Cid)]
-        cid: &'a Cid,
+        cid: &'a Cid as schemas::Cid,
         /// Device that sent the message. `http` for messages sent over HTTP.
-        #[schema(value_type = Device)]
-        device: &'a DeviceId,
+        device: &'a DeviceId as Device,
         /// Type of the body, such as `text`. Missing on the sending connection.
-        #[schema(value_type = Option<schemas::Kind>, nullable = false)]
-        kind: Option<&'a Kind>,
+        #[schema(nullable = false)]
+        kind: Option<&'a Kind> as Option<schemas::Kind>,
         /// Content of the message. Missing on the sending connection.
-        #[schema(value_type = Option<MessageBody>, nullable = false)]
-        body: Option<&'a str>,
+        #[schema(nullable = false)]
+        body: Option<&'a str> as Option<MessageBody>,
         /// Id of the message that this message replies to. Missing on the sending connection, and
         /// if the message is no reply.
-        #[schema(value_type = Option<Mid>, nullable = false)]
-        reply_to: Option<MessageId>,
+        #[schema(nullable = false)]
+        reply_to: Option<MessageId> as Option<Mid>,
         /// Additional data of the sending client. Missing on the sending connection, and if the
         /// client added none.
-        #[schema(value_type = Object, required = false)]
-        client: Option<Json<'a>>,
+        #[schema(required = false)]
+        client: Option<Json<'a>> as Object,
         /// Time after `at` at which the message disappears, in seconds. Missing on the sending
         /// connection, and if the message does not disappear.
         #[schema(nullable = false)]
@@ -196,12 +184,11 @@ outgoing! {
     /// Delivery and read position of the user's messages in a conversation.
     pub(super) struct Receipt<'a> {
         /// Conversation that the positions belong to.
-        #[schema(value_type = Conv)]
-        pub conv: &'a Conversation,
+        pub conv: &'a Conversation as Conv,
         /// User who received or read the messages. Missing in a group, where the positions cover
         /// all other members.
-        #[schema(value_type = Option<User>, nullable = false)]
-        pub by: Option<&'a UserId>,
+        #[schema(nullable = false)]
+        pub by: Option<&'a UserId> as Option<User>,
         /// Highest `seq` such that the user's messages up to and including it are on a device of
         /// the recipient. In a group: of all other members.
         pub delivered: u64,
@@ -215,8 +202,7 @@ outgoing! {
     /// Conversation that another device of the user has read.
     pub(super) struct ReadPosition<'a> {
         /// Conversation that the user has read.
-        #[schema(value_type = Conv)]
-        pub conv: &'a Conversation,
+        pub conv: &'a Conversation as Conv,
         /// Newest message read. Covers all earlier ones.
         pub seq: u64,
     }
@@ -224,11 +210,9 @@ outgoing! {
     /// Message that was deleted before delivery.
     pub(super) struct ExpiredMessage<'a> {
         /// Conversation that the message belongs to.
-        #[schema(value_type = Conv)]
-        pub conv: &'a Conversation,
+        pub conv: &'a Conversation as Conv,
         /// Id of the message. Only zeros for a received group message that the cluster has lost.
-        #[schema(value_type = Mid)]
-        pub mid: MessageId,
+        pub mid: MessageId as Mid,
         /// Number of the message: in the order of messages from this user to the recipient, or in
         /// the order of the group.
         pub seq: u64,
@@ -237,11 +221,9 @@ outgoing! {
     /// Message that was erased for everyone.
     pub(super) struct ErasedMessage<'a> {
         /// Conversation that the message belongs to.
-        #[schema(value_type = Conv)]
-        pub conv: &'a Conversation,
+        pub conv: &'a Conversation as Conv,
         /// Id of the message.
-        #[schema(value_type = Mid)]
-        pub mid: MessageId,
+        pub mid: MessageId as Mid,
         /// Number of the message: in the order of messages from its sender to its recipient, or in
         /// the order of the group.
         pub seq: u64,

@@ -29,15 +29,13 @@ outgoing! {
         pub server_time_ms: u64,
         /// Client addresses of the nodes that are up, for later connections. The first one is the
         /// node that serves this connection.
-        #[schema(value_type = Vec<String>)]
-        pub nodes: &'a [Arc<str>],
+        pub nodes: &'a [Arc<str>] as Vec<String>,
     }
 
     /// Nodes of the cluster.
     pub(super) struct ClusterNodes<'a> {
         /// Client addresses of all nodes, also of those that are down at present.
-        #[schema(value_type = Vec<String>)]
-        pub urls: &'a [Arc<str>],
+        pub urls: &'a [Arc<str>] as Vec<String>,
     }
 
     /// Announcement that the node ends its connections.

@@ -36,18 +36,15 @@ incoming! {
     /// User that the request is about.
     pub(super) struct UserReference {
         /// Name of the user.
-        #[schema(value_type = User)]
-        pub user: UserId = field::user,
+        pub user: UserId as User = field::user,
     }
 
     /// New privacy settings. An empty object changes nothing.
     pub(super) struct SettingsRequest {
         /// Users who can see the caller's online status and last-seen time.
-        #[schema(value_type = Option<SeenBy>)]
-        last_seen: Option<Permitted> = optional(read_audience),
+        last_seen: Option<Permitted> as Option<SeenBy> = optional(read_audience),
         /// Users who can add the caller to groups.
-        #[schema(value_type = Option<AddedBy>)]
-        group_add: Option<Permitted> = optional(read_audience),
+        group_add: Option<Permitted> as Option<AddedBy> = optional(read_audience),
         /// Whether other users learn that the caller has read their messages.
         read_receipts: Option<bool> = optional(field::flag),
     }
@@ -112,18 +109,16 @@ outgoing! {
     /// Users blocked by the caller.
     pub(super) struct BlockedUsersResponse<'a> {
         /// Names of the blocked users, in alphabetical order.
-        #[schema(value_type = Vec<User>)]
-        users: &'a [UserId],
+        users: &'a [UserId] as Vec<User>,
     }
 
     /// Privacy settings of the caller.
     pub(super) struct SettingsResponse<'a> {
         /// Users who can see the caller's online status and last-seen time.
-        #[schema(value_type = SeenBy)]
-        last_seen: &'a str,
+        last_seen: &'a str as SeenBy,
         /// Users who can add the caller to groups. Missing for `everyone`.
-        #[schema(value_type = Option<AddedBy>, nullable = false)]
-        group_add: Option<&'a str>,
+        #[schema(nullable = false)]
+        group_add: Option<&'a str> as Option<AddedBy>,
         /// Whether other users learn that the caller has read their messages. Missing for `true`.
         #[schema(nullable = false)]
         read_receipts: Option<bool>,
@@ -145,8 +140,7 @@ outgoing! {
     /// Part of the user's account that has changed.
     pub(super) struct AccountChange {
         /// The part to request again.
-        #[schema(value_type = AccountPartName)]
-        pub what: AccountPart,
+        pub what: AccountPart as AccountPartName,
     }
 }
 

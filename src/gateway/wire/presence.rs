@@ -38,16 +38,15 @@ incoming! {
     /// Users whose online status is requested, or no longer needed.
     pub(super) struct UserListRequest {
         /// Names of the users, at most 100.
-        #[schema(value_type = Vec<User>, max_items = 100)]
-        pub users: Vec<UserId> = read_users,
+        #[schema(max_items = 100)]
+        pub users: Vec<UserId> as Vec<User> = read_users,
     }
 
     /// Typing status of the user in a conversation.
     #[derive(Debug, PartialEq, Eq)]
     pub(crate) struct TypingRequest {
         /// Recipient: `u:<user>` for a user, `g:<group>` for a group.
-        #[schema(value_type = Conv)]
-        pub to: Conversation = field::conversation,
+        pub to: Conversation as Conv = field::conversation,
         /// `true` while the user types, `false` when the user has stopped.
         pub on: bool = field::flag,
     }
@@ -67,25 +66,22 @@ outgoing! {
     /// Online status of a user, as the caller may see it.
     pub(super) struct UserPresence<'a> {
         /// Name of the user.
-        #[schema(value_type = User)]
-        user: &'a UserId,
+        user: &'a UserId as User,
         /// Whether a device of the user is connected.
         online: bool,
         /// Time at which a device of the user was last connected, in milliseconds since the Unix
         /// epoch, exact to 30 seconds even after failures, or to `heartbeat_ms` if that is longer.
         /// `null` if the time is hidden from the caller, or if the cluster remembers no device.
-        #[schema(value_type = Option<u64>, required = true)]
-        last_seen_ms: Nullable<u64>,
+        #[schema(required = true)]
+        last_seen_ms: Nullable<u64> as Option<u64>,
     }
 
     /// Typing status of another user in a conversation.
     pub(super) struct TypingStatus<'a> {
         /// Conversation in which the user types: `u:<from>` or `g:<group>`.
-        #[schema(value_type = Conv)]
-        pub conv: &'a Conversation,
+        pub conv: &'a Conversation as Conv,
         /// Name of the user who types.
-        #[schema(value_type = User)]
-        pub from: &'a UserId,
+        pub from: &'a UserId as User,
         /// `true` while the user types, `false` when the user has stopped.
         pub on: bool,
     }

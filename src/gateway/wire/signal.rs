@@ -16,8 +16,7 @@ incoming! {
     pub(crate) struct SignalRequest {
         /// Recipient: `u:<user>` for a user, `g:<group>` for the other members of a group. With the
         /// caller's own name, the caller's other devices.
-        #[schema(value_type = Conv)]
-        pub to: Conversation = field::conversation,
+        pub to: Conversation as Conv = field::conversation,
         /// Content, which the server does not interpret: at most 16 KiB.
         #[schema(max_length = 16384)]
         pub body: Box<str> = field::limited_text::<BODY_BYTES_MAX>,
@@ -37,14 +36,11 @@ outgoing! {
     /// Signal of a device.
     pub(super) struct DeviceSignal<'a> {
         /// Conversation that the signal belongs to: `u:<from>` or `g:<group>`.
-        #[schema(value_type = Conv)]
-        pub conv: &'a Conversation,
+        pub conv: &'a Conversation as Conv,
         /// User who has sent the signal.
-        #[schema(value_type = User)]
-        pub from: &'a UserId,
+        pub from: &'a UserId as User,
         /// Device that has sent the signal.
-        #[schema(value_type = Device)]
-        pub device: &'a DeviceId,
+        pub device: &'a DeviceId as Device,
         /// Content.
         #[schema(max_length = 16384)]
         pub body: &'a str,
