@@ -77,7 +77,7 @@ impl Connection {
         // `ack`, `ping` and `read` are answered at once, so the limit does not apply to them.
         // Without acknowledgements, the client would get no further events.
         let is_done_at_once =
-            matches!(request, Request::Ack(_) | Request::Ping(_) | Request::Read { .. });
+            matches!(request, Request::Ack(_) | Request::Ping(_) | Request::Read(_));
         if self.in_flight.len() >= limits.requests_max && !is_done_at_once {
             return Err(Error::too_fast(
                 "too many requests wait for a reply; try again later",

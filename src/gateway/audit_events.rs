@@ -9,9 +9,9 @@ use crate::audit::{self, Event};
 pub(super) fn record(action: &Action) {
     let event = Event { by: "user", result: "ok", ..Event::default() };
     match action {
-        Action::Tell(Outgoing::Ok { body: Body::Auth { user, device, .. }, .. }) => {
-            audit::about(user);
-            let device = Some(device.as_str());
+        Action::Tell(Outgoing::Ok { body: Body::Auth(reply), .. }) => {
+            audit::about(&reply.user);
+            let device = Some(reply.device.as_str());
             audit::record(Event { event: "connect", device, ..event });
         }
         Action::DeviceRemoved(device, refused) => {

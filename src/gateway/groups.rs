@@ -11,7 +11,7 @@ use super::action::{Action, refuse};
 use super::in_flight::RequestSubject;
 use super::people::Lookup;
 use super::rules::Connection;
-use super::wire::{Error, GroupRequest};
+use super::wire::{CreateGroupRequest, Error, GroupRequest};
 use super::{Limits, Now};
 use crate::protocol::group_links::GroupLink;
 
@@ -33,7 +33,7 @@ impl Connection {
                 let request = start(id, RequestSubject::Nothing);
                 self.ask(request, ListGroups, now, out);
             }
-            GroupRequest::Create { cid, title, members } => {
+            GroupRequest::Create(CreateGroupRequest { cid, title, members }) => {
                 let (rate, burst) = (limits.groups_per_second, limits.groups_burst);
                 if let Err(wait) = self.creations.take(10, rate, burst, now.running) {
                     let error = Error::too_fast("too many new groups; try again later", wait);

@@ -193,23 +193,20 @@ impl RequestSubject {
 
 /// Returns the cost of a request in tenths of a frame, at most a whole burst.
 pub(super) fn weight_of(request: &Request, burst: u32) -> u32 {
-    match request {
+    let weight = match request {
         // `ack` and `ping` keep the connection alive. Refusing them would cause more traffic.
         Request::Ack(_) | Request::Ping(_) => 1,
-        // The gateway looks up each named user.
-        Request::Group(asked) => (10 * (1 + asked.names())).min(burst.max(1).saturating_mul(10)),
-        Request::People(asked) => (10 * (1 + asked.names())).min(burst.max(1).saturating_mul(10)),
-        // The shard leader of each named user gets a request.
-        Request::Presence(asked) => (10 + asked.names()).min(burst.max(1).saturating_mul(10)),
-        _ => 10,
-    }
+        Request::Presence(_) => 10 + request.names(),
+        _ => 10 * (1 + request.names()),
+    };
+    weight.min(burst.max(1).saturating_mul(10))
 }
 
 /// Returns the cost of a request in the window of its account.
 pub(super) fn cost_of(request: &Request) -> Cost {
     match request {
         Request::Send(draft) => Cost::of_message(&draft.to, &draft.content),
-        Request::Group(asked) => Cost::of_group_command(asked.names()),
+        Request::Group(_) => Cost::of_group_command(request.names()),
         Request::Signal(asked) => Cost::of_bytes(asked.body.len()),
         _ => Cost::of_bytes(0),
     }

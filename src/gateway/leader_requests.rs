@@ -36,7 +36,7 @@ macro_rules! relayed {
 }
 
 relayed! {
-    AcceptContact, Block, ChangeGroup, Mute, RemoveDevice, Subscribe, Unblock: |()| Body::Done;
+    Block, ChangeGroup, RemoveDevice, Subscribe, Unblock: |()| Body::Done;
     ListDevices: |devices| Body::Devices(devices);
     ListGroups: |groups| Body::Group(GroupBody::List(groups));
     // `Connection::told` adds the members' names.

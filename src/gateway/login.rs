@@ -13,7 +13,7 @@ use super::heartbeat::Heartbeat;
 use super::in_flight::RequestSubject;
 use super::people::Lookup;
 use super::rules::{Connection, Stage};
-use super::wire::{Body, Code, Error, Login, Outgoing};
+use super::wire::{AuthResponse, Body, Code, Error, Login, Outgoing};
 use super::{Limits, Now, TokenRefused, VerifiedToken};
 
 /// Newer token of an authenticated connection.
@@ -135,7 +135,9 @@ impl Connection {
     fn body(&self, position: Position) -> Option<Body> {
         let user = self.session.user()?.clone();
         let device = self.session.device()?.clone();
-        Some(Body::Auth { user, device, position, heartbeat: self.heartbeat.interval() })
+        Some(Body::Auth(
+            AuthResponse::new(user, device, position, self.heartbeat.interval()).into(),
+        ))
     }
 
     pub(super) fn not_admitted(

@@ -8,9 +8,9 @@ use actors::ids::{Conversation, GroupId, UserId};
 use actors::message::Refusal;
 use actors::message::group::{Access, Info};
 use actors::message::people::Call;
+use actors::message::privacy::Update;
 use actors::packet::{
-    AcceptContact, Answer, GetProfile, GetSettings, ListBlocked, Mute, SetLastSeen, SetPrivacy,
-    SetProfile, Unblock,
+    Answer, GetProfile, GetSettings, ListBlocked, SetLastSeen, SetPrivacy, SetProfile, Unblock,
 };
 use actors::session::{Output, RequestRef};
 
@@ -48,32 +48,31 @@ impl Connection {
     ) {
         let Some(by) = self.session.user().cloned() else { return };
         let (rate, burst) = (SETTINGS_PER_SECOND, SETTINGS_AT_ONCE);
-        if matches!(asked, PeopleRequest::Call(Call::LastSeen(_) | Call::Privacy(_)))
+        if matches!(&asked, PeopleRequest::Settings(update) if *update != Update::default())
             && let Err(wait) = self.settings.take(10, rate, burst, now.running)
         {
             let error = Error::too_fast("too many settings changes; try again later", wait);
             return actions.push(refuse(id, error));
         }
         let request = self.in_flight.start(id, None, RequestSubject::Nothing);
-        let call = match asked {
-            PeopleRequest::Blocked => return self.ask(request, ListBlocked, now, out),
-            PeopleRequest::Settings => return self.ask(request, GetSettings, now, out),
-            PeopleRequest::Profile => return self.ask(request, GetProfile { by }, now, out),
-            PeopleRequest::Call(call) => call,
-        };
-        match call {
-            Call::Block(user) => {
+        match asked {
+            PeopleRequest::Block(user) => {
                 let named = RequestSubject::To(Conversation::User(user.clone()));
                 self.in_flight.rename(request, named);
                 self.lookups.push((request, Lookup::Block(user.clone())));
                 actions.push(Action::LookUp(request, vec![user]));
             }
-            Call::Unblock(user) => self.ask(request, Unblock { user }, now, out),
-            Call::LastSeen(users) => self.ask(request, SetLastSeen { users }, now, out),
-            Call::Describe(profile) => self.ask(request, SetProfile { profile }, now, out),
-            Call::Privacy(update) => self.ask(request, SetPrivacy { update }, now, out),
-            Call::Accept(user) => self.ask(request, AcceptContact { user }, now, out),
-            Call::Mute(mutes) => self.ask(request, Mute { mutes }, now, out),
+            PeopleRequest::Unblock(user) => self.ask(request, Unblock { user }, now, out),
+            PeopleRequest::Blocked => self.ask(request, ListBlocked, now, out),
+            PeopleRequest::Settings(update) => match update.into_call() {
+                None => self.ask(request, GetSettings, now, out),
+                Some(Call::LastSeen(users)) => self.ask(request, SetLastSeen { users }, now, out),
+                Some(_) => self.ask(request, SetPrivacy { update }, now, out),
+            },
+            PeopleRequest::Profile(profile) => match profile.is_empty() {
+                true => self.ask(request, GetProfile { by }, now, out),
+                false => self.ask(request, SetProfile { profile }, now, out),
+            },
         }
     }
 

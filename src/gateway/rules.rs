@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use actors::ids::{DeviceId, Number, ShardId, Timestamp};
+use actors::ids::{DeviceId, Number, Seq, ShardId, Timestamp};
 use actors::message::{Refusal, Send};
 use actors::router::Inbound;
 use actors::session::{Output, RequestRef, Session};
@@ -14,7 +14,9 @@ use super::in_flight::{Bucket, InFlight, PendingRequest, RequestSubject};
 use super::load_limit::Share;
 use super::message_order::{Mark, Order};
 use super::people::Lookup;
-use super::wire::{Body, Code, Draft, Error, Frame, Outgoing, Request};
+use super::wire::{
+    Body, Code, Draft, Error, Frame, Outgoing, PongStatus, Request, ShutdownNotice, TypingStatus,
+};
 use super::{Limits, Now, VerifiedToken};
 
 /// Longest interval of a client whose own frames are enough signs of life for the leader.
@@ -195,7 +197,8 @@ impl Connection {
             Inbound::Drain { wait_ms, elsewhere: url } => {
                 let wait = Duration::from_millis(wait_ms) + DRAIN_GRACE;
                 self.drained = Some(now.running + wait);
-                actions.push(Action::Tell(Outgoing::GoAway { wait_ms, url }));
+                let notice = ShutdownNotice { reason: "drain", wait_ms, url };
+                actions.push(Action::Tell(Outgoing::GoAway(notice)));
             }
         }
         self.carry(out, now, actions);
@@ -310,21 +313,21 @@ impl Connection {
                     Some(n) => self.ack(id, n, &mut out, actions),
                     None => done(id, actions),
                 }
-                let (head, server_time) = (self.session.head(), now.wall);
-                actions.push(Action::Tell(Outgoing::Pong { head, server_time }));
+                let pong = PongStatus { server_time_ms: now.wall.0, head: self.session.head().0 };
+                actions.push(Action::Tell(Outgoing::Pong(pong)));
             }
-            Request::Read { conv, seq } => {
-                match self.session.read(conv, seq, now.running, &mut out) {
+            Request::Read(read) => {
+                match self.session.read(read.conv, Seq(read.seq), now.running, &mut out) {
                     Ok(()) => done(id, actions),
                     Err(refusal) => actions.push(refuse(id, refusal.into())),
                 }
             }
-            Request::Pull { after, limit } => {
+            Request::Pull(pull) => {
                 let request = self.in_flight.start(id, None, RequestSubject::Nothing);
-                self.session.pull(request, after, limit, now.running, &mut out);
+                self.session.pull(request, Number(pull.after), pull.limit, now.running, &mut out);
             }
             Request::Send(draft) => self.send(id, mark, *draft, now, &mut out),
-            Request::Erase(conv, mid) => self.erase(id, conv, mid, actions),
+            Request::Erase(erase) => self.erase(id, erase.conv, erase.mid, actions),
             Request::Group(asked) => self.group(id, *asked, limits, now, &mut out, actions),
             Request::Presence(asked) => self.presence(id, asked, limits, now, &mut out, actions),
             Request::Signal(asked) => self.signal(id, asked, limits, now, actions),
@@ -408,7 +411,7 @@ impl Connection {
                 Output::Signal(signal) => actions.push(Action::Tell(Outgoing::Signal(signal))),
                 Output::Changed(part) => actions.push(Action::Tell(Outgoing::Changed(part))),
                 Output::Typing { conv, from, on } => {
-                    actions.push(Action::Tell(Outgoing::Typing { conv, from, on }));
+                    actions.push(Action::Tell(Outgoing::Typing(TypingStatus { conv, from, on })));
                 }
                 Output::Close(why) => self.close(why.into(), actions),
             }

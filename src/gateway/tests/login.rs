@@ -127,8 +127,8 @@ impl Bench {
 fn refusal(actions: &[Action]) -> Option<Code> {
     match actions {
         [Action::Tell(Outgoing::Err { error, .. })] => Some(error.code),
-        [Action::Tell(Outgoing::Ok { body: Body::Auth { position, .. }, .. })] => {
-            assert_eq!((position.from, position.head), (Number(3), Number(3)));
+        [Action::Tell(Outgoing::Ok { body: Body::Auth(reply), .. })] => {
+            assert_eq!((reply.n, reply.head), (3, 3));
             None
         }
         other => panic!("{other:?}"),

@@ -5,7 +5,7 @@ use super::encode::outgoing;
 use super::field::{self, Field, incoming, optional};
 
 /// Maximum number of entries in one `pull`.
-pub(super) const PULL_MAX: u16 = 256;
+const PULL_MAX: u16 = 256;
 
 incoming! {
     /// Position up to which the client has stored the log.
@@ -21,17 +21,17 @@ incoming! {
     }
 
     /// Range of log entries to send again.
-    pub(super) struct PullRequest {
+    pub(crate) struct PullRequest {
         /// Number of the entry before the first requested entry; 0 for the start of the log.
         pub after: u64 = field::whole,
         /// Maximum number of entries, 1 to 256. Default: 256.
         #[schema(minimum = 1, maximum = 256)]
-        pub limit: Option<u16> = optional(read_limit),
+        pub limit: u16 as Option<u16> = read_limit,
     }
 }
 
 fn read_limit(field: Field<'_>) -> Result<u16, Error> {
-    let limit = u16::try_from(field::whole(field)?).ok();
+    let limit = optional(field::whole)(field)?.map_or(Some(PULL_MAX), |n| n.try_into().ok());
     let limit = limit.filter(|limit| (1..=PULL_MAX).contains(limit));
     limit.ok_or_else(|| field.must_be("an integer from 1 to 256"))
 }
@@ -44,7 +44,7 @@ outgoing! {
     }
 
     /// Time of the node, and newest entry of the user's log.
-    pub(super) struct PongStatus {
+    pub(crate) struct PongStatus {
         /// Current time of the node, in milliseconds since the Unix epoch.
         pub server_time_ms: u64,
         /// Number of the newest entry in the user's log.

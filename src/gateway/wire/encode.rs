@@ -18,7 +18,7 @@ macro_rules! outgoing {
             $($(#[$field_about:meta])* $field_vis:vis $field:ident: $type:ty $(as $schema:ty)?,)*
         }
     )*) => {$(
-        #[derive(utoipa::ToSchema)]
+        #[derive(Debug, Clone, PartialEq, Eq, utoipa::ToSchema)]
         $(#[$about])*
         $vis struct $name $(<$life>)? {
             $($(#[$field_about])* $(#[schema(value_type = $schema)])? $field_vis $field: $type,)*
@@ -44,9 +44,11 @@ pub(super) trait Encode {
 }
 
 /// Value that is written as `null` if it is `None`.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Nullable<T>(pub Option<T>);
 
 /// Valid JSON text, written as the value that it stands for.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Json<'a>(pub Cow<'a, str>);
 
 impl<T: Encode> Encode for Option<T> {

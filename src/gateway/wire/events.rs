@@ -1,11 +1,10 @@
 //! Frame encoder: replies and events that a node sends to a client.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use actors::ids::{Conversation, DeviceId, MessageId, Number, Timestamp, UserId};
+use actors::ids::{Conversation, DeviceId, MessageId, Number, UserId};
 use actors::message::people::AccountPart;
-use actors::message::{Accepted, Content, DeviceInfo, Entry, EntryKind, Position};
+use actors::message::{Accepted, Content, DeviceInfo, Entry, EntryKind};
 use actors::packet::{Presence, Signal};
 
 use super::delivery::{CatchUpPosition, NoContent, PongStatus};
@@ -50,23 +49,11 @@ pub(crate) enum Outgoing {
     /// Event `caught_up`, with the number of the newest entry.
     CaughtUp(Number),
     /// Event `pong`.
-    Pong {
-        /// Number of the newest entry.
-        head: Number,
-        /// Wall clock time of the node.
-        server_time: Timestamp,
-    },
+    Pong(PongStatus),
     /// Event `presence`.
     Presence(UserId, Presence),
     /// Event `typing`.
-    Typing {
-        /// Conversation in which the user types.
-        conv: Conversation,
-        /// User who types.
-        from: UserId,
-        /// Whether the user still types.
-        on: bool,
-    },
+    Typing(TypingStatus),
     /// Event `signal`.
     Signal(Box<Signal>),
     /// Event `changed`.
@@ -74,12 +61,7 @@ pub(crate) enum Outgoing {
     /// Event `nodes`, with the client addresses of all nodes.
     Nodes(Arc<[Arc<str>]>),
     /// Event `goaway`.
-    GoAway {
-        /// Time to wait before the client reconnects, in milliseconds.
-        wait_ms: u64,
-        /// Address of another node, if one is known.
-        url: Option<Arc<str>>,
-    },
+    GoAway(ShutdownNotice),
 }
 
 impl Outgoing {
@@ -105,16 +87,7 @@ pub(crate) enum Body {
     /// Empty object.
     Done,
     /// Result of `auth`.
-    Auth {
-        /// Authenticated user.
-        user: UserId,
-        /// Device of the client.
-        device: DeviceId,
-        /// Position from which delivery continues.
-        position: Position,
-        /// Time in which the client must send at least one frame.
-        heartbeat: Duration,
-    },
+    Auth(Box<AuthResponse>),
     /// Result of `send`.
     Sent(Accepted),
     /// Result of `device.list`.
@@ -184,34 +157,25 @@ impl Encoder<'_> {
             Outgoing::Entry(entry) => self.entry(entry, false),
             Outgoing::Stored(entry) => self.entry(entry, true),
             Outgoing::CaughtUp(head) => self.event("caught_up", &CatchUpPosition { n: head.0 }),
-            Outgoing::Pong { head, server_time } => {
-                self.event("pong", &PongStatus { server_time_ms: server_time.0, head: head.0 })
-            }
+            Outgoing::Pong(pong) => self.event("pong", pong),
             Outgoing::Presence(user, presence) => {
                 self.event("presence", &UserPresence::new(user, *presence))
             }
-            Outgoing::Typing { conv, from, on } => {
-                self.event("typing", &TypingStatus { conv, from, on: *on })
-            }
+            Outgoing::Typing(typing) => self.event("typing", typing),
             Outgoing::Signal(signal) => {
                 let Signal { conv, from, device, body, .. } = &**signal;
                 self.event("signal", &DeviceSignal { conv, from, device, body })
             }
             Outgoing::Changed(part) => self.event("changed", &AccountChange { what: *part }),
             Outgoing::Nodes(urls) => self.event("nodes", &ClusterNodes { urls }),
-            Outgoing::GoAway { wait_ms, url } => {
-                let (wait_ms, url) = (*wait_ms, url.as_deref());
-                self.event("goaway", &ShutdownNotice { reason: "drain", wait_ms, url })
-            }
+            Outgoing::GoAway(notice) => self.event("goaway", notice),
         }
     }
 
     fn ok(self, re: &str, body: &Body) -> Vec<u8> {
         let ok: &dyn Encode = match body {
             Body::Done => &EmptyResponse {},
-            Body::Auth { user, device, position, heartbeat } => {
-                &AuthResponse::new(user, device, position, *heartbeat)
-            }
+            Body::Auth(reply) => &**reply,
             Body::Sent(Accepted { mid, seq, at, dup }) => {
                 &SendMessageResponse { mid: *mid, seq: seq.0, at: at.0, dup: *dup }
             }

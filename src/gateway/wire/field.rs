@@ -25,7 +25,7 @@ macro_rules! incoming {
             $field_vis:vis $field:ident: $type:ty $(as $schema:ty)? = $read:expr,)*
         }
     )*) => {$(
-        #[derive(utoipa::ToSchema)]
+        #[derive(Debug, PartialEq, Eq, utoipa::ToSchema)]
         $(#[$about])*
         $vis struct $name {
             $($(#[$field_about])* $(#[schema(value_type = $schema)])? $field_vis $field: $type,)*

@@ -16,14 +16,7 @@ use crate::protocol::schemas::{self, Conv, Group, Role, Title, User};
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum GroupRequest {
     /// `group.create`
-    Create {
-        /// Id that makes a retry safe.
-        cid: Cid,
-        /// Title of the group.
-        title: Box<str>,
-        /// Members besides the caller.
-        members: Vec<UserId>,
-    },
+    Create(CreateGroupRequest),
     /// `group.update`, `group.add`, `group.remove`, `group.leave`, `group.role`, and `group.link` to
     /// end a link
     Call(GroupId, Call),
@@ -39,29 +32,18 @@ pub(crate) enum GroupRequest {
     Receipts(GroupId),
 }
 
-impl GroupRequest {
-    /// Returns the number of users that the gateway must look up.
-    pub(crate) fn names(&self) -> u32 {
-        let names = match self {
-            Self::Create { members: users, .. } | Self::Call(_, Call::Add(users)) => users.len(),
-            _ => 0,
-        };
-        u32::try_from(names).unwrap_or(u32::MAX)
-    }
-}
-
 incoming! {
     /// Title, members and `cid` of a new group.
-    pub(super) struct CreateGroupRequest {
+    pub(crate) struct CreateGroupRequest {
         /// Title of the group.
-        title: Box<str> as Title = read_title,
+        pub title: Box<str> as Title = read_title,
         /// Initial members besides the caller, who always becomes a member. A group has at most
         /// 1,024 members.
         #[schema(max_items = 1024)]
-        members: Option<Vec<UserId>> as Option<Vec<User>> = optional(read_members),
+        pub members: Vec<UserId> as Option<Vec<User>> = read_first_members,
         /// Id that makes a retry safe: the same request returns the same group. Each group of a
         /// user needs its own id.
-        cid: Cid as schemas::Cid = field::cid,
+        pub cid: Cid as schemas::Cid = field::cid,
     }
 
     /// Group that the request is about.
@@ -124,16 +106,10 @@ incoming! {
     /// Group whose delivery and read positions are requested.
     pub(super) struct GroupReceiptsRequest {
         /// Number of a message. Has no effect: the reply always has the positions of all members.
-        #[expect(dead_code, reason = "the number is only checked")]
         seq: Option<u64> = optional(field::whole),
         /// Conversation of the group: `g:<group>`.
         conv: Conversation as Conv = field::conversation,
     }
-}
-
-pub(super) fn create(request: CreateGroupRequest) -> Result<Request, Error> {
-    let CreateGroupRequest { title, members, cid } = request;
-    Ok(GroupRequest::Create { cid, title, members: members.unwrap_or_default() }.into())
 }
 
 pub(super) fn update(request: UpdateGroupRequest) -> Result<Request, Error> {
@@ -182,6 +158,10 @@ fn read_title(field: Field<'_>) -> Result<Box<str>, Error> {
 
 fn read_members(field: Field<'_>) -> Result<Vec<UserId>, Error> {
     field.users(MEMBERS_MAX, || field.at_most(MEMBERS_MAX, "users"))
+}
+
+fn read_first_members(field: Field<'_>) -> Result<Vec<UserId>, Error> {
+    optional(read_members)(field).map(Option::unwrap_or_default)
 }
 
 fn read_some_members(field: Field<'_>) -> Result<Vec<UserId>, Error> {

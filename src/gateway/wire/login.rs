@@ -20,7 +20,6 @@ const HEARTBEAT_MS: RangeInclusive<u64> = 1_000..=300_000;
 
 incoming! {
     /// Access token, device name and position of a client that logs in.
-    #[derive(Debug, PartialEq, Eq)]
     #[schema(as = AuthRequest)]
     pub(crate) struct Login {
         /// Access token from `/v1/register`, `/v1/login`, `/v1/token` or the operator's external
@@ -72,18 +71,18 @@ fn read_heartbeat(field: Field<'_>) -> Result<u64, Error> {
 
 outgoing! {
     /// Identity of the client, and position at which delivery starts.
-    pub(super) struct AuthResponse<'a> {
+    pub(crate) struct AuthResponse {
         /// Name of the user, from the access token.
-        user: &'a UserId as User,
+        pub user: UserId as User,
         /// Name of the client's device, from the request.
-        device: &'a DeviceId as Device,
+        pub device: DeviceId as Device,
         /// Epoch of the user's log. Send the value in `resume` at the next login.
         epoch: Epoch as schemas::Epoch,
         /// Number of the entry after which delivery starts: event `n + 1` comes next.
-        n: u64,
+        pub n: u64,
         /// Number of the newest entry in the user's log. The event `caught_up` follows after this
         /// entry.
-        head: u64,
+        pub head: u64,
         /// Whether delivery continues at the position in `resume`. Always `false` without `resume`.
         resumed: bool,
         /// Maximum time between two frames of the client, in milliseconds. The server closes the
@@ -100,7 +99,7 @@ outgoing! {
 ///
 /// `unknown_epoch`: the position belongs to another epoch of the log. `trimmed`: the server has
 /// deleted entries after the position.
-#[derive(ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, ToSchema)]
 #[schema(rename_all = "snake_case")]
 enum ResetReason {
     /// The position belongs to another epoch of the log.
@@ -118,11 +117,11 @@ impl Encode for ResetReason {
     }
 }
 
-impl<'a> AuthResponse<'a> {
-    pub(super) fn new(
-        user: &'a UserId,
-        device: &'a DeviceId,
-        position: &Position,
+impl AuthResponse {
+    pub(crate) fn new(
+        user: UserId,
+        device: DeviceId,
+        position: Position,
         heartbeat: Duration,
     ) -> Self {
         Self {

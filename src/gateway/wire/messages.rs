@@ -71,7 +71,7 @@ impl From<InvalidField> for Error {
 
 incoming! {
     /// Position up to which the user has read a conversation.
-    pub(super) struct MarkReadRequest {
+    pub(crate) struct MarkReadRequest {
         /// Conversation that the user has read.
         pub conv: Conversation as Conv = field::conversation,
         /// `seq` of the newest message that the user has read. Covers all earlier ones. In a
@@ -80,7 +80,7 @@ incoming! {
     }
 
     /// Message to erase for everyone.
-    pub(super) struct EraseMessageRequest {
+    pub(crate) struct EraseMessageRequest {
         /// Conversation that the message belongs to.
         pub conv: Conversation as Conv = field::conversation,
         /// Id of the message.

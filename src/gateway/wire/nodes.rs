@@ -39,13 +39,13 @@ outgoing! {
     }
 
     /// Announcement that the node ends its connections.
-    pub(super) struct ShutdownNotice<'a> {
+    pub(crate) struct ShutdownNotice {
         /// Reason of the announcement. Always `drain`.
-        pub reason: &'a str,
+        pub reason: &'static str,
         /// Time to wait before the client reconnects, in milliseconds.
         pub wait_ms: u64,
         /// Address of another node, `http://…` or `https://…`. Missing if no other node is up.
         #[schema(nullable = false)]
-        pub url: Option<&'a str>,
+        pub url: Option<Arc<str>> as Option<String>,
     }
 }

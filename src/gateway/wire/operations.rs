@@ -5,14 +5,13 @@
 
 use std::sync::LazyLock;
 
-use actors::ids::{Number, Seq};
-use actors::message::group;
-use actors::message::people::Call;
+use actors::ids::Number;
+use actors::message::group::Call;
 use serde_json::{Value, json};
 use utoipa::ToSchema;
 
 use super::Error;
-use super::delivery::{AckRequest, PULL_MAX, PingRequest, PullRequest};
+use super::delivery::{AckRequest, PingRequest, PullRequest};
 use super::devices::{DevicesResponse, RemoveDeviceRequest, SubscribeRequest, SubscribeResponse};
 use super::events::EmptyResponse;
 use super::field::{Field, Incoming, incoming};
@@ -152,7 +151,7 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
          Use this request if a gap between the numbers `n` of received events lasts for half a second.",
             &[Unavailable],
             || json!({"after": 0, "limit": 10}),
-            |d| Ok(Request::Pull { after: Number(d.after), limit: d.limit.unwrap_or(PULL_MAX) }),
+            |d| Ok(Request::Pull(d)),
         ),
         op::<MarkReadRequest, EmptyResponse>(
             "read",
@@ -161,7 +160,7 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
          A lower `seq` than before has no effect. A `seq` above the newest message stands for the newest message.",
             &[],
             || json!({"conv": "u:bob", "seq": 1}),
-            |d| Ok(Request::Read { conv: d.conv, seq: Seq(d.seq) }),
+            |d| Ok(Request::Read(d)),
         ),
         op::<EraseMessageRequest, EmptyResponse>(
             "erase",
@@ -173,7 +172,7 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
          A repeated request has no effect.",
             &[NotFound, Forbidden, Gone, Unavailable],
             || json!({"conv": "u:bob", "mid": "01ARZ3NDEKTSV4RRFFQ69G5FAV"}),
-            |d| Ok(Request::Erase(d.conv, d.mid)),
+            |d| Ok(Request::Erase(d)),
         ),
         op::<EmptyRequest, DevicesResponse>(
             "device.list",
@@ -213,7 +212,7 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
          All members get the event `group`.",
             &[NotFound, Forbidden, Blocked, Conflict, TooLarge, Gone, Unavailable],
             || json!({"title": "Holidays", "members": ["bob"], "cid": "holidays"}),
-            group_requests::create,
+            |d| Ok(GroupRequest::Create(d).into()),
         ),
         op::<GroupReference, GroupDetails>(
             "group.info",
@@ -268,7 +267,7 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
          A group has at most 1,024 members (`too_large`).",
             &[NotFound, Forbidden, Blocked, TooLarge, Gone, Unavailable],
             || json!({"group": "XEQFQBPNY8S2KN2NMB33Y7", "users": ["carol"]}),
-            |d| Ok(GroupRequest::Call(d.group, group::Call::Add(d.users)).into()),
+            |d| Ok(GroupRequest::Call(d.group, Call::Add(d.users)).into()),
         ),
         op::<SetMemberRoleRequest, EmptyResponse>(
             "group.role",
@@ -286,7 +285,7 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
          If no admin remains, the longest-standing member becomes admin.",
             &[NotFound, Forbidden, TooLarge, Unavailable],
             || json!({"group": "XEQFQBPNY8S2KN2NMB33Y7", "users": ["carol"]}),
-            |d| Ok(GroupRequest::Call(d.group, group::Call::Remove(d.users)).into()),
+            |d| Ok(GroupRequest::Call(d.group, Call::Remove(d.users)).into()),
         ),
         op::<GroupReceiptsRequest, GroupReceiptsResponse>(
             "receipts",
@@ -304,7 +303,7 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
          A repeated request fails with `forbidden`, because the caller is not a member any more.",
             &[NotFound, Forbidden, Unavailable],
             || json!({"group": "XEQFQBPNY8S2KN2NMB33Y7"}),
-            |d| Ok(GroupRequest::Call(d.group, group::Call::Leave).into()),
+            |d| Ok(GroupRequest::Call(d.group, Call::Leave).into()),
         ),
         op::<UserListRequest, PresenceResponse>(
             "watch",
@@ -345,7 +344,7 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
          Blocking a user again has no effect. A user can block 1,000 others (`too_large`).",
             &[NotFound, TooLarge, Gone, Unavailable],
             || json!({"user": "carol"}),
-            |d| Ok(PeopleRequest::Call(Call::Block(d.user)).into()),
+            |d| Ok(PeopleRequest::Block(d.user).into()),
         ),
         op::<SignalRequest, SignalResponse>(
             "signal",
@@ -364,7 +363,7 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
          Unblocking a user who is not blocked has no effect.",
             &[Gone, Unavailable],
             || json!({"user": "carol"}),
-            |d| Ok(PeopleRequest::Call(Call::Unblock(d.user)).into()),
+            |d| Ok(PeopleRequest::Unblock(d.user).into()),
         ),
         op::<EmptyRequest, BlockedUsersResponse>(
             "blocked",

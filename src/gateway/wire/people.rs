@@ -1,7 +1,7 @@
 //! User settings frames: requests, replies and events about blocking, settings and profiles.
 
 use actors::ids::UserId;
-use actors::message::people::{AccountPart, BadText, Call, Permitted, Profile, Settings};
+use actors::message::people::{AccountPart, BadText, Permitted, Profile, Settings};
 use actors::message::privacy::{Options, Update};
 use utoipa::ToSchema;
 
@@ -15,21 +15,13 @@ use crate::protocol::schemas::{AddedBy, SeenBy, User};
 /// Request about blocking, settings or profiles.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum PeopleRequest {
-    /// `block`, `unblock`, and `settings` and `profile` with new values.
-    Call(Call),
-    /// `blocked`
+    Block(UserId),
+    Unblock(UserId),
     Blocked,
-    /// `settings` without new values.
-    Settings,
-    /// `profile` without new values.
-    Profile,
-}
-
-impl PeopleRequest {
-    /// Returns the number of users that the gateway must look up.
-    pub(crate) fn names(&self) -> u32 {
-        u32::from(matches!(self, Self::Call(Call::Block(_))))
-    }
+    /// An empty update only reads.
+    Settings(Update),
+    /// An empty profile only reads.
+    Profile(Profile),
 }
 
 incoming! {
@@ -70,18 +62,14 @@ fn read_audience(field: Field<'_>) -> Result<Permitted, Error> {
 
 pub(super) fn settings(request: SettingsRequest) -> Result<Request, Error> {
     let SettingsRequest { last_seen, group_add, read_receipts } = request;
-    let update = Update { last_seen, group_add, read_receipts };
-    Ok(update.into_call().map_or(PeopleRequest::Settings, PeopleRequest::Call).into())
+    Ok(PeopleRequest::Settings(Update { last_seen, group_add, read_receipts }).into())
 }
 
 pub(super) fn profile(request: ProfileRequest) -> Result<Request, Error> {
     let ProfileRequest { name, about, avatar } = request;
     let profile = Profile { name, about, avatar };
     profile.check()?;
-    match profile.is_empty() {
-        true => Ok(PeopleRequest::Profile.into()),
-        false => Ok(PeopleRequest::Call(Call::Describe(profile)).into()),
-    }
+    Ok(PeopleRequest::Profile(profile).into())
 }
 
 impl From<BadText> for Error {
@@ -197,7 +185,7 @@ impl Encode for PeopleBody {
 mod tests {
     use serde_json::{Value, json};
 
-    use super::super::{Body, Encoder, Format, Outgoing, decode};
+    use super::super::{Format, decode};
     use super::*;
 
     /// Decodes a request in both formats, and checks that the results are equal.
@@ -218,27 +206,20 @@ mod tests {
         let ann = || UserId::parse("ann").unwrap();
         let named = Profile { name: Some("Zoë 🦜".into()), ..Profile::default() };
         let gone = Profile { about: Some("".into()), avatar: Some("b".into()), ..named.clone() };
+        let seen = Update { last_seen: Some(Permitted::Contacts), ..Update::default() };
+        let unchanged = PeopleRequest::Settings(Update::default());
         for (op, d, asked) in [
-            ("block", json!({"user": "ann"}), PeopleRequest::Call(Call::Block(ann()))),
-            ("unblock", json!({"user": "ann"}), PeopleRequest::Call(Call::Unblock(ann()))),
+            ("block", json!({"user": "ann"}), PeopleRequest::Block(ann())),
+            ("unblock", json!({"user": "ann"}), PeopleRequest::Unblock(ann())),
             ("blocked", json!({}), PeopleRequest::Blocked),
-            ("settings", json!({"last_seen": null, "later": 1}), PeopleRequest::Settings),
-            (
-                "settings",
-                json!({"last_seen": "contacts"}),
-                PeopleRequest::Call(Call::LastSeen(Permitted::Contacts)),
-            ),
-            ("profile", json!({}), PeopleRequest::Profile),
-            ("profile", json!({"name": null}), PeopleRequest::Profile),
-            (
-                "profile",
-                json!({"name": "Zoë 🦜"}),
-                PeopleRequest::Call(Call::Describe(named.clone())),
-            ),
+            ("settings", json!({"last_seen": null, "later": 1}), unchanged),
+            ("settings", json!({"last_seen": "contacts"}), PeopleRequest::Settings(seen)),
+            ("profile", json!({"name": null}), PeopleRequest::Profile(Profile::default())),
+            ("profile", json!({"name": "Zoë 🦜"}), PeopleRequest::Profile(named)),
             (
                 "profile",
                 json!({"name": "Zoë 🦜", "about": "", "avatar": "b"}),
-                PeopleRequest::Call(Call::Describe(gone)),
+                PeopleRequest::Profile(gone),
             ),
         ] {
             assert_eq!(ask(op, &d), Ok(asked), "{op} {d}");
@@ -267,31 +248,5 @@ mod tests {
             let (found, message) = ask(op, &d).unwrap_err();
             assert_eq!((found, message.split(':').next()), (code, Some(field)), "{op} {d}");
         }
-    }
-
-    #[test]
-    fn answers_are_the_same_in_both_formats() {
-        let encoded = |body: PeopleBody| -> Value {
-            let ok = Outgoing::Ok { re: "1".into(), body: Body::People(body) };
-            let tell = |format| Encoder { format, device: None }.tell(&ok);
-            let json: Value = serde_json::from_slice(&tell(Format::Json)).unwrap();
-            let packed: Value = rmp_serde::from_slice(&tell(Format::Msgpack)).unwrap();
-            assert_eq!(json, packed);
-            json["ok"].clone()
-        };
-        let users = ["ann", "cat"].map(|name| UserId::parse(name).unwrap()).into();
-        assert_eq!(encoded(PeopleBody::Blocked(users)), json!({"users": ["ann", "cat"]}));
-        let settings = Settings { last_seen: Permitted::Nobody };
-        let with = |options| encoded(PeopleBody::Settings(settings, options));
-        assert_eq!(with(Options::default()), json!({"last_seen": "nobody"}));
-        assert_eq!(
-            with(Options { group_add: Permitted::Contacts, hides_reading: true }),
-            json!({"last_seen": "nobody", "group_add": "contacts", "read_receipts": false})
-        );
-        let profile =
-            Profile { name: Some("Ann".into()), about: Some("\"hi\"".into()), avatar: None };
-        let shown = json!({"name": "Ann", "about": "\"hi\""});
-        assert_eq!(encoded(PeopleBody::Profile(Box::new(profile))), shown);
-        assert_eq!(encoded(PeopleBody::Profile(Box::default())), json!({}));
     }
 }

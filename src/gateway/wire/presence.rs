@@ -22,18 +22,6 @@ pub(crate) enum PresenceRequest {
     Typing(TypingRequest),
 }
 
-impl PresenceRequest {
-    /// Returns the number of users in the request.
-    pub(crate) fn names(&self) -> u32 {
-        match self {
-            Self::Watch(users) | Self::Unwatch(users) => {
-                u32::try_from(users.len()).unwrap_or(u32::MAX)
-            }
-            Self::Typing(_) => 0,
-        }
-    }
-}
-
 incoming! {
     /// Users whose online status is requested, or no longer needed.
     pub(super) struct UserListRequest {
@@ -43,7 +31,6 @@ incoming! {
     }
 
     /// Typing status of the user in a conversation.
-    #[derive(Debug, PartialEq, Eq)]
     pub(crate) struct TypingRequest {
         /// Recipient: `u:<user>` for a user, `g:<group>` for a group.
         pub to: Conversation as Conv = field::conversation,
@@ -77,11 +64,11 @@ outgoing! {
     }
 
     /// Typing status of another user in a conversation.
-    pub(super) struct TypingStatus<'a> {
+    pub(crate) struct TypingStatus {
         /// Conversation in which the user types: `u:<from>` or `g:<group>`.
-        pub conv: &'a Conversation as Conv,
+        pub conv: Conversation as Conv,
         /// Name of the user who types.
-        pub from: &'a UserId as User,
+        pub from: UserId as User,
         /// `true` while the user types, `false` when the user has stopped.
         pub on: bool,
     }

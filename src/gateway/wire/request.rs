@@ -1,10 +1,13 @@
 //! Request decoder: reads the requests of clients from their frames.
 
-use actors::ids::{Conversation, DeviceId, MessageId, Number, Seq};
+use actors::ids::{DeviceId, Number};
+use actors::message::group;
 
+use super::delivery::PullRequest;
 use super::field::{Field, wrong};
 use super::group_requests::GroupRequest;
 use super::login::Login;
+use super::messages::{EraseMessageRequest, MarkReadRequest};
 use super::operations::OPS;
 use super::people::PeopleRequest;
 use super::presence::PresenceRequest;
@@ -46,23 +49,13 @@ pub(crate) enum Request {
     /// `ping`, with an optional acknowledgement.
     Ping(Option<Number>),
     /// `pull`
-    Pull {
-        /// Number of the entry before the first requested one.
-        after: Number,
-        /// Maximum number of entries.
-        limit: u16,
-    },
+    Pull(PullRequest),
     /// `send`
     Send(Box<Draft>),
     /// `read`
-    Read {
-        /// Conversation that the user has read.
-        conv: Conversation,
-        /// Number of the newest message that the user has read.
-        seq: Seq,
-    },
+    Read(MarkReadRequest),
     /// `erase`
-    Erase(Conversation, MessageId),
+    Erase(EraseMessageRequest),
     /// `device.list`
     Devices,
     /// `device.remove`
@@ -77,6 +70,25 @@ pub(crate) enum Request {
     Signal(SignalRequest),
     /// `block`, `unblock`, `blocked`, `settings`, `profile`
     People(Box<PeopleRequest>),
+}
+
+impl Request {
+    /// Returns the number of named users. Each costs the gateway a request to a shard leader.
+    pub(crate) fn names(&self) -> u32 {
+        let users = match self {
+            Self::Presence(PresenceRequest::Watch(users) | PresenceRequest::Unwatch(users)) => {
+                users
+            }
+            Self::Group(asked) => match &**asked {
+                GroupRequest::Create(create) => &create.members,
+                GroupRequest::Call(_, group::Call::Add(users)) => users,
+                _ => return 0,
+            },
+            Self::People(asked) => return matches!(**asked, PeopleRequest::Block(_)).into(),
+            _ => return 0,
+        };
+        u32::try_from(users.len()).unwrap_or(u32::MAX)
+    }
 }
 
 impl From<GroupRequest> for Request {

@@ -12,7 +12,6 @@ const BODY_BYTES_MAX: usize = 16 * 1024;
 
 incoming! {
     /// Signal to send.
-    #[derive(Debug, PartialEq, Eq)]
     pub(crate) struct SignalRequest {
         /// Recipient: `u:<user>` for a user, `g:<group>` for the other members of a group. With the
         /// caller's own name, the caller's other devices.

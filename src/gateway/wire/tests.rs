@@ -18,7 +18,10 @@ use proptest::{prop_assert_eq, proptest};
 use serde_json::{Value, json};
 use testkit::client::schema_check::ApiDocument;
 
+use super::delivery::PullRequest;
+use super::messages::MarkReadRequest;
 use super::people::PeopleBody;
+use super::{AuthResponse, CreateGroupRequest, PongStatus, ShutdownNotice, TypingStatus};
 use super::{Body, Code, Draft, Error, Format, Greeting, GroupBody, GroupRequest, Outgoing};
 use super::{Encoder, Login, PresenceRequest, Request, TypingRequest, decode};
 use crate::protocol::group_links::GroupLinks;
@@ -82,10 +85,10 @@ fn requests_are_understood() {
     assert_eq!(ask(r#"{"op":"ping"}"#), Ok(Request::Ping(None)));
     assert_eq!(ask(r#"{"op":"ping","d":{"n":7}}"#), Ok(Request::Ping(Some(Number(7)))));
     assert_eq!(ask(r#"{"op":"ack","d":{"n":7,"more":[1,{}]}}"#), Ok(Request::Ack(Number(7))));
-    let pull = Request::Pull { after: Number(3), limit: 256 };
+    let pull = Request::Pull(PullRequest { after: 3, limit: 256 });
     assert_eq!(ask(r#"{"op":"pull","d":{"after":3}}"#), Ok(pull));
     let conv = Conversation::User(UserId::parse("al").unwrap());
-    let read = Request::Read { conv, seq: Seq(57) };
+    let read = Request::Read(MarkReadRequest { conv, seq: 57 });
     assert_eq!(ask(r#"{"op":"read","d":{"conv":"u:al","seq":57}}"#), Ok(read));
     assert_eq!(ask(r#"{"op":"device.list"}"#), Ok(Request::Devices));
     let auth = |heartbeat_ms: Option<u64>| {
@@ -347,7 +350,7 @@ fn op_of(outgoing: &Outgoing) -> Option<&'static str> {
     let Outgoing::Ok { body, .. } = outgoing else { return None };
     Some(match body {
         Body::Done => "ack",
-        Body::Auth { .. } => "auth",
+        Body::Auth(_) => "auth",
         Body::Sent(_) => "send",
         Body::Devices(_) => "device.list",
         Body::PushKey(_) => "device.push",
@@ -371,11 +374,19 @@ fn events_are_as_the_protocol_says() {
     }
     let caught_up = told(&Outgoing::CaughtUp(Number(5)), None);
     assert_eq!(caught_up, json!({"ev": "caught_up", "d": {"n": 5}}));
-    let pong = Outgoing::Pong { head: Number(5), server_time: Timestamp(9) };
+    let pong = Outgoing::Pong(PongStatus { head: 5, server_time_ms: 9 });
     assert_eq!(told(&pong, None), json!({"ev": "pong", "d": {"server_time_ms": 9, "head": 5}}));
-    let goaway = told(&Outgoing::GoAway { wait_ms: 2310, url: None }, None);
+    let goaway =
+        told(&Outgoing::GoAway(ShutdownNotice { reason: "drain", wait_ms: 2310, url: None }), None);
     assert_eq!(goaway, json!({"ev": "goaway", "d": {"reason": "drain", "wait_ms": 2310}}));
-    let goaway = told(&Outgoing::GoAway { wait_ms: 2310, url: Some("http://b".into()) }, None);
+    let goaway = told(
+        &Outgoing::GoAway(ShutdownNotice {
+            reason: "drain",
+            wait_ms: 2310,
+            url: Some("http://b".into()),
+        }),
+        None,
+    );
     let d = json!({"reason": "drain", "wait_ms": 2310, "url": "http://b"});
     assert_eq!(goaway, json!({"ev": "goaway", "d": d}));
     let nodes = told(&Outgoing::Nodes(["http://a".into(), "http://b".into()].into()), None);
@@ -405,7 +416,7 @@ fn replies_are_as_the_protocol_says() {
         let position = Position { epoch: Epoch(1), from: Number(4), head: Number(9), resumed };
         let (user, device) = (user.clone(), device.clone());
         let heartbeat = Duration::from_secs(60);
-        ok(Body::Auth { user, device, position, heartbeat })["ok"].clone()
+        ok(Body::Auth(AuthResponse::new(user, device, position, heartbeat).into()))["ok"].clone()
     };
     assert_eq!(
         auth(Resumed::Trimmed),
@@ -462,11 +473,11 @@ fn users(names: &[&str]) -> Vec<UserId> {
 fn requests_about_groups_are_understood_in_both_formats() {
     let group = GroupId::parse("G1").unwrap();
     let call = |call| GroupRequest::Call(group.clone(), call);
-    let create = GroupRequest::Create {
+    let create = GroupRequest::Create(CreateGroupRequest {
         cid: Cid::parse("c1").unwrap(),
         title: "Club".into(),
         members: users(&["bob", "cat"]),
-    };
+    });
     let update = Call::Update { title: None, icon: Some("".into()), status: Some("s".into()) };
     let bob = UserId::parse("bob").unwrap();
     let (title, icon, status) = (Some("T".into()), None, None);
@@ -658,7 +669,11 @@ fn presence_events_and_replies_match_the_protocol() {
         told(&Outgoing::Ok { re: "r".into(), body }, None),
         json!({"re": "r", "ok": {"presence": [d, never]}})
     );
-    let typing = Outgoing::Typing { conv: Conversation::User(bob.clone()), from: bob, on: false };
+    let typing = Outgoing::Typing(TypingStatus {
+        conv: Conversation::User(bob.clone()),
+        from: bob,
+        on: false,
+    });
     let d = json!({"conv": "u:bob", "from": "bob", "on": false});
     assert_eq!(told(&typing, None), json!({"ev": "typing", "d": d}));
 }

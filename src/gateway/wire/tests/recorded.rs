@@ -14,7 +14,7 @@ use actors::message::{
 use actors::packet::{Presence, Signal};
 use serde_json::{Value, json};
 
-use super::super::people::PeopleBody;
+use super::super::{AuthResponse, PeopleBody, PongStatus, ShutdownNotice, TypingStatus};
 use super::super::{Body, Code, Encoder, Error, Format, GroupBody, Outgoing, decode};
 use super::{content, entries, pack, users};
 use crate::protocol::group_links::GroupLink;
@@ -75,11 +75,10 @@ fn replies_and_events_have_the_recorded_bytes() {
 
 fn bodies() -> Vec<Body> {
     let [ann, bob] = users(&["ann", "bob"]).try_into().unwrap();
-    let auth = |resumed| Body::Auth {
-        user: ann.clone(),
-        device: DeviceId::parse("phone").unwrap(),
-        position: Position { epoch: Epoch(1), from: Number(4), head: Number(300), resumed },
-        heartbeat: Duration::from_secs(70),
+    let auth = |resumed| {
+        let position = Position { epoch: Epoch(1), from: Number(4), head: Number(300), resumed };
+        let (device, heartbeat) = (DeviceId::parse("phone").unwrap(), Duration::from_secs(70));
+        Body::Auth(AuthResponse::new(ann.clone(), device, position, heartbeat).into())
     };
     let device = |name, label: Option<&str>| DeviceInfo {
         device: DeviceId::parse(name).unwrap(),
@@ -146,7 +145,7 @@ fn others() -> Vec<Outgoing> {
     let from = users(&["bob"]).remove(0);
     let (conv, device) = (Conversation::User(from.clone()), DeviceId::parse("tablet").unwrap());
     let (typing, presence) = (
-        Outgoing::Typing { conv: conv.clone(), from: from.clone(), on: true },
+        Outgoing::Typing(TypingStatus { conv: conv.clone(), from: from.clone(), on: true }),
         Outgoing::Presence(from.clone(), Presence::default()),
     );
     let signal = Signal { id: 1, conv, from, device, body: TEXT.into(), urgent: true };
@@ -154,13 +153,17 @@ fn others() -> Vec<Outgoing> {
         Outgoing::Err { re: None, error: Error::new(Code::BadRequest, TEXT) },
         Outgoing::Err { re: Some(TEXT.into()), error: Error::from(Refusal::Upgrading).limit("l") },
         Outgoing::CaughtUp(Number(5)),
-        Outgoing::Pong { head: Number(5), server_time: Timestamp(9) },
+        Outgoing::Pong(PongStatus { head: 5, server_time_ms: 9 }),
         presence,
         typing,
         Outgoing::Signal(Box::new(signal)),
         Outgoing::Nodes(["http://a".into(), "http://b".into()].into()),
-        Outgoing::GoAway { wait_ms: 2310, url: None },
-        Outgoing::GoAway { wait_ms: 0, url: Some("http://b".into()) },
+        Outgoing::GoAway(ShutdownNotice { reason: "drain", wait_ms: 2310, url: None }),
+        Outgoing::GoAway(ShutdownNotice {
+            reason: "drain",
+            wait_ms: 0,
+            url: Some("http://b".into()),
+        }),
     ];
     all.extend([Profile, Settings, Blocked, Devices, Contacts].map(Outgoing::Changed));
     all
