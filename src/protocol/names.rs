@@ -1,4 +1,4 @@
-//! Names in requests: ids of groups and conversations, with and without the prefix `g:`.
+//! Names in requests: ids of groups and conversations, and the words for roles and settings.
 //!
 //! Owns      nothing.
 //! Promises  the same texts name the same group in all requests, on WebSockets and over HTTP.
@@ -6,6 +6,7 @@
 //! Fails by  describing a valid name.
 
 use actors::ids::{BadName, Conversation, GroupId};
+use actors::message::group::Posters;
 use rookery_client::protocol::conversation_id;
 
 /// Parses the id of a group: `abc` or `g:abc`.
@@ -19,6 +20,29 @@ pub(crate) fn group(text: &str) -> Result<GroupId, BadName> {
 pub(crate) fn conversation(text: &str) -> Result<Conversation, BadName> {
     // Nearly all requests have a prefix, and need no copy of the text.
     if text.contains(':') { text.parse() } else { conversation_id(text).parse() }
+}
+
+/// Returns the name of a member's role.
+pub(crate) const fn role(is_admin: bool) -> &'static str {
+    if is_admin { "admin" } else { "member" }
+}
+
+/// Returns whether the role of this name is that of an admin. `None` for an unknown name.
+pub(crate) fn is_admin(text: &str) -> Option<bool> {
+    [true, false].into_iter().find(|is_admin| role(*is_admin) == text)
+}
+
+/// Returns the name of a group's setting `post`.
+pub(crate) const fn post(posters: Posters) -> &'static str {
+    match posters {
+        Posters::All => "all",
+        Posters::Admins => "admins",
+    }
+}
+
+/// Parses a group's setting `post`.
+pub(crate) fn posters(text: &str) -> Option<Posters> {
+    [Posters::All, Posters::Admins].into_iter().find(|posters| post(*posters) == text)
 }
 
 #[cfg(test)]

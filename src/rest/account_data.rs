@@ -33,6 +33,7 @@ use super::{InvitationSummary, Rest, contacts, history, invitations, reports};
 use crate::api::problem::of_user;
 use crate::api::{Code, Problem, input};
 use crate::auth::VerifiedToken;
+use crate::protocol::names;
 use crate::protocol::schemas::{AddedBy, Device, DeviceLabel, Group, Role, SeenBy, User};
 
 /// Attempts to reach a shard leader before an export is aborted.
@@ -468,8 +469,7 @@ async fn passkeys_and_invitations(rest: &Rest, user: &UserId) -> Result<Vec<u8>,
 async fn groups(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Refusal> {
     let groups = ask(rest, user, ListGroups).await?;
     let row = |(group, title, admin): (actors::ids::GroupId, Box<str>, bool)| {
-        let role = if admin { "admin" } else { "member" };
-        line(&Line::Group { group: group.as_str(), title: &title, role })
+        line(&Line::Group { group: group.as_str(), title: &title, role: names::role(admin) })
     };
     Ok(groups.into_iter().flat_map(row).collect())
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use actors::ids::{GroupId, UserId};
 use actors::message::Refusal;
-use actors::message::group::{Call, Info, MEMBERS_MAX, Posters, TEXT_BYTES_MAX, TITLE_BYTES_MAX};
+use actors::message::group::{Call, Info, MEMBERS_MAX, TEXT_BYTES_MAX, TITLE_BYTES_MAX};
 use actors::message::people::is_visible;
 use actors::packet::{ChangeGroup, GetGroup, GetProgress, GroupClaim, ListGroups, ReserveForGroup};
 use actors::router::{Addition, NotAdded, ProfilePurpose};
@@ -24,16 +24,13 @@ use serde_json::value::RawValue;
 use super::Rest;
 use super::authentication::{Authenticated, Caller};
 use crate::api::{Code, Problem, input};
+use crate::protocol::names;
 use crate::protocol::schemas::{self, Group, User};
 use forms::{
     AddMembersRequest, CreateGroupRequest, CreateGroupResponse, EmptyResponse, GroupDetails,
     GroupMember, GroupReceiptsResponse, GroupSummary, GroupsResponse, MemberReceipt,
     SetMemberRoleRequest, UpdateGroupRequest,
 };
-
-const fn role(admin: bool) -> &'static str {
-    if admin { "admin" } else { "member" }
-}
 
 /// Creates a group. The caller becomes its admin.
 ///
@@ -70,7 +67,8 @@ pub(super) async fn create(
     let (bytes, _permit) = rest.body(request).await?;
     let draft: CreateGroupRequest<'_> = input::object(&bytes)?;
     let title = title(&input::text("title", draft.title)?)?;
-    let members = draft.members.map(|raw| names("members", raw)).transpose()?.unwrap_or_default();
+    let members =
+        draft.members.map(|raw| user_names("members", raw)).transpose()?.unwrap_or_default();
     let group = GroupId::made_by(&by, &input::cid(draft.cid, key)?);
     let call = Call::Create { title, members };
     add_members(&rest, Addition { by, group: group.clone(), call }, "members").await?;
@@ -100,7 +98,7 @@ pub(super) async fn list(
     let groups = groups.into_iter().map(|(group, title, admin)| GroupSummary {
         group: group.to_string(),
         title,
-        role: role(admin),
+        role: names::role(admin),
     });
     Ok(Json(GroupsResponse { groups: groups.collect() }).into_response())
 }
@@ -123,7 +121,7 @@ pub(super) async fn info(
     Path(group): Path<String>,
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::protocol::names::group(&group))?;
+    let group = input::name("group", names::group(&group))?;
     let found = rest.accounts.ask(&group, GetGroup { by: by.clone() }).await;
     let (_, info, access) = found.map_err(|refusal| of_group(refusal, &group))?;
     let Info { title, icon, status, members, created_at } = *info;
@@ -132,14 +130,11 @@ pub(super) async fn info(
     let mut profiles = rest.accounts.backend.profiles(users, &by, ProfilePurpose::Members).await;
     let member = |(user, admin): (UserId, bool)| {
         let name = profiles.remove(&user).and_then(|profile| profile.name);
-        GroupMember { user: user.to_string(), role: role(admin), name }
+        GroupMember { user: user.to_string(), role: names::role(admin), name }
     };
     let members = members.into_iter().map(member).collect();
     let (group, created_at) = (group.to_string(), created_at.0);
-    let post = match access.posters {
-        Posters::All => "all",
-        Posters::Admins => "admins",
-    };
+    let post = names::post(access.posters);
     let (link, encrypted) = (access.has_link, access.is_encrypted.then_some(true));
     let details = GroupDetails {
         group,
@@ -179,7 +174,7 @@ pub(super) async fn receipts(
     Path(group): Path<String>,
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::protocol::names::group(&group))?;
+    let group = input::name("group", names::group(&group))?;
     let members = rest.accounts.ask(&group, GetProgress { by }).await;
     let members = members.map_err(|refusal| of_group(refusal, &group))?;
     let receipt = |member: actors::message::group::Progress| MemberReceipt {
@@ -210,7 +205,7 @@ pub(super) async fn update(
     Authenticated(by): Authenticated,
     request: Request<Body>,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::protocol::names::group(&group))?;
+    let group = input::name("group", names::group(&group))?;
     let (bytes, _permit) = rest.body(request).await?;
     let draft: UpdateGroupRequest<'_> = input::object(&bytes)?;
     let text = |name, raw| input::optional_text(name, raw);
@@ -218,13 +213,9 @@ pub(super) async fn update(
         |name, raw| text(name, raw)?.map(|text| bounded(name, &text, TEXT_BYTES_MAX)).transpose();
     let new_title = text("title", draft.title)?.map(|text| title(&text)).transpose()?;
     let (icon, status) = (bounded_text("icon", draft.icon)?, bounded_text("status", draft.status)?);
-    let posters = match text("post", draft.post)?.as_deref() {
-        None => None,
-        Some("all") => Some(Posters::All),
-        Some("admins") => Some(Posters::Admins),
-        Some(_) => return Err(Problem::field("post", "must be `all` or `admins`")),
-    };
-    let call = match posters {
+    let unknown = || Problem::field("post", "must be `all` or `admins`");
+    let posters = text("post", draft.post)?.map(|post| names::posters(&post).ok_or_else(unknown));
+    let call = match posters.transpose()? {
         Some(posters) => Call::Configure { title: new_title, icon, status, posters },
         None if new_title.is_none() && icon.is_none() && status.is_none() => {
             let missing = "is missing; send `title`, `icon`, `status` or `post`";
@@ -261,10 +252,10 @@ pub(super) async fn add(
     Authenticated(by): Authenticated,
     request: Request<Body>,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::protocol::names::group(&group))?;
+    let group = input::name("group", names::group(&group))?;
     let (bytes, _permit) = rest.body(request).await?;
     let draft: AddMembersRequest<'_> = input::object(&bytes)?;
-    let users = draft.users.map(|raw| names("users", raw)).transpose()?.unwrap_or_default();
+    let users = draft.users.map(|raw| user_names("users", raw)).transpose()?.unwrap_or_default();
     if users.is_empty() {
         return Err(Problem::field("users", "must be an array with at least one user name"));
     }
@@ -292,7 +283,7 @@ pub(super) async fn remove(
     Path((group, user)): Path<(String, String)>,
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::protocol::names::group(&group))?;
+    let group = input::name("group", names::group(&group))?;
     let user = input::name("user", UserId::parse(&user))?;
     ask(&rest, &group, by, Call::Remove(vec![user])).await
 }
@@ -321,15 +312,12 @@ pub(super) async fn set_role(
     Authenticated(by): Authenticated,
     request: Request<Body>,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::protocol::names::group(&group))?;
+    let group = input::name("group", names::group(&group))?;
     let user = input::name("user", UserId::parse(&user))?;
     let (bytes, _permit) = rest.body(request).await?;
     let draft: SetMemberRoleRequest<'_> = input::object(&bytes)?;
-    let admin = match input::text("role", draft.role)?.as_str() {
-        "admin" => true,
-        "member" => false,
-        _ => return Err(Problem::field("role", "must be `admin` or `member`")),
-    };
+    let admin = names::is_admin(&input::text("role", draft.role)?)
+        .ok_or_else(|| Problem::field("role", "must be `admin` or `member`"))?;
     ask(&rest, &group, by, Call::Role { user, admin }).await
 }
 
@@ -351,7 +339,7 @@ pub(super) async fn leave(
     Path(group): Path<String>,
     Caller(by, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let group = input::name("group", crate::protocol::names::group(&group))?;
+    let group = input::name("group", names::group(&group))?;
     ask(&rest, &group, by, Call::Leave).await
 }
 
@@ -422,7 +410,7 @@ fn bounded(name: &'static str, text: &str, max: usize) -> Result<Box<str>, Probl
     Ok(text.into())
 }
 
-fn names(field: &'static str, raw: &RawValue) -> Result<Vec<UserId>, Problem> {
+fn user_names(field: &'static str, raw: &RawValue) -> Result<Vec<UserId>, Problem> {
     let names: Result<Vec<String>, _> = serde_json::from_str(raw.get());
     let names = names.map_err(|_| Problem::field(field, "must be an array of user names"))?;
     if names.len() > MEMBERS_MAX {

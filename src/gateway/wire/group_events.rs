@@ -5,8 +5,8 @@ use actors::message::group::News;
 use utoipa::ToSchema;
 
 use super::encode::Encode;
-use super::group_replies::{posters_name, role_name};
 use super::writer::Writer;
+use crate::protocol::names;
 use crate::protocol::schemas::{self, Conv, Role, User};
 
 /// Declares `GroupChange` with its encoding. Every variant begins with the same four fields.
@@ -120,13 +120,13 @@ impl<'a> GroupChange<'a> {
             News::Removed(users) => Self::Removed { conv, seq, at, by, users },
             News::Left => Self::Left { conv, seq, at, by },
             News::Role { user, admin } => {
-                Self::Role { conv, seq, at, by, user, role: role_name(*admin) }
+                Self::Role { conv, seq, at, by, user, role: names::role(*admin) }
             }
             News::Updated { title, icon, status }
             | News::Configured { title, icon, status, .. } => {
                 let [title, icon, status] = [title, icon, status].map(Option::as_deref);
                 let post = match news {
-                    News::Configured { posters, .. } => Some(posters_name(*posters)),
+                    News::Configured { posters, .. } => Some(names::post(*posters)),
                     _ => None,
                 };
                 Self::Updated { conv, seq, at, by, title, icon, status, post }

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actors::ids::{GroupId, UserId};
-use actors::message::group::{Access, Info, Posters, Progress};
+use actors::message::group::{Access, Info, Progress};
 
 use super::encode::{Encode, outgoing};
 use super::writer::Writer;
 use crate::protocol::group_links::GroupLink;
+use crate::protocol::names;
 use crate::protocol::schemas::{self, Group, Role, User};
 
 /// Result of a group request.
@@ -129,7 +130,7 @@ impl Encode for GroupBody {
             Self::Info(group, info, access, names) => {
                 let members = info.members.iter().map(|(user, admin)| GroupMember {
                     user,
-                    role: role_name(*admin),
+                    role: names::role(*admin),
                     name: names.get(user).map(|name| &**name),
                 });
                 let details = GroupDetails {
@@ -137,7 +138,7 @@ impl Encode for GroupBody {
                     title: &info.title,
                     icon: info.icon.as_deref(),
                     status: info.status.as_deref(),
-                    post: posters_name(access.posters),
+                    post: names::post(access.posters),
                     link: access.has_link,
                     encrypted: access.is_encrypted.then_some(true),
                     members: members.collect(),
@@ -150,7 +151,7 @@ impl Encode for GroupBody {
                 let groups = groups.iter().map(|(group, title, admin)| GroupSummary {
                     group,
                     title,
-                    role: role_name(*admin),
+                    role: names::role(*admin),
                 });
                 GroupsResponse { groups: groups.collect() }.encode(frame);
             }
@@ -162,15 +163,4 @@ impl Encode for GroupBody {
             }
         }
     }
-}
-
-pub(super) const fn posters_name(posters: Posters) -> &'static str {
-    match posters {
-        Posters::All => "all",
-        Posters::Admins => "admins",
-    }
-}
-
-pub(super) const fn role_name(admin: bool) -> &'static str {
-    if admin { "admin" } else { "member" }
 }

@@ -9,8 +9,8 @@ use actors::message::people::is_visible;
 use super::field::{self, Field, incoming, optional, wrong};
 use super::request::Request;
 use super::{Code, Error};
-use crate::protocol::group_links;
 use crate::protocol::schemas::{self, Conv, Group, Role, Title, User};
+use crate::protocol::{group_links, names};
 
 /// Request about a group.
 #[derive(Debug, PartialEq, Eq)]
@@ -170,17 +170,9 @@ fn read_some_members(field: Field<'_>) -> Result<Vec<UserId>, Error> {
 }
 
 fn read_posters(field: Field<'_>) -> Result<Posters, Error> {
-    match &*field.string()? {
-        "all" => Ok(Posters::All),
-        "admins" => Ok(Posters::Admins),
-        _ => Err(field.must_be("all or admins")),
-    }
+    names::posters(&field.string()?).ok_or_else(|| field.must_be("all or admins"))
 }
 
 fn read_is_admin(field: Field<'_>) -> Result<bool, Error> {
-    match &*field.string()? {
-        "admin" => Ok(true),
-        "member" => Ok(false),
-        _ => Err(field.must_be("admin or member")),
-    }
+    names::is_admin(&field.string()?).ok_or_else(|| field.must_be("admin or member"))
 }
