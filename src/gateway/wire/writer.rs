@@ -1,8 +1,10 @@
 //! Frame writer: writes one frame as JSON or MessagePack.
 
+use std::fmt::Debug;
 use std::io::Write;
 
-use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+use rmp::encode;
+use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 use super::Format;
 use super::encode::Encode;
@@ -28,7 +30,9 @@ impl Writer {
         let present = fields.iter().filter(|(_, value)| value.is_present());
         match self.format {
             Format::Json => self.bytes.push(b'{'),
-            Format::Msgpack => self.length(present.clone().count(), 15, [0x80, 0xde, 0xde, 0xdf]),
+            Format::Msgpack => {
+                written(encode::write_map_len(&mut self.bytes, length(present.clone().count())))
+            }
         }
         for (index, (key, value)) in present.enumerate() {
             match self.format {
@@ -47,7 +51,9 @@ impl Writer {
     pub(super) fn list(&mut self, items: &[impl Encode]) {
         match self.format {
             Format::Json => self.bytes.push(b'['),
-            Format::Msgpack => self.length(items.len(), 15, [0x90, 0xdc, 0xdc, 0xdd]),
+            Format::Msgpack => {
+                written(encode::write_array_len(&mut self.bytes, length(items.len())))
+            }
         }
         for (index, item) in items.iter().enumerate() {
             if index > 0 {
@@ -66,33 +72,28 @@ impl Writer {
     pub(super) fn text(&mut self, text: &str) {
         match self.format {
             Format::Json => escape(text, &mut self.bytes),
-            Format::Msgpack => {
-                self.length(text.len(), 31, [0xa0, 0xd9, 0xda, 0xdb]);
-                self.bytes.extend(text.as_bytes());
-            }
+            Format::Msgpack => written(encode::write_str(&mut self.bytes, text)),
         }
     }
 
     pub(super) fn number(&mut self, number: u64) {
         match self.format {
-            Format::Json => {
-                write!(self.bytes, "{number}").expect("writing to a vector cannot fail")
-            }
-            Format::Msgpack => self.whole(number),
+            Format::Json => written(write!(self.bytes, "{number}")),
+            Format::Msgpack => written(encode::write_uint(&mut self.bytes, number)),
         }
     }
 
     pub(super) fn flag(&mut self, flag: bool) {
         match self.format {
             Format::Json => self.bytes.extend(if flag { &b"true"[..] } else { b"false" }),
-            Format::Msgpack => self.bytes.push(if flag { 0xc3 } else { 0xc2 }),
+            Format::Msgpack => written(encode::write_bool(&mut self.bytes, flag)),
         }
     }
 
     pub(super) fn null(&mut self) {
         match self.format {
             Format::Json => self.bytes.extend(b"null"),
-            Format::Msgpack => self.bytes.push(0xc0),
+            Format::Msgpack => written(encode::write_nil(&mut self.bytes)),
         }
     }
 
@@ -117,44 +118,16 @@ impl Writer {
             self.bytes.push(character);
         }
     }
+}
 
-    /// Writes the header of a string, map or list. `short` is the maximum length that fits into the
-    /// first byte.
-    fn length(&mut self, length: usize, short: u8, [tiny, small, medium, large]: [u8; 4]) {
-        let wide = u32::try_from(length).unwrap_or(u32::MAX);
-        match wide {
-            0..=255 if wide <= u32::from(short) => self.bytes.push(tiny | wide.to_le_bytes()[0]),
-            0..=255 if small != medium => self.bytes.extend([small, wide.to_le_bytes()[0]]),
-            0..=0xffff => {
-                self.bytes.push(medium);
-                self.bytes.extend(&wide.to_be_bytes()[2..]);
-            }
-            _ => {
-                self.bytes.push(large);
-                self.bytes.extend(wide.to_be_bytes());
-            }
-        }
-    }
+/// Takes the result of a write into memory.
+fn written<T, E: Debug>(result: Result<T, E>) {
+    result.expect("writing to a vector cannot fail");
+}
 
-    fn whole(&mut self, number: u64) {
-        let wide = number.to_be_bytes();
-        match number {
-            0..=0x7f => self.bytes.push(wide[7]),
-            0x80..=0xff => self.bytes.extend([0xcc, wide[7]]),
-            0x100..=0xffff => {
-                self.bytes.push(0xcd);
-                self.bytes.extend(&wide[6..]);
-            }
-            0x1_0000..=0xffff_ffff => {
-                self.bytes.push(0xce);
-                self.bytes.extend(&wide[4..]);
-            }
-            _ => {
-                self.bytes.push(0xcf);
-                self.bytes.extend(wide);
-            }
-        }
-    }
+/// Returns the length of a map or list. No frame comes near the limit of the format.
+fn length(parts: usize) -> u32 {
+    u32::try_from(parts).unwrap_or(u32::MAX)
 }
 
 /// Writes a JSON string.
@@ -198,13 +171,6 @@ impl<'de> DeserializeSeed<'de> for MsgpackConverter<'_> {
 }
 
 impl MsgpackConverter<'_> {
-    fn write(self, action: impl FnOnce(&mut Writer)) {
-        let bytes = std::mem::take(self.0);
-        let mut writer = Writer { format: Format::Msgpack, bytes };
-        action(&mut writer);
-        *self.0 = writer.bytes;
-    }
-
     /// Reserves space for a 32-bit length, and returns its position.
     fn open(&mut self, head: u8) -> usize {
         self.0.extend([head, 0, 0, 0, 0]);
@@ -223,36 +189,28 @@ impl<'de> Visitor<'de> for MsgpackConverter<'_> {
         f.write_str("JSON")
     }
 
-    fn visit_unit<E>(self) -> Result<(), E> {
-        self.write(Writer::null);
-        Ok(())
+    fn visit_unit<E: de::Error>(self) -> Result<(), E> {
+        encode::write_nil(self.0).map_err(E::custom)
     }
 
-    fn visit_bool<E>(self, value: bool) -> Result<(), E> {
-        self.write(|writer| writer.flag(value));
-        Ok(())
+    fn visit_bool<E: de::Error>(self, value: bool) -> Result<(), E> {
+        encode::write_bool(self.0, value).map_err(E::custom)
     }
 
-    fn visit_u64<E>(self, value: u64) -> Result<(), E> {
-        self.write(|writer| writer.number(value));
-        Ok(())
+    fn visit_u64<E: de::Error>(self, value: u64) -> Result<(), E> {
+        encode::write_uint(self.0, value).map(drop).map_err(E::custom)
     }
 
-    fn visit_i64<E>(self, value: i64) -> Result<(), E> {
-        self.0.push(0xd3);
-        self.0.extend(value.to_be_bytes());
-        Ok(())
+    fn visit_i64<E: de::Error>(self, value: i64) -> Result<(), E> {
+        encode::write_i64(self.0, value).map_err(E::custom)
     }
 
-    fn visit_f64<E>(self, value: f64) -> Result<(), E> {
-        self.0.push(0xcb);
-        self.0.extend(value.to_be_bytes());
-        Ok(())
+    fn visit_f64<E: de::Error>(self, value: f64) -> Result<(), E> {
+        encode::write_f64(self.0, value).map_err(E::custom)
     }
 
-    fn visit_str<E>(self, value: &str) -> Result<(), E> {
-        self.write(|writer| writer.text(value));
-        Ok(())
+    fn visit_str<E: de::Error>(self, value: &str) -> Result<(), E> {
+        encode::write_str(self.0, value).map_err(E::custom)
     }
 
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut list: A) -> Result<(), A::Error> {
