@@ -30,16 +30,18 @@ impl Accounts {
         }
     }
 
-    /// Returns the chain of a user with its provisional keys. An older level has no such keys.
+    /// Returns the chain of a user with its provisional keys, of which level 3 has none. `None` at
+    /// a level without spare keys.
     pub(crate) async fn provisional(
         &self,
         user: &UserId,
-    ) -> Result<(Present, Provisional), Refusal> {
+    ) -> Result<Option<(Present, Provisional)>, Refusal> {
         match self.ask(user, GetProvisional).await {
-            Err(Refusal::Upgrading) => {
-                Ok((self.ask(user, GetRecovery).await?, Provisional::default()))
-            }
-            both => Ok(*both?),
+            Err(Refusal::Upgrading) => match self.ask(user, GetRecovery).await {
+                Err(Refusal::Upgrading) => Ok(None),
+                present => Ok(Some((present?, Provisional::default()))),
+            },
+            both => Ok(Some(*both?)),
         }
     }
 

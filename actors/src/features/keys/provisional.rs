@@ -25,7 +25,7 @@ const FORMER_MAX: usize = 4;
 requests! {
     /// Gets the present chain, its marks and the former chains, all of one moment.
     GetProvisional {} -> Box<(recovery::Present, Provisional)>, to Keys, level LEVEL, |view| {
-        let keys = view.features.map_or(KeyDirectory::EMPTY, |all| &all.keys);
+        let keys = view.since(recovery::LEVEL)?.features.map_or(KeyDirectory::EMPTY, |all| &all.keys);
         reply((keys.present(), keys.provisional.clone()).into())
     };
 

@@ -122,16 +122,16 @@ pub(super) async fn describe(
     rest: &Rest,
     user: &UserId,
 ) -> Result<Option<(Vec<SpareKey>, Backup)>, Refusal> {
-    let (Present { spares, backup, .. }, marks) = match rest.accounts.provisional(user).await {
-        Err(Refusal::Upgrading) => return Ok(None),
-        both => both.map(|(present, provisional)| (present, provisional.marks))?,
+    let Some((present, provisional)) = rest.accounts.provisional(user).await? else {
+        return Ok(None);
     };
+    let Present { spares, backup, .. } = present;
     if spares.is_empty() {
         return Ok(Some((Vec::new(), backup)));
     }
     let gate = LoginGate::of(rest, user).await?;
     let keys = spares.into_iter().map(|(name, spare)| {
-        let signs_in = gate.admits(&name, &spare, &marks);
+        let signs_in = gate.admits(&name, &spare, &provisional.marks);
         let (used_at, used_by) = spare.used.map(|(at, by)| (at.0, by.to_string())).unzip();
         SpareKey {
             name: name.to_string(),
