@@ -177,7 +177,7 @@ pub enum NotOpened {
     #[error("[media.bucket] cannot be used: {0}")]
     Bucket(#[from] crate::object_storage::BadBucket),
     /// The service in `media.scan_url` needs encrypted connections.
-    #[error("media.scan_url cannot be used: {0}; install the package ca-certificates")]
+    #[error("media.scan_url cannot be used: {0}")]
     Scanner(std::io::Error),
 }
 

@@ -27,7 +27,7 @@ requests! {
 
     /// Changes the standing.
     ChangeStanding { call: Box<Call> } -> (), to User, level LEVEL, |view| {
-        // Each login asks for this.
+        // After any revocation, each login asks for this.
         if matches!(*call, Call::Reopen(_)) && view.any()?.standing.closure.is_none() {
             return reply(());
         }
