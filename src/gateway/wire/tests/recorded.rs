@@ -37,7 +37,7 @@ fn expand(value: &mut Value) {
 /// Each line has `op`, `d` and the outcome: `accepted`, or the code and the text of the error.
 #[test]
 fn requests_get_the_recorded_errors_in_both_formats() {
-    for line in include_str!("errors-0.4.0.jsonl").lines() {
+    for line in include_str!("errors-0.4.0.txt").lines() {
         let (op, mut d, recorded): (String, Value, String) = serde_json::from_str(line).unwrap();
         expand(&mut d);
         let frame = json!({"op": op, "d": d});
