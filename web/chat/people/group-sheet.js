@@ -435,6 +435,14 @@ export class GroupSheet extends LiveElement {
               onclick: create,
               text: on ? t("Create another link") : t("Create invite link"),
             }),
+        this.#isEncrypted
+          ? el("p", {
+              class: "note",
+              text: t(
+                "A link does not limit the size of the group. Above 2,048 devices, nobody can send encrypted messages in it.",
+              ),
+            })
+          : null,
         on && !address
           ? el("p", {
               class: "note",
