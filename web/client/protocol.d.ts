@@ -2118,7 +2118,7 @@ export interface Calls {
   "GET /v1/backup": { given: {}; ok: BackupResponse };
   /** Stores the next head of the caller's backup. The nodes then keep the listed files. */
   "PUT /v1/backup": { given: WriteBackupRequest; ok: WriteBackupResponse };
-  /** Returns the caller's heads and device chains that were replaced within 30 days, the newest first. */
+  /** Returns the caller's replaced heads and device chains of the last 30 days, the newest first. */
   "GET /v1/backup/earlier": { given: {}; ok: EarlierBackups };
   /** Lists the users blocked by the caller. */
   "GET /v1/blocked": { given: {}; ok: BlockedUsersResponse };

@@ -108,8 +108,7 @@ pub(super) async fn delete(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Returns the caller's heads and device chains that were replaced within 30 days, the newest
-/// first.
+/// Returns the caller's replaced heads and device chains of the last 30 days, the newest first.
 ///
 /// The nodes keep the first replaced head of each day, and the first that a spare key has lost.
 #[utoipa::path(
