@@ -44,7 +44,7 @@ pub enum KeepAlive {
 /// # Errors
 /// This machine has no CA certificates.
 pub fn https<B: Body<Data: Send> + Send>(keep_alive: KeepAlive) -> io::Result<HttpsClient<B>> {
-    Ok(with_settings(machine_settings()?, keep_alive))
+    for_url("https://", keep_alive)
 }
 
 /// Returns a client like [`https`] for the service at `url`. For `http://`, this machine needs no CA
@@ -53,7 +53,9 @@ pub(crate) fn for_url<B: Body<Data: Send> + Send>(
     url: &str,
     keep_alive: KeepAlive,
 ) -> io::Result<HttpsClient<B>> {
-    Ok(with_settings(settings_for(url, machine_settings())?, keep_alive))
+    let settings = settings_for(url, machine_settings())?;
+    let connector = HttpsConnectorBuilder::new().with_tls_config(settings);
+    Ok(builder(keep_alive).build(connector.https_or_http().enable_http1().build()))
 }
 
 fn settings_for(url: &str, machine: io::Result<ClientConfig>) -> io::Result<ClientConfig> {
@@ -61,14 +63,6 @@ fn settings_for(url: &str, machine: io::Result<ClientConfig>) -> io::Result<Clie
         return Ok(tls()?.with_root_certificates(RootCertStore::empty()).with_no_client_auth());
     }
     machine
-}
-
-fn with_settings<B: Body<Data: Send> + Send>(
-    settings: ClientConfig,
-    keep_alive: KeepAlive,
-) -> HttpsClient<B> {
-    let connector = HttpsConnectorBuilder::new().with_tls_config(settings);
-    builder(keep_alive).build(connector.https_or_http().enable_http1().build())
 }
 
 /// Returns a client like [`https`] that requires the certificate for `name` from each address, and
