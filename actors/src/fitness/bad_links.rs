@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use super::rules::SLOW;
 use super::{Cause, LinkFault, Reports, Standing};
 use crate::ids::NodeId;
 
@@ -24,13 +25,21 @@ pub(super) fn blamed_ends(reports: &Reports) -> BTreeMap<NodeId, Cause> {
         let ends = links.iter().flat_map(|((a, b), fault)| [(*a, *b, *fault), (*b, *a, *fault)]);
         let worst = ends.max_by_key(|(node, ..)| {
             let count = links.keys().filter(|(a, b)| a == node || b == node).count();
+            // The links of a node behind a thin line count as congested one after the other.
+            let queues = reports.keys().filter(|peer| has_queue(reports, *node, **peer)).count();
             // Only the sender sees a queue, and the thin line is more likely that of the receiver.
             let named = reports.values().filter(|it| it.bad_links.contains_key(node)).count();
             // A node without reports runs an earlier release, and cannot give way.
-            (count, reports.contains_key(node), Standing::of(reports, *node), named, *node)
+            (count, reports.contains_key(node), Standing::of(reports, *node), queues, named, *node)
         });
         let Some((node, peer, fault)) = worst else { return blamed };
         blamed.insert(node, Cause::Link(peer, fault));
         links.retain(|(a, b), _| *a != node && *b != node);
     }
+}
+
+/// Returns whether packets wait noticeably on a link, in either direction.
+fn has_queue(reports: &Reports, a: NodeId, b: NodeId) -> bool {
+    let queue = |from, to| reports.get(&from)?.links.get(&to).copied();
+    queue(a, b).max(queue(b, a)) > Some(SLOW)
 }

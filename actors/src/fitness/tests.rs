@@ -300,6 +300,19 @@ fn the_receiver_behind_a_thin_link_gives_way_unless_all_links_are_thin() {
 }
 
 #[test]
+fn the_peer_of_a_node_behind_a_thin_line_stays_fit() {
+    let mut cluster = Cluster::of(3);
+    cluster.queues.insert((3, 1), ms(300));
+    cluster.pass(2_100);
+    cluster.queues.insert((3, 2), ms(300));
+    for _ in 0..40 {
+        cluster.pass(300);
+        assert!(cluster.causes().iter().all(|(node, _)| *node == 3));
+    }
+    assert_eq!(cluster.yielding(), (vec![3], vec![3]));
+}
+
+#[test]
 fn the_last_ready_node_keeps_its_clients() {
     let mut cluster = Cluster::of(5);
     [1, 2].into_iter().for_each(|node| cluster.node(node).tick.lateness = ms(400));
