@@ -3,12 +3,15 @@
 use raft::eraftpb::ConfState;
 
 use crate::ids::{Number, UserId};
-use crate::shard::raft_log::LogPosition;
+use crate::shard::raft_log::{LogPosition, RaftLog};
 use crate::shard::state::State;
 
 /// Number of applied entries after which a checkpoint is written even if no mailbox changed, so
 /// that the log can be truncated.
 const QUIET_ENTRIES: u64 = 256;
+/// Size of the new entries from which a checkpoint is written before the shard's turn, in bytes. The
+/// worker encodes a checkpoint in one step, so a large one would delay the users of all shards.
+const LOG_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// Checkpoint progress of one shard.
 #[derive(Debug)]
@@ -56,6 +59,15 @@ impl CheckpointProgress {
         self.is_requested = true;
     }
 
+    /// Requests a checkpoint if the log has grown much since the last one. A large outbox raises
+    /// that limit, because each checkpoint repeats it.
+    pub(super) fn limit_size(&mut self, log: &RaftLog, outbox_bytes: usize) {
+        let most = LOG_BYTES_MAX + outbox_bytes;
+        self.is_requested |= !self.is_running()
+            && log.bytes() > most
+            && log.tail_from(most, u64::MAX) > self.durable;
+    }
+
     pub(super) const fn is_requested(&self) -> bool {
         self.is_requested
     }
@@ -87,5 +99,27 @@ impl CheckpointProgress {
     /// Records that the checkpoint with this index is the newest on disk.
     pub(super) const fn confirm(&mut self, index: u64) {
         self.durable = index;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use raft::eraftpb::{Entry, HardState};
+
+    use super::*;
+
+    #[test]
+    fn a_flood_gets_checkpoints_before_the_turn_of_its_shard() {
+        let entry = |index| Entry { index, data: vec![0; 32_000].into(), ..Entry::default() };
+        let (start, entries) = (LogPosition::default(), (1..=100).map(entry).collect());
+        let log = RaftLog::restore(HardState::default(), ConfState::default(), start, entries);
+        let is_requested = |durable, outbox_bytes| {
+            let mut progress = CheckpointProgress::new(durable);
+            progress.limit_size(&log, outbox_bytes);
+            progress.is_requested()
+        };
+        assert!(is_requested(0, 0));
+        assert!(!is_requested(50, 0), "entries before the last checkpoint do not count");
+        assert!(!is_requested(0, LOG_BYTES_MAX), "the checkpoint would mostly repeat the outbox");
     }
 }
