@@ -1,5 +1,6 @@
 //! Shard worker actor: runs a worker in a node, with its child actors and their supervisors.
 
+mod output_queue;
 mod ticker;
 
 use std::pin::pin;
@@ -11,6 +12,7 @@ use ractor::{Actor, ActorCell, ActorId, ActorProcessingErr, ActorRef, Supervisio
 use rand::Rng;
 
 use super::child_actors::Kind;
+use super::outputs::keep;
 use super::{Child, Disks, Host, HostedShard, Msg, Settings, WorkerCore};
 use crate::clock;
 use crate::group::{self, GroupActor};
@@ -19,6 +21,7 @@ use crate::restart::{Restarts, Verdict};
 use crate::router::Router;
 use crate::supervision::{ActorKind, Running};
 use crate::user::{self, User};
+use output_queue::OutputQueue;
 use ticker::{Phase, Ticker};
 
 /// Number of failures of one kind of actor within `FAILURES_WINDOW` after which their supervisor
@@ -49,6 +52,8 @@ pub struct Arguments {
 pub struct State {
     core: WorkerCore,
     actors: Arc<Actors>,
+    /// Empty list for the output queue, which saves its allocation.
+    spare_outputs: Vec<Msg>,
     ticker: Ticker,
     failures: Restarts,
     _running: Running,
@@ -71,7 +76,8 @@ impl Actor for Worker {
         let mut core = WorkerCore::new(host, Arc::new(disks), router, settings, workers);
         core.handle(Msg::Host(shards))?;
         let failures = Restarts::new(SUPERVISOR_FAILURES_MAX, FAILURES_WINDOW);
-        Ok(State { core, actors, ticker, failures, _running: ActorKind::ShardWorker.started() })
+        let (spare_outputs, _running) = (Vec::new(), ActorKind::ShardWorker.started());
+        Ok(State { core, actors, spare_outputs, ticker, failures, _running })
     }
 
     async fn handle(
@@ -80,6 +86,7 @@ impl Actor for Worker {
         message: Msg,
         state: &mut State,
     ) -> Result<(), ActorProcessingErr> {
+        state.handle_outputs()?;
         let checks_leaders = matches!(message, Msg::Tick | Msg::LinkLost(_));
         state.core.handle(message)?;
         if checks_leaders {
@@ -104,6 +111,13 @@ impl Actor for Worker {
 }
 
 impl State {
+    fn handle_outputs(&mut self) -> Result<(), ActorProcessingErr> {
+        let mut outputs = self.actors.take_outputs(std::mem::take(&mut self.spare_outputs));
+        outputs.drain(..).try_for_each(|output| self.core.handle(output))?;
+        keep(&mut self.spare_outputs, outputs);
+        Ok(())
+    }
+
     /// Replaces a failed supervisor, whose actors have stopped with it.
     async fn supervisor_failed(
         &mut self,
@@ -125,6 +139,7 @@ impl State {
 /// The worker's address, and the supervisors of its child actors.
 pub(super) struct Actors {
     worker: ActorRef<Msg>,
+    outputs: OutputQueue,
     mailboxes: RwLock<ActorRef<()>>,
     groups: RwLock<ActorRef<()>>,
     users: RwLock<ActorRef<()>>,
@@ -135,7 +150,18 @@ impl Actors {
         let mailboxes = RwLock::new(supervise(worker, Kind::Mailboxes).await?);
         let groups = RwLock::new(supervise(worker, Kind::Groups).await?);
         let users = RwLock::new(supervise(worker, Kind::Users).await?);
-        Ok(Self { worker: worker.clone(), mailboxes, groups, users })
+        Ok(Self {
+            worker: worker.clone(),
+            outputs: OutputQueue::default(),
+            mailboxes,
+            groups,
+            users,
+        })
+    }
+
+    /// Returns the waiting outputs of the child actors. The empty list `next` collects further ones.
+    pub(super) fn take_outputs(&self, next: Vec<Msg>) -> Vec<Msg> {
+        self.outputs.take(next)
     }
 
     const fn supervisor(&self, kind: Kind) -> &RwLock<ActorRef<()>> {
@@ -165,7 +191,11 @@ impl Actors {
 
 impl Host for Actors {
     fn send(&self, message: Msg) {
-        let _stopping = self.worker.cast(message);
+        if matches!(message, Msg::SendQueue(..) | Msg::Group(..) | Msg::User(..)) {
+            self.outputs.push(message, &self.worker);
+        } else {
+            let _stopping = self.worker.cast(message);
+        }
     }
 
     fn send_after(&self, wait: Duration, message: fn() -> Msg) {

@@ -1,5 +1,6 @@
 //! Stand-in for a shard worker, for the tests of its child actors.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -37,7 +38,12 @@ impl Actor for Probe {
 }
 
 /// Messages that the child actors have sent to their worker.
-pub(super) struct WorkerInbox(UnboundedReceiver<Msg>);
+pub(super) struct WorkerInbox {
+    messages: UnboundedReceiver<Msg>,
+    actors: Arc<Actors>,
+    /// Outputs and messages, in the order in which a worker would handle them.
+    arrived: VecDeque<Msg>,
+}
 
 impl WorkerInbox {
     /// Starts the supervisors of a worker's child actors.
@@ -45,12 +51,18 @@ impl WorkerInbox {
         let (sender, receiver) = unbounded_channel();
         let (worker, _) = Actor::spawn(None, Probe, sender).await.expect("the probe starts");
         let actors = Actors::start(&worker).await.expect("the supervisors start");
-        (Self(receiver), Arc::new(actors))
+        let actors = Arc::new(actors);
+        (Self { messages: receiver, actors: Arc::clone(&actors), arrived: VecDeque::new() }, actors)
     }
 
     pub(super) async fn receive(&mut self) -> Msg {
         const PATIENCE: Duration = Duration::from_secs(30);
-        let message = tokio::time::timeout(PATIENCE, self.0.recv()).await;
-        message.expect("the actor sends a message in time").expect("the probe is running")
+        while self.arrived.is_empty() {
+            let message = tokio::time::timeout(PATIENCE, self.messages.recv()).await;
+            let message = message.expect("the actor sends a message in time");
+            self.arrived.extend(self.actors.take_outputs(Vec::new()));
+            self.arrived.extend(message.filter(|it| !matches!(it, Msg::Packets(..))));
+        }
+        self.arrived.pop_front().expect("a message has arrived")
     }
 }
