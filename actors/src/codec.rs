@@ -126,14 +126,24 @@ pub fn encode_after<T: Serialize>(prefix: &[u8], value: &T) -> Vec<u8> {
 
 /// Returns the bytes that `write` appends to an empty vector, with one allocation.
 pub(crate) fn collect(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+    with_scratch(write, <[u8]>::to_vec)
+}
+
+/// Returns the XXH3 hash of the bytes that `write` appends to an empty vector. For a few small parts,
+/// this costs less than a hash in several steps.
+pub(crate) fn hash(write: impl FnOnce(&mut Vec<u8>)) -> u128 {
+    with_scratch(write, xxhash_rust::xxh3::xxh3_128)
+}
+
+fn with_scratch<T>(write: impl FnOnce(&mut Vec<u8>), read: impl FnOnce(&[u8]) -> T) -> T {
     let mut scratch = SCRATCH.take();
     scratch.clear();
     write(&mut scratch);
-    let bytes = scratch.as_slice().to_vec();
+    let result = read(&scratch);
     if scratch.capacity() <= SCRATCH_BYTES_MAX {
         SCRATCH.set(scratch);
     }
-    bytes
+    result
 }
 
 /// Decodes a value written by `encode`. Refuses trailing bytes.

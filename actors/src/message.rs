@@ -89,6 +89,7 @@ pub struct Send {
     /// Id that the sender gave to it. A retry repeats it.
     pub cid: Cid,
     /// Content of the message.
+    #[serde(deserialize_with = "Content::decode_shared")]
     pub content: Arc<Content>,
 }
 

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::indexed_queue::Keyed;
 use super::paged_queue::{PagedQueue, PagedRow};
+use crate::codec;
 use crate::ids::{Cid, MessageId, Number, Seq, Timestamp, UserId};
 use crate::lazy_box::LazyBox;
 
@@ -80,11 +81,8 @@ impl Ledger {
     /// Returns the key of a message: a hash of the sender and the sender's `cid` (XXH3, 128 bit).
     #[must_use]
     pub fn key(from: &UserId, cid: &Cid) -> u128 {
-        let mut hash = xxhash_rust::xxh3::Xxh3::new();
-        hash.update(from.as_str().as_bytes());
-        hash.update(b"/");
-        hash.update(cid.as_str().as_bytes());
-        hash.digest128()
+        let parts = [from.as_str(), "/", cid.as_str()];
+        codec::hash(|bytes| parts.iter().for_each(|part| bytes.extend(part.as_bytes())))
     }
 
     /// Returns the record of the message that this sender sent with this `cid`.

@@ -11,8 +11,9 @@
 //!   that are not silent.
 //! - All receipts of a bot to a group.
 
-use std::collections::BTreeMap;
+use smallvec::SmallVec;
 
+use super::dedup_ledger::Row;
 use super::groups::Membership;
 use super::rules::{Effect, Mailbox, Now};
 use crate::features::contacts::{Marks, Peer};
@@ -114,17 +115,18 @@ impl Mailbox {
         if n <= self.delivered {
             return;
         }
-        let mut newest: BTreeMap<&UserId, Seq> = BTreeMap::new();
-        for row in self.ledger.between(self.delivered, n) {
-            newest.insert(&row.from, row.seq);
-        }
-        for (from, seq) in newest {
+        // Most acknowledgements cover few messages.
+        let mut rows: SmallVec<[&Row; 8]> = self.ledger.between(self.delivered, n).collect();
+        rows.sort_by_key(|row| &row.from);
+        let senders = rows.chunk_by(|one, next| one.from == next.from);
+        for &&Row { ref from, seq, .. } in senders.filter_map(<[_]>::last) {
             let is_silent = self.peer(from).has_only_silent_waiting();
             let is_told = level < privacy::LEVEL || !self.features.hides_delivery(from, is_silent);
             if let Some(had) = self.features.peers.deliver(from, seq).filter(|_| is_told) {
                 effects.extend(self.receipt_for(from.clone(), had, level));
             }
         }
+        drop(rows);
         let mut groups = Vec::new();
         self.memberships.deliver(n, |group, had| groups.push((UserId::of_group(group), had)));
         effects.extend(groups.into_iter().filter_map(|(to, had)| self.receipt_for(to, had, level)));

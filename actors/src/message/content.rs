@@ -3,8 +3,9 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::codec;
 use crate::ids::{Conversation, Kind, MessageId};
 
 /// Valid values of `ttl_s`: 5 seconds to 30 days.
@@ -95,18 +96,23 @@ impl Extra {
 }
 
 impl Content {
+    /// Decodes content into an `Arc`. Serde would allocate a box first.
+    pub(crate) fn decode_shared<'de, D: Deserializer<'de>>(from: D) -> Result<Arc<Self>, D::Error> {
+        Self::deserialize(from).map(Arc::new)
+    }
+
     /// Returns a hash of the parts that a retry must repeat: recipient, kind and body (XXH3, 128
     /// bit).
     #[must_use]
     pub fn fingerprint(&self, to: &Conversation) -> u128 {
-        let mut hash = xxhash_rust::xxh3::Xxh3::new();
         let (prefix, name) = to.parts();
-        for parts in [[prefix, name], ["", self.kind.as_str()], ["", &self.body]] {
-            let length = parts.iter().map(|part| part.len() as u64).sum::<u64>();
-            hash.update(&length.to_le_bytes());
-            parts.iter().for_each(|part| hash.update(part.as_bytes()));
-        }
-        hash.digest128()
+        codec::hash(|bytes| {
+            for parts in [[prefix, name], ["", self.kind.as_str()], ["", &self.body]] {
+                let length = parts.iter().map(|part| part.len() as u64).sum::<u64>();
+                bytes.extend(length.to_le_bytes());
+                parts.iter().for_each(|part| bytes.extend(part.as_bytes()));
+            }
+        })
     }
 
     /// Returns the approximate size in bytes.
@@ -159,7 +165,6 @@ impl Content {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec;
 
     #[test]
     fn client_data_is_stored_as_level_1_does() {

@@ -39,6 +39,7 @@ pub enum EntryKind {
         /// Sequence number among the messages from this sender to this user.
         seq: Seq,
         /// Content of the message.
+        #[serde(deserialize_with = "Content::decode_shared")]
         content: Arc<Content>,
     },
     /// This user has sent a message (`sent`).
@@ -56,6 +57,7 @@ pub enum EntryKind {
         /// Device that sent it.
         device: DeviceId,
         /// Content of the message.
+        #[serde(deserialize_with = "Content::decode_shared")]
         content: Arc<Content>,
     },
     /// Messages of this user were delivered or read (`receipt`).
@@ -94,6 +96,7 @@ pub enum EntryKind {
         /// Time at which the group's shard accepted it.
         at: Timestamp,
         /// Content of the message.
+        #[serde(deserialize_with = "Content::decode_shared")]
         content: Arc<Content>,
     },
     /// A group has changed (`group`).

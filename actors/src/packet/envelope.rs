@@ -37,6 +37,7 @@ pub enum EnvelopeKind {
         /// Device that sent it.
         device: DeviceId,
         /// Content of the message.
+        #[serde(deserialize_with = "Content::decode_shared")]
         content: Arc<Content>,
     },
     /// Receipt: messages were delivered to `by`, or read by them.
@@ -163,8 +164,8 @@ impl Envelope {
     }
 
     /// Merges the next envelope into this one. That is possible if both refer to consecutive
-    /// messages of one group for the same members. Otherwise returns `next`.
-    fn join(&mut self, next: Self) -> Option<Self> {
+    /// messages of one group for the same members. Returns whether it has merged them.
+    fn join(&mut self, next: &Self) -> bool {
         if let (
             EnvelopeKind::Spread {
                 members,
@@ -183,24 +184,17 @@ impl Envelope {
             && let Some(all) = count.checked_add(*more).filter(|all| *all <= REFERENCES_MAX)
         {
             *count = all;
-            return None;
+            return true;
         }
-        Some(next)
+        false
     }
 
     /// Merges references to consecutive group messages. This saves most of the envelopes when many
     /// messages are sent to large groups.
     #[must_use]
-    pub fn joined(envelopes: Vec<Self>) -> Vec<Self> {
-        let mut joined: Vec<Self> = Vec::new();
-        for envelope in envelopes {
-            let rest = match joined.last_mut() {
-                Some(last) => last.join(envelope),
-                None => Some(envelope),
-            };
-            joined.extend(rest);
-        }
-        joined
+    pub fn joined(mut envelopes: Vec<Self>) -> Vec<Self> {
+        envelopes.dedup_by(|next, last| last.join(next));
+        envelopes
     }
 
     /// Returns the owners of the mailboxes that this envelope changes.

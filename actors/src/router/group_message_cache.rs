@@ -100,6 +100,9 @@ impl GroupMessageCache {
     /// Expands combined entries into single ones and fills in cached messages. Returns the entries
     /// before the first missing message, and whether any were left out.
     fn complete_prefix(&self, entries: Vec<Entry>) -> (Vec<Entry>, bool) {
+        if !entries.iter().any(is_reference) {
+            return (entries, false);
+        }
         let mut entries: Vec<Entry> = entries.into_iter().flat_map(Entry::each).collect();
         self.fill(&mut entries);
         let Some(whole) = entries.iter().position(is_reference) else { return (entries, false) };

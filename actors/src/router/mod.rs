@@ -34,11 +34,12 @@ pub use profile_cache::ProfilePurpose;
 pub use session_events::Inbound;
 pub use user_list::UserPage;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
+use hashbrown::HashMap;
 use ractor::ActorRef;
 
 use self::cluster_clock::ClusterClock;

@@ -15,6 +15,8 @@ use crate::packet::{Cost, Envelope, EnvelopeKind};
 
 /// Bytes charged for a member's reference to a message of a large group.
 const REFERENCE_BYTES: u64 = 32;
+/// Number of effects for which each shard keeps memory: more than a message has.
+const SPARE_EFFECTS: usize = 4;
 
 impl State {
     /// Returns the progress of the envelopes to and from each shard, in the order of their numbers.
@@ -39,17 +41,17 @@ impl State {
         }
         if let EnvelopeKind::Spread { members, what, cid } = &envelope.what {
             for user in &**members {
+                let mut effects = std::mem::take(&mut self.spare_effects);
                 let Some(mailbox) = self.touch(user) else { continue };
-                let mut effects = Vec::new();
                 mailbox.hear(what, cid.as_ref(), now, &mut effects);
                 self.spread(user, effects, happened);
             }
             return;
         }
+        let mut effects = std::mem::take(&mut self.spare_effects);
         let Some(mailbox) = self.touch(&user) else {
             return;
         };
-        let mut effects = Vec::new();
         let may_lock = matches!(envelope.what, EnvelopeKind::Bot { .. });
         mailbox.receive(envelope.what, now, &mut effects);
         if may_lock {
@@ -100,10 +102,10 @@ impl State {
     pub(super) fn spread(
         &mut self,
         user: &UserId,
-        effects: Vec<Effect>,
+        mut effects: Vec<Effect>,
         happened: &mut Vec<ShardEffect>,
     ) {
-        for effect in effects {
+        for effect in effects.drain(..) {
             self.note_end(user, &effect);
             match effect {
                 Effect::Enclose(envelope) => {
@@ -115,6 +117,8 @@ impl State {
                 effect => happened.push(ShardEffect::Mailbox(user.clone(), effect)),
             }
         }
+        effects.shrink_to(SPARE_EFFECTS);
+        self.spare_effects = effects;
     }
 }
 

@@ -207,15 +207,16 @@ impl AppliedEnvelopes {
         }
         let known = *applied + 1 - first;
         let mut known = if is_planted(Mutant::LosesWatermark) { 0 } else { known };
-        let mut new = Vec::new();
-        for envelope in envelopes {
-            let count = envelope.count();
-            if let Some(rest) = envelope.without(known) {
-                *applied += rest.count();
-                new.push(rest);
-            }
-            known = known.saturating_sub(count);
+        let mut new = envelopes;
+        if known > 0 {
+            let rest = |envelope: Envelope| {
+                let skipped = known.min(envelope.count());
+                known -= skipped;
+                envelope.without(skipped)
+            };
+            new = new.into_iter().filter_map(rest).collect();
         }
+        *applied += new.iter().map(Envelope::count).sum::<u64>();
         new
     }
 }

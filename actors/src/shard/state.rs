@@ -20,6 +20,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
+use hashbrown::HashMap;
+
 pub use super::command::{Batch, Command, ShardEffect};
 use super::expiry_clock::ExpiryClock;
 use super::head::Head;
@@ -30,7 +32,7 @@ use crate::ids::{Epoch, Number, ShardId, Timestamp, UserId};
 use crate::level;
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::checkpoint::{self, Changes, CheckpointIndex};
-use crate::mailbox::rules::{LARGE_GROUP, Mailbox, Now, Policy};
+use crate::mailbox::rules::{Effect, LARGE_GROUP, Mailbox, Now, Policy};
 use crate::map::ClusterMap;
 use crate::message::group::Call;
 use crate::message::{Refusal, keys, provisional};
@@ -46,23 +48,13 @@ use schedule::Schedule;
 /// such change can add a megabyte, and each checkpoint contains the whole outbox.
 const OUTBOX_FULL_BYTES: usize = 32 * 1024 * 1024;
 
-/// A mailbox, in memory (warm) or only on disk (cold).
-enum Slot {
-    Warm(Box<WarmMailbox>),
-    Cold(ColdMailbox),
-}
-
-/// Metadata of a mailbox that is only on disk.
-#[derive(Clone, Copy)]
-struct ColdMailbox {
-    /// Number of chunks that the mailbox head occupies on disk.
-    chunks: u16,
-}
-
+/// A mailbox in memory. One that is only on disk is called cold.
 struct WarmMailbox {
     mailbox: Mailbox,
     stored: CheckpointIndex,
     usage: Usage,
+    /// Whether `touch` has added the mailbox to `State::dirty`. Saves a search for each command.
+    is_dirty: bool,
 }
 
 /// The replicated state of one shard.
@@ -70,7 +62,10 @@ pub struct State {
     shard: ShardId,
     pub(super) shards: u16,
     pub(super) head: Head,
-    slots: BTreeMap<UserId, Slot>,
+    /// All mailboxes. A cold one has the number of chunks that its head occupies on disk.
+    slots: BTreeMap<UserId, u16>,
+    /// Only for searches: its order differs between replicas.
+    warm: HashMap<UserId, Box<WarmMailbox>>,
     dirty: BTreeSet<UserId>,
     directory: Index,
     /// Users without an entry in the directory. Their mailboxes are only on disk.
@@ -82,6 +77,8 @@ pub struct State {
     applied_term: u64,
     /// Number of members from which a group counts as large. Must be the same on all nodes.
     large: usize,
+    /// Empty list for the effects of the next change, which saves its allocation.
+    pub(super) spare_effects: Vec<Effect>,
 }
 
 impl State {
@@ -93,6 +90,7 @@ impl State {
             shards,
             head: Head::default(),
             slots: BTreeMap::new(),
+            warm: HashMap::new(),
             dirty: BTreeSet::new(),
             directory: Index::default(),
             unindexed: BTreeSet::new(),
@@ -101,6 +99,7 @@ impl State {
             applied: 0,
             applied_term: 0,
             large: LARGE_GROUP,
+            spare_effects: Vec::new(),
         }
     }
 
@@ -120,9 +119,7 @@ impl State {
     ) -> Result<Self, BadBytes> {
         let head = Head::decode(head)?;
         let schedule = Schedule::of_unknown(mailboxes.keys());
-        let slot = |(user, chunks)| (user, Slot::Cold(ColdMailbox { chunks }));
-        let slots = mailboxes.into_iter().map(slot).collect();
-        let (applied, applied_term) = at;
+        let (slots, (applied, applied_term)) = (mailboxes, at);
         Ok(Self { head, slots, schedule, applied, applied_term, ..Self::new(shard, shards) })
     }
 
@@ -161,25 +158,19 @@ impl State {
     /// Returns the number of chunks of the mailbox head, if the mailbox is only on disk.
     #[must_use]
     pub fn cold(&self, user: &UserId) -> Option<u16> {
-        match self.slots.get(user) {
-            Some(Slot::Cold(cold)) => Some(cold.chunks),
-            _ => None,
-        }
+        if self.warm.contains_key(user) { None } else { self.slots.get(user).copied() }
     }
 
     /// Returns a mailbox, if it is in memory.
     #[must_use]
     pub fn mailbox(&self, user: &UserId) -> Option<&Mailbox> {
-        match self.slots.get(user) {
-            Some(Slot::Warm(warm)) => Some(&warm.mailbox),
-            _ => None,
-        }
+        self.warm.get(user).map(|warm| &warm.mailbox)
     }
 
     /// Whether the user has a mailbox, in memory or on disk.
     #[must_use]
     pub fn knows(&self, user: &UserId) -> bool {
-        self.slots.contains_key(user)
+        self.warm.contains_key(user) || self.slots.contains_key(user)
     }
 
     /// All users with a mailbox, in order.
@@ -282,18 +273,16 @@ impl State {
     }
 
     pub(super) fn touch(&mut self, user: &UserId) -> Option<&mut Mailbox> {
-        match self.slots.get_mut(user) {
-            Some(Slot::Warm(warm)) => {
-                self.loaded.touch(user, &mut warm.usage);
-                if !self.dirty.contains(user) {
-                    self.dirty.insert(user.clone());
-                }
-                Some(&mut warm.mailbox)
-            }
+        let Some(warm) = self.warm.get_mut(user) else {
             // Invariant: the caller has loaded all mailboxes that the batch names.
-            Some(Slot::Cold(_)) => unreachable!("changed a mailbox that is not in memory"),
-            None => None,
+            assert!(!self.slots.contains_key(user), "changed a mailbox that is not in memory");
+            return None;
+        };
+        self.loaded.touch(user, &mut warm.usage);
+        if !std::mem::replace(&mut warm.is_dirty, true) {
+            self.dirty.insert(user.clone());
         }
+        Some(&mut warm.mailbox)
     }
 
     pub(super) fn create(&mut self, user: &UserId, epoch: Epoch) {
@@ -320,7 +309,7 @@ impl State {
             self.create(&user, epoch);
         }
         self.apply_terms(&user, &change);
-        let shards = self.shards;
+        let (shards, mut effects) = (self.shards, std::mem::take(&mut self.spare_effects));
         let mailbox = self.touch(&user).ok_or(Refusal::NotFound)?;
         let passes = change.is_progress() || matches!(change, Change::Erase);
         if mailbox.is_erased() && !passes {
@@ -331,7 +320,6 @@ impl State {
             return Ok(Outcome::Done);
         }
         let is_traffic = change.is_progress() || matches!(change, Change::Append { .. });
-        let mut effects = Vec::new();
         let outcome = mailbox.apply(change, shards, now, &mut effects)?;
         if !is_traffic {
             self.index_mailbox(&user);
@@ -389,9 +377,10 @@ impl State {
         let mut all = Changes::default();
         let mut saved = Vec::new();
         for user in std::mem::take(&mut self.dirty) {
-            let Some(Slot::Warm(warm)) = self.slots.get_mut(&user) else {
+            let Some(warm) = self.warm.get_mut(&user) else {
                 continue;
             };
+            warm.is_dirty = false;
             let changes = checkpoint::save(&mut warm.mailbox, &mut warm.stored, self.head.level);
             all.puts.extend(changes.puts);
             all.deletes.extend(changes.deletes);
@@ -410,7 +399,7 @@ impl State {
     /// reached the disk.
     pub fn checkpointed(&mut self, saved: &[(UserId, Number)]) {
         for (user, sealed_to) in saved {
-            if let Some(Slot::Warm(warm)) = self.slots.get_mut(user) {
+            if let Some(warm) = self.warm.get_mut(user) {
                 checkpoint::evict(&mut warm.mailbox, *sealed_to);
             }
             self.refresh(user);
@@ -424,9 +413,9 @@ impl State {
         let head = self.head.encode();
         // The header contains the version of the program, which can differ between replicas.
         let mut bytes = level::read(&head).map_or_else(|_| Vec::new(), |head| head.bytes.to_vec());
-        for (user, slot) in &self.slots {
+        for user in self.slots.keys() {
             codec::append(&mut bytes, user);
-            if let Slot::Warm(warm) = slot {
+            if let Some(warm) = self.warm.get(user) {
                 codec::append(&mut bytes, &checkpoint::digest(&warm.mailbox));
             }
         }
@@ -442,11 +431,9 @@ impl State {
         assert!(clock.cautious() <= clock.wall, "the expiry clock is ahead");
         self.head.outbox.check();
         self.check_memory();
-        for (user, slot) in &self.slots {
-            if let Slot::Warm(warm) = slot {
-                warm.mailbox.check();
-                self.check_entry(user);
-            }
+        for (user, warm) in &self.warm {
+            warm.mailbox.check();
+            self.check_entry(user);
         }
     }
 

@@ -106,7 +106,9 @@ fn fill(
     level: u8,
     pending: &mut VecDeque<(Command, Origin)>,
 ) -> (Batch, Vec<Origin>, Vec<u8>) {
-    let (mut origins, mut weight) = (Vec::new(), 0);
+    let count = pending.len().min(BATCH_COMMANDS);
+    let (mut origins, mut weight) = (Vec::with_capacity(count), 0);
+    batch.commands.reserve_exact(count);
     while weight < BATCH_BYTES && batch.commands.len() < BATCH_COMMANDS {
         let Some((command, origin)) = pending.pop_front() else { break };
         weight += command.weight();

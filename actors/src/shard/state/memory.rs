@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 
-use super::{ColdMailbox, Slot, State, WarmMailbox};
+use super::{State, WarmMailbox};
 use crate::ids::UserId;
 use crate::mailbox::checkpoint::CheckpointIndex;
 use crate::mailbox::rules::Mailbox;
@@ -55,8 +55,7 @@ impl State {
         while freed < bytes
             && let Some(user) = self.loaded.turns.pop_front()
         {
-            let Some(slot) = self.slots.get_mut(&user) else { continue };
-            let Slot::Warm(warm) = slot else { continue };
+            let Some(warm) = self.warm.get_mut(&user) else { continue };
             let chunks = warm.stored.chunks();
             let is_unsaved = chunks == 0 || self.dirty.contains(&user);
             if is_unsaved || self.schedule.to_purge.contains(&user) || keep(&user) {
@@ -65,7 +64,8 @@ impl State {
                 self.loaded.turns.push_back(user);
             } else {
                 freed += warm.usage.bytes;
-                *slot = Slot::Cold(ColdMailbox { chunks });
+                self.warm.remove(&user);
+                self.slots.insert(user, chunks);
             }
         }
         self.loaded.turns.extend(kept);
@@ -76,9 +76,9 @@ impl State {
     /// Approximate size in memory, in bytes.
     #[must_use]
     pub fn weight(&self) -> usize {
-        let correct = |sum: usize, user| match self.slots.get(user) {
-            Some(Slot::Warm(warm)) => sum + weight(&warm.mailbox) - warm.usage.bytes,
-            _ => sum,
+        let correct = |sum: usize, user| match self.warm.get(user) {
+            Some(warm) => sum + weight(&warm.mailbox) - warm.usage.bytes,
+            None => sum,
         };
         self.loaded.stale.iter().fold(self.loaded.bytes, correct)
             + self.slots.len() * SLOT_BYTES
@@ -90,7 +90,7 @@ impl State {
     /// Updates the sizes and the schedule for the mailboxes that commands have changed.
     pub fn refresh_changed(&mut self) {
         for user in std::mem::take(&mut self.loaded.stale) {
-            if let Some(Slot::Warm(warm)) = self.slots.get_mut(&user) {
+            if let Some(warm) = self.warm.get_mut(&user) {
                 warm.usage.is_stale = false;
             }
             self.refresh(&user);
@@ -100,7 +100,7 @@ impl State {
     /// Updates the size and the schedule for a mailbox in memory.
     pub(super) fn refresh(&mut self, user: &UserId) {
         let now = self.now();
-        let Some(Slot::Warm(warm)) = self.slots.get_mut(user) else { return };
+        let Some(warm) = self.warm.get_mut(user) else { return };
         let before = std::mem::replace(&mut warm.usage.bytes, weight(&warm.mailbox));
         self.loaded.bytes = self.loaded.bytes + warm.usage.bytes - before;
         self.schedule.update(user, &warm.mailbox, now);
@@ -108,8 +108,9 @@ impl State {
 
     /// Puts a mailbox into memory that is not there yet.
     pub(super) fn insert(&mut self, user: &UserId, mailbox: Mailbox, stored: CheckpointIndex) {
-        let warm = WarmMailbox { mailbox, stored, usage: Usage::default() };
-        self.slots.insert(user.clone(), Slot::Warm(Box::new(warm)));
+        let warm = WarmMailbox { mailbox, stored, usage: Usage::default(), is_dirty: false };
+        self.warm.insert(user.clone(), Box::new(warm));
+        self.slots.insert(user.clone(), 0);
         self.loaded.turns.push_back(user.clone());
         self.index_mailbox(user);
         self.refresh(user);
@@ -118,8 +119,7 @@ impl State {
     /// Panics if the accounting differs from the mailboxes.
     pub(super) fn check_memory(&self) {
         let (mut count, mut bytes) = (0, 0);
-        for (user, slot) in &self.slots {
-            let Slot::Warm(warm) = slot else { continue };
+        for (user, warm) in &self.warm {
             (count, bytes) = (count + 1, bytes + warm.usage.bytes);
             if let Some(due) = warm.mailbox.due(self.head.policy).filter(|_| !warm.usage.is_stale) {
                 let scheduled = self.schedule.expiries.get(user);

@@ -2,7 +2,7 @@
 //!
 //! This changes no replicated state. Each replica purges its own disk.
 
-use super::{Slot, State};
+use super::State;
 use crate::ids::{Timestamp, UserId};
 use crate::mailbox::log::SealedRun;
 use crate::mailbox::rules::Effect;
@@ -28,7 +28,7 @@ impl State {
     }
 
     fn find_end(&mut self, user: &UserId) {
-        let Some(Slot::Warm(warm)) = self.slots.get(user) else { return };
+        let Some(warm) = self.warm.get(user) else { return };
         self.schedule.set_end(user, warm.mailbox.next_end());
     }
 
@@ -39,7 +39,7 @@ impl State {
         let (mut all, mut loads) = (Vec::new(), 0);
         for user in due {
             let mut ended = Vec::new();
-            if let Some(Slot::Warm(warm)) = self.slots.get(&user) {
+            if let Some(warm) = self.warm.get(&user) {
                 ended = warm.mailbox.ended(now);
                 self.find_end(&user);
             } else if loads < LOADS_MAX {
@@ -81,7 +81,7 @@ impl State {
         entries: &[Entry],
         now: Timestamp,
     ) -> (Vec<ErasureTarget>, Option<SealedRun>) {
-        let Some(Slot::Warm(warm)) = self.slots.get_mut(user) else { return (Vec::new(), None) };
+        let Some(warm) = self.warm.get_mut(user) else { return (Vec::new(), None) };
         let Some(ended) = warm.mailbox.purge_run(run, entries, now) else {
             return (Vec::new(), None);
         };

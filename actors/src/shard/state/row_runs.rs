@@ -5,7 +5,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use super::{Batch, Command, Slot, State};
+use super::{Batch, Command, State};
 use crate::codec::BadBytes;
 use crate::ids::UserId;
 use crate::mailbox::checkpoint::RowRun;
@@ -45,7 +45,7 @@ impl State {
 
     /// Puts a run into memory, unless its mailbox was evicted during the read.
     pub fn add_run(&mut self, user: &UserId, run: RowRun, bytes: &[u8]) -> Result<(), BadBytes> {
-        let Some(Slot::Warm(warm)) = self.slots.get_mut(user) else { return Ok(()) };
+        let Some(warm) = self.warm.get_mut(user) else { return Ok(()) };
         self.loaded.touch(user, &mut warm.usage);
         warm.mailbox.add_run(run, bytes)
     }

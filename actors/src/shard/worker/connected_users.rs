@@ -1,9 +1,10 @@
 //! Connected users: attached sessions, and the `User` actors, which stop while their user is idle.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hashbrown::HashMap;
 use ractor::ActorId;
 
 use super::child_actors::WorkerPort;

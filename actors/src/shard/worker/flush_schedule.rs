@@ -43,10 +43,15 @@ impl FlushSchedule {
         !self.is_flushing && (has_packets || !self.due.is_empty())
     }
 
+    /// Returns whether a flush is queued, or its timer runs.
+    pub(super) const fn is_scheduled(&self) -> bool {
+        self.is_queued || self.is_timed
+    }
+
     /// Requests a rate-limited flush. Returns the time to wait before sending it, or `None` if a
     /// flush is already scheduled.
     pub(super) fn request_paced(&mut self, now: Duration) -> Option<Duration> {
-        if self.is_queued || self.is_timed {
+        if self.is_scheduled() {
             return None;
         }
         let wait = self.pacer.next(now);

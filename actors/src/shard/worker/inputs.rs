@@ -8,7 +8,7 @@ use crate::ids::{NodeId, ShardId};
 use crate::map;
 use crate::packet::{Answer, LeaderRequest, Packet, Question, Requester, ShardEvent, ShardRequest};
 use crate::shard::leader::ShardLeader;
-use crate::shard::replica::{Outputs, carries_image};
+use crate::shard::replica::carries_image;
 use crate::shard::wire;
 use crate::store::{LogStart, Record};
 use crate::user::presence::Watchers;
@@ -131,8 +131,7 @@ impl WorkerCore {
     pub(super) fn advance(&mut self, shard: ShardId, records: &mut Vec<Record>) {
         let (now, wall) = (self.now(), self.wall());
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
-        let happened = std::mem::take(&mut self.spare_effects);
-        let mut done = Outputs { happened, ..Outputs::default() };
+        let mut done = std::mem::take(&mut self.spare_step);
         hosted.replica.advance(now, wall, &mut done);
         hosted.backups.observe(hosted.replica.state());
         if hosted.replica.wants_journal() {
@@ -152,7 +151,8 @@ impl WorkerCore {
             self.drop_arrival(shard);
         }
         if done.is_empty() {
-            return keep(&mut self.spare_effects, done.happened);
+            self.spare_step = done;
+            return;
         }
         if shard == map::SHARD {
             self.offer_map();
@@ -162,7 +162,7 @@ impl WorkerCore {
             self.role_changed(shard);
         }
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
-        for (origin, outcome) in done.outcomes {
+        for (origin, outcome) in done.outcomes.drain(..) {
             hosted.leader.outcome(&hosted.replica, origin, outcome, &mut out);
         }
         for origin in done.lost {
@@ -171,8 +171,7 @@ impl WorkerCore {
         if hosted.role.serves {
             hosted.leader.happened(&hosted.replica, done.happened.drain(..), now, &mut out);
         }
-        keep(&mut self.spare_effects, done.happened);
-        let writes = done.writes.into_iter().map(|write| Record {
+        let writes = done.writes.drain(..).map(|write| Record {
             shard,
             ticket: write.ticket,
             reset: write.reset.map(|at| LogStart { index: at.index, term: at.term }),
@@ -187,7 +186,11 @@ impl WorkerCore {
             records.extend(writes);
         }
         let images = done.messages.extract_if(.., |message| carries_image(message)).collect();
-        self.outgoing.raft(shard, done.messages);
+        self.outgoing.raft(shard, &done.messages);
+        keep(&mut self.spare_step.messages, done.messages);
+        keep(&mut self.spare_step.writes, done.writes);
+        keep(&mut self.spare_step.outcomes, done.outcomes);
+        keep(&mut self.spare_step.happened, done.happened);
         self.queue_transfers(shard, images);
         if let Some(snapshot) = done.install {
             self.install(shard, &snapshot);

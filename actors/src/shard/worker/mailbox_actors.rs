@@ -1,8 +1,9 @@
 //! Mailbox actors: the running actors of mailboxes and groups in a shard worker, started on demand.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use hashbrown::HashMap;
 use ractor::ActorId;
 
 use super::child_actors::{GroupPort, WorkerPort};

@@ -72,8 +72,7 @@ use std::time::Duration;
 use ractor::{ActorProcessingErr, RpcReplyPort};
 
 use super::leader::Output;
-use super::replica::{Pace, Replica};
-use super::state::ShardEffect;
+use super::replica::{Outputs, Pace, Replica};
 use crate::fitness::TickMeter;
 use crate::ids::{NodeId, ShardId, Timestamp};
 use crate::mailbox::rules::Policy;
@@ -132,8 +131,8 @@ pub struct WorkerCore {
     tick_meter: TickMeter,
     /// Empty list for the next outputs of a shard leader, which saves its allocation.
     spare_outputs: Vec<Output>,
-    /// The same for the next effects of a shard's commands.
-    spare_effects: Vec<ShardEffect>,
+    /// The same for the next outputs of a replica.
+    spare_step: Outputs,
     /// Number of the newest checkpoint transfer, in either direction.
     last_transfer: u64,
     transfer_queue: TransferQueue,
@@ -179,7 +178,7 @@ impl WorkerCore {
             ticks: 0,
             tick_meter: TickMeter::default(),
             spare_outputs: Vec::new(),
-            spare_effects: Vec::new(),
+            spare_step: Outputs::default(),
             last_transfer: 0,
             transfer_queue: TransferQueue::new(workers),
             catch_up: CatchUp::new(workers),
@@ -289,6 +288,9 @@ impl WorkerCore {
             // Only packets wait. Most are answers, which the journal has delayed already.
             return self.flush_at_once();
         }
+        if self.flushes.is_scheduled() {
+            return;
+        }
         match self.flushes.request_paced(self.now()) {
             Some(Duration::ZERO) => {
                 self.host.send(Msg::Flush);
@@ -396,9 +398,9 @@ impl WorkerCore {
     fn written(&mut self, tickets: &[(ShardId, u64)]) {
         for (shard, ticket) in tickets {
             let Some(hosted) = self.shards.get_mut(shard) else { continue };
-            let mut out = super::replica::Outputs::default();
-            hosted.replica.persisted(*ticket, &mut out);
-            self.outgoing.raft(*shard, out.messages);
+            hosted.replica.persisted(*ticket, &mut self.spare_step);
+            self.outgoing.raft(*shard, &self.spare_step.messages);
+            self.spare_step.messages.clear();
             if hosted.replica.has_steps() {
                 self.flushes.mark_due(*shard);
             }

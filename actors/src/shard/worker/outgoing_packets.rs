@@ -43,10 +43,10 @@ impl OutgoingPackets {
     }
 
     /// Adds the Raft messages of one shard.
-    pub(super) fn raft(&mut self, shard: ShardId, messages: Vec<Message>) {
+    pub(super) fn raft(&mut self, shard: ShardId, messages: &[Message]) {
         for message in messages {
             let load = self.loads.entry(ReplicaId(message.to).node()).or_default();
-            let packet = Packet::Raft(shard, wire::encode(&message));
+            let packet = Packet::Raft(shard, wire::encode(message));
             match message.get_msg_type() {
                 MessageType::MsgAppend => load.normal.push(packet),
                 // Confirmations are small, and a commit must not wait for the traffic of the other
