@@ -8,6 +8,22 @@ use crate::protocol::codes::Code;
 /// Number of accepted messages, and the sum of their times in microseconds.
 static ACCEPTED: [AtomicU64; 2] = [AtomicU64::new(0), AtomicU64::new(0)];
 
+thread_local! {
+    /// Each use of a macro of `metrics` would search for its name, and allocate.
+    static HANDLES: Handles = Handles {
+        accepted: metrics::counter!("rookery_messages_accepted_total"),
+        delivered: metrics::counter!("rookery_messages_delivered_total"),
+        send_seconds: metrics::histogram!("rookery_send_seconds"),
+    };
+}
+
+/// Metrics that each message changes.
+struct Handles {
+    accepted: metrics::Counter,
+    delivered: metrics::Counter,
+    send_seconds: metrics::Histogram,
+}
+
 /// Counts a message of a client as accepted, or as refused with this code. `took` is the time from
 /// its arrival to its answer.
 pub(crate) fn answered(refused: Option<Code>, took: Duration) {
@@ -15,8 +31,10 @@ pub(crate) fn answered(refused: Option<Code>, took: Duration) {
         metrics::counter!("rookery_messages_refused_total", "code" => code.as_str()).increment(1);
         return;
     }
-    metrics::counter!("rookery_messages_accepted_total").increment(1);
-    metrics::histogram!("rookery_send_seconds").record(took.as_secs_f64());
+    HANDLES.with(|it| {
+        it.accepted.increment(1);
+        it.send_seconds.record(took.as_secs_f64());
+    });
     let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
     for (total, more) in ACCEPTED.iter().zip([1, micros]) {
         total.fetch_add(more, Ordering::Relaxed);
@@ -37,6 +55,6 @@ pub(crate) fn accepted() -> (u64, Duration) {
 /// Counts messages of other users that were written to the socket of a client.
 pub(crate) fn delivered(messages: usize) {
     if messages > 0 {
-        metrics::counter!("rookery_messages_delivered_total").increment(messages as u64);
+        HANDLES.with(|it| it.delivered.increment(messages as u64));
     }
 }

@@ -41,6 +41,7 @@ mod shared_rates;
 mod shrinking_stream;
 mod signals;
 mod socket;
+mod spare_list;
 #[cfg(test)]
 mod tests;
 mod thread_affinity;

@@ -1,6 +1,7 @@
 //! WebSocket task: moves frames between a client and its connection rules.
 
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,6 +27,7 @@ use super::load_limit::Share;
 use super::read_throttle::{ReadThrottle, Traffic};
 use super::rules::Connection;
 use super::shrinking_stream::ShrinkingStream;
+use super::spare_list::SpareList;
 use super::thread_affinity::ShardReport;
 use super::wire::{Encoder, Format, Greeting, Outgoing, Request, decode};
 use super::{GatewayEnv, VerifiedToken, audit_events};
@@ -45,6 +47,11 @@ const INBOUND_AT_ONCE: usize = 256;
 const INBOUND_MAX: usize = 8_192;
 /// Number of bytes in one turn from which on the buffers count as grown.
 const BURST: usize = 2 * 1024;
+
+thread_local! {
+    static ACTIONS: SpareList<Action> = const { SpareList::new() };
+    static FRAMES: SpareList<Outgoing> = const { SpareList::new() };
+}
 
 /// Reason why the task of a connection ends.
 enum End {
@@ -259,7 +266,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
 
     /// Handles all events that are ready, and then sends all resulting frames.
     async fn turn(&mut self, event: Event) -> Result<Read, End> {
-        let mut actions = Vec::new();
+        let mut actions = ACTIONS.with(SpareList::take);
         let (mut read, is_check) = (Read::Some, matches!(event, Event::Nudge));
         // Events go first, because one of them can recall the lease for the next message.
         if !matches!(event, Event::Inbound(_)) {
@@ -283,6 +290,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
         let outgoing = self.perform(actions);
         self.holds_frames = !is_check && self.can_hold(&outgoing);
         let written = self.write(&outgoing).await;
+        FRAMES.with(|spare| spare.keep(outgoing.said));
         match (end, written, outgoing.close_reason) {
             (Some(end), ..) | (None, Err(end), _) => Err(end),
             (None, Ok(()), Some(why)) => Err(End::Said(why)),
@@ -326,7 +334,8 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
     /// Performs actions, and returns the frames to send.
     fn perform(&mut self, actions: Vec<Action>) -> TurnOutput {
         let guard = &mut self.guard;
-        let mut outgoings = TurnOutput::default();
+        let mut outgoings =
+            TurnOutput { said: FRAMES.with(SpareList::take), ..TurnOutput::default() };
         let mut queue = actions;
         let mut pings = false;
         while !queue.is_empty() {
@@ -372,6 +381,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
                 guard.connection.leader_failed(shard, now, &mut queue);
             }
         }
+        ACTIONS.with(|spare| spare.keep(queue));
         let order = &mut guard.connection.order;
         pings |= order.needs_ping(guard.env.now().running);
         outgoings.ping = pings.then(|| order.ping_number());
@@ -393,7 +403,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
         let encoder = Encoder { format: self.format, device: session.device() };
         let (ws, format, holds) = (&mut self.ws, self.format, self.holds_frames);
         let messages = outgoings.said.iter().filter(|outgoing| outgoing.is_message()).count();
-        let write = async {
+        let mut write = pin!(async {
             for outgoing in &outgoings.said {
                 ws.feed(message(format, encoder.tell(outgoing))).await?;
             }
@@ -401,8 +411,13 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
                 ws.feed(Message::Ping(Bytes::copy_from_slice(&ping.to_be_bytes()))).await?;
             }
             if holds { Ok(()) } else { ws.flush().await }
+        });
+        // Nearly all writes end at once, and need no timer.
+        let written = match write.as_mut().now_or_never() {
+            Some(written) => Ok(written),
+            None => timeout(self.guard.env.limits.flush, write).await,
         };
-        match timeout(self.guard.env.limits.flush, write).await {
+        match written {
             Ok(Ok(())) => {
                 traffic_metrics::delivered(messages);
                 Ok(())

@@ -97,7 +97,7 @@ encodings! {
     for GroupId => |group, frame| frame.text(group.as_str());
     for Cid => |cid, frame| frame.text(cid.as_str());
     for Kind => |kind, frame| frame.text(kind.as_str());
-    for Conversation => |conv, frame| frame.text(&<[&str; 2]>::from(conv.parts()).concat());
+    for Conversation => |conv, frame| frame.joined(conv.parts());
     for MessageId => |mid, frame| frame.ulid(mid.0);
     for Epoch => |epoch, frame| frame.ulid(epoch.0);
     for Json<'_> => |json, frame| frame.json(&json.0);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use actors::ids::{Conversation, DeviceId, MessageId, Number, UserId};
 use actors::message::people::AccountPart;
-use actors::message::{Accepted, Content, DeviceInfo, Entry, EntryKind};
+use actors::message::{Accepted, DeviceInfo, Entry, EntryKind};
 use actors::packet::{Presence, Signal};
 
 use super::delivery::{CatchUpPosition, NoContent, PongStatus};
@@ -138,9 +138,6 @@ pub(crate) struct Encoder<'a> {
     pub device: Option<&'a DeviceId>,
 }
 
-/// Approximate size of a frame without its content, in bytes.
-const FRAME_ABOUT: usize = 240;
-
 impl Encoder<'_> {
     /// Encodes the event `hello`.
     #[must_use]
@@ -186,7 +183,7 @@ impl Encoder<'_> {
             Body::Presence(rows) => &PresenceResponse::new(rows),
             Body::People(body) => body,
         };
-        self.frame(0, &[("re", &re), ("ok", ok)])
+        self.frame(&[("re", &re), ("ok", ok)])
     }
 
     fn err(self, re: Option<&str>, error: &Error) -> Vec<u8> {
@@ -197,68 +194,65 @@ impl Encoder<'_> {
             retry_after_ms: error.retry_after_ms,
             limit: error.limit,
         };
-        self.frame(0, &[("re", &Nullable(re)), ("err", &err)])
+        self.frame(&[("re", &Nullable(re)), ("err", &err)])
     }
 
     fn entry(self, entry: &Entry, is_stored: bool) -> Vec<u8> {
-        let event = |name: &str, content_bytes, d: &dyn Encode| {
-            self.frame(content_bytes, &[("n", &entry.n.0), ("ev", &name), ("d", d)])
-        };
+        let event =
+            |name: &str, d: &dyn Encode| self.frame(&[("n", &entry.n.0), ("ev", &name), ("d", d)]);
         match &entry.what {
             EntryKind::Message { mid, from, device, seq, content } => {
                 let conv = Conversation::User(from.clone());
                 let d = Message::new(*mid, &conv, from, device, *seq, entry.at, content);
-                event("message", content.weight(), &d)
+                event("message", &d)
             }
             EntryKind::GroupMessage { group, mid, from, device, seq, at, content } => {
                 let conv = Conversation::Group(group.clone());
                 let d = Message::new(*mid, &conv, from, device, *seq, *at, content);
-                event("message", content.weight(), &d)
+                event("message", &d)
             }
             EntryKind::Sent { mid, conv, seq, at, cid, device, content } => {
                 // The sending device already has the content.
                 let is_own = self.device == Some(device) && !is_stored && !content.is_erased();
                 let content = (!is_own).then_some(&**content);
                 let d = SentMessage::new(*mid, conv, *seq, *at, cid, device, content);
-                event("sent", content.map_or(0, Content::weight), &d)
+                event("sent", &d)
             }
             EntryKind::Group { group, seq, at, by, news } => {
                 let conv = Conversation::Group(group.clone());
-                event("group", news.weight(), &GroupChange::new(&conv, seq.0, at.0, by, news))
+                event("group", &GroupChange::new(&conv, seq.0, at.0, by, news))
             }
             // Shard leaders replace this reference by the group message. If the cluster has lost
             // that message, the client gets `expired` and can continue with the next entry.
             EntryKind::Referred { group, seq, .. } => {
                 let conv = &Conversation::Group(group.clone());
-                event("expired", 0, &ExpiredMessage { conv, mid: MessageId(0), seq: seq.0 })
+                event("expired", &ExpiredMessage { conv, mid: MessageId(0), seq: seq.0 })
             }
             EntryKind::Receipt { conv, by, delivered, read } => {
                 let (by, delivered, read, at) = (by.as_ref(), delivered.0, read.0, entry.at.0);
-                event("receipt", 0, &Receipt { conv, by, delivered, read, at })
+                event("receipt", &Receipt { conv, by, delivered, read, at })
             }
             // The log has no gaps, so the device that has read gets an event without content.
             EntryKind::Read { device, .. } if self.device == Some(device) => {
-                event("none", 0, &NoContent {})
+                event("none", &NoContent {})
             }
-            EntryKind::Read { conv, seq, .. } => {
-                event("read", 0, &ReadPosition { conv, seq: seq.0 })
-            }
+            EntryKind::Read { conv, seq, .. } => event("read", &ReadPosition { conv, seq: seq.0 }),
             EntryKind::Expired { conv, mid, seq } => {
-                event("expired", 0, &ExpiredMessage { conv, mid: *mid, seq: seq.0 })
+                event("expired", &ExpiredMessage { conv, mid: *mid, seq: seq.0 })
             }
             EntryKind::Erased { conv, mid, seq } => {
-                event("erased", 0, &ErasedMessage { conv, mid: *mid, seq: seq.0 })
+                event("erased", &ErasedMessage { conv, mid: *mid, seq: seq.0 })
             }
         }
     }
 
     /// Encodes an event without a number.
     fn event(self, name: &str, d: &dyn Encode) -> Vec<u8> {
-        self.frame(0, &[("ev", &name), ("d", d)])
+        self.frame(&[("ev", &name), ("d", d)])
     }
 
-    fn frame(self, content_bytes: usize, fields: &[(&str, &dyn Encode)]) -> Vec<u8> {
-        let mut frame = Writer::new(self.format, FRAME_ABOUT + content_bytes);
+    fn frame(self, fields: &[(&str, &dyn Encode)]) -> Vec<u8> {
+        let mut frame = Writer::new(self.format);
         frame.object(fields);
         frame.into_bytes()
     }

@@ -1,13 +1,17 @@
 //! Frame writer: writes one frame as JSON or MessagePack.
 
 use std::fmt::Debug;
-use std::io::Write;
 
 use rmp::encode;
 use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 use super::Format;
 use super::encode::Encode;
+use crate::gateway::spare_list::SpareList;
+
+thread_local! {
+    static BYTES: SpareList<u8> = const { SpareList::new() };
+}
 
 /// Frame in progress.
 #[derive(Debug)]
@@ -17,12 +21,15 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub(super) fn new(format: Format, about: usize) -> Self {
-        Self { format, bytes: Vec::with_capacity(about) }
+    pub(super) fn new(format: Format) -> Self {
+        Self { format, bytes: BYTES.with(SpareList::take) }
     }
 
+    /// Returns the frame without spare capacity, which would cost `Bytes` a further allocation.
     pub(super) fn into_bytes(self) -> Vec<u8> {
-        self.bytes
+        let frame = self.bytes.clone();
+        BYTES.with(|spare| spare.keep(self.bytes));
+        frame
     }
 
     /// Writes an object with the fields that are present. The keys must not need escaping.
@@ -76,9 +83,24 @@ impl Writer {
         }
     }
 
+    /// Writes two texts as one.
+    pub(super) fn joined(&mut self, (first, second): (&str, &str)) {
+        match self.format {
+            Format::Json => {
+                self.bytes.push(b'"');
+                [first, second].iter().for_each(|text| escape_content(text, &mut self.bytes));
+                self.bytes.push(b'"');
+            }
+            Format::Msgpack => {
+                written(encode::write_str_len(&mut self.bytes, length(first.len() + second.len())));
+                [first, second].iter().for_each(|text| self.bytes.extend(text.as_bytes()));
+            }
+        }
+    }
+
     pub(super) fn number(&mut self, number: u64) {
         match self.format {
-            Format::Json => written(write!(self.bytes, "{number}")),
+            Format::Json => written(serde_json::to_writer(&mut self.bytes, &number)),
             Format::Msgpack => written(encode::write_uint(&mut self.bytes, number)),
         }
     }
@@ -132,12 +154,22 @@ fn length(parts: usize) -> u32 {
 
 /// Writes a JSON string.
 pub(super) fn escape(text: &str, json: &mut Vec<u8>) {
-    const HEX: &[u8; 16] = b"0123456789abcdef";
     json.push(b'"');
+    escape_content(text, json);
+    json.push(b'"');
+}
+
+fn escape_content(text: &str, json: &mut Vec<u8>) {
+    const HEX: &[u8; 16] = b"0123456789abcdef";
+    let is_plain = |byte: &u8| *byte >= 0x20 && *byte != b'"' && *byte != b'\\';
     let bytes = text.as_bytes();
+    // Unlike `all`, a fold has no early exit, so the compiler tests 16 bytes at once.
+    if bytes.iter().fold(true, |all, byte| all & is_plain(byte)) {
+        return json.extend(bytes);
+    }
     let mut copied = 0;
     for (index, byte) in bytes.iter().enumerate() {
-        if *byte >= 0x20 && *byte != b'"' && *byte != b'\\' {
+        if is_plain(byte) {
             continue;
         }
         json.extend(&bytes[copied..index]);
@@ -155,7 +187,6 @@ pub(super) fn escape(text: &str, json: &mut Vec<u8>) {
         }
     }
     json.extend(&bytes[copied..]);
-    json.push(b'"');
 }
 
 /// Converts JSON into MessagePack while parsing. The length of a map or list is filled in at its
