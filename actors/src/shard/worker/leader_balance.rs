@@ -1,5 +1,6 @@
 //! Leader balance: transfers leadership to the preferred nodes, or away from a draining or unfit node.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -100,7 +101,10 @@ impl Successors {
         let nodes = placement.iter().copied().chain(others).take(count);
         let able: Vec<NodeId> = nodes.filter(|node| self.is_able(*node, replica)).collect();
         let willing = able.iter().filter(|node| !self.drains(**node));
-        let best = willing.min_by_key(|node| self.standing_of(**node));
+        // A transfer pauses the shard until its target has all entries. Behind a thin link, only the
+        // follower that makes the majority gets there in time.
+        let matched = |node| replica.progress(node).filter(|_| is_failing).map(|(index, _)| index);
+        let best = willing.min_by_key(|node| (self.standing_of(**node), Reverse(matched(**node))));
         let best = best.filter(|node| self.standing_of(**node) <= worst);
         best.or_else(|| able.iter().find(|node| is_failing && self.is_relay(**node, replica)))
             .copied()
