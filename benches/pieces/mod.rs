@@ -1,8 +1,7 @@
 //! Message steps: work of the nodes for one message between two users, in separate parts.
 //!
-//! The order is that of `docs/internals/performance.md`: gateway, session, link, Raft log, state,
-//! mailbox, user, session, gateway. Bodies have 160 bytes. Names and ids are as long as in the load
-//! example.
+//! The order is that of the message's way: gateway, session, link, Raft log, state, mailbox, user,
+//! session, gateway. Bodies have 160 bytes. Names and ids are as long as in the load example.
 
 use std::hint::black_box;
 use std::sync::Arc;

@@ -28,10 +28,18 @@ impl Generator {
     /// Starts the load example against these nodes. `arguments` has its further arguments,
     /// separated by spaces.
     pub(crate) fn start(stage: &Stage, nodes: &Nodes, arguments: &str) -> anyhow::Result<Self> {
-        let mut command = Command::new(&stage.load);
+        Self::start_by(std::process::Command::new(&stage.load), nodes, arguments)
+    }
+
+    /// Like `start`, with a command for the load example.
+    pub(crate) fn start_by(
+        mut command: std::process::Command,
+        nodes: &Nodes,
+        arguments: &str,
+    ) -> anyhow::Result<Self> {
         command.args(["--json", "--urls", &nodes.urls(), "--cluster", NAME]);
         command.args(["--token-secret", SECRET]).args(arguments.split_whitespace());
-        Self::spawn(command)
+        Self::spawn(command.into())
     }
 
     /// Starts a program that prints `mark …` lines to standard error, and a JSON object at the end.
@@ -41,6 +49,10 @@ impl Generator {
         let mut child = command.spawn().context("cannot start the load generator")?;
         let errors = child.stderr.take().context("standard error is not piped")?;
         Ok(Self { child, lines: BufReader::new(errors).lines(), last: VecDeque::new() })
+    }
+
+    pub(crate) fn pid(&self) -> anyhow::Result<u32> {
+        self.child.id().context("the load generator has ended")
     }
 
     /// Waits until the program reports this phase.

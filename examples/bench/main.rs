@@ -51,7 +51,7 @@ use self::report::{Page, Section};
 #[derive(Parser)]
 #[command(group = clap::ArgGroup::new("parts").required(true))]
 struct Arguments {
-    /// Measure all parts except accounts, backup and baseline.
+    /// Measure all parts except accounts, backup, baseline and counts.
     #[arg(long, group = "parts")]
     all: bool,
     /// Measure only these parts.
@@ -75,7 +75,7 @@ struct Arguments {
     /// with --quick 5].
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=86_400))]
     absence: Option<u32>,
-    /// Path of another `rookery` program, for the part `baseline`.
+    /// Path of another `rookery` program, for the parts `baseline` and `counts`.
     #[arg(long, required_if_eq("only", "baseline"))]
     baseline: Option<PathBuf>,
     /// Directory for the report and the charts. The nodes' data is also there during the run, so

@@ -74,6 +74,16 @@ impl Nodes {
         count: usize,
         more: Settings<'_>,
     ) -> anyhow::Result<Self> {
+        let mut cluster = Self::stopped(stage, count, more)?;
+        for index in 0..count {
+            cluster.launch(stage, index)?;
+        }
+        cluster.ready().await?;
+        Ok(cluster)
+    }
+
+    /// Writes the configuration of a cluster, and starts no node.
+    pub(crate) fn stopped(stage: &Stage, count: usize, more: Settings<'_>) -> anyhow::Result<Self> {
         let dir = TempDir::with_prefix_in("nodes-", &stage.out)?;
         let ports: Vec<Block> =
             (0..count.div_ceil(NODES_MAX.into())).map(|_| Block::reserve()).collect();
@@ -82,12 +92,7 @@ impl Nodes {
         let addresses = ports.iter().flat_map(Block::nodes).take(count);
         let nodes: Vec<Node> = ('a'..).zip(addresses).map(node).collect();
         fs::write(dir.path().join(CONFIG), settings(&nodes, dir.path(), more)?)?;
-        let mut cluster = Self { nodes, dir, patience: PATIENCE, _ports: ports };
-        for index in 0..count {
-            cluster.launch(stage, index)?;
-        }
-        cluster.ready().await?;
-        Ok(cluster)
+        Ok(Self { nodes, dir, patience: PATIENCE, _ports: ports })
     }
 
     /// Allows more time for starts and stops.
@@ -97,13 +102,17 @@ impl Nodes {
 
     /// Starts a node, and returns before it is ready.
     pub(crate) fn launch(&mut self, stage: &Stage, index: usize) -> anyhow::Result<()> {
+        self.launch_by(Command::new(&stage.rookery), index)
+    }
+
+    /// Like `launch`, with a command that becomes the program.
+    pub(crate) fn launch_by(&mut self, mut command: Command, index: usize) -> anyhow::Result<()> {
         let node = &mut self.nodes[index];
         let (config, log) = (self.dir.path().join(CONFIG), format!("{}.log", node.name));
-        let mut command = Command::new(&stage.rookery);
+        let failure = format!("cannot start {}", command.get_program().display());
         command.process_group(0);
         let process = NodeProcess::spawn(command, &node.name, &config, &self.dir.path().join(log));
-        let process = process.with_context(|| format!("cannot start {}", stage.rookery.display()));
-        node.process = Some(process?);
+        node.process = Some(process.context(failure)?);
         Ok(())
     }
 

@@ -5,6 +5,7 @@ mod aged_mailboxes;
 mod backup;
 mod comparison;
 mod connections;
+mod counts;
 mod directory;
 mod distance;
 mod failures;
@@ -40,6 +41,9 @@ pub(crate) enum Part {
     Groups,
     /// CPU time per message with 100 and with 15,000 connected users.
     Cpu,
+    /// Instructions, cache misses, allocations and copies for a message. Needs Valgrind, so --all
+    /// leaves it out.
+    Counts,
     /// Context switches, system calls and journal writes for each message, by message rate.
     Events,
     /// Memory and CPU time of idle users, and of a cluster without users.
@@ -114,6 +118,7 @@ impl Part {
             Self::Offline => "Offline users",
             Self::Groups => "Groups",
             Self::Cpu => "CPU time per message",
+            Self::Counts => "Counts per message",
             Self::Events => "Events per message",
             Self::Idle => "Idle users",
             Self::Aged => "Aged mailboxes",
@@ -166,6 +171,12 @@ impl Part {
                  rate. First only these users are connected, then 15,000 users in total. The\n\
                  cost of the idle users is measured before, and subtracted in the second\n\
                  figure."
+            }
+            Self::Counts => {
+                "The everyday load on three nodes under Callgrind, without the work of the kernel.\n\
+                 The nodes and the load take turns on a simulated clock, so the batches are the\n\
+                 same in each run. Copies are the calls of `memcpy` and `memmove`. The tables are\n\
+                 from the last run, whose files for KCachegrind are in `counts/`."
             }
             Self::Events => {
                 "50 pairs of users, who send at fixed times, with receipts. The events are counted on\n\
@@ -276,6 +287,7 @@ impl Part {
             Self::Offline => messages::offline(stage).await,
             Self::Groups => messages::groups(stage).await,
             Self::Cpu => connections::cpu(stage).await,
+            Self::Counts => counts::counts(stage).await,
             Self::Events => kernel_events::events(stage).await,
             Self::Idle => connections::idle(stage).await,
             Self::Aged => aged_mailboxes::aged(stage).await,
