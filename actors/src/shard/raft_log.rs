@@ -8,7 +8,7 @@ mod retained_log;
 
 use std::cell::Cell;
 use std::collections::VecDeque;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
@@ -166,6 +166,12 @@ impl RaftLog {
             from = entry.index - 1;
         }
         from
+    }
+
+    /// Returns the approximate size of the entries in memory with these indexes, in bytes.
+    pub(super) fn bytes_of(&self, indexes: RangeInclusive<u64>) -> usize {
+        let in_memory = self.first().max(*indexes.start())..=*indexes.end();
+        in_memory.map_while(|index| self.at(index)).map(weight).sum()
     }
 
     /// Approximate size of all entries, in bytes.

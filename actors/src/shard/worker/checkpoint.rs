@@ -43,8 +43,8 @@ impl WorkerCore {
             if hosted.replica.wants_checkpoint() {
                 hosted.checkpoints.request();
             }
-            let outbox_bytes = hosted.replica.state().outbox().weight();
-            hosted.checkpoints.limit_size(hosted.replica.log(), outbox_bytes);
+            let (log, state) = (hosted.replica.log(), hosted.replica.state());
+            hosted.checkpoints.limit_size(log, state.applied().0, state.outbox().weight());
             let due = turn == at as u128 * round / count;
             let runs = if due { purge::runs(hosted, wall) } else { Vec::new() };
             if due && excess > 0 {

@@ -9,7 +9,7 @@ use crate::shard::state::State;
 /// Number of applied entries after which a checkpoint is written even if no mailbox changed, so
 /// that the log can be truncated.
 const QUIET_ENTRIES: u64 = 256;
-/// Size of the new entries from which a checkpoint is written before the shard's turn, in bytes. The
+/// Size of newly applied entries from which a checkpoint precedes the shard's turn, in bytes. The
 /// worker encodes a checkpoint in one step, so a large one would delay the users of all shards.
 const LOG_BYTES_MAX: usize = 2 * 1024 * 1024;
 
@@ -59,13 +59,13 @@ impl CheckpointProgress {
         self.is_requested = true;
     }
 
-    /// Requests a checkpoint if the log has grown much since the last one. A large outbox raises
+    /// Requests a checkpoint if many bytes were applied since the last one. A large outbox raises
     /// that limit, because each checkpoint repeats it.
-    pub(super) fn limit_size(&mut self, log: &RaftLog, outbox_bytes: usize) {
+    pub(super) fn limit_size(&mut self, log: &RaftLog, applied: u64, outbox_bytes: usize) {
         let most = LOG_BYTES_MAX + outbox_bytes;
         self.is_requested |= !self.is_running()
             && log.bytes() > most
-            && log.tail_from(most, u64::MAX) > self.durable;
+            && log.bytes_of(self.durable + 1..=applied) > most;
     }
 
     pub(super) const fn is_requested(&self) -> bool {
@@ -113,13 +113,14 @@ mod tests {
         let entry = |index| Entry { index, data: vec![0; 32_000].into(), ..Entry::default() };
         let (start, entries) = (LogPosition::default(), (1..=100).map(entry).collect());
         let log = RaftLog::restore(HardState::default(), ConfState::default(), start, entries);
-        let is_requested = |durable, outbox_bytes| {
+        let is_requested = |durable, applied, outbox_bytes| {
             let mut progress = CheckpointProgress::new(durable);
-            progress.limit_size(&log, outbox_bytes);
+            progress.limit_size(&log, applied, outbox_bytes);
             progress.is_requested()
         };
-        assert!(is_requested(0, 0));
-        assert!(!is_requested(50, 0), "entries before the last checkpoint do not count");
-        assert!(!is_requested(0, LOG_BYTES_MAX), "the checkpoint would mostly repeat the outbox");
+        assert!(is_requested(0, 100, 0));
+        assert!(!is_requested(50, 100, 0), "entries before the last checkpoint do not count");
+        assert!(!is_requested(0, 1, 0), "a checkpoint cannot cover unapplied entries");
+        assert!(!is_requested(0, 100, LOG_BYTES_MAX), "it would mostly repeat the outbox");
     }
 }
