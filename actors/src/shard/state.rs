@@ -62,7 +62,7 @@ pub struct State {
     shard: ShardId,
     pub(super) shards: u16,
     pub(super) head: Head,
-    /// All mailboxes. A cold one has the number of chunks that its head occupies on disk.
+    /// All mailboxes. A cold one has the number of chunks of its head on disk, a warm one 0.
     slots: BTreeMap<UserId, u16>,
     /// Only for searches: its order differs between replicas.
     warm: HashMap<UserId, Box<WarmMailbox>>,

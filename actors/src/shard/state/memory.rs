@@ -69,6 +69,7 @@ impl State {
             }
         }
         self.loaded.turns.extend(kept);
+        self.warm.shrink_to(2 * self.warm.len());
         self.loaded.bytes -= freed;
         freed
     }

@@ -1,4 +1,4 @@
-//! Output queue: collects the outputs of child actors, so that the worker handles many for one message.
+//! Output queue: collects the outputs of child actors, so that many share one message.
 //!
 //! A message of `ractor` costs more than most outputs do.
 
@@ -9,17 +9,20 @@ use ractor::ActorRef;
 use crate::ids::NodeId;
 use crate::shard::worker::Msg;
 
+/// Message that causes no work. The public `Msg` cannot get a variant for this.
+const WAKE_UP: Msg = Msg::Packets(NodeId(0), Vec::new());
+
 /// Outputs that wait for a worker, which must call `take` before it handles any message. So no
-/// message overtakes an earlier output.
+/// message overtakes an earlier output. An output can overtake an earlier message.
 #[derive(Default)]
 pub(super) struct OutputQueue(Mutex<Vec<Msg>>);
 
 impl OutputQueue {
-    /// Adds an output. The first one wakes the worker, by a message that causes no work.
+    /// Adds an output. The first one wakes the worker.
     pub(super) fn push(&self, output: Msg, worker: &ActorRef<Msg>) {
         let mut waiting = self.lock();
         waiting.push(output);
-        if waiting.len() == 1 && worker.cast(Msg::Packets(NodeId(0), Vec::new())).is_err() {
+        if waiting.len() == 1 && worker.cast(WAKE_UP).is_err() {
             waiting.clear();
         }
     }
