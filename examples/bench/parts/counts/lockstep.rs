@@ -20,6 +20,8 @@ const STEP: Duration = Duration::from_millis(25);
 /// Real time between two looks at the threads of a process. It grows during a long turn.
 const LOOK_EVERY: Duration = Duration::from_micros(100);
 const LOOK_EVERY_MAX: Duration = Duration::from_millis(4);
+/// Longest real time of a turn.
+const TURN_MAX: Duration = Duration::from_mins(3);
 
 /// Processes with a common clock.
 pub(super) struct Lockstep {
@@ -59,7 +61,7 @@ impl Lockstep {
     /// Adds a process of `command`. Its turn comes after those of all earlier ones.
     pub(super) fn add(&mut self, pid: u32) -> anyhow::Result<()> {
         let process = Pid::from_raw(pid.cast_signed()).context("no process")?;
-        finish_turn(process);
+        finish_turn(process)?;
         self.processes.push(process);
         Ok(())
     }
@@ -94,7 +96,7 @@ impl Lockstep {
         for process in &self.processes {
             // The owner of an ended process reports that.
             if kill_process(*process, Signal::CONT).is_ok() {
-                finish_turn(*process);
+                finish_turn(*process)?;
             }
         }
         tokio::task::yield_now().await;
@@ -110,16 +112,20 @@ impl Lockstep {
 
 /// Waits until no thread of a process has run between two looks, and suspends the process.
 #[expect(clippy::disallowed_methods, reason = "the timers of Tokio are too coarse")]
-fn finish_turn(process: Pid) {
-    let (mut before, mut pause) = (None, LOOK_EVERY);
-    loop {
+fn finish_turn(process: Pid) -> anyhow::Result<()> {
+    let (began, mut before, mut pause) = (clock::monotonic(), None, LOOK_EVERY);
+    while began.elapsed() < TURN_MAX {
         let now = switches_if_waiting(process);
         if now.is_some() && now == before {
-            return suspend(process);
+            suspend(process);
+            return Ok(());
         }
         std::thread::sleep(if now.is_some() { LOOK_EVERY } else { pause });
         (before, pause) = (now, (pause + pause / 4).min(LOOK_EVERY_MAX));
     }
+    anyhow::bail!(
+        "a process has run for {TURN_MAX:?} on a standing clock: one of its threads spins"
+    )
 }
 
 /// Returns the context switches of all threads, unless one of them runs or waits for the disk.

@@ -88,9 +88,12 @@ impl Profile {
             text.lines().filter_map(|line| line.split_once(' ')).unzip();
         let mut lookup = Command::new("addr2line");
         lookup.args(["--functions", "--demangle", "--exe"]).arg(program).args(places);
-        let names = lookup.output().context("cannot run addr2line: install binutils")?.stdout;
+        let found = lookup.output().context("cannot run addr2line: install binutils")?;
+        anyhow::ensure!(found.status.success(), "addr2line cannot read {}", program.display());
         // Each name is followed by a line with the source file.
-        for (function, bytes) in String::from_utf8_lossy(&names).lines().step_by(2).zip(bytes) {
+        for (function, bytes) in
+            String::from_utf8_lossy(&found.stdout).lines().step_by(2).zip(bytes)
+        {
             self.copied_bytes.add(function, bytes.parse()?);
         }
         Ok(())
