@@ -25,7 +25,7 @@ const TURN_MAX: Duration = Duration::from_mins(3);
 
 /// Processes with a common clock.
 pub(super) struct Lockstep {
-    library: PathBuf,
+    preload: PathBuf,
     clock_path: PathBuf,
     clock: File,
     now: Duration,
@@ -37,16 +37,16 @@ pub(super) struct Lockstep {
 impl Lockstep {
     /// Compiles the preloaded library, and creates the clock. Both are files in `dir`.
     pub(super) fn new(dir: &Path) -> anyhow::Result<Self> {
-        let (library, clock_path) = (dir.join("preload.so"), dir.join("clock"));
+        let (preload, clock_path) = (dir.join("preload.so"), dir.join("clock"));
         let mut compiler = Command::new("cc");
-        compiler.args(["-O2", "-shared", "-fPIC", "-fno-builtin", "-o"]).arg(&library);
+        compiler.args(["-O2", "-shared", "-fPIC", "-fno-builtin", "-o"]).arg(&preload);
         compiler.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/parts/counts/preload.c"));
         let is_built = compiler.status().context("cannot run `cc`")?.success();
         anyhow::ensure!(is_built, "cannot compile preload.c: install Valgrind with its headers");
         // Periodic timers follow the wall clock, so each run begins at a whole minute.
         let now = Duration::from_mins(clock::wall().0 / 60_000);
         let (clock, processes) = (File::create(&clock_path)?, Vec::new());
-        let lockstep = Self { library, clock_path, clock, now, is_counting: false, processes };
+        let lockstep = Self { preload, clock_path, clock, now, is_counting: false, processes };
         lockstep.write_clock()?;
         Ok(lockstep)
     }
@@ -54,7 +54,7 @@ impl Lockstep {
     /// Returns a command whose process has the clock.
     pub(super) fn command(&self, program: impl AsRef<Path>) -> Command {
         let mut command = Command::new(program.as_ref());
-        command.env("LD_PRELOAD", &self.library).env("LOCKSTEP_CLOCK", &self.clock_path);
+        command.env("LD_PRELOAD", &self.preload).env("LOCKSTEP_CLOCK", &self.clock_path);
         command
     }
 
