@@ -2,6 +2,9 @@
 
 import { Nodes } from "../client/http.js";
 import { live } from "../client/live.js";
+import { MessageStore } from "../client/messages/store.js";
+import { Data } from "../client/storage/data.js";
+import { indexedDbStore } from "../client/storage/indexed-db.js";
 import { openSeal } from "../e2ee/seal.js";
 
 /** @type {Map<string, import("../e2ee/seal.js").Encryption>} */
@@ -29,12 +32,16 @@ Object.assign(self, {
     for (const user of names) {
       const nodes = new Nodes(location.origin);
       const token = `${user}/page`;
+      // A chat in memory would keep its keys in memory, too.
+      const data = new Data(indexedDbStore(`messages-${user}`));
       /** @type {any} */
       const chat = {
         me: live({ user, device: "page" }),
         link: live({ state: "live" }),
         name: "speed",
         options: {},
+        data,
+        messages: new MessageStore(data, { user }),
         ready: Promise.resolve(),
         nodes,
         session: { get: async () => token },
