@@ -2,11 +2,17 @@
 //!
 //! Pure: times are measured from the start of the node.
 
+mod queue_meter;
+#[cfg(test)]
+mod tests;
+
 use std::time::Duration;
 
+use super::frame::{clock, excess};
 use super::rules::Class;
 use crate::fitness::rules::SLOW;
 use crate::ids::millis;
+use queue_meter::QueueMeter;
 
 /// Lowest limit for unconfirmed bytes of normal traffic.
 pub const CREDIT_BYTES_MIN: u64 = 64 * 1024;
@@ -16,6 +22,11 @@ pub const CREDIT_BYTES_MAX: u64 = 8 * 1024 * 1024;
 pub const CREDIT_BYTES_NEAR: u64 = 1024 * 1024;
 /// Round trip below which a peer is near. A thin line needs longer for a heartbeat alone.
 const NEAR: Duration = Duration::from_millis(2);
+/// Least time beyond the distance for which a link gets credit.
+const HORIZON_MIN: Duration = Duration::from_millis(100);
+/// Longest such time. The late thread of a busy node looks like a queue, but less credit would not
+/// shorten it. So the credit covers a measured queue up to this time.
+const HORIZON_MAX: Duration = Duration::from_millis(300);
 /// Time for which the round trip must be long before the link is emptied, to measure it again.
 const DOUBTED_AFTER: Duration = Duration::from_secs(1);
 /// Shortest time between two such measurements.
@@ -25,8 +36,9 @@ pub const CONTROL_BYTES_MAX: u64 = 1024 * 1024;
 
 /// Flow control towards one peer: limits the bytes that are queued or sent, but not confirmed.
 ///
-/// The limit for normal traffic is the amount that the peer receives in a round trip and 0.1 s. So a
-/// heartbeat waits at most about that long behind it. Bulk traffic gets a quarter of the limit.
+/// The limit for normal traffic on a full link is twice the amount that the peer receives in the
+/// round trip of the empty link and `HORIZON_MAX`. So a heartbeat waits about 0.6 s behind it.
+/// Bulk traffic gets a quarter of the limit.
 #[derive(Debug, Clone)]
 pub struct Credit {
     sent: [u64; 3],
@@ -36,20 +48,48 @@ pub struct Credit {
     sampled: Option<(Duration, u64)>,
     /// Whether the link has been full, so that the limit comes from its real speed.
     is_measured: bool,
-    /// Last round trip, and the round trip without a queue.
-    round_trips: Option<(Duration, Duration)>,
+    /// Last round trip.
+    rtt: Duration,
+    /// Queues towards the peer and from it. If one of them counted as distance, each end would
+    /// answer the queue of the other with a higher limit.
+    outward: QueueMeter,
+    inward: QueueMeter,
+    /// Received bytes since `inward` was last marked as full.
+    received: u64,
     distance: Distance,
 }
 
-/// Trust in the round trip without a queue. A new route looks like a queue until the link is empty.
+/// Round trip, measured by a frame from the peer.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Trip {
+    /// Time of the frame's arrival.
+    ended: Duration,
+    pub(super) duration: Duration,
+    /// Own clock at the arrival minus the clock in the frame, in microseconds, wrapping.
+    inward_delay: u32,
+    /// Size of the frame's body.
+    bytes: u64,
+}
+
+/// Trust in the round trip without a queue. A new route looks like a queue until each end has
+/// emptied its direction.
 ///
 /// Source: the phase "ProbeRTT" of the congestion control BBR.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Distance {
     /// It is trusted at least until this time.
     Known { until: Duration },
-    /// Packets wait until a round trip has begun on the empty link.
-    Doubted { full_at: Duration },
+    /// Packets wait until a round trip has begun with no others on their way to the peer.
+    Doubted,
+}
+
+impl Trip {
+    /// Returns the trip that a frame ends, from the `clock` and the `clock_echo` of its header.
+    pub(super) fn new(ended: Duration, sent: u32, echo: u32, bytes: u64) -> Self {
+        // A fast clock of the peer can put its echo ahead of the own clock.
+        let duration = Duration::from_micros(excess(clock(ended), echo).into());
+        Self { ended, duration, inward_delay: clock(ended).wrapping_sub(sent), bytes }
+    }
 }
 
 impl Default for Credit {
@@ -61,7 +101,10 @@ impl Default for Credit {
             starved: false,
             sampled: None,
             is_measured: false,
-            round_trips: None,
+            rtt: Duration::ZERO,
+            outward: QueueMeter::default(),
+            inward: QueueMeter::default(),
+            received: 0,
             distance: Distance::Known { until: DOUBTED_AFTER },
         }
     }
@@ -89,7 +132,7 @@ impl Credit {
         limit.saturating_sub(self.under_way(class))
     }
 
-    /// Returns the bytes of normal packets that may wait for credit: about 0.4 s of traffic.
+    /// Returns the bytes of normal packets that may wait for credit.
     #[must_use]
     pub fn queue_room(&self) -> u64 {
         (4 * self.limit).min(CREDIT_BYTES_MAX)
@@ -108,44 +151,60 @@ impl Credit {
     /// Applies the peer's confirmations: total received bytes by class. Impossible values are
     /// corrected.
     pub fn taken(&mut self, totals: [u64; 3]) {
+        self.note_fullness();
         for ((taken, sent), total) in self.taken.iter_mut().zip(self.sent).zip(totals) {
             *taken = (*taken).max(total.min(sent));
         }
         self.check();
     }
 
-    /// Records a round trip. Its time is that of the last `sample`.
+    /// Records a round trip whose way back has no queue. Its time is that of the last `sample`.
     pub fn round_trip(&mut self, rtt: Duration) {
-        let (now, is_full) = (self.sampled.map_or(Duration::ZERO, |(at, _)| at), self.is_full());
-        match self.distance {
-            Distance::Doubted { .. } if is_full => {
-                self.distance = Distance::Doubted { full_at: now }
-            }
-            Distance::Doubted { full_at } if now <= full_at + rtt => {}
-            Distance::Doubted { .. } => {
-                self.round_trips = Some((rtt, rtt));
-                self.distance = Distance::Known { until: now + MEASURED_EVERY };
-            }
-            Distance::Known { until } => {
-                let base = self.round_trips.filter(|_| is_full);
-                self.round_trips = Some((rtt, base.map_or(rtt, |(_, base)| base.min(rtt))));
-                if self.queue_delay() <= SLOW {
-                    self.distance = Distance::Known { until: until.max(now + DOUBTED_AFTER) };
-                } else if now > until {
-                    self.distance = Distance::Doubted { full_at: now };
-                }
-            }
+        let ended = self.sampled.map_or(Duration::ZERO, |(at, _)| at);
+        self.note_fullness();
+        self.measure(Trip { ended, duration: rtt, inward_delay: 0, bytes: 0 });
+    }
+
+    /// Records a round trip, after the confirmations of its frame.
+    pub(super) fn measure(&mut self, trip: Trip) {
+        self.received += trip.bytes;
+        if self.received >= Confirmations::DUE {
+            self.received = 0;
+            self.inward.mark_full();
         }
-        if rtt < NEAR && !self.is_measured {
+        self.rtt = trip.duration;
+        self.inward.measure(trip.inward_delay, trip);
+        let outward_delay = clock(trip.duration).wrapping_sub(trip.inward_delay);
+        let (is_empty, now) = (self.outward.measure(outward_delay, trip), trip.ended);
+        self.distance = match self.distance {
+            Distance::Doubted if is_empty => Distance::Known { until: now + MEASURED_EVERY },
+            Distance::Known { until } if self.queue_delay() <= SLOW => {
+                Distance::Known { until: until.max(now + DOUBTED_AFTER) }
+            }
+            Distance::Known { until } if now > until => Distance::Doubted,
+            unchanged => unchanged,
+        };
+        if self.rtt < NEAR && !self.is_measured {
             self.limit = self.limit.max(CREDIT_BYTES_NEAR);
         }
     }
 
-    /// Returns the time for which a packet waits behind earlier ones. Distance does not count.
+    /// Returns the time for which a packet and its confirmation wait behind others. Distance does
+    /// not count.
     #[must_use]
     pub fn queue_delay(&self) -> Duration {
-        let queued = self.round_trips.filter(|_| self.is_full() || self.is_doubted());
-        queued.map_or(Duration::ZERO, |(rtt, base)| rtt - base)
+        if self.is_full() || self.is_doubted() { self.queues() } else { Duration::ZERO }
+    }
+
+    /// Returns the part of the last round trip that was spent in queues.
+    fn queues(&self) -> Duration {
+        (self.outward.queue() + self.inward.queue()).min(self.rtt)
+    }
+
+    fn note_fullness(&mut self) {
+        if self.is_full() {
+            self.outward.mark_full();
+        }
     }
 
     /// Returns whether enough bytes are on their way to form a queue.
@@ -154,27 +213,30 @@ impl Credit {
     }
 
     const fn is_doubted(&self) -> bool {
-        matches!(self.distance, Distance::Doubted { .. })
+        matches!(self.distance, Distance::Doubted)
     }
 
     /// Measures the speed of the peer and adjusts the limit. Must be called every `probe`.
     ///
     /// An idle link does not show how fast it could be, so it can only raise the limit. If packets
-    /// were refused, the measured speed is the real one, and the limit can also decrease.
+    /// were refused or wait in a queue, the measured speed is the real one, and the limit can also
+    /// decrease.
     pub fn sample(&mut self, now: Duration) {
         let total: u64 = self.taken.iter().sum();
-        let Some((then, before)) = self.sampled.replace((now, total)) else {
-            return;
-        };
+        let (then, before) = *self.sampled.get_or_insert((now, total));
         let span = millis(now.saturating_sub(then));
-        if span == 0 {
+        // A long frame is confirmed at once, so a span within a round trip shows too high a speed.
+        if span == 0 || span < millis(self.rtt) {
             return;
         }
-        let distance = self.round_trips.map_or(0, |(_, base)| millis(base));
-        let carried = (total - before).saturating_mul(100 + distance) / span;
+        self.sampled = Some((now, total));
+        let distance = self.rtt.saturating_sub(self.queues());
+        let horizon = distance + self.queues().clamp(HORIZON_MIN, HORIZON_MAX);
+        let carried = (total - before).saturating_mul(millis(horizon)) / span;
         let starved = std::mem::take(&mut self.starved);
         self.is_measured |= starved;
-        let wanted = if starved {
+        let is_queued = self.queue_delay() > SLOW && !self.is_doubted();
+        let wanted = if starved || is_queued {
             // The limit approaches twice the measured amount, which leaves room to discover a
             // higher speed.
             self.limit / 2 + carried

@@ -20,6 +20,8 @@
 //! frames of the same kind, which hold nothing else. Frames of one session arrive in order. Each
 //! new session has a new generation and starts without the state of the old one.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::rules::Class;
@@ -139,6 +141,17 @@ pub fn stamp(frame: &mut [u8], head: &Head) {
     }
     let crc = checksum(frame);
     frame[4..8].copy_from_slice(&crc.to_le_bytes());
+}
+
+/// Converts a time to the format of the header: microseconds, wrapping, never 0.
+pub(super) fn clock(span: Duration) -> u32 {
+    let micros = span.as_micros() & u128::from(u32::MAX);
+    u32::try_from(micros).unwrap_or_default().max(1)
+}
+
+/// Returns the microseconds by which one wrapping time exceeds another, or 0 if it is lower.
+pub(super) fn excess(time: u32, over: u32) -> u32 {
+    time.wrapping_sub(over).cast_signed().max(0).cast_unsigned()
 }
 
 /// Builds a frame without packets.

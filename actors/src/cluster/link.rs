@@ -17,8 +17,8 @@ use ractor_cluster::RactorMessage;
 
 use super::bulk_connection::BulkConnection;
 use super::dialer::dial;
-use super::flow_control::Confirmations;
-use super::frame::{self, Head, Hello, Joiner, Kind, Rest};
+use super::flow_control::{Confirmations, Trip};
+use super::frame::{self, Head, Hello, Joiner, Kind, Rest, clock};
 use super::peer_session::{ControlConnection, PeerSession, Position};
 use super::rules::{Class, Detector, Handshake, Health, Redial};
 use super::send_buffer::{Route, SendBuffer};
@@ -208,7 +208,7 @@ impl State {
         let mut has_queues = false;
         if self.handshake.is_current(head.echo) {
             has_queues = self.buffer.taken(head.taken);
-            self.measure(head.clock_echo);
+            self.measure(head, body, now);
         }
         if let Kind::Packets(class) = head.kind {
             self.deliver(class, head.rest, body);
@@ -268,10 +268,9 @@ impl State {
         }
     }
 
-    fn measure(&mut self, clock_echo: u32) {
-        if clock_echo != 0 {
-            let micros = clock(self.shared.now()).wrapping_sub(clock_echo);
-            self.buffer.round_trip(Duration::from_micros(u64::from(micros)));
+    fn measure(&mut self, head: &Head, body: &[u8], now: Duration) {
+        if head.clock_echo != 0 {
+            self.buffer.measure(Trip::new(now, head.clock, head.clock_echo, body.len() as u64));
         }
     }
 
@@ -457,12 +456,6 @@ impl State {
             session.send(std::iter::once((Route::Bulk, &*frame)));
         }
     }
-}
-
-/// Converts a time to the format of the frame header: microseconds, wrapping, never 0.
-pub(super) fn clock(span: Duration) -> u32 {
-    let micros = span.as_micros() & u128::from(u32::MAX);
-    u32::try_from(micros).unwrap_or_default().max(1)
 }
 
 fn chance() -> u32 {

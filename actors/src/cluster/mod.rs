@@ -173,7 +173,7 @@ pub struct PeerStatus {
     pub boot: Option<BootId>,
     /// Last measured round trip time, without the time that the peer held the measurement.
     pub rtt: Option<Duration>,
-    /// Time for which a packet to the peer waits behind earlier ones.
+    /// Time for which a packet and its confirmation wait behind others.
     pub queue_delay: Duration,
     /// Bytes queued or sent that the peer has not confirmed.
     pub bytes_queued: u64,

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use ractor::ActorRef;
 
-use super::flow_control::Credit;
+use super::flow_control::{Credit, Trip};
 use super::frame::Packer;
 use super::intake::{Intake, Parcel};
 use super::link;
@@ -272,10 +272,10 @@ impl SendBuffer {
     }
 
     /// Records a round trip.
-    pub(super) fn round_trip(&self, rtt: Duration) {
+    pub(super) fn measure(&self, trip: Trip) {
         let mut inner = self.lock();
-        inner.counts.rtt = Some(rtt);
-        inner.outgoing.credit.round_trip(rtt);
+        inner.counts.rtt = Some(trip.duration);
+        inner.outgoing.credit.measure(trip);
     }
 
     /// Updates the estimate of the peer's speed.

@@ -9,8 +9,7 @@ use ractor::ActorRef;
 
 use super::bulk_connection::{self, UNORDERED};
 use super::connection::Wire;
-use super::frame::{self, Head, Kind, Rest};
-use super::link::clock;
+use super::frame::{self, Head, Kind, Rest, clock};
 use super::shared_state::SharedState;
 
 /// Way to the peer, and the header of the last frame.

@@ -8,9 +8,6 @@ use proptest::prelude::{Just, ProptestConfig, Strategy, any, prop_assert, prop_a
 use proptest::{prop_oneof, proptest};
 
 use super::Refused;
-use super::flow_control::{
-    CONTROL_BYTES_MAX, CREDIT_BYTES_MAX, CREDIT_BYTES_MIN, CREDIT_BYTES_NEAR, Confirmations, Credit,
-};
 use super::frame::{
     self, BadFrame, FRAME_BYTES_MAX, HEAD_BYTES, Head, Hello, Joiner, Kind, PACKET_BYTES_MAX,
     Packer, Rest,
@@ -116,115 +113,6 @@ fn connections_that_end_together_prove_no_other_cookie() {
 }
 
 #[test]
-fn a_frozen_peer_gets_no_more_than_the_credit() {
-    let mut credit = Credit::default();
-    let mut queued = [0_u64; 3];
-    for class in Class::ALL {
-        while credit.admits(class) {
-            credit.sent(class, 1_000);
-            queued[class.index()] += 1_000;
-        }
-    }
-    assert!(queued[0] < CONTROL_BYTES_MAX + 1_000);
-    assert!(queued[1] < CREDIT_BYTES_MIN + 1_000);
-    assert!(queued[2] < CREDIT_BYTES_MIN / 4 + 1_000);
-    assert_eq!(credit.under_way_in_all(), queued.iter().sum::<u64>());
-}
-
-#[test]
-fn credit_follows_what_the_peer_drains() {
-    let mut credit = Credit::default();
-    let limit = |credit: &mut Credit| {
-        let mut queued = 0;
-        while credit.admits(Class::Normal) {
-            credit.sent(Class::Normal, 1_024);
-            queued += 1_024;
-        }
-        queued
-    };
-    let mut total = limit(&mut credit);
-    credit.sample(ms(0));
-    // The peer receives nothing while packets are refused. The limit falls to its minimum.
-    for tick in 1..20 {
-        assert!(!credit.admits(Class::Normal));
-        credit.sample(ms(150 * tick));
-    }
-    credit.taken([0, total, 0]);
-    let least = limit(&mut credit);
-    assert_eq!(least, CREDIT_BYTES_MIN);
-    total += least;
-    // The peer receives 100 MB/s. The limit rises to its maximum.
-    let mut now = 150 * 20;
-    for _ in 0..40 {
-        for _ in 0..15 {
-            credit.taken([0, total, 0]);
-            total += limit(&mut credit);
-        }
-        now += 10;
-        credit.sample(ms(now));
-    }
-    credit.taken([0, total, 0]);
-    assert_eq!(limit(&mut credit), CREDIT_BYTES_MAX);
-}
-
-#[test]
-fn an_idle_link_keeps_its_credit() {
-    let mut credit = Credit::default();
-    credit.round_trip(ms(1));
-    for tick in 0..100 {
-        credit.sample(ms(150 * tick));
-    }
-    credit.sent(Class::Normal, CREDIT_BYTES_NEAR - 1);
-    assert!(credit.admits(Class::Normal));
-}
-
-#[test]
-fn a_queue_is_a_delay_and_a_distance_is_none() {
-    let mut credit = Credit::default();
-    credit.round_trip(ms(300));
-    credit.sent(Class::Normal, CREDIT_BYTES_MIN);
-    assert!(!credit.admits(Class::Normal), "a distant link begins with the minimum");
-    credit.round_trip(ms(300));
-    assert_eq!(credit.queue_delay(), ms(0));
-    credit.round_trip(ms(550));
-    assert_eq!(credit.queue_delay(), ms(250));
-}
-
-#[test]
-fn a_busy_link_is_emptied_once_to_tell_a_new_distance_from_a_queue() {
-    for (of_empty_link, queue) in [(300, 0), (20, 280)] {
-        let (mut credit, mut total, mut refusals) = (Credit::default(), 0, 0);
-        credit.round_trip(ms(1));
-        for tick in 0..100 {
-            credit.sample(ms(150 * tick));
-            credit.taken([0, total, 0]);
-            let admits = credit.admits(Class::Normal);
-            let bytes = if admits { CREDIT_BYTES_MIN } else { 0 };
-            credit.sent(Class::Normal, bytes);
-            (total, refusals) = (total + bytes, refusals + u32::from(!admits));
-            credit.round_trip(ms(if admits { 300 } else { of_empty_link }));
-        }
-        assert_eq!(credit.queue_delay(), ms(queue));
-        assert!((1..=3).contains(&refusals), "{refusals} refusals");
-    }
-}
-
-#[test]
-fn the_credit_of_a_distant_link_grows() {
-    let (mut credit, mut total) = (Credit::default(), 0);
-    credit.round_trip(ms(300));
-    for trip in 0..20 {
-        credit.taken([0, total, 0]);
-        credit.sample(ms(300 * trip));
-        while credit.admits(Class::Normal) {
-            credit.sent(Class::Normal, 1_024);
-            total += 1_024;
-        }
-    }
-    assert_eq!(credit.under_way_in_all(), CREDIT_BYTES_MAX);
-}
-
-#[test]
 fn bytes_of_an_incomplete_frame_count_as_life() {
     let mut detector = detector();
     detector.opened(ms(0));
@@ -233,17 +121,6 @@ fn bytes_of_an_incomplete_frame_count_as_life() {
         let expected = if now < 3_600 { Health::Fine } else { Health::Suspect };
         assert_eq!(detector.look(ms(now)), expected, "at {now} ms");
     }
-}
-
-#[test]
-fn confirmations_are_sent_after_16_kib() {
-    let mut confirmations = Confirmations::default();
-    confirmations.took(Class::Normal, Confirmations::DUE - 1);
-    assert!(!confirmations.is_due());
-    confirmations.took(Class::Bulk, 1);
-    assert!(confirmations.is_due());
-    assert_eq!(confirmations.take_totals(), [0, Confirmations::DUE - 1, 1]);
-    assert!(!confirmations.is_due());
 }
 
 #[test]
@@ -466,38 +343,6 @@ proptest! {
     ) {
         let packets: Vec<_> = sizes.iter().map(|size| packet(*size)).collect();
         prop_assert_eq!(through(&packets, Class::Normal).0, packets);
-    }
-
-    #[test]
-    fn credit_stays_within_its_bounds(
-        steps in proptest::collection::vec((0_u8..4, 0_usize..3, 0_u64..3_000_000), 0..200),
-    ) {
-        let mut credit = Credit::default();
-        let mut sent = [0_u64; 3];
-        let mut now = 0;
-        for (what, class, amount) in steps {
-            let class = Class::ALL[class];
-            match what {
-                0 | 1 => {
-                    let before = credit.under_way(class);
-                    if credit.admits(class) {
-                        prop_assert!(before < CREDIT_BYTES_MAX);
-                        credit.sent(class, amount);
-                        sent[class.index()] += amount;
-                    }
-                }
-                2 => credit.taken([amount, amount * 2, amount / 2]),
-                _ => {
-                    now += amount / 1_000;
-                    credit.sample(ms(now));
-                }
-            }
-            credit.check();
-            prop_assert!(credit.under_way(class) <= sent[class.index()]);
-        }
-        credit.taken(sent);
-        prop_assert_eq!(credit.under_way_in_all(), 0);
-        prop_assert!(credit.admits(Class::Bulk));
     }
 
     #[test]

@@ -52,7 +52,7 @@ pub struct Report {
     pub flush: Duration,
     /// Median lateness of the shard workers' ticks.
     pub lateness: Duration,
-    /// Linked nodes, each with the median time for which packets to it wait in a queue.
+    /// Linked nodes, each with the median wait of a packet and its confirmation in queues.
     pub links: BTreeMap<NodeId, Duration>,
     /// Running nodes to which the link is bad.
     pub bad_links: BTreeMap<NodeId, LinkFault>,

@@ -79,7 +79,7 @@ pub struct Tick {
 pub struct Link {
     /// Process of the peer.
     pub boot: BootId,
-    /// Time for which packets to the peer wait behind others.
+    /// Time for which packets to the peer and their confirmations wait behind others.
     pub queue: Duration,
 }
 
