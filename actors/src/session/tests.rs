@@ -201,6 +201,19 @@ fn a_shard_that_stays_without_a_leader_ends_the_session() {
 }
 
 #[test]
+fn a_very_late_reply_of_the_old_leader_causes_no_pause() {
+    let (mut session, mut out) = (attached(), Vec::new());
+    let shard = shard_of(&user("alice"), SHARDS);
+    session.tell(ShardEvent::NotLeader { shard }, at(10_000), &mut out);
+    let attached = ShardEvent::Attached { generation: 2, position: Ok(position(10, 20)) };
+    session.tell(attached, at(10_001), &mut out);
+    out.clear();
+    let entries = ShardEvent::Entries { generation: 2, entries: vec![entry(11)], head: Number(20) };
+    session.tell(entries, at(10_002), &mut out);
+    assert!(matches!(&out[..], [Output::Entries { .. }]), "{out:?}");
+}
+
+#[test]
 fn a_late_reply_of_the_old_leader_does_not_detach_the_session() {
     let mut session = attached();
     let (mut out, own_shard) = (Vec::new(), shard_of(&user("alice"), SHARDS));

@@ -132,11 +132,15 @@ impl Session {
     /// Handles the reply of a node that does not lead the shard.
     pub(super) fn not_leader(&mut self, shard: ShardId, now: Duration, out: &mut Vec<Output>) {
         let retry = now + self.limits.retry / 2;
-        // Soon after an attachment, this is a late reply of the previous leader. All waiting
-        // requests have been repeated since.
-        let late = self.stage == Stage::Attached && now < self.asked + self.limits.answer;
-        if shard == self.own_shard && !late {
-            self.park(retry, now);
+        match self.stage {
+            _ if shard != self.own_shard => {}
+            // Soon after an attachment, this is a late reply of the previous leader. All waiting
+            // requests have been repeated since.
+            Stage::Attached if now < self.asked + self.limits.answer => {}
+            // Behind a congested link, such a reply comes much later. A pause would then delay
+            // entries that the present leader can deliver.
+            Stage::Attached => self.reattach(now, out),
+            _ => self.park(retry, now),
         }
         self.ask_again_at(shard, retry, now, out);
     }
