@@ -15,6 +15,7 @@ mod back_pressure;
 mod batch;
 mod catch_up;
 mod empty_state;
+mod forced_transfer;
 pub mod members;
 mod outputs;
 mod pace;

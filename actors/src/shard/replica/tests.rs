@@ -2,6 +2,7 @@
 
 mod catch_up;
 mod first_election;
+mod forced_transfer;
 
 use raft::eraftpb::{ConfState, HardState, MessageType};
 use raft::{GetEntriesContext, Storage};
@@ -19,6 +20,10 @@ struct Trio {
     replicas: Vec<Replica>,
     /// Nodes that neither receive nor send messages.
     silent: Vec<NodeId>,
+    /// Nodes that receive all messages except those with entries.
+    without_entries: Vec<NodeId>,
+    /// Number of commands that were reported as lost.
+    lost: usize,
     writes: usize,
     heartbeats: usize,
     outcomes: Vec<(Origin, Outcome)>,
@@ -34,8 +39,8 @@ impl Trio {
             Replica::new(id, log, State::new(ShardId(0), 1), Pace::default())
         };
         let replicas = ALL.iter().map(replica).collect();
-        let (silent, outcomes) = (Vec::new(), Vec::new());
-        Self { replicas, silent, writes: 0, heartbeats: 0, outcomes }
+        let (silent, without_entries, outcomes) = Default::default();
+        Self { replicas, silent, without_entries, lost: 0, writes: 0, heartbeats: 0, outcomes }
     }
 
     /// Delivers messages and confirms writes until there is no more work.
@@ -50,6 +55,7 @@ impl Trio {
                     replica.persisted(write.ticket, &mut out);
                 }
                 self.outcomes.append(&mut out.outcomes);
+                self.lost += out.lost.len();
                 if !self.silent.contains(&node) {
                     messages.append(&mut out.messages);
                 }
@@ -60,7 +66,8 @@ impl Trio {
             for message in messages {
                 let to = ReplicaId(message.to).node();
                 self.heartbeats += usize::from(message.get_msg_type() == MessageType::MsgHeartbeat);
-                if !self.silent.contains(&to) {
+                let is_dropped = !message.entries.is_empty() && self.without_entries.contains(&to);
+                if !self.silent.contains(&to) && !is_dropped {
                     self.replicas[usize::from(to.0) - 1].step(message);
                 }
             }

@@ -27,6 +27,8 @@ pub struct HostedShard {
     pub(super) bytes: usize,
     /// Journal writes that wait until the data of a received checkpoint is on disk.
     pub(super) held: Vec<Record>,
+    /// Number of ticks for which this node has led the shard although it has a fault.
+    pub(super) failing_ticks: usize,
     /// Number of times that the state was replaced or deleted.
     replacements: u64,
 }
@@ -51,6 +53,7 @@ impl HostedShard {
             arrival: None,
             backups: Backups::default(),
             watchers: Watchers::default(),
+            failing_ticks: 0,
             replacements: 0,
             bytes: 0,
             held: Vec::new(),

@@ -4,13 +4,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::WorkerCore;
+use super::{HostedShard, WorkerCore};
 use crate::fitness::{Reports, Standing};
 use crate::ids::NodeId;
 use crate::map::ClusterMap;
 use crate::router::{Peer, Router};
-use crate::shard::replica::Replica;
 use crate::shard::replica::members::CAUGHT_UP;
+use crate::shard::replica::{Pace, Replica};
 
 /// Maximum number of transfers at a time, unless the node is unfit. Each pauses its shard briefly.
 const AT_ONCE: usize = 4;
@@ -41,6 +41,34 @@ impl WorkerCore {
             }
         }
         self.schedule();
+    }
+
+    /// Forces the transfers that a failing node has not achieved in an election timeout. Must be
+    /// called at each tick, before `move_leaders`.
+    pub(super) fn force_transfers(&mut self) {
+        let unfit = self.router.unfit(self.router.me());
+        let is_failing = unfit.is_some_and(|unfit| unfit.yields_shards && !unfit.is_recovering);
+        let Pace { election_ticks, heartbeat_ticks, .. } = self.settings.pace;
+        let mut overdue = Vec::new();
+        for (shard, HostedShard { replica, failing_ticks, .. }) in &mut self.shards {
+            *failing_ticks =
+                if is_failing && replica.role().leads { *failing_ticks + 1 } else { 0 };
+            // A leader takes several ticks at once, so Raft can give a transfer up that much earlier.
+            let is_late = *failing_ticks > election_ticks.saturating_sub(heartbeat_ticks);
+            if is_late && !replica.is_transferring() {
+                overdue.push(*shard);
+            }
+        }
+        for shard in overdue {
+            let successors = Successors::of(&self.router, self.draining, true);
+            if let Some(HostedShard { replica, .. }) = self.shards.get_mut(&shard)
+                && let Some(to) = replica.longest_follower(|by, node| successors.supports(by, node))
+            {
+                tracing::debug!(%shard, node = %to, "forcing a transfer of the leadership");
+                replica.force_transfer(to);
+                self.touch(shard);
+            }
+        }
     }
 
     /// Transfers the leadership of some shards if `is_due`, and on an unfit node of all at once.
@@ -123,6 +151,12 @@ impl Successors {
             && replica.progress(node).is_some_and(has_caught_up)
             && replica.could_lead(node)
             && reached.count() * 2 > replica.voting_nodes().count()
+    }
+
+    /// Returns whether a voter is fit and ready, and a forced transfer to a node would reach it.
+    fn supports(&self, voter: NodeId, node: NodeId) -> bool {
+        let is_fit = self.reports.get(&voter).is_some_and(|it| it.is_ready && it.unfit.is_none());
+        is_fit && self.reaches(self.me, node) && self.reaches(node, voter)
     }
 
     /// Returns whether a node can pass the leadership on to a fit one that this node cannot reach.

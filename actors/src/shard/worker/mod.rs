@@ -385,6 +385,7 @@ impl WorkerCore {
         self.resume_purges();
         self.backfill_directory();
         self.continue_transfers();
+        self.force_transfers();
         // Raft forgets at each election timeout which replicas were active, so this check runs out
         // of step with that timeout.
         let is_due = self.ticks.is_multiple_of(7);
