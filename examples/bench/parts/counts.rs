@@ -11,6 +11,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context;
+use testkit::cluster::preload;
 
 use crate::Stage;
 use crate::figures::{Columns, Figure, Found, Goal, short};
@@ -52,6 +53,9 @@ struct Count {
 }
 
 pub(super) async fn counts(stage: &Stage) -> anyhow::Result<Found> {
+    for program in [&stage.rookery].into_iter().chain(&stage.baseline) {
+        preload::check(program).map_err(anyhow::Error::msg)?;
+    }
     let (figures, last) = repeat(stage, &stage.rookery, "counts").await?;
     let tables = KINDS.iter().map(|kind| last.table(kind)).collect();
     let mut found = Found { tables, ..Found::default() };

@@ -1,7 +1,6 @@
 //! Half-dead machines: the time from the start of a defect until all clients go on.
 
 use std::ops::Range;
-
 use std::process::Stdio;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -12,7 +11,7 @@ use rand::distr::{Alphanumeric, SampleString};
 use rookery_client::{Client, Credential, Event, Options};
 use testkit::cluster::defects::Defect;
 use testkit::cluster::faulty_cluster::FaultyCluster;
-use testkit::cluster::{Program, User};
+use testkit::cluster::{Program, User, preload};
 use tokio::sync::mpsc::Receiver;
 use tokio::task::JoinSet;
 use tokio::time::{interval, sleep};
@@ -62,7 +61,14 @@ impl Delays {
 pub(crate) async fn half_dead(stage: &Stage) -> anyhow::Result<Found> {
     let program = stage.program()?;
     let (mut found, mut rows) = (Found::default(), Vec::new());
+    let ignores_preload = preload::check(&stage.rookery).err();
+    found
+        .notes
+        .extend(ignores_preload.iter().map(|why| format!("Disks were not measured: {why}.")));
     for (defect, what, goal) in DEFECTS {
+        if defect.needs_preload() && ignores_preload.is_some() {
+            continue;
+        }
         let reader_goal = if defect == Defect::Silent { READER_GOAL } else { goal };
         let mut columns = Columns::default();
         for run in 0..stage.runs {

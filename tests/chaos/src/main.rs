@@ -42,6 +42,7 @@ use clap::Parser;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use rand::Rng;
 use testkit::build_directory;
+use testkit::cluster::preload;
 
 use judgement::{Judgement, judge};
 use nemesis::{FAULTS, Fault, KILLS};
@@ -161,6 +162,11 @@ fn play(arguments: &Arguments) -> Result<Judgement, String> {
         Some(program) => program.clone(),
         None => build_directory::build("--bin", "rookery").map_err(|error| error.to_string())?,
     };
+    let faults = arguments.faults();
+    if faults.iter().any(|fault| matches!(fault, Fault::HungDisk | Fault::SlowFlushes)) {
+        let remedy = "or name --faults without hung_disk and slow_flushes";
+        preload::check(&program).map_err(|why| format!("{why}, {remedy}"))?;
+    }
     let seed = arguments.seed.unwrap_or_else(|| u64::from(rand::rng().random::<u32>()));
     let dir = std::path::absolute(&arguments.data).map_err(|error| error.to_string())?;
     fresh(&dir).map_err(|error| format!("{}: {error}", dir.display()))?;
@@ -181,7 +187,7 @@ fn play(arguments: &Arguments) -> Result<Judgement, String> {
         lasts: Duration::from_secs_f64(minutes * 60.0),
         faults_min: 0,
         volume_min: progress::Volume::default(),
-        faults: arguments.faults(),
+        faults,
         encrypted: *encrypted,
     };
     if let Some(beside) = arguments.report.parent() {

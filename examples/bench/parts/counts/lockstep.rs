@@ -13,6 +13,7 @@ use std::time::Duration;
 use actors::clock;
 use anyhow::Context;
 use rustix::process::{Pid, Signal, kill_process};
+use testkit::cluster::preload;
 use testkit::cluster::process::suspend;
 
 /// Time that passes between two turns of a process. It sets the sizes of the batches.
@@ -38,11 +39,8 @@ impl Lockstep {
     /// Compiles the preloaded library, and creates the clock. Both are files in `dir`.
     pub(super) fn new(dir: &Path) -> anyhow::Result<Self> {
         let (preload, clock_path) = (dir.join("preload.so"), dir.join("clock"));
-        let mut compiler = Command::new("cc");
-        compiler.args(["-O2", "-shared", "-fPIC", "-fno-builtin", "-o"]).arg(&preload);
-        compiler.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/parts/counts/preload.c"));
-        let is_built = compiler.status().context("cannot run `cc`")?.success();
-        anyhow::ensure!(is_built, "cannot compile preload.c: install Valgrind with its headers");
+        preload::compile(include_str!("preload.c"), &preload)
+            .context("cannot compile preload.c: install `cc`, and Valgrind with its headers")?;
         // Periodic timers follow the wall clock, so each run begins at a whole minute.
         let now = Duration::from_mins(clock::wall().0 / 60_000);
         let (clock, processes) = (File::create(&clock_path)?, Vec::new());

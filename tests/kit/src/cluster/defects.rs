@@ -35,6 +35,11 @@ pub enum Defect {
 impl Defect {
     /// All links of the node carry 2 Mbit/s.
     pub const THIN_LINKS: Self = Self::Links(LinkCondition::Thin(2_000_000));
+
+    /// Returns whether the defect comes from a [preloaded library](super::preload).
+    pub const fn needs_preload(self) -> bool {
+        matches!(self, Self::HungDisk | Self::SlowDisk)
+    }
 }
 
 /// Parts of a machine that can get a defect.

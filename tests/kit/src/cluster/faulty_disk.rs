@@ -1,6 +1,6 @@
 //! Faulty disk: flushes and reads of a node that are slow or hang, while its other threads run on.
 //!
-//! Needs Linux, and the C compiler that the build uses, too. Needs no special rights.
+//! A [preloaded library](preload) makes the faults, so they need no special rights.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -8,6 +8,8 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
+
+use super::preload;
 
 /// Disk of one node.
 #[derive(Debug)]
@@ -20,15 +22,9 @@ impl FaultyDisk {
     /// Creates the disk without a fault. The nodes of a cluster can share `dir`.
     pub fn new(dir: &Path, node: &str) -> io::Result<Self> {
         let dir = dir.canonicalize()?;
-        let (source, library) = (dir.join("faulty_disk.c"), dir.join("faulty_disk.so"));
+        let library = dir.join("faulty_disk.so");
         if !library.exists() {
-            fs::write(&source, include_str!("faulty_disk.c"))?;
-            let mut compiler = Command::new("cc");
-            let built =
-                compiler.args(["-shared", "-fPIC", "-o"]).args([&library, &source]).output()?;
-            if !built.status.success() {
-                return Err(io::Error::other(String::from_utf8_lossy(&built.stderr)));
-            }
+            preload::compile(include_str!("faulty_disk.c"), &library)?;
         }
         let delays = dir.join(format!("{node}.delays"));
         fs::write(&delays, [0; 8])?;

@@ -9,6 +9,7 @@ pub mod disks;
 pub mod faulty_cluster;
 pub mod faulty_disk;
 pub mod offline_fixture;
+pub mod preload;
 mod preset;
 pub mod probe;
 pub mod process;
