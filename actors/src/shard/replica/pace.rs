@@ -35,6 +35,9 @@ impl Replica {
             return false;
         }
         if !self.lacks_state {
+            if self.would_win_too_early() {
+                return true;
+            }
             if self.raft.raft.state == StateRole::Follower && self.is_only_voter() {
                 // Nobody else can lead, so this replica needs no election timeout.
                 return self.raft.campaign().is_ok();
@@ -72,6 +75,15 @@ impl Replica {
     /// Whether this replica knows of no election in its shard.
     pub(crate) fn is_new(&self) -> bool {
         self.raft.raft.term == 0
+    }
+
+    /// Whether an election would make this replica the leader before its log is on disk, which the
+    /// library forbids. With other voters, the requests for their votes wait for the disk.
+    pub(super) fn would_win_too_early(&self) -> bool {
+        let raft = &self.raft.raft;
+        raft.state != StateRole::Leader
+            && raft.raft_log.persisted < self.last_index()
+            && self.is_only_voter()
     }
 
     fn is_only_voter(&self) -> bool {

@@ -20,7 +20,8 @@ impl Replica {
         }
         // A replica without state cannot serve requests, so it ignores a leadership transfer. The
         // old leader continues.
-        if self.lacks_state && message.get_msg_type() == MessageType::MsgTimeoutNow {
+        let is_transfer = message.get_msg_type() == MessageType::MsgTimeoutNow;
+        if is_transfer && (self.lacks_state || self.would_win_too_early()) {
             return;
         }
         // This replica may not be a member. Its vote could elect a leader without the shard's data.

@@ -433,6 +433,29 @@ fn the_only_voter_leads_after_its_first_tick() {
 }
 
 #[test]
+fn the_only_voter_leads_after_the_entries_of_a_removed_leader_are_on_disk() {
+    let members = ConfState::from((vec![1], Vec::new()));
+    let log = RaftLog::restore(HardState::default(), members, LogPosition::default(), Vec::new());
+    let mut replica = Replica::new(ReplicaId(1), log, State::new(ShardId(0), 1), Pace::default());
+    let mut out = Outputs::default();
+    let entries = vec![Entry { index: 1, term: 1, ..Entry::default() }];
+    for (kind, entries) in [(MessageType::MsgAppend, entries), (MessageType::MsgTimeoutNow, vec![])]
+    {
+        let mut message = Message { from: 2, to: 1, term: 1, ..Message::default() };
+        message.set_msg_type(kind);
+        message.entries = entries.into();
+        replica.step(message);
+    }
+    replica.tick();
+    replica.advance(Duration::ZERO, Timestamp(0), &mut out);
+    assert!(!replica.role().leads);
+    replica.persisted(out.writes[0].ticket, &mut out);
+    replica.tick();
+    replica.advance(Duration::ZERO, Timestamp(0), &mut out);
+    assert!(replica.role().leads);
+}
+
+#[test]
 fn a_leader_keeps_the_entries_that_another_replica_lacks() {
     let (mut trio, leader) = Trio::led();
     let add_entries = |trio: &mut Trio| {
