@@ -31,6 +31,9 @@ use super::wire::{Draft, Error};
 const GRACE: Duration = Duration::from_secs(2);
 /// Maximum time that a conversation waits for the pong that follows a refusal. Some clients send none.
 const PONG_WAIT: Duration = Duration::from_secs(30);
+/// Maximum time that all pings add to a hold: the wait for the slowest pong, and twice its time.
+/// A client that keeps sending could otherwise wait for an abandoned message for ever.
+const EXTENSION_MAX: Duration = PONG_WAIT.saturating_mul(3);
 /// Retry time announced for a message that should already have been repeated.
 const OVERDUE_RETRY: Duration = Duration::from_millis(200);
 /// Maximum number of remembered refusals of a connection: one burst of frames, and the requests in
@@ -103,6 +106,8 @@ struct Hold {
     stop: Stop,
     /// Time at which the hold expires, unless a repeated message waits for a reply.
     until: Duration,
+    /// Latest time to which pings can extend the hold.
+    deadline: Duration,
     /// Number of pings before the newest refusal. `None` if the client certainly knows of it.
     unheard: Option<u64>,
     /// Refused messages, in the order of their first arrival.
@@ -172,9 +177,11 @@ impl Order {
         }
         let Some(pinged) = self.pinged.take() else { return };
         let trip = now.saturating_sub(pinged);
-        for hold in self.holds.values_mut() {
-            if hold.unheard.take_if(|pings| *pings < number).is_some() {
-                hold.until += trip * 2;
+        for hold in self.holds.values_mut().filter(|hold| hold.unheard.is_some()) {
+            hold.until += trip * 2;
+            if hold.unheard.take_if(|pings| *pings < number).is_none() {
+                // A refusal has followed the ping, so the hold must last until the next ping leaves.
+                hold.until = hold.until.max(now + GRACE);
             }
         }
         self.schedule();
@@ -244,7 +251,7 @@ impl Order {
         let Mark { to, cid, turn } = mark;
         let end = stop.retry_at + GRACE;
         if let Some(hold) = self.holds.get_mut(&to) {
-            hold.until = hold.until.max(end);
+            hold.extend_to(end);
             hold.unheard = Some(self.pings);
             if let Some(known) = hold.find(mark) {
                 self.without_slot -= known.without_slot();
@@ -255,7 +262,7 @@ impl Order {
                     known.turn = turn;
                     hold.refused.sort_by_key(|refused| refused.turn);
                 }
-                let until = hold.until;
+                let until = hold.end(None);
                 return self.look_at(until);
             }
         }
@@ -269,12 +276,13 @@ impl Order {
         let hold = self.holds.entry(to).or_insert_with(|| Hold {
             stop: stop.clone(),
             until: end,
+            deadline: end + EXTENSION_MAX,
             unheard: Some(self.pings),
             refused: Vec::new(),
         });
         let slot = hold.refused.partition_point(|refused| refused.turn < turn);
         hold.refused.insert(slot, refused);
-        let until = hold.until;
+        let until = hold.end(None);
         self.look_at(until);
     }
 
@@ -286,8 +294,8 @@ impl Order {
             self.count -= 1;
             self.without_slot -= refused.without_slot();
         }
-        hold.until = hold.until.max(now + GRACE);
-        let until = hold.until;
+        hold.extend_to(now + GRACE);
+        let until = hold.end(None);
         if hold.refused.is_empty() {
             self.holds.remove(&mark.to);
         }
@@ -381,7 +389,12 @@ impl Hold {
     /// Returns the time at which the hold expires. `pinged` is the time of a ping without a pong.
     fn end(&self, pinged: Option<Duration>) -> Duration {
         let pong = pinged.filter(|_| self.unheard.is_some()).map(|pinged| pinged + PONG_WAIT);
-        pong.map_or(self.until, |pong| pong.max(self.until))
+        pong.map_or(self.until, |pong| pong.max(self.until)).min(self.deadline)
+    }
+
+    fn extend_to(&mut self, end: Duration) {
+        self.until = self.until.max(end);
+        self.deadline = self.deadline.max(end + EXTENSION_MAX);
     }
 
     fn find(&mut self, mark: Mark) -> Option<&mut RefusedMessage> {

@@ -121,6 +121,37 @@ fn a_message_on_a_slow_line_does_not_overtake_a_refused_one() {
 }
 
 #[test]
+fn a_pong_ends_no_hold_with_a_later_refusal() {
+    for pong_at in [2_000, 3_500, 29_000] {
+        let mut order = Order::default();
+        order.answered(mark("bob", 1), Some(&busy(None)), at(0));
+        assert!(order.needs_ping(at(0)));
+        assert!(!send(&mut order, mark("bob", 2), at(1_000)));
+        order.ponged(order.ping_number(), at(pong_at));
+        assert!(!send(&mut order, mark("bob", 3), at(pong_at)), "it arrives with the pong");
+        assert!(order.needs_ping(at(pong_at)));
+        order.ponged(order.ping_number(), at(pong_at + 10));
+        assert!(!send(&mut order, mark("bob", 4), at(2 * pong_at)), "the slow pong counts");
+        for cid in 1..=4 {
+            assert!(send(&mut order, mark("bob", cid), at(2 * pong_at)), "{cid}");
+        }
+    }
+}
+
+#[test]
+fn pongs_do_not_keep_an_abandoned_message_for_ever() {
+    let mut order = Order::default();
+    order.answered(mark("bob", 1), Some(&busy(None)), at(0));
+    let admitted = (0..200).find(|second| {
+        let now = Duration::from_secs(*second);
+        order.ponged(order.ping_number(), now);
+        order.needs_ping(now);
+        send(&mut order, mark("bob", 2), now)
+    });
+    assert_eq!(admitted, Some(92));
+}
+
+#[test]
 fn a_client_that_sends_no_pong_can_continue() {
     let mut order = Order::default();
     order.answered(mark("bob", 1), Some(&busy(None)), at(0));
