@@ -18,8 +18,9 @@ use crate::level;
 use super::ShardImage;
 use super::value_log::ValueLocation;
 
-/// Maximum size of a value, in bytes.
-pub const VALUE_BYTES_MAX: usize = 64 * 1024;
+/// Maximum size of a value, in bytes, for writers and readers alike. Far above all written values:
+/// a run ends with a whole row, which can have the names of all members of a group.
+pub const VALUE_BYTES_MAX: usize = 16 << 20;
 
 const HERE: u8 = 1;
 const IN_LOG: u8 = 2;

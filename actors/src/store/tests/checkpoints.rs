@@ -85,6 +85,19 @@ fn a_snapshot_is_invisible_until_it_is_whole() {
 }
 
 #[test]
+fn values_larger_than_a_run_are_imported_and_written() {
+    let (dir, long) = (voted_dir(), "x".repeat(300_000));
+    let (store, _) = store(dir.path());
+    let disk = &store.checkpoints;
+    asked(|reply| disk.import_begin(S, reply)).unwrap();
+    asked(|reply| disk.import_chunk(S, pairs(&[("a", &long)]), reply)).unwrap();
+    let image = ShardImage { at: at(20), ..ShardImage::default() };
+    asked(|reply| disk.import_finish(S, image, reply)).unwrap();
+    stored(disk, vec![checkpoint(5, 21, &[("b", &long)], &[])]);
+    assert_eq!(load(disk, &["a", "b"]), [text(&long), text(&long)]);
+}
+
+#[test]
 fn a_log_restarts_after_an_installed_snapshot() {
     let dir = voted_dir();
     let (store, _) = store(dir.path());

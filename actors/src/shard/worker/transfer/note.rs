@@ -13,6 +13,9 @@ use crate::store::{Pairs, VALUE_BYTES_MAX};
 /// Format version of `Note`.
 pub(super) const VERSION: u8 = 1;
 
+/// Maximum size of a received key, in bytes. Far above all written keys.
+const KEY_BYTES_MAX: usize = 64 * 1024;
+
 /// Messages between sender and receiver of a checkpoint.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Note {
@@ -50,7 +53,9 @@ pub(super) fn is_about(message: &Message, which: TransferId) -> bool {
 /// Whether the sizes in a piece are within the limits of the checkpoint store. A correct sender
 /// never exceeds them.
 pub(super) fn can_be_kept(pairs: &Pairs, head: Option<&Vec<u8>>) -> bool {
-    let fits = |(key, value): &(Vec<u8>, Vec<u8>)| key.len().max(value.len()) <= VALUE_BYTES_MAX;
+    let fits = |(key, value): &(Vec<u8>, Vec<u8>)| {
+        key.len() <= KEY_BYTES_MAX && value.len() <= VALUE_BYTES_MAX
+    };
     pairs.iter().all(fits) && head.is_none_or(|head| head.len() <= IMAGE_HEAD_BYTES_MAX)
 }
 
@@ -115,14 +120,21 @@ mod tests {
     }
 
     #[test]
+    fn a_run_with_the_names_of_the_largest_group_is_accepted() {
+        let mut run = vec![1; 16 * 1024];
+        codec::append(&mut run, &vec!["x".repeat(64); crate::message::group::MEMBERS_MAX]);
+        assert!(can_be_kept(&vec![(vec![1; 70], run)], None));
+    }
+
+    #[test]
     fn too_large_pieces_are_refused() {
         let pairs = |key: usize, value: usize| vec![(vec![1; key], vec![1; value])];
         assert!(can_be_kept(&pairs(70, VALUE_BYTES_MAX), None));
         assert!(!can_be_kept(&pairs(70, VALUE_BYTES_MAX + 1), None));
-        assert!(!can_be_kept(&pairs(VALUE_BYTES_MAX + 1, 0), None));
+        assert!(!can_be_kept(&pairs(KEY_BYTES_MAX + 1, 0), None));
         let head = |bytes: usize| vec![0; bytes];
         assert!(can_be_kept(&Vec::new(), Some(&head(IMAGE_HEAD_BYTES_MAX))));
-        assert!(!can_be_kept(&Vec::new(), Some(&head(VALUE_BYTES_MAX))));
+        assert!(!can_be_kept(&Vec::new(), Some(&head(IMAGE_HEAD_BYTES_MAX + 1))));
     }
 
     proptest! {
