@@ -2,9 +2,11 @@
 //!
 //! Promises  only trusted proxies name client addresses. Each proxy appends the address of its peer,
 //!           so the lists are read from the right, up to the first address that is no trusted proxy.
-//!           Clients control only the entries further left.
+//!           Clients control only the entries further left. A forwarded request never counts as
+//!           loopback, which has no limits.
 
-use std::net::{IpAddr, SocketAddr};
+use std::borrow::Cow;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use axum::http::header::FORWARDED;
@@ -13,6 +15,9 @@ use ipnet::IpNet;
 
 /// Header that most proxies use. If a request has both headers, this one counts.
 const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
+
+/// Address that all clients share for which a proxy on this machine names no usable one.
+const UNKNOWN_CLIENT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
 /// Networks of the trusted proxies.
 #[derive(Debug, Clone, Default)]
@@ -39,11 +44,14 @@ impl TrustedProxies {
         }
         if headers.contains_key(X_FORWARDED_FOR) {
             let lists = texts(headers, X_FORWARDED_FOR);
-            return self
-                .nearest_stranger(peer, lists.flat_map(|list| list.rsplit(',')).map(address));
+            self.nearest_stranger(peer, lists.iter().flat_map(|list| list.rsplit(',')).map(address))
+        } else if headers.contains_key(FORWARDED) {
+            let lists = texts(headers, FORWARDED);
+            let elements = lists.iter().flat_map(|list| split_from_right(list, ','));
+            self.nearest_stranger(peer, elements.map(forwarded_for))
+        } else {
+            peer
         }
-        let elements = texts(headers, FORWARDED).flat_map(|list| split_from_right(list, ','));
-        self.nearest_stranger(peer, elements.map(forwarded_for))
     }
 
     /// Follows the hops from the nearest to the farthest, up to the first that is no trusted proxy.
@@ -53,11 +61,10 @@ impl TrustedProxies {
         peer: SocketAddr,
         hops: impl Iterator<Item = Option<IpAddr>>,
     ) -> SocketAddr {
-        let mut client = peer;
+        let mut client = if is_exempt(peer.ip()) { UNKNOWN_CLIENT } else { peer };
         for hop in hops {
             let Some(hop) = hop else { break };
-            // Loopback addresses have no limits, so nobody may name one.
-            if hop.is_loopback() {
+            if is_exempt(hop) {
                 continue;
             }
             client = SocketAddr::new(hop, 0);
@@ -69,10 +76,19 @@ impl TrustedProxies {
     }
 }
 
-/// Returns the values of a header that may occur several times, the last one first.
-fn texts(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
-    // A value with other characters is one entry without an address.
-    headers.get_all(name).into_iter().rev().map(|value| value.to_str().unwrap_or("unknown"))
+/// Returns whether limits take an address for loopback. They see only the /64 network of `::1`.
+pub(super) fn is_exempt(address: IpAddr) -> bool {
+    match limited_address(SocketAddr::new(address, 0)) {
+        IpAddr::V4(ip) => ip.is_loopback(),
+        IpAddr::V6(network) => network.is_unspecified(),
+    }
+}
+
+/// Returns the values of a header that may occur several times, the last one first. An invalid byte
+/// spoils only its own entry, because the decoding keeps all separators.
+fn texts(headers: &HeaderMap, name: HeaderName) -> Vec<Cow<'_, str>> {
+    let values = headers.get_all(name).into_iter().rev();
+    values.map(|value| String::from_utf8_lossy(value.as_bytes())).collect()
 }
 
 /// Parses an IP address with or without port, brackets and quotes: `"[2001:db8::1]:4711"`.
@@ -134,12 +150,14 @@ mod tests {
     use crate::config::Http;
 
     fn client(peer: &str, headers: &[(&'static str, &str)]) -> String {
-        let trusted = ["10.9.0.2", "192.0.2.0/24", "2001:db8:1::/48"].map(str::to_owned).to_vec();
+        let trusted = ["127.0.0.1", "10.9.0.2", "192.0.2.0/24", "2001:db8:1::/48"];
+        let trusted = trusted.map(str::to_owned).to_vec();
         let settings = Http { trusted_proxies: trusted, ..Http::default() };
         let proxies = TrustedProxies::new(settings.proxy_networks());
         let mut map = HeaderMap::new();
         for (name, value) in headers {
-            map.append(*name, value.parse().unwrap());
+            let latin_1: Vec<u8> = value.chars().map(|it| it.try_into().unwrap()).collect();
+            map.append(*name, latin_1.try_into().unwrap());
         }
         let peer = SocketAddr::new(peer.parse().unwrap(), 4_711);
         proxies.client(peer, &map).ip().to_string()
@@ -168,6 +186,25 @@ mod tests {
         assert_eq!(x("203.0.113.9, ::ffff:127.0.0.1"), "203.0.113.9");
         let lines = [("x-forwarded-for", "1.1.1.1"), ("x-forwarded-for", "203.0.113.9")];
         assert_eq!(client("10.9.0.2", &lines), "203.0.113.9", "a proxy may add a line of its own");
+    }
+
+    #[test]
+    fn bytes_outside_ascii_hide_no_other_entry() {
+        for byte in '\u{80}'..='\u{ff}' {
+            let list = format!("caf{byte},203.0.113.9");
+            assert_eq!(client("127.0.0.1", &[("x-forwarded-for", &list)]), "203.0.113.9");
+            let list = format!("for={byte},for=203.0.113.9;host=\"{byte}\"");
+            assert_eq!(client("127.0.0.1", &[("forwarded", &list)]), "203.0.113.9");
+        }
+    }
+
+    #[test]
+    fn a_forwarded_request_never_counts_as_loopback() {
+        for entry in ["", "unknown", "é", "127.0.0.1", "::1", "::", "::2"] {
+            assert_eq!(client("127.0.0.1", &[("x-forwarded-for", entry)]), "0.0.0.0", "{entry}");
+            assert_eq!(client("127.0.0.1", &[("forwarded", &format!("for={entry}"))]), "0.0.0.0");
+        }
+        assert_eq!(client("127.0.0.1", &[]), "127.0.0.1");
     }
 
     #[test]

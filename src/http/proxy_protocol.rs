@@ -62,7 +62,7 @@ async fn read(stream: &mut TcpStream) -> io::Result<Preamble> {
             }
             ParseOutcome::Header(client, length) => {
                 // Loopback addresses have no limits, so nobody may name one.
-                let client = client.filter(|client| !client.ip().to_canonical().is_loopback());
+                let client = client.filter(|client| !super::proxies::is_exempt(client.ip()));
                 return Ok(Preamble { client, ahead: bytes.split_off(length) });
             }
             ParseOutcome::Invalid => {

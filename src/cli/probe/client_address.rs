@@ -47,7 +47,7 @@ fn judge(seen: IpAddr, local: IpAddr, mapped: Option<IpAddr>) -> Verdict {
         )
     } else if seen == local || Some(seen) == mapped {
         Verdict::ok(format!("the node sees {seen}, the address of this machine"))
-    } else if seen.is_loopback() || own.is_some() && !is_public(seen) {
+    } else if seen.is_loopback() || seen.is_unspecified() || own.is_some() && !is_public(seen) {
         Verdict::failed(shared, "let the proxy name the client in the header X-Forwarded-For")
     } else if own.is_some_and(is_public) {
         Verdict::failed(
