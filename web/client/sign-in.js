@@ -1,12 +1,17 @@
 // Sign-in: the token of a password, and the user of a token.
 
 import { Refusal } from "./http.js";
+import { Sha256 } from "./media/sha256.js";
+import { toBase64url } from "./model/file.js";
 
 /** @import { Calls } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { Session } from "./connection.js" */
 /** @import { Nodes } from "./http.js" */
 /** Part of the chat that this module uses. @typedef {Pick<Client, "name" | "remember" | "remembered">} Host */
+
+/** Claims that differ between the tokens of one user. */
+const CLAIMS_OF_ONE_TOKEN = ["iat", "nbf", "exp", "jti"];
 
 /** Browsers by their marks in the user agent. Most have the marks of later ones, too. */
 const BROWSERS = {
@@ -54,14 +59,21 @@ export async function signIn(nodes, given, register, isTyped) {
   return token;
 }
 
-/** Returns the user of a token. @param {Host} chat @param {Session} session */
+/** Returns a hash of all claims that can name the user. Only the nodes know which one does. @param {Session} session */
+function identityOf({ claims }) {
+  const lasting = Object.entries(claims).filter(([name]) => !CLAIMS_OF_ONE_TOKEN.includes(name));
+  const hash = new Sha256();
+  hash.update(new TextEncoder().encode(JSON.stringify(lasting)));
+  return toBase64url(hash.digest());
+}
+
+/** Returns the user of a token. Asks a node, unless one has named the user for the same claims. @param {Host} chat @param {Session} session */
 export async function userOf(chat, session) {
   await session.get("start");
-  const name = () => `${chat.name} ${session.claims.sub}`;
-  const known = chat.remembered(name());
-  if (known) return known;
-  // The cluster can give the users of another issuer other names.
+  const name = () => `${chat.name} token of ${session.claims.sub ?? ""}`;
+  const [identity, known] = chat.remembered(name())?.split(" ") ?? [];
+  if (identity === identityOf(session)) return known;
   const { user } = await session.call("GET /v1/profile", {});
-  chat.remember(user, name());
+  chat.remember(`${identityOf(session)} ${user}`, name());
   return user;
 }

@@ -1,10 +1,11 @@
-// Tests of the session: calls whose token is refused.
+// Tests of the session: the user of a token, and calls whose token is refused.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Session } from "../connection.js";
-import { Nodes, Refusal } from "../http.js";
+import { Nodes, Refusal, offline } from "../http.js";
 import { atNode } from "../media/nodes.js";
+import { userOf } from "../sign-in.js";
 import { chatOf } from "./media-node.js";
 
 /** Returns a session with the token `old`, and the tokens of its calls. The node accepts only `new`. @param {object} login */
@@ -56,4 +57,41 @@ test("a request to the media service is repeated with a new token", async (t) =>
   );
   const chat = Object.assign(chatOf("http://127.0.0.1"), { session });
   assert.equal((await atNode(chat, (node) => node.ask("GET", "/file"))).status, 200);
+});
+
+/** Returns a function that starts a page of one browser with some claims. Its node names `user`, or is offline without one. */
+function browserOf() {
+  const stored = new Map();
+  const chat = {
+    name: "chat",
+    remembered: (name) => stored.get(name),
+    remember: (value, name) => stored.set(name, value),
+  };
+  return (claims, user) => {
+    const call = async () => (user ? { user } : Promise.reject(offline()));
+    return userOf(chat, new Session({ call }, { token: () => `header.${btoa(claims)}.signature` }));
+  };
+}
+
+test("the token of another user never opens the previous user's chat", async () => {
+  for (const [first, second] of [
+    ['{"uid":"ann"}', '{"uid":"bob"}'],
+    ['{"sub":"shop","uid":"ann"}', '{"sub":"shop","uid":"bob"}'],
+    ['{"sub":"7","iss":"shop"}', '{"sub":"7","iss":"club"}'],
+    ['{"uid":"ann"}', "no JSON"],
+  ]) {
+    const start = browserOf();
+    assert.equal(await start(first, "ann"), "ann");
+    await assert.rejects(start(second), { code: "unavailable" }, second);
+    assert.equal(await start(second, "bob"), "bob");
+  }
+});
+
+test("the next token of a known user needs no node", async () => {
+  for (const claim of ["sub", "uid"]) {
+    const start = browserOf();
+    const claimsAt = (time) => JSON.stringify({ [claim]: "Ann", iat: time, exp: 2 ** 32 + time, jti: `${time}` });
+    await start(claimsAt(1), "ann");
+    assert.equal(await start(claimsAt(2)), "ann");
+  }
 });
