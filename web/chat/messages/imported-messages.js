@@ -1,5 +1,6 @@
 // Imported messages: shown with their first author and time, instead of the user who has imported them.
 
+import { clientFieldsOf } from "./client-fields.js";
 import { authorOf } from "./message-text.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -60,7 +61,7 @@ export function asWritten(message) {
  * @returns {Import | undefined}
  */
 export function importOf({ conv, client, at }) {
-  const data = /** @type {{ import?: Import } | undefined} */ (client)?.import;
+  const data = clientFieldsOf({ client }).import;
   // Between two people, nobody else can have written a message.
   return conv.startsWith("g:") && data && data.at > 0 && data.at <= at ? data : undefined;
 }

@@ -1,6 +1,7 @@
 // Pure rules for the rows of a conversation: blocks of one person's messages, and albums of pictures.
 
 import { sameDay } from "../ui/dates.js";
+import { clientFieldsOf } from "./client-fields.js";
 import { formOf, isUnreadable, mediaOf } from "./message-text.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -53,7 +54,7 @@ export function findBack(list, index, test) {
  */
 export function placeOf(message) {
   const media = mediaOf(message);
-  return media && /^(photo|video)$/.test(formOf(media)) ? (message.client ?? {}) : {};
+  return media && /^(photo|video)$/.test(formOf(media)) ? clientFieldsOf(message) : {};
 }
 
 /**

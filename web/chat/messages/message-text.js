@@ -3,6 +3,7 @@
 
 import { fileOf } from "../../client/internal.js";
 import { formatNumber, t } from "../i18n/translation.js";
+import { clientFieldsOf } from "./client-fields.js";
 import { LINK, linkOf } from "./links.js";
 
 /** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */
@@ -245,6 +246,6 @@ export function isUnreadable({ kind, erased }) {
  * @param {Pick<Message, "conv" | "from" | "client">} message
  */
 export function authorOf({ conv, from, client }) {
-  const name = /** @type {{ import?: { from?: unknown } } | undefined} */ (client)?.import?.from;
-  return conv.startsWith("g:") && typeof name === "string" && name ? `~${name.slice(0, 100)}` : from;
+  const name = clientFieldsOf({ client }).import?.from;
+  return conv.startsWith("g:") && name ? `~${name.slice(0, 100)}` : from;
 }
