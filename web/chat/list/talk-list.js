@@ -382,7 +382,11 @@ function titleBlock(chat, title) {
     { class: "list-title" },
     title,
     Object.assign(new LinkState(), { chat }),
-    el("button", { type: "button", class: "icon-button", title: label, "aria-label": label, onclick }, icon("refresh")),
+    el(
+      "button",
+      { type: "button", class: "icon-button try-now", title: label, "aria-label": label, onclick },
+      icon("refresh"),
+    ),
   );
 }
 

@@ -167,6 +167,7 @@ export class TalkRow extends LiveElement {
       );
     } else if (this.conversation.markedUnread)
       marks.append(el("span", { class: "badge marked" }, el("span", { class: "unseen", text: t("Marked as unread") })));
+    this.#time.classList.toggle("unread", unread ? !muted : !!this.conversation.markedUnread);
     const focused = this.contains(document.activeElement);
     this.classList.toggle("current", this.#current);
     this.replaceChildren(

@@ -10,6 +10,9 @@ import { toast, toastError } from "../ui/toast.js";
 /** Longest time for which a pressed button waits for its answer, and ignores further presses. In milliseconds. */
 const BUSY_MS = 3_000;
 
+/** Number of buttons in a row from which all have the same width. */
+const KEYPAD_MIN = 4;
+
 /** A command begins a word. A path is none. */
 const COMMAND = /(?<=^|[\s(])(\/[a-z]\w{0,31}(?:@[\w.-]*\w)?)(?![\w/@-]|\.\w)/i;
 
@@ -35,7 +38,13 @@ export function buttonsNode(message, context) {
   if (!message.buttons || !canAct(message, context)) return undefined;
   const nodeOf = (/** @type {Button} */ button, /** @type {string} */ place) =>
     "url" in button ? linkNode(button) : pressNode(button, place, message, context);
-  const rows = message.buttons.map((row, y) => el("div", {}, ...row.map((button, x) => nodeOf(button, `${y} ${x}`))));
+  const rows = message.buttons.map((row, y) =>
+    el(
+      "div",
+      { class: row.length >= KEYPAD_MIN ? "keypad" : undefined },
+      ...row.map((button, x) => nodeOf(button, `${y} ${x}`)),
+    ),
+  );
   return el("div", { class: "bot-buttons" }, ...rows);
 }
 

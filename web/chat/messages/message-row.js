@@ -182,18 +182,19 @@ export class MessageRow extends HTMLElement {
     const bubble = el("div", { class: "bubble" });
     if (named) {
       const isUser = !message.from.startsWith("~");
+      const isBot = context.isBot?.(message.from);
       bubble.append(
         el(
           isUser ? "button" : "span",
           {
             type: isUser ? "button" : undefined,
-            class: `sender tint-${tintOf(message.from)}`,
+            class: `sender tint-${tintOf(message.from)}${isBot ? " of-bot" : ""}`,
             "data-for": "sender",
             onclick: () => isUser && emit(this, "open-sheet", { name: "person", user: message.from }),
           },
           bdi(name),
           !isUser && labelled("archive", t("imported")),
-          context.isBot?.(message.from) && botMark(),
+          isBot && botMark(),
         ),
       );
     } else bubble.append(el("span", { class: "unseen" }, ...authorPrefix(name)));

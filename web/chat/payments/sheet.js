@@ -111,7 +111,7 @@ export class PaymentSheet extends HTMLElement {
             "div",
             { class: "amount-line" },
             field(t("Amount"), this.#amount),
-            el("div", { class: "field" }, this.#currency),
+            el("div", { class: "field currency" }, this.#currency),
           ),
           field(t("What is it for?"), this.#note),
           this.#ways,
