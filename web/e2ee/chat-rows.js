@@ -121,5 +121,6 @@ export async function erase(chat, vault, { conv, mid = "" }) {
 
 /** Stores messages that another device, an admin or a backup has given. @param {ChatPort} chat @param {readonly Row[]} rows */
 export async function storeCopies(chat, rows) {
-  if (rows.length) await messagesOf(chat).ingest(rows.map((row) => ({ type: "copy", row })));
+  // Without rows, this still waits for running writes, in which the caller may have found its messages.
+  await messagesOf(chat).ingest(rows.map((row) => ({ type: "copy", row })));
 }
