@@ -56,13 +56,13 @@ const folderOrder = ROWS.flatMap((row, index) =>
 
 /** Files and folders of `client/`, from top to bottom. A module imports only from its own folder and from lower rows. */
 const LAYERS = [
-  ["rookery.js", "internal.js", "encryption-port.js", "actions.js"],
+  ["rookery.js", "internal.js", "encryption-port.js", "actions.js", "memory-store.js"],
   ["chat.js"],
   ["lifecycle.js", "leader-tab.js", "talks.js"],
   ["groups.js", "tabs.js", "account.js", "people.js", "privacy.js", "message-requests.js", "timer-keeper.js"],
   ["file-keeper.js"],
   ["talk.js", "connection.js", "archive.js", "queries.js", "report.js", "search.js", "message-port.js"],
-  ["deletion-actions.js", "addressed-messages.js"],
+  ["deletion-actions.js", "addressed-messages.js", "edit-drafts.js"],
   ["message-actions.js", "presses.js", "seal.js", "sign-in.js", "erasure.js", "group-readers.js"],
   ["views/", "media/"],
   ["sources/"],

@@ -2,6 +2,7 @@
 
 import { Wire } from "./connection.js";
 import { repeatDeletions } from "./deletion-actions.js";
+import { dropOrphanedEdits } from "./edit-drafts.js";
 import { mayErase, orderIn } from "./erasure.js";
 import { UNBROKEN_LOG } from "./group-readers.js";
 import { Refusal, offline } from "./http.js";
@@ -140,7 +141,7 @@ export class Leader {
   changed(changes) {
     if (changes.some(({ row }) => row?.mid && attachmentOf(row)) || this.#fileKeeper)
       this.#keepFiles((keeper) => keeper.changed(changes));
-    if (changes.some(({ table, row }) => row && (table === "purges" || row.refusal)))
+    if (changes.some(({ table, row }) => row && (table === "purges" || table === "edits" || row.refusal)))
       queueMicrotask(() => this.cleanUp());
     if (this.#chat.link.value.state === "live") this.#listCompletion.check(touchedBy(changes).keys());
   }
@@ -168,6 +169,9 @@ export class Leader {
           : [];
       void this.#data.commit([{ table: "outbox", key: cid, conv }, ...draft], this.#end.signal);
     }
+    dropOrphanedEdits(this.#chat.messages, this.#data, this.#end.signal).catch((error) =>
+      console.warn("rookery: cannot remove the edits of deleted messages:", error),
+    );
     void this.purger.run();
   }
 
@@ -180,12 +184,6 @@ export class Leader {
       return filesOf(chat);
     };
     const mids = rows.map(({ mid }) => mid);
-    const edits = [...this.#data.tables.edits].filter(([, { mid }]) => mids.includes(mid));
-    if (edits.length)
-      void this.#data.commit(
-        edits.map(([key]) => ({ table: "edits", key })),
-        this.#end.signal,
-      );
     const ids = rows.flatMap((row) => attachmentOf(row)?.id || []);
     // The file of an import can belong to a relation of its message.
     const owners = rows.map((row) => (isSilent(row) && attachmentOf(row) ? row.reply_to : row.mid));

@@ -76,6 +76,14 @@ export class MessageReader {
     return rows.find((row) => row.mid === mid);
   }
 
+  /** Whether a message is erased or deleted. @param {Conv} conv @param {string} mid */
+  async isGone(conv, mid) {
+    const key = KEYS.erasures({ conv, mid });
+    const erasures = await readRows(this.data, "erasures", { from: key, to: key });
+    const row = await this.find(conv, mid);
+    return row ? !!row.erased : erasures.length > 0 || this.deletions.mayHave(mid, conv);
+  }
+
   /** Returns a message or a relation. Without its kind, it can be either. @param {Pick<Row, "conv" | "mid" | "kind" | "reply_to">} header */
   async findAny(header) {
     const { conv, mid = "", kind, reply_to: target } = header;
