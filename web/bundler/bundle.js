@@ -4,7 +4,7 @@
 // target of an `import()` loads with its first use. That of `new URL("./path", import.meta.url)` is bundled alone.
 
 import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
-import { dirname, extname, join, relative, resolve } from "node:path";
+import { dirname, extname, join, posix, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { FOR_OLDEST, refuseNewerSyntax } from "./browser-versions.js";
@@ -27,9 +27,13 @@ export const SOURCES = ["chat", "client", "e2ee", "operator"];
 
 const ASSETS = "chat/assets";
 const SEAL = "e2ee/seal.js";
+const LIBRARY = "client/rookery.js";
 
 /** Files of `chat/` that keep their names. */
 const PICTURES = /\.(png|svg|webmanifest)$/;
+
+/** Files of the library and of the operator's page that nodes serve. */
+const SERVED = /(?<!\.md|\.ts)$/;
 
 /** Address of a file, relative to the module that names it. */
 const REFERENCE = /new URL\("([^"]+)", import\.meta\.url\)/g;
@@ -167,12 +171,16 @@ async function addApp(bundle) {
   });
 }
 
-/** Returns the text of a module, with the built names of the files that it refers to. @param {Bundle} bundle @param {string} file */
-async function withReferences(bundle, file) {
+/**
+ * Returns the text of a module, with the built names of the files that it refers to.
+ *
+ * @param {Bundle} bundle @param {string} file @param {string} [folder] Folder of the built module.
+ */
+async function withReferences(bundle, file, folder = ASSETS) {
   let text = await readFile(file, "utf8");
   for (const [reference, path = ""] of text.matchAll(REFERENCE)) {
     const built = await bundle.addAlone(pathOf(resolve(dirname(file), path)));
-    text = text.replace(reference, `new URL("${built.slice(ASSETS.length + 1)}", import.meta.url)`);
+    text = text.replace(reference, `new URL("${posix.relative(folder, built)}", import.meta.url)`);
   }
   return text;
 }
@@ -242,6 +250,29 @@ async function addCopies(bundle, folder, wanted) {
   }
 }
 
+/**
+ * Adds the library as one module that imports nothing late, so that no upgrade can mix two versions in a page. Open pages of
+ * earlier releases import the other modules, which stay as they are written.
+ *
+ * @param {Bundle} bundle
+ */
+async function addLibrary(bundle) {
+  await addCopies(bundle, "client", SERVED);
+  /** @type {Plugin} */
+  const references = {
+    name: "references",
+    setup: ({ onLoad }) =>
+      onLoad({ filter: /\.js$/ }, async ({ path }) => ({ contents: await withReferences(bundle, path, "client") })),
+  };
+  await bundle.add(LIBRARY, {
+    outdir: "client",
+    entryNames: "[name]",
+    allowOverwrite: true,
+    keepNames: true,
+    plugins: [references],
+  });
+}
+
 /** Returns the text of the service worker. @param {Catalogues} [catalogues] */
 export async function buildServiceWorker(catalogues) {
   const bundle = new Bundle(catalogues);
@@ -252,14 +283,13 @@ export async function buildServiceWorker(catalogues) {
 /** Returns the contents of all served files by their paths. @param {Catalogues} [further] Catalogues beside those of the source. */
 export async function buildPages(further) {
   const bundle = new Bundle({ ...(await readCatalogues()), ...further });
-  const served = /(?<!\.md|\.ts)$/;
   await Promise.all([
     addPage(bundle),
     addServiceWorker(bundle),
     buildSeal().then((text) => bundle.files.set("chat/parts/seal.js", text)),
     addCopies(bundle, "chat", PICTURES),
-    addCopies(bundle, "client", served),
-    addCopies(bundle, "operator", served),
+    addLibrary(bundle),
+    addCopies(bundle, "operator", SERVED),
   ]);
   for (const [path, text] of RELOAD_OFFERS) bundle.files.set(path, text);
   return bundle.files.set("chat/licences.txt", await licencesOf(WEB, bundle.inputs));

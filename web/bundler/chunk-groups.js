@@ -43,7 +43,7 @@ const FIRST_GROUP = "first-page";
 const SESSION_GROUP = "session";
 
 /** Returns some modules and all that they need at once. @param {string[]} entries @param {Metafile["inputs"]} inputs */
-export function withStaticImports(entries, inputs) {
+function withStaticImports(entries, inputs) {
   const found = new Set(entries);
   // The set grows while it is read.
   for (const module of found) {

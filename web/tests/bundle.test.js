@@ -13,6 +13,10 @@ const pages = await builtPages();
 const assets = await readdir(join(pages, "chat/assets"));
 const read = (/** @type {string} */ path) => readFile(join(pages, path), "utf8");
 
+/** Returns the exported names of a module. Its kind of address allows no relative import. */
+const exportsOf = async (code) =>
+  Object.keys(await import(`data:text/javascript;base64,${Buffer.from(code).toString("base64")}`));
+
 /** Paths of the library for translations and of its dependencies. The first page needs no other library. */
 const ICU_LIBRARY = /node_modules\/(intl-messageformat|@formatjs\/[\w-]+|tslib)\//;
 
@@ -28,14 +32,18 @@ async function sourcesOf(names) {
   return sources.filter((path) => !ICU_LIBRARY.test(path)).join(" ");
 }
 
-test("the library is served as it is written", async () => {
+test("the library is one module, and its sources are served for the pages of earlier releases", async () => {
   const names = (await readdir(join(WEB, "client"), { recursive: true })).filter((name) =>
-    /^(?!tests).*\.js$/.test(name),
+    /^(?!tests|rookery).*\.js$/.test(name),
   );
-  assert.ok(names.includes("rookery.js"));
+  assert.ok(names.includes("seal.js"));
   for (const name of names)
     assert.equal(await read(`client/${name}`), await readFile(join(WEB, "client", name), "utf8"), name);
-  const exported = Object.keys(await import("../client/rookery.js"));
+  const code = await read("client/rookery.js");
+  assert.doesNotMatch(code, /\bimport\(/);
+  const [, worker] = /new URL\("([^"]+)",import\.meta\.url\)/.exec(code);
+  assert.ok(assets.includes(worker.replace("../chat/assets/", "")), "the worker has a name of this version");
+  const exported = await exportsOf(code);
   const released = [
     "Refusal",
     "allMessages",
@@ -59,9 +67,7 @@ test("the library is served as it is written", async () => {
 
 test("the encryption is one file at its documented address, with its licences", async () => {
   const code = await read("chat/parts/seal.js");
-  // This kind of address allows no relative import.
-  const part = await import(`data:text/javascript;base64,${Buffer.from(code).toString("base64")}`);
-  assert.deepEqual(Object.keys(part), ["codeLogin", "createCode", "openSeal", "prfExtension", "prfOf"]);
+  assert.deepEqual(await exportsOf(code), ["codeLogin", "createCode", "openSeal", "prfExtension", "prfOf"]);
   assert.match(code, /^ts-mls [\d.]+\n\nMIT License/m);
 });
 

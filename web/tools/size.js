@@ -2,11 +2,10 @@
 //
 // The test "the library has not grown by accident" raises an alarm at 48 KiB.
 
-import { readFileSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
-import { withStaticImports } from "../bundler/chunk-groups.js";
+import { buildPages } from "../bundler/bundle.js";
 
 const folder = fileURLToPath(new URL("../client/", import.meta.url));
 
@@ -33,23 +32,9 @@ export async function sizeOf(name) {
   return gzipSync(texts.join(""), { level: 9 }).length;
 }
 
-/** Returns the gzipped sizes of the unchanged files that a browser loads for a module. @param {string} name */
-async function servedSizesOf(name) {
-  const { metafile } = await build({
-    entryPoints: [name],
-    absWorkingDir: folder,
-    metafile: true,
-    bundle: true,
-    format: "esm",
-    write: false,
-  });
-  return [...withStaticImports([name], metafile.inputs)].map((file) => gzipSync(readFileSync(folder + file)).length);
-}
-
 if (import.meta.url === pathToFileURL(process.argv[1] ?? "").href) {
   console.log("openChat", await sizeOf("chat.js"), "bytes");
   console.log("openConnection", await sizeOf("connection.js"), "bytes");
-  const served = await servedSizesOf("rookery.js");
-  const total = served.reduce((sum, size) => sum + size);
-  console.log("rookery.js from a node", total, "bytes in", served.length, "files");
+  const served = (await buildPages()).get("client/rookery.js") ?? "";
+  console.log("rookery.js from a node", gzipSync(served, { level: 9 }).length, "bytes");
 }

@@ -3,7 +3,7 @@
 
 import { live } from "../live.js";
 import { indexedDbStore } from "../storage/indexed-db.js";
-import { isFull } from "../storage/write-queue.js";
+import { isFull } from "../storage/quota.js";
 import { Copies } from "./copies.js";
 
 /** @import { Chat, Conv, MediaFile, Message, Store } from "../rookery.js" */
@@ -130,9 +130,9 @@ class Files {
     while (isFull(await this.#write("written", key, { key, at: Date.now(), content }))) {
       await new Promise((resolve) => setTimeout(resolve, STORE_AGAIN));
       if (!isWanted()) break;
-      chat.storageState.report(content, "full");
+      chat.storageState?.report(content, "full");
     }
-    chat.storageState.report(content);
+    chat.storageState?.report(content);
   }
 
   /** @param {string} key @returns {Promise<Blob | undefined>} */
@@ -301,6 +301,11 @@ class Files {
   async forgetMessages(mids) {
     await this.#clean(mids);
     await this.#dropOrphans();
+  }
+
+  /** Name of `forgetMessages` in an open page of 0.4.0. @param {readonly (string | undefined)[]} mids */
+  forgetErased(mids) {
+    return this.forgetMessages(mids);
   }
 
   /** Deletes the files of erased messages that an earlier release has left. */

@@ -22,7 +22,8 @@ export interface Host {
   readonly tables: Data["tables"];
   /** Missing in an open page of an earlier release, which can load these files. */
   readonly messages?: Pick<MessageReader, "find" | "deletions" | "isClosed">;
-  readonly storageState: StorageState;
+  /** Missing in an open page of 0.2.0. */
+  readonly storageState?: StorageState;
   readonly leader?: { submit(row: OutboxRow): unknown };
   share(notice: { changes: Change[] }): void;
   talk(conv: Conv): Sender;

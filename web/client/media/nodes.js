@@ -108,7 +108,8 @@ export async function atNode(chat, act, { signal, isEndless } = {}) {
     signal?.throwIfAborted();
     const { urls } = chat.nodes;
     const url = urls[nodes.turn % urls.length];
-    const silence = chat.nodes.signalOf(url);
+    // An open page from before 0.4.0 lacks this method.
+    const silence = chat.nodes.signalOf?.(url);
     let hasService = false;
     const attempt = async (/** @type {string | undefined} */ token) => {
       const service =

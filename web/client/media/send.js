@@ -245,7 +245,8 @@ const current = new Map();
  */
 async function store(chat, content, info, options) {
   const file = await uploadOnce(chat, content, info, options);
-  await filesOf(chat).keepCopy(file.id ?? "", content);
+  // An open page from before 0.5.0 can have loaded its own `files.js`, which keeps no copies.
+  await filesOf(chat).keepCopy?.(file.id ?? "", content);
   return file;
 }
 

@@ -1,15 +1,14 @@
 // Write queue: repeats failed writes of a store, in their order, until they succeed. A caller that waits for its write
 // therefore neither acknowledges a message nor uses a key that is not stored.
 
+import { isFull } from "./quota.js";
+
 /** @import { Store } from "../rookery.js" */
 /** @typedef {Parameters<Store["write"]>[0]} Rows */
 /** @typedef {"full" | "failing"} Failure */
 
 /** Pause before a failed write is repeated, in milliseconds. */
 const REPEAT_AFTER = 1_000;
-
-/** Whether a write has failed for lack of space. Only IndexedDB has a name for this cause. @param {unknown} error */
-export const isFull = (error) => /quota|full|space/i.test(`${Object(error).name} ${Object(error).message}`);
 
 export class WriteQueue {
   #store;

@@ -1,14 +1,13 @@
 // Released API: each export, member, parameter and type in the declarations of each release still exists.
 
 import assert from "node:assert/strict";
-import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
 import { RELEASES } from "../../tests/upgrades/recordings.js";
+import { lacks, withSources } from "../../tests/upgrades/released-sources.js";
 import * as library from "../rookery.js";
 
 const WEB = fileURLToPath(new URL("../..", import.meta.url));
@@ -68,13 +67,8 @@ function describe(context, path, type) {
 const today = await apiOf(WEB);
 
 for (const { version, commit } of RELEASES) {
-  const skip = spawnSync("git", ["cat-file", "-e", commit], { cwd: WEB }).status !== 0 && `the clone lacks ${version}`;
-  test(`the library has the API of version ${version}`, { skip }, async (t) => {
-    const folder = await mkdtemp(join(tmpdir(), "rookery-api-"));
-    t.after(() => rm(folder, { recursive: true }));
-    const input = execFileSync("git", ["archive", commit, "package.json", "*.d.ts"], { cwd: WEB, maxBuffer: 2 ** 26 });
-    execFileSync("tar", ["-x", "-C", folder], { input });
-    const released = [...(await apiOf(folder))];
+  test(`the library has the API of version ${version}`, { skip: lacks(commit) }, async () => {
+    const released = [...(await withSources(commit, ["package.json", "*.d.ts"], apiOf))];
     assert.ok(released.includes("type . Chat.close takes 0"), "the declarations were read");
     assert.deepEqual(
       released.filter((line) => !today.has(line)),

@@ -1,12 +1,11 @@
 // Library for a walk: client and encryption as a function of a page's globals. Each call gives a tab its own copy.
 
-import { execFileSync } from "node:child_process";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { build } from "esbuild";
 import { UNUSED_PACKAGES } from "../../bundler/unused-packages.js";
 import { WEB } from "../../bundler/bundle.js";
+import { lacks, withSources } from "../upgrades/released-sources.js";
 
 const ENTRY = `
   export { openChat } from "./client/rookery.js";
@@ -42,18 +41,6 @@ export async function libraryOf(folder = WEB, bug = undefined, entry = ENTRY) {
 /** Returns the library of a release, by default of the last one. Undefined in a clone without that commit. */
 export async function releasedLibrary(older = undefined, entry = ENTRY) {
   const commit = older ?? (await readFile(join(WEB, "../.ci/previous"), "utf8")).trim();
-  let archive;
-  try {
-    const options = { cwd: WEB, maxBuffer: 2 ** 26, stdio: ["ignore", "pipe", "ignore"] };
-    archive = execFileSync("git", ["archive", commit, "client", "e2ee", "chat/encryption"], options);
-  } catch {
-    return undefined;
-  }
-  const folder = await mkdtemp(join(tmpdir(), "rookery-release-"));
-  try {
-    execFileSync("tar", ["-x", "-C", folder], { input: archive });
-    return await libraryOf(folder, undefined, entry);
-  } finally {
-    await rm(folder, { recursive: true });
-  }
+  if (lacks(commit)) return undefined;
+  return withSources(commit, ["client", "e2ee", "chat/encryption"], (folder) => libraryOf(folder, undefined, entry));
 }
