@@ -21,9 +21,6 @@ use source::{EXHAUSTIVE, REQUIRES};
 /// reshaped these two crates.
 const CLIENTS_ONLY: &[&str] = &["0.1.0", "0.2.0"];
 
-/// Answers of the admin API. They gain fields together with their JSON.
-const GROWING: &[&str] = &["BackupRun", "BackupStatus", "ClusterView", "DomainView"];
-
 /// Accepted differences from a release, by the start of their line. Add none that breaks a program.
 const ACCEPTED: &[(&str, &str)] = &[
     // Only the text differs: callers compile.
@@ -109,8 +106,7 @@ fn each_released_path_and_signature_still_exists() {
 fn is_accepted(line: &str, version: &str, is_newest: bool) -> bool {
     // A field or variant that a later release has added must stay.
     let has_grown = line.contains(" requires field ") || line.contains(" requires variant ");
-    let may_grow = |name: &&str| line.starts_with(&format!("rookery::admin::{name} "));
-    has_grown && (!is_newest || GROWING.iter().any(may_grow))
+    has_grown && !is_newest
         || ACCEPTED.iter().any(|(of, start)| *of == version && line.starts_with(start))
 }
 

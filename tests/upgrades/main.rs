@@ -14,6 +14,7 @@ mod previous_release;
 mod procedures;
 mod release_0_2;
 mod release_0_3;
+mod release_0_4;
 #[cfg(debug_assertions)]
 mod side_by_side;
 

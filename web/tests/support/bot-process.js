@@ -61,8 +61,8 @@ export class BotProcess {
   }
 
   /** Starts `serve`. With `overview` from an earlier start, it does not wait for the cluster. */
-  async serve() {
-    const options = ["--dir", this.folder, "serve", "--listen", `127.0.0.1:${this.port}`];
+  async serve(/** @type {string[]} */ ...flags) {
+    const options = ["--dir", this.folder, "serve", "--listen", `127.0.0.1:${this.port}`, ...flags];
     this.server = await startServer(program, options, this.port);
     this.overview ??= JSON.parse(await this.succeed(["chats", "--json"]));
   }

@@ -35,7 +35,8 @@ for (const { version, folder: parent, shards } of RELEASES.filter(({ has }) => h
     await unpack(join(folder, "folder"), bot.folder, moved);
     await unpack(join(folder, "owner"), join(cluster.data, "owner"), moved);
 
-    await bot.serve();
+    // A newer bot would drop the recorded updates for their age.
+    await bot.serve(...(version === "0.4.0" ? [] : ["--update-expiry", "off"]));
     const family = bot.chat("Family");
     assert.deepEqual([bot.overview.token, family.id, new URL(family.hook).pathname], [token, id, hook]);
     const updates = async () => (await bot.call("getUpdates")).result.map(({ message }) => message.text);
@@ -53,7 +54,9 @@ for (const { version, folder: parent, shards } of RELEASES.filter(({ has }) => h
     await chat.talk(conv).send("/new");
     await becomes(updates, ["/unconfirmed", "/offline", "/new"]);
     await chat.talk(conv).sendFile(new Blob(["sound"], { type: "audio/ogg" }), { voice: { ms: 1_000, wave: [1] } });
-    await eventually(async () => (await bot.call("getUpdates")).result.at(-1).message.document);
+    // A bot keeps the kinds of updates of its first version.
+    const field = version === "0.4.0" ? "document" : "voice";
+    await eventually(async () => (await bot.call("getUpdates")).result.at(-1).message[field]);
 
     const other = await BotProcess.create();
     t.after(() => other.remove());

@@ -11,6 +11,7 @@ export const RELEASES = [
   { version: "0.2.0", commit: "aa3ab08", shards: 64, has: [] },
   { version: "0.3.0", commit: "26a0a579", shards: 2, has: ["group", "backup"] },
   { version: "0.4.0", commit: "3df33584", shards: 2, has: ["group", "backup", "bot"] },
+  { version: "0.5.0", commit: "8d7a04cc", shards: 2, has: ["group", "backup", "bot"] },
 ].map((row) => ({ ...row, folder: fileURLToPath(new URL(`release-${row.commit}`, import.meta.url)) }));
 
 /** Returns the row of a release's program. @param {string | undefined} program */

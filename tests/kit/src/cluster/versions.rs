@@ -17,6 +17,11 @@ impl Release {
         Self::named_by("ROOKERY_PREVIOUS", ".ci/build-previous")
     }
 
+    /// Returns release 0.4.0, or skips the test.
+    pub fn v0_4() -> Option<Self> {
+        Self::named_by("ROOKERY_0_4", ".ci/build-previous 3df33584")
+    }
+
     /// Returns release 0.3.0, or skips the test.
     pub fn v0_3() -> Option<Self> {
         Self::named_by("ROOKERY_0_3", ".ci/build-previous 26a0a579")

@@ -36,6 +36,7 @@ pub const RELEASES: &[Recorded] = &[
     Recorded { version: "0.2.0", commit: "aa3ab08", level: 2, nodes: 3, shards: 64 },
     Recorded { version: "0.3.0", commit: "26a0a579", level: 3, nodes: 1, shards: 2 },
     Recorded { version: "0.4.0", commit: "3df33584", level: 4, nodes: 1, shards: 2 },
+    Recorded { version: "0.5.0", commit: "8d7a04cc", level: 4, nodes: 1, shards: 2 },
 ];
 
 const PASSWORD: &str = "correct horse";
