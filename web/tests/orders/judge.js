@@ -16,10 +16,11 @@ const contentOf = (messages) => messages.filter(({ change }) => !change);
 
 /** What the log says about each message. */
 class Model {
-  constructor({ node, copied, hasReleasedTabs }) {
+  constructor({ node, copied, edits, hasReleasedTabs }) {
     this.hasReleasedTabs = hasReleasedTabs;
     this.node = node;
     this.copied = copied;
+    this.edits = edits;
     this.isRestored = node.epoch !== "e0";
     const deletionsIn = (rows) => rows.flatMap(({ kind, body }) => (kind === ".delete" ? JSON.parse(body) : []));
     this.deletions = deletionsIn(node.messages);
@@ -74,7 +75,9 @@ class Model {
     const { node } = this;
     const isGone = (row) => !isSilent(row) && this.isCertain(row) && (node.isErased(row.mid) || this.isDeleted(row));
     const gone = new Set(node.messages.filter(isGone).map(({ mid }) => mid));
-    return node.messages.filter(({ mid, reply_to }) => gone.has(mid) || gone.has(reply_to)).map(({ body }) => body);
+    return [...node.messages, ...this.edits]
+      .filter(({ mid, reply_to }) => gone.has(mid) || gone.has(reply_to))
+      .map(({ body }) => body);
   }
 }
 

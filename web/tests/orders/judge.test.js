@@ -3,15 +3,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { present, released, run, shrink } from "./order.js";
-import { assertRight } from "./orders.js";
+import { CHECKED_SEEDS } from "./seeds.js";
 import { stepsOf } from "./steps.js";
 
-const [now, old] = [await present(), await released()];
-const skip = !old && "the clone lacks the last release";
+const old = await released("3df33584");
+const skip = !old && "the clone lacks version 0.4.0";
 
 /** Returns the steps of the first seed with a kind of fault. */
 async function find(libraries, kind) {
-  for (let seed = 1; seed <= 3_000; seed++) {
+  for (const seed of CHECKED_SEEDS) {
     const steps = stepsOf(seed);
     if ((await run(libraries, steps)).faults.some((fault) => fault.kind === kind)) return steps;
   }
@@ -40,6 +40,7 @@ const BUGS = {
     "undefined",
   ],
   "a deleted message stays unread": ["wrong badge", "messages/update.js", "!this.deletions.has(row) && !this", "!this"],
+  "a late edit outlasts its message": ["removed text stored", "client/leader-tab.js", 'table === "edits" || ', ""],
 };
 
 for (const [name, [kind, file, from, to]] of Object.entries(BUGS))
@@ -60,13 +61,4 @@ test("a seed repeats exactly, and shrinks to the steps that its fault needs", as
 test("the judge finds the faults of 0.4.0", { skip }, async () => {
   for (const kind of ["wrong last message", "wrong badge", "badge stays", "open chat differs", "wrong messages"])
     await find([old], kind);
-});
-
-test("a tab of 0.4.0 shares the database with a present one, and either can have the socket", { skip }, async () => {
-  for (let seed = 1; seed <= 200; seed++) {
-    // 0.4.0 alone goes wrong with these steps, and with a history from before its sign-in.
-    const all = stepsOf(seed).filter(({ action }) => !["crash", "full", "recover", "answer"].includes(action));
-    const [open, ...steps] = all.slice(all.findIndex(({ action }) => action === "openTab"));
-    await assertRight(seed % 2 ? [now, old] : [old, now], [open, { ...open, id: -1 }, ...steps], seed);
-  }
 });

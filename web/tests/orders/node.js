@@ -25,6 +25,8 @@ export class Node {
   log = [];
   /** Entries that restores have dropped. */
   lost = [];
+  /** Bodies of the messages that the node refuses for good. */
+  refusedBodies = new Set();
   #count = 0;
   #scheduler;
   #socket;
@@ -121,6 +123,7 @@ export class Node {
     if (op === "auth") return this.#login(socket, d.resume, reply);
     if (socket !== this.#socket) return;
     if (op === "send") {
+      if (this.refusedBodies.has(d.body)) return socket.deliver({ re: id, err: { code: "forbidden", retry: false } });
       const { to: conv, ...fields } = d;
       const { mid, seq, at } = this.accept({ ...fields, conv, from: "ann" });
       reply({ mid, seq, at });

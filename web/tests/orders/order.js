@@ -34,9 +34,9 @@ function slotsOf(load) {
 /** Returns the library of this tree, with a planted `bug` if given. */
 export const present = async (bug) => slotsOf(await libraryOf(undefined, bug, ENTRY));
 
-/** Returns the library of the last release. Undefined in a clone without that commit. */
-export async function released() {
-  const load = await releasedLibrary(undefined, ENTRY);
+/** Returns the library of a release, by default of the last one. Undefined in a clone without that commit. */
+export async function released(commit) {
+  const load = await releasedLibrary(commit, ENTRY);
   return load && slotsOf(load);
 }
 
@@ -78,6 +78,8 @@ export class Order {
   pause = 0;
   /** Ids of the unreadable messages whose texts the device has been given: in a finished step, and in any. */
   copied = { surely: new Set(), maybe: new Set() };
+  /** Edits that the user has typed on this device, whether sent or not: `{ mid, body }`. */
+  edits = [];
   /** Deletions of the user that have not ended: `{ conv, wasFull }`. */
   #deletions = new Set();
   #backup;

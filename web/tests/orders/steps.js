@@ -41,6 +41,9 @@ const shownIn = (tab, conv, random) =>
     random,
   );
 
+/** An editor can stay open while its message is erased. */
+const isEditable = ({ mid, from, kind, erased }) => mid && from === "ann" && (kind === "text" || erased);
+
 /** What happens on the node and on the other devices, with the weight of each step. */
 const ELSEWHERE = {
   message: [
@@ -135,6 +138,20 @@ const HERE = {
       const conv = convOf(random);
       tab.tries(tab.chat.talk(conv).send(`text-${id}-`));
       return `sends text-${id}- to ${conv}`;
+    }),
+  ],
+  editHere: [
+    2,
+    inTab((tab, random, order, id) => {
+      const conv = tab.watch(convOf(random));
+      const [message, talk] = [tab.shown(conv).findLast(isEditable), tab.chat.talk(conv)];
+      if (!message) return;
+      const [edit, fate] = [{ mid: message.mid, body: `edit-${id}-` }, choose(["begun", "refused", "sent"], random)];
+      order.edits.push(edit);
+      if (fate === "refused") order.node.refusedBodies.add(edit.body);
+      if (fate === "begun") talk.draftEdit = edit;
+      else tab.tries(talk.edit(message, edit.body));
+      return `has a ${fate} ${edit.body} of ${message.body}`;
     }),
   ],
   delete: [

@@ -1,0 +1,44 @@
+// Seeded orders of a device's messages end right, also beside a tab of a release. `.ci/nightly orders` runs further seeds.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RELEASES } from "../upgrades/recordings.js";
+import { lacks } from "../upgrades/released-sources.js";
+import { present, released, reportOf, run, shrink } from "./order.js";
+import { CHECKED_SEEDS } from "./seeds.js";
+import { stepsOf } from "./steps.js";
+
+/** Steps with which a release goes wrong on its own. */
+const FAULTY_STEPS = {
+  "0.4.0": ["crash", "full", "recover", "answer", "editHere"],
+  "0.5.0": ["editHere"],
+};
+
+/** Order in which a write of 0.4.0, which takes no lock, falls between the last read and the write of a newer tab. */
+const LOST_UPDATE = { version: "0.4.0", seed: 8 };
+
+const now = await present();
+
+/** Asserts that steps end right. Otherwise the message has the shortest story. */
+async function assertRight(libraries, steps, seed) {
+  const [fault] = (await run(libraries, steps)).faults;
+  if (fault) assert.fail(`seed ${seed}\n${reportOf(await run(libraries, await shrink(libraries, steps, fault.kind)))}`);
+}
+
+test("the first orders end right, and so do all that have failed before", async () => {
+  for (const seed of CHECKED_SEEDS) await assertRight([now], stepsOf(seed), seed);
+});
+
+for (const { version, commit } of RELEASES.filter((release) => release.version in FAULTY_STEPS)) {
+  const name = `a tab of ${version} shares the database with a present one, and either can have the socket`;
+  test(name, { skip: lacks(commit) }, async () => {
+    const old = await released(commit);
+    for (let seed = 1; seed <= 200; seed++) {
+      if (version === LOST_UPDATE.version && seed === LOST_UPDATE.seed) continue;
+      const all = stepsOf(seed).filter(({ action }) => !FAULTY_STEPS[version].includes(action));
+      // 0.4.0 also goes wrong with a history from before its sign-in.
+      const [open, ...steps] = all.slice(all.findIndex(({ action }) => action === "openTab"));
+      await assertRight(seed % 2 ? [now, old] : [old, now], [open, { ...open, id: -1 }, ...steps], seed);
+    }
+  });
+}
