@@ -32,7 +32,7 @@ const GRACE: Duration = Duration::from_secs(2);
 /// Maximum time that a conversation waits for the pong that follows a refusal. Some clients send none.
 const PONG_WAIT: Duration = Duration::from_secs(30);
 /// Maximum time that all pings add to a hold: the wait for the slowest pong, and twice its time.
-/// A client that keeps sending could otherwise wait for an abandoned message for ever.
+/// A client that keeps sending new messages could otherwise wait for an abandoned one for ever.
 const EXTENSION_MAX: Duration = PONG_WAIT.saturating_mul(3);
 /// Retry time announced for a message that should already have been repeated.
 const OVERDUE_RETRY: Duration = Duration::from_millis(200);
@@ -110,6 +110,9 @@ struct Hold {
     deadline: Duration,
     /// Number of pings before the newest refusal. `None` if the client certainly knows of it.
     unheard: Option<u64>,
+    /// Whether a retry was refused because of an earlier message. Its ping waits for the next reply,
+    /// so that retries do not extend the wait for an abandoned message.
+    has_deferred_ping: bool,
     /// Refused messages, in the order of their first arrival.
     refused: Vec<RefusedMessage>,
 }
@@ -252,7 +255,11 @@ impl Order {
         let end = stop.retry_at + GRACE;
         if let Some(hold) = self.holds.get_mut(&to) {
             hold.extend_to(end);
-            hold.unheard = Some(self.pings);
+            if !hold.lets_in(mark) && hold.find(mark).is_some() {
+                hold.has_deferred_ping = true;
+            } else {
+                hold.unheard = Some(self.pings);
+            }
             if let Some(known) = hold.find(mark) {
                 self.without_slot -= known.without_slot();
                 known.state = State::Told(stop.cause);
@@ -278,6 +285,7 @@ impl Order {
             until: end,
             deadline: end + EXTENSION_MAX,
             unheard: Some(self.pings),
+            has_deferred_ping: false,
             refused: Vec::new(),
         });
         let slot = hold.refused.partition_point(|refused| refused.turn < turn);
@@ -295,6 +303,9 @@ impl Order {
             self.without_slot -= refused.without_slot();
         }
         hold.extend_to(now + GRACE);
+        if std::mem::take(&mut hold.has_deferred_ping) {
+            hold.unheard = Some(self.pings);
+        }
         let until = hold.end(None);
         if hold.refused.is_empty() {
             self.holds.remove(&mark.to);

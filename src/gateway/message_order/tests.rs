@@ -140,15 +140,33 @@ fn a_pong_ends_no_hold_with_a_later_refusal() {
 
 #[test]
 fn pongs_do_not_keep_an_abandoned_message_for_ever() {
+    let seconds_held = |cid_at: fn(u64) -> u64| {
+        let mut order = Order::default();
+        order.answered(mark("bob", 1), Some(&busy(None)), at(0));
+        let admitted = (0..2_000).find(|step| {
+            let now = at(100 * step);
+            order.ponged(order.ping_number(), now);
+            order.needs_ping(now);
+            send(&mut order, mark("bob", cid_at(*step)), now)
+        });
+        admitted.map(|step| step / 10)
+    };
+    assert_eq!(seconds_held(|step| 2 + step % 3), Some(2), "retries behind it");
+    assert_eq!(seconds_held(|step| 2 + step), Some(92), "a new message after each ping");
+}
+
+#[test]
+fn an_early_retry_gets_its_ping_when_the_earlier_message_is_stored() {
     let mut order = Order::default();
     order.answered(mark("bob", 1), Some(&busy(None)), at(0));
-    let admitted = (0..200).find(|second| {
-        let now = Duration::from_secs(*second);
-        order.ponged(order.ping_number(), now);
-        order.needs_ping(now);
-        send(&mut order, mark("bob", 2), now)
-    });
-    assert_eq!(admitted, Some(92));
+    assert!(!send(&mut order, mark("bob", 2), at(0)));
+    assert!(order.needs_ping(at(0)));
+    order.ponged(order.ping_number(), at(10));
+    assert!(!send(&mut order, mark("bob", 2), at(20)));
+    assert!(send(&mut order, mark("bob", 1), at(20)));
+    order.answered(mark("bob", 1), None, at(30));
+    assert!(order.needs_ping(at(30)));
+    assert!(!send(&mut order, mark("bob", 3), at(9_000)), "the line has become slow");
 }
 
 #[test]
