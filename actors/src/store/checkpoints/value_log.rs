@@ -23,7 +23,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use super::layout::{self, VALUE_BYTES_MAX};
+use super::layout;
 use crate::codec::BadBytes;
 use crate::disk_waits::{self, Operation};
 use crate::store::StoreError;
@@ -40,12 +40,15 @@ const LONG_BEFORE_LEVEL_3: usize = 16 * 1024;
 const HEAD: usize = 10;
 /// Maximum size of a key, in bytes. Keys contain a shard, a name and a number.
 const KEY_BYTES_MAX: usize = 1024;
+/// Maximum size of a value, in bytes. Far above all written values, so a scan can reject invalid
+/// data.
+const RECORD_VALUE_BYTES_MAX: usize = 16 << 20;
 /// Size of buffered records that triggers a write to the file, in bytes.
 const WRITE_BYTES: usize = 256 * 1024;
 
 /// Returns whether a key and its value can form a record.
 fn is_record(key: &[u8], value: &[u8]) -> bool {
-    (LONG..=VALUE_BYTES_MAX).contains(&value.len()) && key.len() <= KEY_BYTES_MAX
+    (LONG..=RECORD_VALUE_BYTES_MAX).contains(&value.len()) && key.len() <= KEY_BYTES_MAX
 }
 
 /// Position of a record.
@@ -251,7 +254,7 @@ pub(super) fn read(
     key: &[u8],
     location: ValueLocation,
 ) -> io::Result<Result<Vec<u8>, BadBytes>> {
-    let longest = HEAD + KEY_BYTES_MAX + VALUE_BYTES_MAX;
+    let longest = HEAD + KEY_BYTES_MAX + RECORD_VALUE_BYTES_MAX;
     if location.length as usize > longest {
         return Ok(Err(BadBytes::Malformed));
     }
@@ -284,7 +287,7 @@ impl Header {
         let (key, value) = (bytes.get(4..6)?, bytes.get(6..HEAD)?);
         let key = usize::from(u16::from_le_bytes(key.try_into().ok()?));
         let value = u32::from_le_bytes(value.try_into().ok()?) as usize;
-        let can_be = (1..=KEY_BYTES_MAX).contains(&key) && value <= VALUE_BYTES_MAX;
+        let can_be = (1..=KEY_BYTES_MAX).contains(&key) && value <= RECORD_VALUE_BYTES_MAX;
         can_be.then_some(Self { key, value })
     }
 

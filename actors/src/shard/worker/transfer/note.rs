@@ -14,7 +14,7 @@ use crate::store::{Pairs, VALUE_BYTES_MAX};
 pub(super) const VERSION: u8 = 1;
 
 /// Maximum size of a received key, in bytes. Far above all written keys.
-const KEY_BYTES_MAX: usize = 64 * 1024;
+const RECEIVED_KEY_BYTES_MAX: usize = 64 * 1024;
 
 /// Messages between sender and receiver of a checkpoint.
 #[derive(Serialize, Deserialize)]
@@ -54,7 +54,7 @@ pub(super) fn is_about(message: &Message, which: TransferId) -> bool {
 /// never exceeds them.
 pub(super) fn can_be_kept(pairs: &Pairs, head: Option<&Vec<u8>>) -> bool {
     let fits = |(key, value): &(Vec<u8>, Vec<u8>)| {
-        key.len() <= KEY_BYTES_MAX && value.len() <= VALUE_BYTES_MAX
+        key.len() <= RECEIVED_KEY_BYTES_MAX && value.len() <= VALUE_BYTES_MAX
     };
     pairs.iter().all(fits) && head.is_none_or(|head| head.len() <= IMAGE_HEAD_BYTES_MAX)
 }
@@ -131,7 +131,7 @@ mod tests {
         let pairs = |key: usize, value: usize| vec![(vec![1; key], vec![1; value])];
         assert!(can_be_kept(&pairs(70, VALUE_BYTES_MAX), None));
         assert!(!can_be_kept(&pairs(70, VALUE_BYTES_MAX + 1), None));
-        assert!(!can_be_kept(&pairs(KEY_BYTES_MAX + 1, 0), None));
+        assert!(!can_be_kept(&pairs(RECEIVED_KEY_BYTES_MAX + 1, 0), None));
         let head = |bytes: usize| vec![0; bytes];
         assert!(can_be_kept(&Vec::new(), Some(&head(IMAGE_HEAD_BYTES_MAX))));
         assert!(!can_be_kept(&Vec::new(), Some(&head(IMAGE_HEAD_BYTES_MAX + 1))));
