@@ -1,6 +1,6 @@
 //! Rate limiters of the HTTP API: limits for each user and each client address.
 
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use actors::clock;
@@ -15,7 +15,7 @@ use super::problem::{Code, Problem, Reason};
 use super::{SharedApi, peer_of};
 use crate::auth::{KnownAddresses, RateLimiter};
 use crate::config::Limits;
-use crate::http::limited_address;
+use crate::http::{is_exempt, limited_address};
 
 /// Calls of one single sign-on.
 const SIGN_ON_CALLS: u32 = 3;
@@ -515,16 +515,11 @@ fn take_of_address(
 
 /// Behind a proxy on the same machine, all clients have a loopback address.
 fn is_remote(address: &IpAddr) -> bool {
-    !address.is_loopback() && *address != loopback_net()
+    !is_exempt(*address)
 }
 
 fn limited(detail: &'static str, wait: Duration) -> Problem {
     Problem::new(Code::RateLimited, detail).after(wait)
-}
-
-/// Result of `limited_address` for `::1`.
-const fn loopback_net() -> IpAddr {
-    IpAddr::V6(Ipv6Addr::UNSPECIFIED)
 }
 
 /// Middleware: applies the rate limit for client addresses.

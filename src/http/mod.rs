@@ -24,7 +24,7 @@ pub(crate) use handshake::server_config;
 pub use handshake::{CertificateSource, Hello};
 pub(crate) use http2::CONNECTION_DOWNLOADS_MAX;
 pub use proxies::TrustedProxies;
-pub(crate) use proxies::{limited_address, remote_address};
+pub(crate) use proxies::{is_exempt, limited_address, remote_address};
 pub use server::{
     ListenerStage, Peer, RelayInbox, ServerSettings, Stream, bind, bind_for_clients,
     bind_for_files, serve,

@@ -77,7 +77,7 @@ impl TrustedProxies {
 }
 
 /// Returns whether limits take an address for loopback. They see only the /64 network of `::1`.
-pub(super) fn is_exempt(address: IpAddr) -> bool {
+pub(crate) fn is_exempt(address: IpAddr) -> bool {
     match limited_address(SocketAddr::new(address, 0)) {
         IpAddr::V4(ip) => ip.is_loopback(),
         IpAddr::V6(network) => network.is_unspecified(),
