@@ -34,7 +34,7 @@ const loads = new Map();
 /** Returns the type that a browser may know. @param {MediaFile} file */
 export const typeOf = ({ type }) => HARMLESS.exec(type)?.[0] ?? "application/octet-stream";
 
-/** Throws the reason for a wrong key, changed bytes or wrong compression. @param {unknown} error @returns {never} */
+/** Throws the reason for an invalid id, a wrong key, changed bytes or wrong compression. @param {unknown} [error] @returns {never} */
 function refuse(error) {
   throw error instanceof Refusal
     ? error
@@ -158,7 +158,8 @@ export async function fileUrl(chat, file) {
  */
 export async function* contentOf(chat, file, { from = 0, to = file.size, signal }) {
   const { id = "", size } = file;
-  // Another user has written the id. It must not lead to another address.
+  // Another user has written the id. It must give a valid request, and must not lead to another address.
+  if (!/^[ -~]{0,256}$/.test(id)) refuse();
   const path = `/v1/media/${encodeURIComponent(id)}`;
   const key = await importKey(file.key).catch(refuse);
   const stored = storedRange(size, from, to);

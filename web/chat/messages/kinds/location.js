@@ -11,6 +11,12 @@ function cardOf(body) {
   return place ? locationText(place) : "";
 }
 
+/** Returns the known fields of a valid body. @param {string} body */
+function fieldsOf(body) {
+  const place = locationOf({ kind: "location", body });
+  return place && { lat: place.lat, lon: place.lon, accuracy_m: place.accuracy };
+}
+
 /** @type {Kind} */
 export const location = {
   accepts: (message) => !!locationOf(message),
@@ -20,12 +26,11 @@ export const location = {
   forward: ({ body }) => body,
   isEditable: false,
   isWithheld: false,
-  export: ({ body }) => ({ text: cardOf(body), location: JSON.parse(body) }),
+  export: ({ body }) => ({ text: cardOf(body), location: fieldsOf(body) }),
   import(fields) {
     // Earlier releases have written the body as the text.
     const body = fields.location ? JSON.stringify(fields.location) : `${fields.text}`;
-    const { lat, lon, accuracy } = locationOf({ kind: "location", body }) ?? {};
-    const content = { kind: "location", body: JSON.stringify({ lat, lon, accuracy_m: accuracy }) };
-    return lat === undefined ? undefined : { text: cardOf(body), content };
+    const place = fieldsOf(body);
+    return place && { text: cardOf(body), content: { kind: "location", body: JSON.stringify(place) } };
   },
 };
