@@ -4,7 +4,7 @@ import { Session } from "./connection.js";
 import { Refusal, offline } from "./http.js";
 import { EMPTY_INDEX } from "./messages/kind-index.js";
 import { newCid } from "./model/draft.js";
-import { userOf } from "./sign-in.js";
+import { lastUserOf, userOf } from "./sign-in.js";
 import { Data } from "./storage/data.js";
 import { indexedDbStore } from "./storage/indexed-db.js";
 import { Locks } from "./storage/locks.js";
@@ -85,7 +85,8 @@ export class Lifecycle {
     await starting.catch(async (error) => {
       const hasFunction = typeof Object(login).token === "function";
       const mayPass = error instanceof Refusal ? error.retry : hasFunction;
-      if (mayPass && hasFunction && !attempt?.token) await this.#openOffline(isCurrent);
+      const user = attempt && lastUserOf(this.#chat, attempt);
+      if (mayPass && (user || (hasFunction && !attempt?.token))) await this.#openOffline(isCurrent, user);
       if (!isCurrent()) return;
       const run = () => void this.begin(Math.min(2 * pause, RETRY_MAX));
       if (mayPass) this.#retry = { timer: setTimeout(run, pause), run };
@@ -96,13 +97,14 @@ export class Lifecycle {
   }
 
   /**
-   * Shows the stored data of the previous user. The next token can be that of another user, so this session never gets one.
+   * Shows the stored data of a user. The next token can be that of another user, so this session never gets one.
    *
    * @param {() => boolean} isCurrent Whether no later start has begun.
+   * @param {string} [expected] Probable user of a token that no node has checked yet. Default: the previous user.
    */
-  async #openOffline(isCurrent) {
+  async #openOffline(isCurrent, expected) {
     const chat = this.#chat;
-    const user = chat.remembered();
+    const user = expected ?? chat.remembered();
     if (chat.session || !isCurrent() || !(user || chat.options.store)) return;
     const session = new Session(chat.nodes, { token: () => Promise.reject(offline()) });
     // The next start reports a store that cannot be read.
@@ -111,6 +113,8 @@ export class Lifecycle {
     }));
     // A logout has hidden the data until the next login.
     if (!data?.session?.token || !isCurrent()) return;
+    // The application can have one store for all users.
+    if (expected && data.session.user !== expected) return;
     this.#offline = { data, unsent: new Set(data.tables.outbox.keys()) };
     this.#show(data, session, data.session);
   }

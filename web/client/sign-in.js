@@ -11,7 +11,7 @@ import { toBase64url } from "./model/file.js";
 /** Part of the chat that this module uses. @typedef {Pick<Client, "name" | "remember" | "remembered">} Host */
 
 /** Claims that differ between the tokens of one user. */
-const CLAIMS_OF_ONE_TOKEN = ["iat", "nbf", "exp", "jti"];
+const PER_TOKEN_CLAIMS = ["iat", "nbf", "exp", "jti"];
 
 /** Browsers by their marks in the user agent. Most have the marks of later ones, too. */
 const BROWSERS = {
@@ -61,19 +61,27 @@ export async function signIn(nodes, given, register, isTyped) {
 
 /** Returns a hash of all claims that can name the user. Only the nodes know which one does. @param {Session} session */
 function identityOf({ claims }) {
-  const lasting = Object.entries(claims).filter(([name]) => !CLAIMS_OF_ONE_TOKEN.includes(name));
+  const lasting = Object.entries(claims).filter(([name]) => !PER_TOKEN_CLAIMS.includes(name));
   const hash = new Sha256();
   hash.update(new TextEncoder().encode(JSON.stringify(lasting)));
   return toBase64url(hash.digest());
 }
 
+/** @param {Host} chat @param {Session} session */
+const subjectKey = (chat, { claims }) => `${chat.name} ${claims.sub}`;
+
+/** Returns the user that a node has last named for the token's `sub`, if it has one. @param {Host} chat @param {Session} session */
+export const lastUserOf = (chat, session) =>
+  session.claims.sub ? chat.remembered(subjectKey(chat, session)) : undefined;
+
 /** Returns the user of a token. Asks a node, unless one has named the user for the same claims. @param {Host} chat @param {Session} session */
 export async function userOf(chat, session) {
   await session.get("start");
-  const name = () => `${chat.name} token of ${session.claims.sub ?? ""}`;
-  const [identity, known] = chat.remembered(name())?.split(" ") ?? [];
+  const claimsKey = () => `${subjectKey(chat, session)} claims`;
+  const [identity, known] = chat.remembered(claimsKey())?.split(" ") ?? [];
   if (identity === identityOf(session)) return known;
   const { user } = await session.call("GET /v1/profile", {});
-  chat.remember(`${identityOf(session)} ${user}`, name());
+  chat.remember(`${identityOf(session)} ${user}`, claimsKey());
+  if (session.claims.sub) chat.remember(user, subjectKey(chat, session));
   return user;
 }

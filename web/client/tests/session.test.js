@@ -5,7 +5,9 @@ import { test } from "node:test";
 import { Session } from "../connection.js";
 import { Nodes, Refusal, offline } from "../http.js";
 import { atNode } from "../media/nodes.js";
+import { memoryStore, openChat } from "../rookery.js";
 import { userOf } from "../sign-in.js";
+import { until } from "./cluster.js";
 import { chatOf } from "./media-node.js";
 
 /** Returns a session with the token `old`, and the tokens of its calls. The node accepts only `new`. @param {object} login */
@@ -93,5 +95,22 @@ test("the next token of a known user needs no node", async () => {
     const claimsAt = (time) => JSON.stringify({ [claim]: "Ann", iat: time, exp: 2 ** 32 + time, jti: `${time}` });
     await start(claimsAt(1), "ann");
     assert.equal(await start(claimsAt(2)), "ann");
+  }
+});
+
+test("without a node, only a token with a known subject shows a stored chat, and gets no stored token", async (t) => {
+  t.mock.method(globalThis, "fetch", () => Promise.reject(new TypeError("offline")));
+  // As version 0.5.0 has left it.
+  const users = { 7: "ann", 8: "bob", undefined: "ann" };
+  const storage = { getItem: (name) => users[name.split(" ").at(-1)], setItem() {} };
+  Object.assign(globalThis, { sessionStorage: storage, localStorage: storage });
+  const store = memoryStore();
+  await store.write([{ table: "self", key: "session", row: ["session", { user: "ann", device: "d", token: "old" }] }]);
+  for (const [sub, shown] of [["7", "ann"], ["8"], ["9"], []]) {
+    const token = () => `header.${btoa(JSON.stringify({ sub, nonce: "new" }))}.signature`;
+    const chat = openChat({ url: "http://127.0.0.1", login: { token }, store });
+    t.after(() => chat.close());
+    await until(chat.link, ({ refusal }) => refusal);
+    assert.deepEqual([chat.me.value?.user, chat.session?.token], [shown, undefined], sub);
   }
 });
