@@ -13,7 +13,7 @@ export function skeleton(shape = "items", count = 3) {
 /** @param {string} image Name of an icon. @param {string} title @param {string} [hint] @param {Node[]} actions */
 export function emptyState(image, title, hint, ...actions) {
   const picture = icon(image);
-  picture.classList.add("empty-advice");
-  const advice = hint ? el("span", { class: "empty-advice", text: hint }) : null;
+  picture.classList.add("empty-detail");
+  const advice = hint ? el("span", { class: "empty-detail", text: hint }) : null;
   return el("div", { class: "empty" }, picture, title ? el("b", { text: title }) : null, advice, ...actions);
 }
