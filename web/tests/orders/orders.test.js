@@ -1,4 +1,4 @@
-// Seeded orders of a device's messages end right, also beside a tab of a release. `.ci/nightly orders` runs further seeds.
+// Seeded orders of a device's messages end right, even beside a tab of a release. `.ci/nightly orders` runs further seeds.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -29,16 +29,17 @@ test("the first orders end right, and so do all that have failed before", async 
   for (const seed of CHECKED_SEEDS) await assertRight([now], stepsOf(seed), seed);
 });
 
-for (const { version, commit } of RELEASES.filter((release) => release.version in FAULTY_STEPS)) {
+for (const { version, commit } of RELEASES.slice(RELEASES.findIndex(({ version }) => version === "0.4.0"))) {
   const name = `a tab of ${version} shares the database with a present one, and either can have the socket`;
   test(name, { skip: lacks(commit) }, async () => {
     const old = await released(commit);
     for (let seed = 1; seed <= 200; seed++) {
-      if (version === LOST_UPDATE.version && seed === LOST_UPDATE.seed) continue;
-      const all = stepsOf(seed).filter(({ action }) => !FAULTY_STEPS[version].includes(action));
+      const all = stepsOf(seed).filter(({ action }) => !FAULTY_STEPS[version]?.includes(action));
       // 0.4.0 also goes wrong with a history from before its sign-in.
       const [open, ...steps] = all.slice(all.findIndex(({ action }) => action === "openTab"));
-      await assertRight(seed % 2 ? [now, old] : [old, now], [open, { ...open, id: -1 }, ...steps], seed);
+      const order = [seed % 2 ? [now, old] : [old, now], [open, { ...open, id: -1 }, ...steps]];
+      if (version !== LOST_UPDATE.version || seed !== LOST_UPDATE.seed) await assertRight(...order, seed);
+      else assert.deepEqual(new Set((await run(...order)).faults.map(({ kind }) => kind)), new Set(["wrong badge"]));
     }
   });
 }

@@ -9,7 +9,15 @@ import { lacks, modulesIn, modulesOf } from "./released-sources.js";
 
 /** Addresses that releases have documented. */
 const DOCUMENTED = [
-  ...["rookery.js", "actions.js", "memory-store.js", "seal.js", "sign-in.js"],
+  ...[
+    "rookery.js",
+    "actions.js",
+    "addressed-messages.js",
+    "file-keeper.js",
+    "memory-store.js",
+    "seal.js",
+    "sign-in.js",
+  ],
   ...["files", "open", "player", "prepare", "send"].map((name) => `media/${name}.js`),
 ];
 
