@@ -176,9 +176,10 @@ fn bytes(hex: &str) -> Vec<u8> {
     digits.map(|pair| u8::from_str_radix(pair, 16).unwrap()).collect()
 }
 
-/// Removes the version of the writing program from the header of a value.
+/// Removes the version of the writing program from the header of a value. A format that a level has
+/// not changed can keep the header of an earlier one.
 fn without_version(level: u8, mut bytes: Vec<u8>) -> Vec<u8> {
-    if level > 1 && bytes.first() == Some(&level) {
+    if bytes.first().is_some_and(|first| (2..=level).contains(first)) {
         bytes[1..4].fill(0);
     }
     bytes
