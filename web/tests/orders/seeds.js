@@ -1,10 +1,10 @@
 // Seeds of the orders that each run of the checks takes.
 
-/** Each seed that has ever failed. */
+/** Each seed that has ever failed. They run first, because they find a planted bug soonest. */
 const FAILED = [
   202, 217, 303, 1499, 1707, 1750, 1955, 2050, 2206, 2937, 3047, 3066, 3176, 3375, 3614, 3632, 3694, 3936, 4016, 4026,
   4457, 4484, 4776, 4789, 5478, 6197, 6222, 6593, 6626, 6755, 6900, 7193, 7214, 7408, 7500, 7638, 7908, 7990, 8577,
   8590, 8830, 9158, 9168, 9391, 9393, 9567, 9727, 9875,
 ];
 
-export const CHECKED_SEEDS = new Set([...Array.from({ length: 1_000 }, (_, index) => index + 1), ...FAILED]);
+export const CHECKED_SEEDS = new Set([...FAILED, ...Array.from({ length: 1_000 }, (_, index) => index + 1)]);
