@@ -1,10 +1,30 @@
 //! Admission: accepts a request of a connection, or returns the time of the next attempt.
 
+use std::time::Duration;
+
+use actors::ids::millis;
+use actors::session::message_order::{Cause, Mark, SendError};
+
 use super::in_flight::weight_of;
-use super::message_order::{Cause, Mark};
 use super::rules::{Connection, TICK};
 use super::wire::{Code, Error, Request};
 use super::{Limits, Now};
+
+impl SendError for Error {
+    fn missing_predecessor() -> Self {
+        let text = "after: that message is neither in flight nor stored on this connection; \
+                    resend the unanswered messages, oldest first";
+        Self::new(Code::RateLimited, text)
+    }
+
+    fn retry_after(&self) -> Option<Duration> {
+        self.code.retry().then(|| Duration::from_millis(self.retry_after_ms.unwrap_or_default()))
+    }
+
+    fn with_retry_after(&self, wait: Duration) -> Self {
+        Self { retry_after_ms: Some(millis(wait)), ..self.clone() }
+    }
+}
 
 impl Connection {
     /// Checks rate limits and capacity for a request, and for a message also the order of its
@@ -63,7 +83,7 @@ impl Connection {
         let weight = weight_of(request, burst);
         if let Err(wait) = self.bucket.take(weight, rate, burst, now.running) {
             let error = Error::too_fast("too many requests; try again later", wait);
-            if matches!(request, Request::Send(_)) {
+            if matches!(request, Request::Send(..)) {
                 self.order.pause(&error, wait, now.running);
             }
             return Err(error);

@@ -9,7 +9,7 @@ use super::{Error, Format};
 #[must_use]
 pub fn reads_send(format: Format, bytes: &[u8]) -> bool {
     let frame = decode(format, bytes);
-    matches!(frame.map(|frame| frame.request), Ok(Ok(Request::Send(_))))
+    matches!(frame.map(|frame| frame.request), Ok(Ok(Request::Send(..))))
 }
 
 /// Decodes a frame. Returns whether the frame is an `ack` request.

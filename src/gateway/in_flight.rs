@@ -6,10 +6,10 @@ use actors::ids::{Conversation, DeviceId, GroupId, MessageId, UserId};
 use actors::message::Refusal;
 use actors::rate_limit::charge;
 use actors::session::RequestRef;
+use actors::session::message_order::Mark;
 
 use super::leader_requests::Decode;
 use super::load_limit::Share;
-use super::message_order::Mark;
 use super::wire::{Body, Error, GroupBody, Request};
 use crate::fair_admission::{Cost, Ticket};
 use crate::protocol::group_links::{self, GroupLink};
@@ -205,7 +205,7 @@ pub(super) fn weight_of(request: &Request, burst: u32) -> u32 {
 /// Returns the cost of a request in the window of its account.
 pub(super) fn cost_of(request: &Request) -> Cost {
     match request {
-        Request::Send(draft) => Cost::of_message(&draft.to, &draft.content),
+        Request::Send(draft, _) => Cost::of_message(&draft.to, &draft.content),
         Request::Group(_) => Cost::of_group_command(request.names()),
         Request::Signal(asked) => Cost::of_bytes(asked.body.len()),
         _ => Cost::of_bytes(0),

@@ -31,7 +31,6 @@ mod in_flight;
 mod leader_requests;
 mod load_limit;
 mod login;
-mod message_order;
 mod people;
 mod presence;
 mod push_subscription;

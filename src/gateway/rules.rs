@@ -5,6 +5,7 @@ use std::time::Duration;
 use actors::ids::{DeviceId, Number, Seq, ShardId, Timestamp};
 use actors::message::{Refusal, Send};
 use actors::router::Inbound;
+use actors::session::message_order::{Mark, Order};
 use actors::session::{Output, RequestRef, Session};
 
 use super::action::{Action, done, refuse, tell_all};
@@ -12,7 +13,6 @@ use super::close_reason::{BadFrame, CloseReason, NotAdmitted};
 use super::heartbeat::{Heartbeat, Silence};
 use super::in_flight::{Bucket, InFlight, PendingRequest, RequestSubject};
 use super::load_limit::Share;
-use super::message_order::{Mark, Order};
 use super::people::Lookup;
 use super::wire::{
     Body, Code, Draft, Error, Frame, Outgoing, PongStatus, Request, ShutdownNotice, TypingStatus,
@@ -66,7 +66,7 @@ pub(super) struct Connection {
     pub(super) settings: Bucket,
     /// Requests that wait for information about other users.
     pub(super) lookups: Vec<(RequestRef, Lookup)>,
-    pub(super) order: Order,
+    pub(super) order: Order<Error>,
     pub(super) heartbeat: Heartbeat,
     /// Next time at which the waiting session checks its timeouts.
     tick: Option<Duration>,
@@ -293,7 +293,9 @@ impl Connection {
             Err(error) => return actions.push(refuse(id, error)),
         };
         let mark = match &request {
-            Request::Send(draft) => Some(self.order.mark(draft)),
+            Request::Send(draft, after) => {
+                Some(self.order.mark(&draft.to, &draft.cid, after.as_ref()))
+            }
             _ => None,
         };
         if let Err(error) = self.may(id.as_deref(), &request, mark, limits, now) {
@@ -326,7 +328,7 @@ impl Connection {
                 let request = self.in_flight.start(id, None, RequestSubject::Nothing);
                 self.session.pull(request, Number(pull.after), pull.limit, now.running, &mut out);
             }
-            Request::Send(draft) => self.send(id, mark, *draft, now, &mut out),
+            Request::Send(draft, _) => self.send(id, mark, *draft, now, &mut out),
             Request::Erase(erase) => self.erase(id, erase.conv, erase.mid, actions),
             Request::Group(asked) => self.group(id, *asked, limits, now, &mut out, actions),
             Request::Presence(asked) => self.presence(id, asked, limits, now, &mut out, actions),

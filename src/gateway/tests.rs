@@ -15,6 +15,7 @@ use actors::message::Refusal;
 use actors::message::access::Grant;
 use actors::packet::{DetachReason, PresenceRequest, ShardEvent, ShardRequest};
 use actors::router::Inbound;
+use actors::session::message_order::REFUSED_MAX;
 use actors::session::{self, Session};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
 use futures_util::{SinkExt, StreamExt};
@@ -25,7 +26,6 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 
 use super::handshake::{NotUpgraded, check};
 use super::load_limit::Share;
-use super::message_order::REFUSED_MAX;
 use super::rules::{Connection, TICK};
 use super::wire::{Frame, Login, Request};
 use super::{

@@ -13,6 +13,8 @@
 //! session starts over. Late packets of an earlier attempt have an older number and are dropped.
 
 mod cids;
+#[doc(hidden)]
+pub mod message_order;
 mod rules;
 mod streams;
 #[cfg(test)]

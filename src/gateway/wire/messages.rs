@@ -23,6 +23,9 @@ pub(super) struct SendMessageRequest {
     to: Conv,
     /// Id that makes a retry safe. Each message of a user needs its own id.
     cid: schemas::Cid,
+    /// `cid` of the previous unanswered message in this conversation. The server refuses this
+    /// message temporarily unless that one is in flight or was stored on this connection.
+    after: Option<schemas::Cid>,
     /// Type of the body, such as `text`, which is the default.
     kind: Option<schemas::Kind>,
     /// Content of the message.
@@ -41,17 +44,23 @@ pub(super) struct SendMessageRequest {
     urgent: Option<bool>,
 }
 
-/// Reads a [`SendMessageRequest`]. Unlike other requests, it must not repeat a field.
-pub(super) fn read_draft(d: Field<'_>) -> Result<Draft, Error> {
-    let names = ["to", "cid", "kind", "body", "reply_to", "client", "ttl_s", "urgent"];
+/// Reads a [`SendMessageRequest`], with its predecessor. Unlike other requests, it must not repeat
+/// a field.
+pub(super) fn read_draft(d: Field<'_>) -> Result<(Draft, Option<Cid>), Error> {
+    let names = ["to", "cid", "after", "kind", "body", "reply_to", "client", "ttl_s", "urgent"];
     let found = d.value()?.scan(&names).ok_or_else(|| d.must_be("an object"))?;
     if let Some(index) = found.repeated {
         return Err(wrong(names[index], "sent only once"));
     }
-    let [to, cid, kind, body, reply_to, client, ttl_s, urgent] =
+    let [to, cid, after, kind, body, reply_to, client, ttl_s, urgent] =
         found.values.map(|value| value.filter(|value| !value.is_null()));
     let fields = DraftFields { to, kind, body, reply_to, client, ttl_s, urgent };
-    fields.validate(field::cid(Field::new("cid", cid)), BODY_BYTES_MAX)
+    let draft = fields.validate(field::cid(Field::new("cid", cid)), BODY_BYTES_MAX)?;
+    let after = field::optional(field::cid)(Field::new("after", after))?;
+    if after.as_ref() == Some(&draft.cid) {
+        return Err(wrong("after", "the `cid` of an earlier message"));
+    }
+    Ok((draft, after))
 }
 
 impl From<InvalidField> for Error {

@@ -139,7 +139,7 @@ pub(crate) fn fuzz(bytes: &[u8]) -> bool {
     let known = !frames.is_empty();
     for Frame { id, request, .. } in frames {
         let outgoing = match request {
-            Ok(Request::Send(draft)) => copy_of(*draft),
+            Ok(Request::Send(draft, _)) => copy_of(*draft),
             Ok(_) => Outgoing::Ok { re: id.unwrap_or_default(), body: Body::Done },
             Err(error) => Outgoing::Err { re: id, error },
         };

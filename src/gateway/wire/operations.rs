@@ -119,10 +119,11 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
          and sends nothing. \
          The same `cid` with another `to`, `kind` or `body` fails with `conflict`.\n\n\
          After an error with `retry: true`, the server also refuses later messages to the same conversation. \
-         Send the refused messages again in their order, after `retry_after_ms`.",
+         Send the refused messages again in their order, after `retry_after_ms`. \
+         With `after`, this order holds however long the client takes.",
             &[NotFound, Forbidden, Blocked, Conflict, MailboxFull, TooLarge, Gone, Unavailable],
             || json!({"to": "u:bob", "cid": "s-1", "kind": "text", "body": "hi", "client": {"draft": 7}}),
-            |d| Ok(Request::Send(Box::new(messages::read_draft(d)?))),
+            |d| messages::read_draft(d).map(|(draft, after)| Request::Send(Box::new(draft), after)),
         ),
         op::<AckRequest, EmptyResponse>(
             "ack",

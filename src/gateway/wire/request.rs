@@ -1,6 +1,6 @@
 //! Request decoder: reads the requests of clients from their frames.
 
-use actors::ids::{DeviceId, Number};
+use actors::ids::{Cid, DeviceId, Number};
 use actors::message::group;
 
 use super::delivery::PullRequest;
@@ -50,8 +50,8 @@ pub(crate) enum Request {
     Ping(Option<Number>),
     /// `pull`
     Pull(PullRequest),
-    /// `send`
-    Send(Box<Draft>),
+    /// `send`, with the `cid` of the predecessor that it names.
+    Send(Box<Draft>, Option<Cid>),
     /// `read`
     Read(MarkReadRequest),
     /// `erase`

@@ -118,7 +118,7 @@ fn a_message_comes_through_in_both_formats() {
     let packed = decode(Format::Msgpack, &pack(&value)).unwrap();
     assert_eq!(json.id.as_deref(), Some("c\u{e9}17"));
     for frame in [json, packed] {
-        let Ok(Request::Send(draft)) = frame.request else { panic!("a message") };
+        let Ok(Request::Send(draft, _)) = frame.request else { panic!("a message") };
         let Draft { to, cid, content } = *draft;
         assert_eq!((to.to_string().as_str(), cid.as_str()), ("u:bob", "c1"));
         assert_eq!(&*content.body, "hi \"there\"\n\u{1F600}");
@@ -135,7 +135,7 @@ fn a_message_can_disappear_after_5_seconds_to_30_days() {
         format!(r#"{{"id":"7","op":"send","d":{d}}}"#)
     };
     for (ttl_s, expected) in [("null", None), ("5", Some(5)), ("2592000", Some(2_592_000))] {
-        let Ok(Request::Send(draft)) = ask(&send(ttl_s)) else { panic!("a message") };
+        let Ok(Request::Send(draft, _)) = ask(&send(ttl_s)) else { panic!("a message") };
         assert_eq!(draft.content.extra.ttl_s(), expected);
     }
     for wrong in ["4", "2592001", "5.5", "\"5\"", "-5", "4294967301"] {
@@ -690,7 +690,7 @@ proptest! {
             decode(Format::Msgpack, &pack(&value)),
         ];
         for frame in frames {
-            let Ok(Request::Send(draft)) = frame.unwrap().request else { panic!("a message") };
+            let Ok(Request::Send(draft, _)) = frame.unwrap().request else { panic!("a message") };
             prop_assert_eq!(&*draft.content.body, &body);
             let what = EntryKind::Message {
                 mid: MessageId(1),

@@ -2,9 +2,20 @@
 //! refused one.
 //!
 //! A client learns of a refusal when it has already sent further messages. If the node accepted
-//! those, the repeated message would come after them. The node therefore refuses them, too, until
-//! the client repeats the refused messages in their order. If the client does not repeat a message,
-//! the conversation continues after a short time.
+//! those, the retry would come after them.
+//!
+//! # Messages that name their predecessor
+//!
+//! Such a message is admitted only if its predecessor is in flight or stored. The session refuses
+//! all messages behind one that fails in flight. No timer is involved, and the refusal needs no
+//! memory. Forgetting a stored message is safe: its successor is refused once, and the retry names
+//! no predecessor.
+//!
+//! # Other messages
+//!
+//! A refusal holds the conversation: the node refuses later messages, too, until the client resends
+//! the refused ones in their order. If the client abandons a message, the hold ends after a short
+//! time.
 //!
 //! On a slow line, messages that the client sent before it knew of a refusal arrive late. The node
 //! therefore sends a WebSocket ping after a refusal. The short time counts only from the pong, which
@@ -22,9 +33,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use actors::ids::millis;
-
-use super::wire::{Draft, Error};
+use crate::ids::{Cid, Conversation};
 
 /// Time that a conversation waits for a refused message after the announced retry time. Covers a
 /// round trip over a bad mobile network.
@@ -38,28 +47,47 @@ const EXTENSION_MAX: Duration = PONG_WAIT.saturating_mul(3);
 const OVERDUE_RETRY: Duration = Duration::from_millis(200);
 /// Maximum number of remembered refusals of a connection: one burst of frames, and the requests in
 /// flight. They take 100 KiB.
-pub(super) const REFUSED_MAX: usize = 4_352;
+pub const REFUSED_MAX: usize = 4_352;
 /// Maximum number of remembered stored messages of a connection: twice the requests in flight. They
 /// take 4 KiB.
 const STORED_MAX: usize = 512;
 
+/// Refusal of a message, as its client gets it.
+pub trait SendError: Clone {
+    /// Creates the temporary refusal of a message whose predecessor is neither in flight nor stored.
+    fn missing_predecessor() -> Self;
+
+    /// Returns the time until the next attempt, or `None` if the refusal is final.
+    fn retry_after(&self) -> Option<Duration>;
+
+    /// Returns the same refusal with another time until the next attempt.
+    #[must_use]
+    fn with_retry_after(&self, wait: Duration) -> Self;
+}
+
 /// Identity of a message: hashes of conversation and `cid`, and its place in the order of arrival.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Mark {
+pub struct Mark {
     to: u64,
     cid: u64,
     turn: u64,
+    /// Id of the predecessor that the message names.
+    after: Option<u64>,
+    /// Whether an earlier attempt was in flight when this one arrived.
+    pub joins: bool,
 }
 
-/// Refused messages of one connection, by conversation.
-#[derive(Debug, Default)]
-pub(super) struct Order {
+/// Order of the messages of one connection.
+#[derive(Debug)]
+pub struct Order<E> {
     /// Number of messages received so far.
     turns: u64,
     /// Refusal that applies to all conversations.
-    paused: Option<Box<Stop>>,
-    holds: BTreeMap<u64, Hold>,
-    /// Ids of the last messages that were stored while their conversation was held, oldest first.
+    paused: Option<Box<Stop<E>>>,
+    holds: BTreeMap<u64, Hold<E>>,
+    /// Ids of the attempts in flight.
+    in_flight: Vec<u64>,
+    /// Ids of the last stored messages, oldest first.
     stored: VecDeque<u64>,
     /// Earliest time at which a hold can expire.
     first_end: Option<Duration>,
@@ -85,7 +113,7 @@ enum Memory {
 
 /// Reason of a refusal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Cause {
+pub enum Cause {
     /// The connections of the node together have too many messages in flight.
     NoSlot,
     /// Limit of this connection, or refusal by a shard leader.
@@ -94,16 +122,16 @@ pub(super) enum Cause {
 
 /// Refusal with its retry time.
 #[derive(Debug, Clone)]
-struct Stop {
-    error: Error,
+struct Stop<E> {
+    error: E,
     cause: Cause,
     retry_at: Duration,
 }
 
 /// Conversation with refused messages.
 #[derive(Debug)]
-struct Hold {
-    stop: Stop,
+struct Hold<E> {
+    stop: Stop<E>,
     /// Time at which the hold expires, unless a repeated message waits for a reply.
     until: Duration,
     /// Latest time to which pings can extend the hold.
@@ -132,32 +160,55 @@ enum State {
     UnderWay,
 }
 
-impl Order {
-    /// Identifies a new message.
-    pub(super) fn mark(&mut self, draft: &Draft) -> Mark {
+impl<E> Default for Order<E> {
+    fn default() -> Self {
+        Self {
+            turns: 0,
+            paused: None,
+            holds: BTreeMap::new(),
+            in_flight: Vec::new(),
+            stored: VecDeque::new(),
+            first_end: None,
+            count: 0,
+            without_slot: 0,
+            memory: Memory::default(),
+            pings: 0,
+            pinged: None,
+        }
+    }
+}
+
+impl<E: SendError> Order<E> {
+    /// Identifies an arriving message. `after` is the predecessor that it names.
+    pub fn mark(&mut self, to: &Conversation, cid: &Cid, after: Option<&Cid>) -> Mark {
         self.turns += 1;
-        Mark { to: hash(&draft.to), cid: hash(&draft.cid), turn: self.turns }
+        let (to, cid) = (hash(to), hash(cid));
+        let after = after.map(|after| id_of(to, hash(after)));
+        Mark { to, cid, turn: self.turns, after, joins: self.in_flight.contains(&id_of(to, cid)) }
     }
 
     /// Returns whether refusals were forgotten. The connection must then accept no message, and
     /// close.
-    pub(super) fn is_overrun(&self) -> bool {
+    #[must_use]
+    pub fn is_overrun(&self) -> bool {
         self.memory == Memory::Overrun
     }
 
     /// Returns the number of refused messages that wait for node capacity, or behind such a
     /// message.
-    pub(super) fn without_slot(&self) -> usize {
+    #[must_use]
+    pub fn without_slot(&self) -> usize {
         self.without_slot
     }
 
     /// Returns the time at which `forget_old` must be called.
-    pub(super) fn due(&self) -> Option<Duration> {
+    #[must_use]
+    pub fn due(&self) -> Option<Duration> {
         self.first_end
     }
 
     /// Returns whether to send a ping, to learn when the client has received the latest refusals.
-    pub(super) fn needs_ping(&mut self, now: Duration) -> bool {
+    pub fn needs_ping(&mut self, now: Duration) -> bool {
         let needed =
             self.pinged.is_none() && self.holds.values().any(|hold| hold.unheard.is_some());
         if needed {
@@ -168,13 +219,14 @@ impl Order {
     }
 
     /// Returns the payload of the next ping.
-    pub(super) fn ping_number(&self) -> u64 {
+    #[must_use]
+    pub fn ping_number(&self) -> u64 {
         self.pings
     }
 
     /// Handles a pong. The client knows of the refusals before the ping, and its repeated messages
     /// can take as long as the pong did.
-    pub(super) fn ponged(&mut self, number: u64, now: Duration) {
+    pub fn ponged(&mut self, number: u64, now: Duration) {
         if number != self.pings {
             return;
         }
@@ -190,30 +242,35 @@ impl Order {
         self.schedule();
     }
 
-    /// Checks that all earlier refused messages of the conversation were repeated. Otherwise
-    /// refuses this message and remembers the refusal.
-    pub(super) fn may(&mut self, mark: Mark, now: Duration) -> Result<(), Error> {
+    /// Refuses a message that could overtake an earlier one of its conversation.
+    pub fn may(&mut self, mark: Mark, now: Duration) -> Result<(), E> {
         self.forget_old(now);
         let hold = self.holds.get(&mark.to);
+        let is_in_order = match mark.after {
+            Some(after) => self.in_flight.contains(&after) || self.stored.contains(&after),
+            None => hold.is_none_or(|hold| hold.lets_in(mark)),
+        };
         let (stop, until) = match (&self.paused, hold) {
             (Some(stop), _) => (Stop::clone(stop), stop.retry_at),
+            (None, _) if is_in_order => return Ok(()),
             // Waiting for an earlier message does not extend the wait.
-            (None, Some(hold)) if !hold.lets_in(mark) => (hold.stop.clone(), hold.until),
-            (None, _) => return Ok(()),
+            (None, Some(hold)) => (hold.stop.clone(), hold.until),
+            (None, None) => return Err(E::missing_predecessor().with_retry_after(OVERDUE_RETRY)),
         };
         self.remember(mark, &stop);
         Err(stop.again(until, now))
     }
 
     /// Refuses all messages of this connection for a while.
-    pub(super) fn pause(&mut self, error: &Error, wait: Duration, now: Duration) {
+    pub fn pause(&mut self, error: &E, wait: Duration, now: Duration) {
         let retry_at =
             self.paused.as_ref().map_or(Duration::ZERO, |stop| stop.retry_at).max(now + wait);
         self.paused = Some(Box::new(Stop { error: error.clone(), cause: Cause::Own, retry_at }));
     }
 
-    /// Marks a repeated message as sent.
-    pub(super) fn under_way(&mut self, mark: Mark) {
+    /// Records that a message is in flight, until `answered`.
+    pub fn under_way(&mut self, mark: Mark) {
+        self.in_flight.push(mark.id());
         if let Some(refused) = self.holds.get_mut(&mark.to).and_then(|hold| hold.find(mark)) {
             self.without_slot -= refused.without_slot();
             refused.state = State::UnderWay;
@@ -221,22 +278,31 @@ impl Order {
     }
 
     /// Handles the reply to a message. `error` is `None` if the message was stored.
-    pub(super) fn answered(&mut self, mark: Mark, error: Option<&Error>, now: Duration) {
-        if error.is_none() && self.holds.contains_key(&mark.to) {
+    pub fn answered(&mut self, mark: Mark, error: Option<&E>, now: Duration) {
+        let id = mark.id();
+        if let Some(at) = self.in_flight.iter().position(|other| *other == id) {
+            self.in_flight.swap_remove(at);
+        }
+        if error.is_none() {
             if self.stored.len() == STORED_MAX {
                 self.stored.pop_front();
             }
-            self.stored.push_back(mark.id());
+            self.stored.push_back(id);
         }
         match error {
-            Some(error) if error.code.retry() => self.put_off(mark, error, Cause::Own, now),
+            Some(error) if error.retry_after().is_some() => {
+                self.put_off(mark, error, Cause::Own, now)
+            }
             _ => self.settled(mark, now),
         }
     }
 
     /// Remembers a temporary refusal.
-    pub(super) fn put_off(&mut self, mark: Mark, error: &Error, cause: Cause, now: Duration) {
-        let retry_at = now + Duration::from_millis(error.retry_after_ms.unwrap_or_default());
+    pub fn put_off(&mut self, mark: Mark, error: &E, cause: Cause, now: Duration) {
+        if !self.needs_hold(mark) {
+            return;
+        }
+        let retry_at = now + error.retry_after().unwrap_or_default();
         let stop = Stop { error: error.clone(), cause, retry_at };
         // A message that has to wait for earlier ones gives no new information about them.
         if let Some(hold) = self.holds.get_mut(&mark.to).filter(|hold| hold.lets_in(mark)) {
@@ -245,13 +311,20 @@ impl Order {
         self.remember(mark, &stop);
     }
 
+    /// Returns whether the refusal of a message must hold its conversation.
+    fn needs_hold(&self, mark: Mark) -> bool {
+        let is_held = |hold: &Hold<E>| hold.refused.iter().any(|refused| refused.cid == mark.cid);
+        (mark.after.is_none() || self.holds.get(&mark.to).is_some_and(is_held))
+            && !self.stored.contains(&mark.id())
+    }
+
     /// Adds a message to the remembered refusals. A repeated message keeps its place; a new one
     /// follows all earlier ones.
-    fn remember(&mut self, mark: Mark, stop: &Stop) {
-        if self.stored.contains(&mark.id()) {
+    fn remember(&mut self, mark: Mark, stop: &Stop<E>) {
+        if !self.needs_hold(mark) {
             return;
         }
-        let Mark { to, cid, turn } = mark;
+        let Mark { to, cid, turn, .. } = mark;
         let end = stop.retry_at + GRACE;
         if let Some(hold) = self.holds.get_mut(&to) {
             hold.extend_to(end);
@@ -314,7 +387,7 @@ impl Order {
     }
 
     /// Removes conversations whose messages the client should have repeated long ago.
-    pub(super) fn forget_old(&mut self, now: Duration) {
+    pub fn forget_old(&mut self, now: Duration) {
         if self.paused.as_ref().is_some_and(|stop| stop.retry_at <= now) {
             self.paused = None;
         }
@@ -324,7 +397,7 @@ impl Order {
         // Invariant: each message in flight gets a reply. A hold that waits for a reply therefore
         // ends, too.
         let pinged = self.pinged;
-        let old = |hold: &Hold| hold.end(pinged) <= now && !hold.waits_for_an_answer();
+        let old = |hold: &Hold<E>| hold.end(pinged) <= now && !hold.waits_for_an_answer();
         for (_, hold) in self.holds.extract_if(.., |_, hold| old(hold)) {
             self.count -= hold.refused.len();
             self.without_slot -=
@@ -378,9 +451,8 @@ impl Order {
 }
 
 impl Mark {
-    /// Returns a hash that all attempts of the message share.
     fn id(self) -> u64 {
-        hash(&(self.to, self.cid))
+        id_of(self.to, self.cid)
     }
 }
 
@@ -390,7 +462,7 @@ impl RefusedMessage {
     }
 }
 
-impl Hold {
+impl<E: SendError> Hold<E> {
     /// Returns whether all refused messages before this one are in flight again.
     fn lets_in(&self, mark: Mark) -> bool {
         let mut before = self.refused.iter().take_while(|refused| refused.cid != mark.cid);
@@ -417,15 +489,19 @@ impl Hold {
     }
 }
 
-impl Stop {
+impl<E: SendError> Stop<E> {
     /// Returns the refusal with the remaining retry time. After that time, a client that comes too
     /// early should repeat soon, and before the hold ends.
-    fn again(&self, until: Duration, now: Duration) -> Error {
+    fn again(&self, until: Duration, now: Duration) -> E {
         let soon = until.saturating_sub(now).min(OVERDUE_RETRY);
         let left = self.retry_at.checked_sub(now).filter(|left| !left.is_zero()).unwrap_or(soon);
-        let left = millis(left).max(1);
-        Error { retry_after_ms: Some(left), ..self.error.clone() }
+        self.error.with_retry_after(left.max(Duration::from_millis(1)))
     }
+}
+
+/// Returns a hash that all attempts of a message share.
+const fn id_of(to: u64, cid: u64) -> u64 {
+    to.rotate_left(1) ^ cid
 }
 
 fn hash(of: &impl Hash) -> u64 {

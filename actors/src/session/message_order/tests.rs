@@ -5,15 +5,42 @@ use std::collections::VecDeque;
 use proptest::prelude::{any, prop};
 use proptest::{prop_assert_eq, proptest};
 
-use super::super::wire::Code;
 use super::*;
+use crate::ids::millis;
 
-fn mark(to: &str, cid: u64) -> Mark {
-    Mark { to: hash(&to), cid, turn: cid }
+type Order = super::Order<Busy>;
+
+/// Temporary refusal.
+#[derive(Debug, Clone)]
+struct Busy {
+    retry_after_ms: Option<u64>,
 }
 
-fn busy(retry_after_ms: Option<u64>) -> Error {
-    Error { retry_after_ms, ..Error::new(Code::Unavailable, "later") }
+impl SendError for Busy {
+    fn missing_predecessor() -> Self {
+        busy(None)
+    }
+
+    fn retry_after(&self) -> Option<Duration> {
+        Some(at(self.retry_after_ms.unwrap_or_default()))
+    }
+
+    fn with_retry_after(&self, wait: Duration) -> Self {
+        busy(Some(millis(wait)))
+    }
+}
+
+fn mark(to: &str, cid: u64) -> Mark {
+    Mark { to: hash(&to), cid, turn: cid, after: None, joins: false }
+}
+
+/// Returns a message that names the one with the previous number.
+fn chained(to: &str, cid: u64) -> Mark {
+    Mark { after: Some(mark(to, cid - 1).id()), ..mark(to, cid) }
+}
+
+fn busy(retry_after_ms: Option<u64>) -> Busy {
+    Busy { retry_after_ms }
 }
 
 fn at(ms: u64) -> Duration {
@@ -25,13 +52,38 @@ fn send(order: &mut Order, mark: Mark, now: Duration) -> bool {
     match order.may(mark, now) {
         Ok(()) => order.under_way(mark),
         Err(error) => {
-            assert!(error.code.retry() && error.retry_after_ms > Some(0));
+            assert!(error.retry_after_ms > Some(0));
             order.check();
             return false;
         }
     }
     order.check();
     true
+}
+
+#[test]
+fn a_message_waits_for_its_predecessor_however_late_it_arrives() {
+    const DAY: u64 = 86_400_000;
+    let mut order = Order::default();
+    assert!(send(&mut order, mark("bob", 1), at(0)));
+    assert!(send(&mut order, chained("bob", 2), at(0)), "the predecessor is in flight");
+    assert!(!send(&mut order, chained("carol", 2), at(0)), "it is in another conversation");
+    order.answered(mark("bob", 1), Some(&busy(None)), at(1));
+    order.answered(chained("bob", 2), Some(&busy(None)), at(1));
+    assert!(!send(&mut order, chained("bob", 3), at(DAY)));
+    assert!(send(&mut order, mark("bob", 1), at(DAY)));
+    assert!(!send(&mut order, chained("bob", 3), at(DAY)));
+    order.answered(mark("bob", 1), None, at(DAY));
+    assert!(send(&mut order, chained("bob", 2), at(2 * DAY)), "the predecessor is stored");
+    assert!(send(&mut order, chained("bob", 3), at(2 * DAY)));
+}
+
+#[test]
+fn refused_messages_with_a_predecessor_never_close_the_connection() {
+    let mut order = Order::default();
+    order.answered(mark("bob", 1), Some(&busy(None)), at(0));
+    assert!((2..2 * REFUSED_MAX as u64).all(|cid| !send(&mut order, chained("bob", cid), at(0))));
+    assert!(!order.is_overrun() && order.count == 1);
 }
 
 #[test]
@@ -43,7 +95,7 @@ fn new_messages_wait_for_the_oldest_refused_one() {
         assert!(!send(&mut order, mark("bob", cid), at(10)));
     }
     let error = order.may(mark("bob", 2), at(10)).unwrap_err();
-    assert_eq!((error.code, error.retry_after_ms), (Code::Unavailable, Some(2_990)));
+    assert_eq!(error.retry_after_ms, Some(2_990));
     assert!(send(&mut order, mark("carol", 9), at(10)), "other conversations are not affected");
     assert!(!send(&mut order, mark("bob", 3), at(20)));
     assert!(!send(&mut order, mark("bob", 4), at(20)), "new messages wait, too");
@@ -271,7 +323,7 @@ fn forgotten_refusals_end_the_connection() {
 }
 
 /// Client that repeats refused messages at once, and a shard leader that refuses messages at
-/// random. A refusal also applies to all later messages in flight, as in `actors::session`.
+/// random. A refusal also applies to all later messages in flight, as in a session.
 #[derive(Default)]
 struct World {
     order: Order,
