@@ -242,7 +242,7 @@ impl Connection {
                 if self.rules.is_waiting() || matches!(request, Request::Ping { .. }) {
                     self.watchdog.asked(self.start.elapsed());
                 }
-                let bytes = frames::encode(&request, self.options.format);
+                let bytes = self.rules.encode(&request, self.options.format);
                 self.observe(Seen::Out(&bytes));
                 self.unsent.push_back(packet(bytes, self.options.format));
             }

@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use self::fields::{Fields, Name};
 pub(super) use self::outline::outline;
-use super::protocol::{Change, Entry, Fault, Frame, Reply, Request, Resume, Signal};
+use super::protocol::{Change, Entry, Fault, Frame, Letter, Reply, Request, Resume, Signal};
 
 /// Encoding of frames.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -74,6 +74,11 @@ pub fn encode(request: &Request, format: Format) -> Vec<u8> {
         }
         Request::Other { id, op, d } => pack(format, *id, op, d),
     }
+}
+
+/// Encodes a `send` that names the `cid` of its unanswered predecessor.
+pub(super) fn encode_send_after(id: u64, letter: &Letter, after: &str, format: Format) -> Vec<u8> {
+    pack(format, Some(id), "send", &SendBody { letter, after })
 }
 
 /// Decodes a frame from a node.
@@ -136,6 +141,13 @@ struct Envelope<'a, D: ?Sized> {
     id: Option<Id>,
     op: &'a str,
     d: &'a D,
+}
+
+#[derive(Serialize)]
+struct SendBody<'a> {
+    #[serde(flatten)]
+    letter: &'a Letter,
+    after: &'a str,
 }
 
 #[derive(Serialize)]
@@ -283,7 +295,6 @@ impl Flat {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::Letter;
 
     fn read(text: &str) -> Frame {
         let value: Value = serde_json::from_str(text).unwrap();

@@ -1,12 +1,13 @@
 //! Outbox: keeps each message until a node accepts or finally refuses it.
 //!
 //! Owns      the unanswered messages in their order. Each keeps its `cid` for all retries.
-//! Promises  to send the messages of a conversation in order. After a lost connection, a temporary
-//!           refusal or a timeout, all unanswered ones are repeated, oldest first.
+//! Promises  to send the messages of a conversation in order. After a lost connection, all
+//!           unanswered ones are resent, oldest first. After a timeout, only the oldest is resent.
 //! Never     gives up: without a reply, the outcome of a message is unknown.
 //!
-//! After a refusal, a later message must not overtake the refused one. So the outbox repeats the
-//! whole conversation, and the first message goes alone until it is accepted.
+//! A later message must not overtake a refused one. So each attempt names its unanswered
+//! predecessor, and after a temporary refusal the outbox resends from the refused message on.
+//! The window then restarts at one message, and grows by one with each acceptance (slow start).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use std::time::Duration;
 use super::protocol::{Fault, Letter};
 use super::reconnect::{Backoff, Pause};
 
-/// Time without a reply after which a message is repeated. Nodes reply within a few seconds.
+/// Reply timeout of the oldest message of a conversation. Nodes reply sooner, even under overload.
 const REPLY_WAIT: Duration = Duration::from_secs(10);
 
 /// Unanswered message.
@@ -25,21 +26,31 @@ struct PendingMessage {
     /// Id of the last request with this message on this connection. For older requests, only an
     /// acceptance counts.
     request: Option<u64>,
-    /// Time of the last request. `None` if the message has never been sent.
-    sent_at: Option<Duration>,
+    /// Whether the message has been sent on any connection.
+    was_sent: bool,
 }
 
 /// Unanswered messages of one conversation.
 #[derive(Debug, Default)]
 struct Conversation {
-    /// Numbers of the messages, oldest first. The first `in_flight` have been sent on this
+    /// Numbers of the messages, oldest first. The first `in_flight` await a reply on this
     /// connection.
     queue: VecDeque<u64>,
     in_flight: usize,
-    /// Whether the first message goes alone, after a refusal.
-    probing: bool,
+    /// Number of messages in flight at which sending stops, from 1 to the window of the outbox.
+    window: usize,
+    /// Start of the reply timeout: the last attempt of the oldest message, or the reply to its
+    /// predecessor.
+    waiting_since: Duration,
     backoff: Backoff,
     pause: Option<Pause>,
+}
+
+impl Conversation {
+    /// Returns the end of the pause, or else of the reply timeout.
+    fn wake(&self) -> Duration {
+        self.pause.map_or(self.waiting_since + REPLY_WAIT, |pause| pause.until)
+    }
 }
 
 /// Message to send.
@@ -56,7 +67,7 @@ pub(super) struct SendRequest {
 /// Consequence of a refusal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Refusal {
-    /// The conversation pauses for this time. Then its messages are repeated.
+    /// The conversation pauses for this time. Then it resends from the refused message on.
     Paused(Fault, Duration),
     /// An earlier refusal has already paused the conversation.
     AlreadyPaused,
@@ -97,6 +108,18 @@ impl Outbox {
         self.pending.get(&number).map(|pending| &pending.letter)
     }
 
+    /// Returns the `cid` of the previous unanswered message in the same conversation.
+    #[must_use]
+    pub(super) fn predecessor(&self, number: u64) -> Option<&str> {
+        let letter = self.letter(number)?;
+        let queue = &self.conversations.get(&letter.to)?.queue;
+        let earlier = queue.range(..queue.binary_search(&number).ok()?);
+        // An application can queue the same `cid` twice.
+        let previous =
+            earlier.filter_map(|queued| self.letter(*queued)).rfind(|it| it.cid != letter.cid)?;
+        Some(&previous.cid)
+    }
+
     /// Returns all unanswered messages, oldest first. Applications store them to survive a restart.
     pub(super) fn letters(&self) -> impl Iterator<Item = &Letter> {
         self.pending.values().map(|pending| pending.letter.as_ref())
@@ -109,13 +132,16 @@ impl Outbox {
         match self.conversations.get_mut(&letter.to) {
             Some(conversation) => conversation.queue.push_back(number),
             None => {
-                let conversation =
-                    Conversation { queue: [number].into(), ..Conversation::default() };
+                let conversation = Conversation {
+                    queue: [number].into(),
+                    window: self.window,
+                    ..Conversation::default()
+                };
                 self.conversations.insert(letter.to.clone(), conversation);
             }
         }
         let letter = Arc::new(letter);
-        self.pending.insert(number, PendingMessage { letter, request: None, sent_at: None });
+        self.pending.insert(number, PendingMessage { letter, request: None, was_sent: false });
         number
     }
 
@@ -134,8 +160,11 @@ impl Outbox {
         if conversation.pause.is_some() {
             return;
         }
-        let window = if conversation.probing { 1 } else { self.window };
-        while conversation.in_flight < window {
+        if conversation.in_flight == 0 {
+            conversation.waiting_since = now;
+        }
+        let timeout = conversation.waiting_since + REPLY_WAIT;
+        while conversation.in_flight < conversation.window {
             let Some(number) = conversation.queue.get(conversation.in_flight).copied() else {
                 return;
             };
@@ -146,8 +175,8 @@ impl Outbox {
             conversation.in_flight += 1;
             let id = ids();
             pending.request = Some(id);
-            pending.sent_at = Some(now);
-            self.wake.get_or_insert(now + REPLY_WAIT);
+            pending.was_sent = true;
+            self.wake = Some(self.wake.map_or(timeout, |wake| wake.min(timeout)));
             out.push(SendRequest { id, number, letter: Arc::clone(&pending.letter) });
         }
     }
@@ -187,20 +216,23 @@ impl Outbox {
 
     /// Removes a message that has never been sent. Returns whether it did.
     pub(super) fn withdraw(&mut self, number: u64) -> bool {
-        let is_unsent = self.pending.get(&number).is_some_and(|pending| pending.sent_at.is_none());
+        let is_unsent = self.pending.get(&number).is_some_and(|pending| !pending.was_sent);
         is_unsent && self.remove(number).is_some()
     }
 
     /// Removes an accepted message. Returns false if it was removed before.
-    pub(super) fn accepted(&mut self, number: u64) -> bool {
+    pub(super) fn accepted(&mut self, number: u64, now: Duration) -> bool {
         let Some(pending) = self.pending.get(&number) else {
             return false;
         };
-        if let Some(conversation) = self.conversations.get_mut(&pending.letter.to)
-            && conversation.queue.front() == Some(&number)
-        {
-            conversation.backoff.reset();
-            conversation.probing = false;
+        if let Some(conversation) = self.conversations.get_mut(&pending.letter.to) {
+            if conversation.queue.front() == Some(&number) {
+                conversation.backoff.reset();
+                conversation.waiting_since = now;
+            }
+            if conversation.pause.is_none() && conversation.window < self.window {
+                conversation.window += 1;
+            }
         }
         self.remove(number);
         true
@@ -221,20 +253,26 @@ impl Outbox {
         if pending.request != Some(id) {
             return Refusal::Stale;
         }
-        if !fault.retry {
-            self.remove(number);
-            return Refusal::Final(fault);
-        }
         let Some(conversation) = self.conversations.get_mut(&pending.letter.to) else {
             return Refusal::Stale;
         };
-        if conversation.pause.is_some() {
+        let at = conversation.queue.partition_point(|queued| *queued < number);
+        if !fault.retry {
+            if at == 0 {
+                conversation.waiting_since = now;
+            }
+            self.remove(number);
+            return Refusal::Final(fault);
+        }
+        let awaits_retry = at >= conversation.in_flight;
+        conversation.in_flight = conversation.in_flight.min(at);
+        if awaits_retry || conversation.pause.is_some() {
             return Refusal::AlreadyPaused;
         }
         let required = Duration::from_millis(fault.retry_after_ms.unwrap_or(0));
         let pause = Pause::new(conversation.backoff.next(chance), required, now);
         conversation.pause = Some(pause);
-        conversation.probing = true;
+        conversation.window = 1;
         self.wake_by(pause.until);
         Refusal::Paused(fault, pause.until - now)
     }
@@ -256,11 +294,11 @@ impl Outbox {
     }
 
     /// Resets the state of a lost connection: nothing is in flight, and no conversation pauses.
+    /// Reduced windows stay, because the next node may be overloaded, too.
     pub(super) fn detach(&mut self) {
         for conversation in self.conversations.values_mut() {
             conversation.in_flight = 0;
             conversation.pause = None;
-            conversation.probing = false;
         }
         for pending in self.pending.values_mut() {
             pending.request = None;
@@ -268,7 +306,7 @@ impl Outbox {
         self.wake = None;
     }
 
-    /// Repeats conversations after their pause, or after a timeout without a reply.
+    /// Resumes conversations after their pause, and resends the oldest message after a timeout.
     pub(super) fn due(
         &mut self,
         now: Duration,
@@ -279,21 +317,28 @@ impl Outbox {
             return;
         }
         self.wake = None;
-        let mut again = Vec::new();
+        let (mut again, mut overdue) = (Vec::new(), Vec::new());
         for (name, conversation) in &mut self.conversations {
+            if conversation.pause.take_if(|pause| pause.until <= now).is_some() {
+                again.push(name.clone());
+            }
             if conversation.in_flight == 0 && conversation.pause.is_none() {
                 continue;
             }
-            let oldest = conversation.queue.front().and_then(|number| self.pending.get(number));
-            let silent = oldest.and_then(|pending| pending.sent_at).unwrap_or(now) + REPLY_WAIT;
-            let at = conversation.pause.map_or(silent, |pause| pause.until);
-            if at <= now {
-                conversation.pause = None;
-                conversation.in_flight = 0;
-                again.push(name.clone());
-            } else {
-                self.wake = Some(self.wake.map_or(at, |wake| wake.min(at)));
+            if conversation.wake() <= now
+                && let Some(&number) = conversation.queue.front()
+            {
+                conversation.waiting_since = now;
+                overdue.push(number);
             }
+            let at = conversation.wake();
+            self.wake = Some(self.wake.map_or(at, |wake| wake.min(at)));
+        }
+        overdue.sort_unstable();
+        for number in overdue {
+            let Some(pending) = self.pending.get_mut(&number) else { continue };
+            let id = *pending.request.insert(ids());
+            out.push(SendRequest { id, number, letter: Arc::clone(&pending.letter) });
         }
         self.send_to(again, now, ids, out);
     }
@@ -375,8 +420,8 @@ mod tests {
         outbox.send_next("u:b", ms(0), &mut ids.next(), &mut out);
         assert_eq!(cids(&out), ["a1", "a2", "b1"]);
         out.clear();
-        assert!(outbox.accepted(1));
-        assert!(!outbox.accepted(1));
+        assert!(outbox.accepted(1, ms(0)));
+        assert!(!outbox.accepted(1, ms(0)));
         outbox.send_next("u:a", ms(0), &mut ids.next(), &mut out);
         assert_eq!(cids(&out), ["a3"]);
         outbox.check();
@@ -391,7 +436,7 @@ mod tests {
         outbox.send_next("u:a", ms(0), &mut ids.next(), &mut out);
         assert_eq!(outbox.refused(1, 1, busy(), ms(10), 1.0), Refusal::Paused(busy(), ms(500)));
         assert_eq!(outbox.refused(3, 3, busy(), ms(11), 1.0), Refusal::AlreadyPaused);
-        outbox.accepted(2);
+        outbox.accepted(2, ms(12));
         outbox.push(letter("u:a", "4"));
         out.clear();
         outbox.send_next("u:a", ms(20), &mut ids.next(), &mut out);
@@ -399,7 +444,7 @@ mod tests {
         assert!(out.is_empty());
         outbox.due(ms(510), &mut ids.next(), &mut out);
         assert_eq!(cids(&out), ["1"]);
-        outbox.accepted(1);
+        outbox.accepted(1, ms(515));
         outbox.send_next("u:a", ms(515), &mut ids.next(), &mut out);
         assert_eq!(cids(&out), ["1", "3", "4"]);
         // The reply to an outdated request has no effect.
@@ -427,7 +472,7 @@ mod tests {
             outbox.push(letter(to, cid));
             outbox.send_next(to, ms(0), &mut ids.next(), &mut out);
         }
-        outbox.refused(1, 1, busy(), ms(0), 1.0);
+        outbox.refused(4, 4, busy(), ms(0), 1.0);
         outbox.detach();
         outbox.push(letter("u:a", "5"));
         out.clear();
@@ -468,7 +513,7 @@ mod tests {
         assert_eq!(outbox.wake(), Some(ms(10_000)));
         outbox.due(ms(10_000), &mut ids.next(), &mut out);
         assert_eq!(cids(&out), ["1"]);
-        assert!(outbox.accepted(1));
+        assert!(outbox.accepted(1, ms(10_000)));
         assert_eq!(outbox.len(), 0);
     }
 }

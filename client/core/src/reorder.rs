@@ -11,6 +11,8 @@ use super::protocol::{Entry, Resume, Welcome};
 
 /// Time to wait for missing events before they are requested again.
 const GAP_WAIT: Duration = Duration::from_millis(500);
+/// Maximum number of times that the wait doubles between two `pull` requests, which gives 8 s.
+const DOUBLINGS_MAX: u32 = 4;
 /// Time to wait for further events, so that one acknowledgement covers them all.
 const ACK_WAIT: Duration = Duration::from_millis(20);
 /// Number of stored events that are acknowledged without waiting.
@@ -40,6 +42,8 @@ pub(super) struct ReorderBuffer {
     head: u64,
     stuck_at: Option<u64>,
     pull_at: Option<Duration>,
+    /// Number of `pull` requests since the last event in order, at most `DOUBLINGS_MAX`.
+    pulls: u32,
     ack_at: Option<Duration>,
     /// Error of the newest frame since the last `pull` that may have been an event, but has no
     /// readable number.
@@ -87,6 +91,7 @@ impl ReorderBuffer {
         self.acked = 0;
         self.ack_at = (self.stored > 0).then_some(now + ACK_WAIT);
         self.pull_at = None;
+        self.pulls = 0;
         self.stuck_at = None;
         self.unreadable = None;
         self.head = welcome.head;
@@ -115,6 +120,7 @@ impl ReorderBuffer {
             return Vec::new();
         }
         self.last = n;
+        self.pulls = 0;
         let mut ready = vec![(n, entry)];
         while let Some(next) = self.held.remove(&(self.last + 1)) {
             self.last += 1;
@@ -206,8 +212,10 @@ impl ReorderBuffer {
             due.extend(self.take_ack().map(DueRequest::Ack));
         }
         if self.pull_at.is_some_and(|at| at <= now) {
-            // The reply may be lost, too. Then the client repeats the request.
-            self.pull_at = (self.last < self.head).then_some(now + 2 * GAP_WAIT);
+            // The reply may be lost, too. Retries back off, because a slow node answers them all.
+            self.pulls = (self.pulls + 1).min(DOUBLINGS_MAX);
+            self.pull_at =
+                (self.last < self.head).then_some(now + GAP_WAIT * 2_u32.pow(self.pulls));
             self.unreadable = None;
             due.push(DueRequest::Pull(self.last));
         }

@@ -77,7 +77,7 @@ pub enum Effect {
     Prefer(String),
     /// Adds addresses of nodes for later connections.
     Learn(Vec<String>),
-    /// Sends a frame.
+    /// Sends a frame, encoded by [`Rules::encode`].
     Write(Request),
     /// Stores the position, before any later frame is sent.
     Store(Resume),

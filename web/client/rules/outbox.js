@@ -5,7 +5,7 @@ import { Backoff, Pause } from "./reconnect.js";
 /** @import { Fault, SendRequest } from "./effects.js" */
 /** @import { Rules } from "./rules.js" */
 
-/** Time without a reply after which a message is repeated, in milliseconds. Nodes reply within a few seconds. */
+/** Reply timeout of the oldest message of a conversation, in milliseconds. Nodes reply sooner, even under overload. */
 const REPLY_WAIT = 10_000;
 
 /**
@@ -16,26 +16,35 @@ const REPLY_WAIT = 10_000;
  * @property {SendRequest} params
  * @property {string} [request] Id of the last request with this message on this connection. For older requests, only an
  *   acceptance counts.
- * @property {number} [sentAt] Time of the last request. Undefined if the message has never been sent.
+ * @property {boolean} [wasSent] Whether the message has been sent on any connection.
  */
 
 /**
  * Unanswered messages of one conversation.
  *
  * @typedef {object} Conversation
- * @property {Pending[]} queue Oldest first. The first `inFlight` have been sent on this connection.
+ * @property {Pending[]} queue Oldest first. The first `inFlight` await a reply on this connection.
  * @property {number} inFlight
- * @property {number} window Maximum of `inFlight`. After a refusal, the first message goes alone.
+ * @property {number} window Number of messages in flight at which sending stops, from 1 to the window of the outbox.
+ * @property {number} waitingSince Start of the reply timeout: the last attempt of the oldest message, or the reply to
+ *   its predecessor.
  * @property {Backoff} backoff
  * @property {Pause} [pause]
  */
 
+/** @param {Pending} a @param {Pending} b */
+const oldestFirst = (a, b) => a.number - b.number;
+
+/** Returns the end of the pause, or else of the reply timeout. @param {Conversation} conversation */
+const wakeOf = ({ pause, waitingSince }) => pause?.until ?? waitingSince + REPLY_WAIT;
+
 /**
- * Sends the messages of a conversation in order. After a lost connection, a temporary refusal or a timeout, all
- * unanswered ones are repeated, oldest first.
+ * Sends the messages of a conversation in order. After a lost connection, all unanswered ones are resent, oldest first.
+ * After a timeout, only the oldest is resent.
  *
- * After a refusal, a later message must not overtake the refused one. So the outbox repeats the whole conversation, and
- * the first message goes alone until it is accepted.
+ * A later message must not overtake a refused one. So each attempt names its unanswered predecessor, and after a
+ * temporary refusal the outbox resends from the refused message on. The window then restarts at one message, and grows
+ * by one with each acceptance (slow start).
  */
 export class Outbox {
   /** @type {Map<string, Pending>} By `cid`. */
@@ -64,6 +73,17 @@ export class Outbox {
   }
 
   /**
+   * Returns the `cid` of the previous unanswered message in the same conversation.
+   *
+   * @param {Pending} pending
+   * @returns {string | undefined}
+   */
+  predecessor(pending) {
+    const { queue } = this.#of(pending);
+    return queue[queue.indexOf(pending) - 1]?.params.cid;
+  }
+
+  /**
    * Adds a message at the end of its conversation.
    *
    * @param {SendRequest} params
@@ -75,6 +95,7 @@ export class Outbox {
       queue: [],
       inFlight: 0,
       window: this.#window,
+      waitingSince: 0,
       backoff: new Backoff(this.#rules),
     };
     conversation.queue.push(pending);
@@ -89,14 +110,15 @@ export class Outbox {
     for (const to of conversations) {
       const conversation = this.#conversations.get(to);
       if (!conversation || conversation.pause) continue;
+      if (!conversation.inFlight) conversation.waitingSince = now;
       while (conversation.inFlight < Math.min(conversation.window, conversation.queue.length)) {
         const pending = conversation.queue[conversation.inFlight++];
-        pending.sentAt = now;
+        pending.wasSent = true;
+        this.wake = Math.min(this.wake, wakeOf(conversation));
         out.push(pending);
       }
     }
-    if (out.length && this.wake === Infinity) this.wake = now + REPLY_WAIT;
-    return out.sort((a, b) => a.number - b.number);
+    return out.sort(oldestFirst);
   }
 
   /**
@@ -106,7 +128,7 @@ export class Outbox {
    */
   withdraw(cid) {
     const pending = this.#pending.get(cid);
-    if (!pending || pending.sentAt !== undefined) return false;
+    if (!pending || pending.wasSent) return false;
     this.#remove(pending);
     return true;
   }
@@ -114,10 +136,8 @@ export class Outbox {
   /** Removes an accepted message. @param {Pending} pending */
   accepted(pending) {
     const conversation = this.#of(pending);
-    if (conversation.queue[0] === pending) {
-      conversation.backoff.reset();
-      conversation.window = this.#window;
-    }
+    if (conversation.queue[0] === pending) conversation.backoff.reset();
+    if (!conversation.pause && conversation.window < this.#window) conversation.window++;
     this.#remove(pending);
   }
 
@@ -133,6 +153,10 @@ export class Outbox {
     if (pending.request !== request) return;
     if (!fault.retry) return this.#remove(pending);
     const conversation = this.#of(pending);
+    const at = conversation.queue.indexOf(pending);
+    // The message already awaits a retry, because an earlier one was refused.
+    if (at >= conversation.inFlight) return;
+    conversation.inFlight = at;
     if (conversation.pause) return;
     conversation.pause = new Pause(conversation.backoff.next(), fault.retry_after_ms, this.#rules.now);
     conversation.window = 1;
@@ -151,12 +175,14 @@ export class Outbox {
     this.wake = Math.min(this.wake, pause.until);
   }
 
-  /** Resets the state of a lost connection: nothing is in flight, and no conversation pauses. */
+  /**
+   * Resets the state of a lost connection: nothing is in flight, and no conversation pauses. Reduced windows stay,
+   * because the next node may be overloaded, too.
+   */
   detach() {
     for (const conversation of this.#conversations.values()) {
       conversation.inFlight = 0;
       conversation.pause = undefined;
-      conversation.window = this.#window;
     }
     for (const pending of this.#pending.values()) pending.request = undefined;
     this.wake = Infinity;
@@ -168,17 +194,20 @@ export class Outbox {
     if (this.wake > now) return [];
     this.wake = Infinity;
     const again = [];
+    const overdue = [];
     for (const [to, conversation] of this.#conversations) {
-      if (!conversation.inFlight && !conversation.pause) continue;
-      const at = conversation.pause?.until ?? (conversation.queue[0].sentAt ?? now) + REPLY_WAIT;
-      if (at > now) this.wake = Math.min(this.wake, at);
-      else {
+      if (conversation.pause && conversation.pause.until <= now) {
         conversation.pause = undefined;
-        conversation.inFlight = 0;
         again.push(to);
       }
+      if (!conversation.inFlight && !conversation.pause) continue;
+      if (wakeOf(conversation) <= now) {
+        conversation.waitingSince = now;
+        overdue.push(conversation.queue[0]);
+      }
+      this.wake = Math.min(this.wake, wakeOf(conversation));
     }
-    return this.next(again);
+    return [...overdue.sort(oldestFirst), ...this.next(again)];
   }
 
   /** @param {Pending} pending */
@@ -192,6 +221,7 @@ export class Outbox {
     const conversation = this.#of(pending);
     const at = conversation.queue.indexOf(pending);
     conversation.queue.splice(at, 1);
+    if (at === 0) conversation.waitingSince = this.#rules.now;
     if (at < conversation.inFlight) conversation.inFlight--;
     if (!conversation.queue.length) this.#conversations.delete(pending.params.to);
   }

@@ -5,6 +5,8 @@
 
 /** Time to wait for missing events before they are requested again, in milliseconds. */
 const GAP_WAIT = 500;
+/** Maximum number of times that the wait doubles between two `pull` requests, which gives 8 s. */
+const DOUBLINGS_MAX = 4;
 /** Time to wait for further events, so that one acknowledgement covers them all. */
 const ACK_WAIT = 20;
 /** Number of stored events that are acknowledged without waiting. */
@@ -26,6 +28,8 @@ export class ReorderBuffer {
   /** Newest event in order at the last suspicious `pong`. */
   #stuckAt = -1;
   #pullAt = Infinity;
+  /** Number of `pull` requests since the last event in order, at most `DOUBLINGS_MAX`. */
+  #pulls = 0;
   #ackAt = Infinity;
 
   /** @param {Rules} rules @param {Position} [resume] */
@@ -60,6 +64,7 @@ export class ReorderBuffer {
     this.#acked = 0;
     this.#ackAt = this.#stored ? this.#rules.now + ACK_WAIT : Infinity;
     this.#pullAt = Infinity;
+    this.#pulls = 0;
     this.#stuckAt = -1;
     this.#head = head;
     this.#epoch = epoch;
@@ -91,6 +96,7 @@ export class ReorderBuffer {
       ready.push(next);
       this.#held.delete(++this.#last);
     }
+    this.#pulls = 0;
     // If another gap is left, it gets the full time to close.
     this.#pullAt = this.#held.size ? this.#rules.now + GAP_WAIT : Infinity;
     return ready;
@@ -163,8 +169,9 @@ export class ReorderBuffer {
     const { now } = this.#rules;
     if (this.#ackAt <= now) this.acknowledge();
     if (this.#pullAt > now) return;
-    // The reply may be lost, too. Then the client repeats the request.
-    this.#pullAt = this.#last < this.#head ? now + 2 * GAP_WAIT : Infinity;
+    // The reply may be lost, too. Retries back off, because a slow node answers them all.
+    this.#pulls = Math.min(this.#pulls + 1, DOUBLINGS_MAX);
+    this.#pullAt = this.#last < this.#head ? now + GAP_WAIT * 2 ** this.#pulls : Infinity;
     return this.#last;
   }
 

@@ -423,7 +423,8 @@ export class Rules {
   #writeSends(/** @type {Pending[]} */ sends) {
     for (const pending of sends) {
       const { to, cid } = pending.params;
-      pending.request = this.#requests.write("send", pending.params, ({ re, ok, err }) => {
+      const params = { ...pending.params, after: this.#outbox.predecessor(pending) };
+      pending.request = this.#requests.write("send", params, ({ re, ok, err }) => {
         // Another request may have answered the message before, and the application may have added it again.
         const current = this.#outbox.get(cid);
         if (!re || !current) return;

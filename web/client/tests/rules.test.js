@@ -6,6 +6,8 @@ import { test } from "node:test";
 
 import { Rules } from "../rules/rules.js";
 
+/** @import { Frame } from "../rules/effects.js" */
+
 const folder = new URL("../../../tests/client/", import.meta.url);
 
 /** Arguments of the Rust client that are properties here: the index of the first one, and their names. */
@@ -121,4 +123,72 @@ test("a report of read messages counts after the reply of a node", () => {
   assert.equal(rules.isReported("u:bob", 3), false);
   rules.arrived({ re: "2", ok: {} });
   assert.deepEqual([rules.isReported("u:bob", 3), rules.isReported("u:bob", 4)], [true, false]);
+});
+
+/** Returns a client with the messages 1 to `count`. Its functions return the written `send` and `pull` requests as text. */
+function senderWith(/** @type {number} */ count) {
+  const { rules, frames } = connected();
+  const ids = new Map();
+  const written = () => {
+    const requests = frames().filter(({ op }) => op === "send" || op === "pull");
+    for (const { id, d } of requests) ids.set(d.cid, id);
+    return requests.map(({ op, d }) => (d.cid && d.after ? `${d.cid} after ${d.after}` : (d.cid ?? op))).join(", ");
+  };
+  const receive = (/** @type {Frame} */ frame) => {
+    rules.arrived(frame);
+    return written();
+  };
+  for (let cid = 1; cid <= count; cid++) rules.send(letter(`${cid}`));
+  return {
+    firstAttempts: written(),
+    receive,
+    accept: (/** @type {string} */ cid) => receive({ re: ids.get(cid), ok: { mid: "m", seq: 1, at: 0 } }),
+    refuse: (/** @type {string} */ cid) =>
+      receive({ re: ids.get(cid), err: { code: "rate_limited", message: "", retry: true } }),
+    wait(/** @type {number} */ seconds) {
+      rules.now += seconds * 1_000;
+      rules.arrived({ ev: "pong", d: { head: 0 } });
+      rules.due();
+      return written();
+    },
+  };
+}
+
+test("each attempt names its predecessor, and after a refusal the window grows by one", () => {
+  assert.equal(senderWith(3).firstAttempts, "1, 2 after 1, 3 after 2");
+  const { accept, refuse, wait } = senderWith(12);
+  refuse("1");
+  assert.equal(wait(1), "1");
+  // This late refusal of a first attempt must not start another pause.
+  refuse("2");
+  assert.equal(accept("1"), "2, 3 after 2");
+  assert.equal(accept("2"), "4 after 3, 5 after 4");
+});
+
+test("a refusal resends no earlier message", () => {
+  const { accept, refuse, wait } = senderWith(4);
+  refuse("3");
+  accept("1");
+  assert.equal(wait(1), "");
+  assert.equal(wait(9), "2", "the reply timeout still applies");
+  assert.equal(accept("2"), "3, 4 after 3");
+});
+
+test("the reply timeout restarts with progress, and resends only the oldest message", () => {
+  const { accept, wait } = senderWith(4);
+  wait(9);
+  accept("1");
+  assert.equal(wait(9), "");
+  // Replies to later messages must not hide a lost reply.
+  accept("4");
+  assert.deepEqual([wait(1), wait(9), accept("2")], ["2", "", ""]);
+});
+
+test("pulls back off until a missing event arrives", () => {
+  const { receive, wait } = senderWith(0);
+  for (const n of [3, 1]) {
+    receive({ n, ev: "later", d: {} });
+    const seconds = Array.from({ length: 29 }, (_, i) => i + 1).filter(() => wait(1) === "pull");
+    assert.deepEqual(seconds, [1, 2, 4, 8, 16, 24]);
+  }
 });

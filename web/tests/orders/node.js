@@ -124,7 +124,7 @@ export class Node {
     if (socket !== this.#socket) return;
     if (op === "send") {
       if (this.refusedBodies.has(d.body)) return socket.deliver({ re: id, err: { code: "forbidden", retry: false } });
-      const { to: conv, ...fields } = d;
+      const { to: conv, after, ...fields } = d;
       const { mid, seq, at } = this.accept({ ...fields, conv, from: "ann" });
       reply({ mid, seq, at });
     } else if (op === "ping") socket.deliver({ ev: "pong", d: { head: this.log.length } });

@@ -165,7 +165,7 @@ impl Rules {
         let Some(to) = self.outbox.letter(number).map(|letter| letter.to.clone()) else {
             return;
         };
-        self.outbox.accepted(number);
+        self.outbox.accepted(number, now);
         let seq = accepted.seq;
         fx.push(Effect::Answer { number, result: Ok(accepted) });
         self.raise_watermarks(to.clone(), seq, 0, 0, fx);

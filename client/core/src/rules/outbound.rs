@@ -3,11 +3,25 @@
 use std::time::Duration;
 
 use super::{Acks, Effect, Phase, Purpose, QUEUED_MAX, Rules, connection_lost, increment};
+use crate::frames::{self, Format};
 use crate::outbox::SendRequest;
 use crate::protocol::{Fault, Request};
 use crate::reorder::{DueRequest, PULL_LIMIT};
 
 impl Rules {
+    /// Encodes the request of an [`Effect::Write`]. Unlike [`frames::encode`], adds `after` to a
+    /// message with an unanswered predecessor, so that an overloaded node keeps their order.
+    #[must_use]
+    pub fn encode(&self, request: &Request, format: Format) -> Vec<u8> {
+        if let Request::Send { id, letter } = request
+            && let Some(Purpose::Send(number)) = self.in_flight.get(id)
+            && let Some(after) = self.outbox.predecessor(*number)
+        {
+            return frames::encode_send_after(*id, letter, after, format);
+        }
+        frames::encode(request, format)
+    }
+
     pub(super) fn due_live(&mut self, now: Duration, fx: &mut Vec<Effect>) {
         if self.ping_at <= now {
             self.ping_at = now + self.ping_interval();

@@ -7,6 +7,7 @@ mod properties;
 mod recorder;
 mod scripts;
 mod simulation;
+mod slow_node;
 mod unreadable_frames;
 
 use std::sync::{Arc, Mutex};
@@ -110,6 +111,18 @@ async fn two_users_chat_in_json() {
 #[tokio::test]
 async fn two_users_chat_in_msgpack() {
     chat_in(Format::Msgpack).await;
+}
+
+#[tokio::test]
+async fn pipelined_messages_name_their_predecessors_in_both_formats() {
+    for format in [Format::Json, Format::Msgpack] {
+        let model = Model::new();
+        let urls = [model.node("a").await];
+        let (alice, _hers) = Client::connect(Options { format, ..options(&urls, "alice") });
+        assert_eq!(seqs(send_numbered(&alice, 3)).await, [1, 2, 3]);
+        let world = model.world();
+        assert_eq!(world.predecessors[..2], world.sends[..2]);
+    }
 }
 
 #[tokio::test]

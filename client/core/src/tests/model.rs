@@ -26,6 +26,8 @@ pub(super) struct World {
     pub(super) epoch: u32,
     /// `cid` of each `send` request, in order.
     pub(super) sends: Vec<String>,
+    /// `after` of each `send` request that has one, in order.
+    pub(super) predecessors: Vec<String>,
     /// Number of messages to refuse with `retry`.
     pub(super) refuse_messages: u32,
     /// Number of messages to store without a reply.
@@ -213,6 +215,7 @@ impl Model {
         let text = |key: &str| d[key].as_str().unwrap().to_owned();
         let (cid, to) = (text("cid"), text("to"));
         world.sends.push(cid.clone());
+        world.predecessors.extend(d["after"].as_str().map(str::to_owned));
         if world.refuse_messages > 0 {
             world.refuse_messages -= 1;
             let fault = json!({"code": "unavailable", "message": "no majority", "retry": true,

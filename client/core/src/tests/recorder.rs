@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::events::{Event, Why};
-use crate::frames::{Format, decode, encode};
+use crate::frames::{Format, decode};
 use crate::protocol::{Fault, Letter, Resume};
 use crate::rules::{Effect, Rules, Settings};
 
@@ -185,7 +185,8 @@ impl Recorder {
             Effect::Prefer(url) => json!({"do": "prefer", "url": url}),
             Effect::Learn(urls) => json!({"do": "learn", "urls": urls}),
             Effect::Write(request) => {
-                let frame: Value = serde_json::from_slice(&encode(request, Format::Json)).unwrap();
+                let bytes = self.rules.encode(request, Format::Json);
+                let frame: Value = serde_json::from_slice(&bytes).unwrap();
                 json!({"do": "write", "frame": frame})
             }
             // The JavaScript client stores the position together with the events, before `ack`.
