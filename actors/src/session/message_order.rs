@@ -180,10 +180,10 @@ impl<E> Default for Order<E> {
 
 impl<E: SendError> Order<E> {
     /// Identifies an arriving message. `after` is the predecessor that it names.
-    pub fn mark(&mut self, to: &Conversation, cid: &Cid, after: Option<&Cid>) -> Mark {
+    pub fn mark(&mut self, to: &Conversation, cid: &Cid, after: Option<&str>) -> Mark {
         self.turns += 1;
-        let (to, cid) = (hash(to), hash(cid));
-        let after = after.map(|after| id_of(to, hash(after)));
+        let (to, cid) = (hash(to), hash(&cid.as_str()));
+        let after = after.map(|after| id_of(to, hash(&after)));
         Mark { to, cid, turn: self.turns, after, joins: self.in_flight.contains(&id_of(to, cid)) }
     }
 
@@ -250,6 +250,10 @@ impl<E: SendError> Order<E> {
             Some(after) => self.in_flight.contains(&after) || self.stored.contains(&after),
             None => hold.is_none_or(|hold| hold.lets_in(mark)),
         };
+        if !is_in_order && mark.after.is_some() {
+            // A client can queue a stored message again. Its successors must wait, too.
+            self.stored.retain(|id| *id != mark.id());
+        }
         let (stop, until) = match (&self.paused, hold) {
             (Some(stop), _) => (Stop::clone(stop), stop.retry_at),
             (None, _) if is_in_order => return Ok(()),

@@ -46,7 +46,7 @@ pub(super) struct SendMessageRequest {
 
 /// Reads a [`SendMessageRequest`], with its predecessor. Unlike other requests, it must not repeat
 /// a field.
-pub(super) fn read_draft(d: Field<'_>) -> Result<(Draft, Option<Cid>), Error> {
+pub(super) fn read_draft(d: Field<'_>) -> Result<(Draft, Option<Box<str>>), Error> {
     let names = ["to", "cid", "after", "kind", "body", "reply_to", "client", "ttl_s", "urgent"];
     let found = d.value()?.scan(&names).ok_or_else(|| d.must_be("an object"))?;
     if let Some(index) = found.repeated {
@@ -56,8 +56,9 @@ pub(super) fn read_draft(d: Field<'_>) -> Result<(Draft, Option<Cid>), Error> {
         found.values.map(|value| value.filter(|value| !value.is_null()));
     let fields = DraftFields { to, kind, body, reply_to, client, ttl_s, urgent };
     let draft = fields.validate(field::cid(Field::new("cid", cid)), BODY_BYTES_MAX)?;
-    let after = field::optional(field::cid)(Field::new("after", after))?;
-    if after.as_ref() == Some(&draft.cid) {
+    // Any string is valid, so that one malformed `cid` does not fail the next message for good.
+    let after = field::optional(|it| it.string().map(Box::from))(Field::new("after", after))?;
+    if after.as_deref() == Some(draft.cid.as_str()) {
         return Err(wrong("after", "the `cid` of an earlier message"));
     }
     Ok((draft, after))

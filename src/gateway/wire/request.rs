@@ -1,6 +1,6 @@
 //! Request decoder: reads the requests of clients from their frames.
 
-use actors::ids::{Cid, DeviceId, Number};
+use actors::ids::{DeviceId, Number};
 use actors::message::group;
 
 use super::delivery::PullRequest;
@@ -51,7 +51,7 @@ pub(crate) enum Request {
     /// `pull`
     Pull(PullRequest),
     /// `send`, with the `cid` of the predecessor that it names.
-    Send(Box<Draft>, Option<Cid>),
+    Send(Box<Draft>, Option<Box<str>>),
     /// `read`
     Read(MarkReadRequest),
     /// `erase`

@@ -17,7 +17,7 @@ use super::oracle::SentMessage;
 
 const WAKE: (u64, u64) = (20_000, 200_000);
 /// Time without a reply after which a client disconnects, in microseconds.
-const PATIENCE: u64 = 6_000_000;
+const PATIENCE: u64 = 10_000_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Line {
@@ -35,6 +35,8 @@ pub(crate) struct Client {
     pub(crate) connection: u64,
     pub(crate) node: (usize, u64),
     epoch: Option<Epoch>,
+    /// Whether the backlog has arrived on this connection.
+    is_live: bool,
     pub(crate) stored: u64,
     /// Messages without a final reply, oldest first.
     pub(crate) outbox: VecDeque<(Cid, UserId)>,
@@ -46,9 +48,7 @@ pub(crate) struct Client {
     /// Other users whose presence the client watches, and their online status.
     friends: BTreeMap<UserId, bool>,
     watches: BTreeSet<RequestRef>,
-    /// Current round of each conversation. A new round begins after a refusal.
-    rounds: BTreeMap<UserId, u32>,
-    /// Conversations with a refused message and outstanding replies.
+    /// Conversations with a refused message, until their messages are sent again.
     held: BTreeSet<UserId>,
     next_request: u32,
     written: u64,
@@ -72,6 +72,7 @@ impl Client {
             connection: 0,
             node: (0, 0),
             epoch: None,
+            is_live: false,
             stored: 0,
             outbox: VecDeque::new(),
             requests: BTreeMap::new(),
@@ -79,7 +80,6 @@ impl Client {
             misuses: BTreeSet::new(),
             friends: BTreeMap::new(),
             watches: BTreeSet::new(),
-            rounds: BTreeMap::new(),
             held: BTreeSet::new(),
             next_request: 0,
             written: 0,
@@ -123,6 +123,7 @@ impl Client {
         if self.acked < self.sent {
             self.acknowledge(env);
         }
+        self.resend_refused(env);
         if !to.is_empty() && self.outbox.len() < 20 {
             for _ in 0..env.rng.below(4) {
                 let to = match &env.oracle.group_model {
@@ -226,12 +227,12 @@ impl Client {
     pub(crate) fn dropped(&mut self) {
         self.line = Line::Offline;
         self.connection = 0;
+        self.is_live = false;
         self.requests.clear();
         self.calls.clear();
         self.misuses.clear();
         self.watches.clear();
         self.friends.values_mut().for_each(|online| *online = false);
-        self.rounds.clear();
         self.held.clear();
     }
 
@@ -272,7 +273,7 @@ impl Client {
         self.next_request += 1;
         let request = RequestRef(self.next_request);
         self.requests.insert(request, (cid.clone(), to.clone()));
-        let round = self.rounds.get(&to).copied().unwrap_or_default();
+        let after = self.predecessor(cid, &to).filter(|_| env.plant != Plant::OmitsPredecessor);
         let mut sent_as = cid.clone();
         if env.plant == Plant::ChangesCid && env.rng.one_in(2) {
             sent_as = Cid::parse(&format!("{cid}-{}", self.connection)).unwrap();
@@ -290,7 +291,13 @@ impl Client {
             cid: sent_as,
             content: Arc::new(content),
         };
-        self.say(Up::Send(request, send, round), env);
+        self.say(Up::Send(request, send, after), env);
+    }
+
+    /// Returns the unanswered message before this one in its conversation.
+    fn predecessor(&self, cid: &Cid, to: &UserId) -> Option<Cid> {
+        let newest_first = self.outbox.iter().rev().filter(|(_, other)| other == to);
+        newest_first.map(|(cid, _)| cid).skip_while(|other| *other != cid).nth(1).cloned()
     }
 
     /// Handles a frame from the node.
@@ -312,7 +319,8 @@ impl Client {
             Output::Sent { request, result } => self.answered(request, result, env),
             Output::Unavailable | Output::Close(_) => self.hang_up(env),
             Output::Refused(refusal) => panic!("{} was refused: {refusal}", self.user),
-            Output::CaughtUp { .. } | Output::Changed(_) => {}
+            Output::CaughtUp { .. } => self.is_live = true,
+            Output::Changed(_) => {}
             Output::Answered { request, answer } if self.watches.remove(&request) => match answer {
                 Ok(Answer::Presence(told)) => {
                     self.friends.extend(told.into_iter().map(|(user, it)| (user, it.online)));
@@ -372,19 +380,16 @@ impl Client {
             Err(refusal) => {
                 assert!(refusal.retry(), "{cid}: {refusal}");
                 env.counts.refused += u64::from(env.cut_off(self.node.0).is_some());
-                self.held.insert(to.clone());
+                self.held.insert(to);
             }
-        }
-        let on_its_way = self.requests.values().any(|(_, other)| *other == to);
-        if !on_its_way && self.held.remove(&to) {
-            self.begin_anew(&to, env);
         }
     }
 
-    /// Starts a new round: repeats all messages of a conversation, oldest first.
-    fn begin_anew(&mut self, to: &UserId, env: &mut Environment) {
-        *self.rounds.entry(to.clone()).or_default() += 1;
-        for (cid, to) in self.outbox.clone().into_iter().filter(|(_, other)| other == to) {
+    /// Sends the messages of each held conversation again, oldest first, once all have a reply.
+    fn resend_refused(&mut self, env: &mut Environment) {
+        let is_due = |to: &UserId| self.requests.values().all(|(_, other)| other != to);
+        let due: Vec<UserId> = self.held.extract_if(.., is_due).collect();
+        for (cid, to) in self.outbox.clone().into_iter().filter(|(_, to)| due.contains(to)) {
             self.post(&cid, to, env);
         }
     }
@@ -400,7 +405,7 @@ impl Client {
             assert_eq!(entry.n.0, self.sent + 1, "entries on a connection must be in order");
             self.sent = entry.n.0;
             self.stored = self.stored.max(entry.n.0);
-            env.oracle.saw(&self.user, entry);
+            env.oracle.saw(&self.user, &self.with_own_body(entry.clone()));
         }
         if env.rng.one_in(2) {
             self.acknowledge(env);
@@ -419,6 +424,17 @@ impl Client {
             }
             _ => {}
         }
+    }
+
+    /// Fills in the body of an own message, which leaders omit after the backlog.
+    fn with_own_body(&self, mut entry: Entry) -> Entry {
+        if let EntryKind::Sent { device, cid, content, .. } = &mut entry.what
+            && content.body.is_empty()
+        {
+            assert!(self.is_live && *device == self.device, "the copy of {cid} lacks its body");
+            Arc::make_mut(content).body = cid.as_str().into();
+        }
+        entry
     }
 
     fn acknowledge(&mut self, env: &mut Environment) {

@@ -7,8 +7,10 @@ use super::world::{MS, SECOND, World};
 
 /// Time for which a packet waits in the queue of a thin link, in microseconds.
 const THIN_QUEUE: u64 = 300 * MS;
+/// Time that log entries take to a follower under overload, in microseconds.
+const SLOW_COMMIT: u64 = 3_500 * MS;
 
-/// Lasting fault of a machine, or of the link between two.
+/// Lasting fault of a machine, of the link between two, or of the whole cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Defect {
     /// No disk operation ends.
@@ -27,6 +29,8 @@ pub(crate) enum Defect {
     CutOneWay(usize, usize),
     /// The link is cut for half of the time.
     FlappingLink(usize, usize),
+    /// All commits take seconds, nodes refuse messages, and the send queues of clients stall.
+    Overload,
 }
 
 /// Present defects, by number.
@@ -47,6 +51,11 @@ impl Defects {
     pub(crate) fn queue(&self, from: usize, to: usize) -> u64 {
         let is_thin = self.has(Defect::ThinLinks(from)) || self.has(Defect::ThinLinks(to));
         if is_thin { THIN_QUEUE } else { 0 }
+    }
+
+    /// Returns the additional time that log entries take to a follower, in microseconds.
+    pub(crate) fn replication_delay(&self) -> u64 {
+        if self.has(Defect::Overload) { SLOW_COMMIT } else { 0 }
     }
 
     /// Returns the directions in which no packet passes.

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use actors::clock;
 use actors::facts::Records;
-use actors::ids::{Conversation, DeviceId, GroupId, MessageId, Number, Seq};
+use actors::ids::{Cid, Conversation, DeviceId, GroupId, MessageId, Number, Seq};
 use actors::ids::{ShardId, Timestamp, UserId};
 use actors::level::NEWEST;
 use actors::mailbox::rules::LARGE_GROUP;
@@ -38,6 +38,8 @@ pub(crate) enum Plant {
     AnswersEarly,
     /// A client repeats a message with a different `cid`.
     ChangesCid,
+    /// Clients name no predecessors, so the order rests on the timer of the hold.
+    OmitsPredecessor,
     /// A mailbox reports every `cid` as unused.
     SaysFree,
     /// The disk loses synced data.
@@ -73,7 +75,7 @@ impl Plant {
         if self == Self::Rule(Mutant::KeepsShardsWhenUnfit) {
             return true;
         }
-        self == Self::Nothing
+        matches!(self, Self::Nothing | Self::OmitsPredecessor)
     }
 }
 
@@ -83,8 +85,8 @@ pub(crate) enum Up {
     Ack(Number),
     Read(Conversation, Seq),
     Alive,
-    /// Message with the round of its conversation. A new round begins after a refusal.
-    Send(RequestRef, Send, u32),
+    /// Message with its unanswered predecessor.
+    Send(RequestRef, Send, Option<Cid>),
     /// Group request.
     Call(RequestRef, GroupId, Call),
     /// Presence subscriptions.
@@ -214,6 +216,8 @@ pub(crate) struct Counts {
     pub(crate) sent_away: u64,
     /// Runs in which all messages arrived while a minority had defects.
     pub(crate) outlasted: u64,
+    /// Messages that were confirmed during a lasting overload.
+    pub(crate) confirmed_late: u64,
 }
 
 impl Counts {
@@ -244,6 +248,7 @@ impl Counts {
         self.unfit += other.unfit;
         self.sent_away += other.sent_away;
         self.outlasted += other.outlasted;
+        self.confirmed_late += other.confirmed_late;
     }
 
     /// Returns whether all counters are above 0.
@@ -264,7 +269,7 @@ impl Counts {
         let of_users = [self.notices, self.copies, self.presence, self.typing];
         let of_operators =
             [self.weeks_off, self.risen, self.versions, self.discards, self.zones_lost];
-        let of_defects = [self.unfit, self.sent_away, self.outlasted];
+        let of_defects = [self.unfit, self.sent_away, self.outlasted, self.confirmed_late];
         let all = all.iter().chain(&of_clients).chain(&of_users).chain(&of_operators);
         all.chain(&of_defects).all(|count| *count > 0)
     }
@@ -389,9 +394,11 @@ impl Environment {
         Some(event)
     }
 
-    /// Schedules a frame from or to a client, in order.
+    /// Schedules a frame from or to a client, in order. Under overload, the send queue of a
+    /// client stalls now and then.
     pub(crate) fn socket(&mut self, client: usize, up: bool, event: Event) {
-        let delay = self.rng.between(100, 3_000);
+        let stalls = up && self.defects.has(Defect::Overload) && self.rng.one_in(12);
+        let delay = self.rng.between(100, if stalls { 5_000_000 } else { 3_000 });
         let newest = self.sockets.entry((client, up)).or_default();
         *newest = (self.now + delay).max(*newest + 1);
         let when = *newest;

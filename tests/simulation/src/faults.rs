@@ -49,10 +49,11 @@ pub(crate) enum Fault {
     ThinLinks,
     CutLink,
     FlappingLink,
+    Overload,
 }
 
 /// Number of kinds.
-pub(crate) const KINDS: usize = 20;
+pub(crate) const KINDS: usize = 21;
 
 /// All kinds in the order of their counters, with their weights. The defects are last.
 pub(crate) const TURNS: [(Fault, usize); KINDS] = [
@@ -76,6 +77,7 @@ pub(crate) const TURNS: [(Fault, usize); KINDS] = [
     (Fault::ThinLinks, 1),
     (Fault::CutLink, 1),
     (Fault::FlappingLink, 1),
+    (Fault::Overload, 1),
 ];
 
 /// Fault generator of a run.
@@ -158,6 +160,7 @@ impl World {
             Fault::SlowDisk => self.impair_for_a_while(Defect::SlowDisk(one)),
             Fault::Starved => self.impair_for_a_while(Defect::Starved(one)),
             Fault::ThinLinks => self.impair_for_a_while(Defect::ThinLinks(one)),
+            Fault::Overload => self.impair_for_a_while(Defect::Overload),
             Fault::CutLink | Fault::FlappingLink if one == other => return false,
             Fault::CutLink => self.impair_for_a_while(Defect::CutLink(one, other)),
             Fault::FlappingLink => self.impair_for_a_while(Defect::FlappingLink(one, other)),

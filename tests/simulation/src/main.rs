@@ -19,6 +19,7 @@ mod network;
 mod node;
 mod operator;
 mod oracle;
+mod overload;
 mod planted_bugs;
 mod progress;
 mod sockets;

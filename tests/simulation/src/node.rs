@@ -405,13 +405,14 @@ impl Node {
     ) {
         let to = index_of(to);
         let queue = if class == Class::Control { 0 } else { env.defects.queue(self.index, to) };
+        let overload = if class == Class::Control { 0 } else { env.defects.replication_delay() };
         for packet in packets.extract_if(.., |packet| matches!(packet, Packet::Raft(..))) {
             if env.rng.between(0, 1000) < env.network.loss_in_1000 {
                 continue;
             }
             let copies = if env.rng.one_in(100) { 2 } else { 1 };
             for _ in 0..copies {
-                let delay = queue + Network::delay(&mut env.rng);
+                let delay = queue + overload + Network::delay(&mut env.rng);
                 let at = At::Raft(self.index, packet.clone());
                 env.after(delay, Event::Node(to, 0, at));
             }

@@ -47,6 +47,7 @@ pub(crate) fn planted() -> Vec<PlantedBug> {
         bug(Plant::MinorityAnswers, 4, 20, "a minority acknowledged"),
         bug(Plant::PushesEarly, 0, 20, "is delivered but not committed"),
         bug(Plant::ChangesCid, 0, 10, "no client sent"),
+        bug(Plant::OmitsPredecessor, 0, 40, "after a later message"),
         bug(Plant::SaysFree, 4, 10, "accepted for two messages"),
         bug(Plant::DiskLies, 5, 40, "out of range"),
         bug(Plant::LosesEnvelopes, 0, 10, "did not settle"),

@@ -1,15 +1,18 @@
-//! Sockets: client connections of a simulated node, with the production session rules.
+//! Sockets: client connections of a simulated node, with the production session and order rules.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
-use actors::ids::{SessionId, UserId};
+use actors::ids::{Cid, SessionId};
 use actors::inbox::{Inbox, inbox};
-use actors::message::Refusal;
+use actors::message::{Refusal, Send};
 use actors::packet::{Answer, Question, ShardEvent, Verdict};
 use actors::router::Inbound;
+use actors::session::message_order::{Cause, Mark, Order, SendError};
 use actors::session::{Output as Told, RequestRef, Session};
 
+use super::defects::Defect;
 use super::environment::{At, Environment, Event, Plant, Up};
 use super::host::Recipient;
 use super::node::Node;
@@ -27,11 +30,28 @@ pub(crate) struct Socket {
     pub(crate) counted: usize,
     pub(crate) client: usize,
     pub(crate) connection: u64,
-    /// Unanswered requests: recipient, and round of the client.
-    asked: BTreeMap<RequestRef, (UserId, u32)>,
-    /// Lowest valid round of each conversation. The host refuses earlier rounds, as a gateway does
-    /// after a refusal.
-    rounds: BTreeMap<UserId, u32>,
+    /// Messages in flight.
+    asked: BTreeMap<RequestRef, Mark>,
+    /// No ping extends its holds, as if each pong overtook the client's send queue.
+    order: Order<Refused>,
+}
+
+/// Refusal of a message. Simulated clients choose their own time for the next attempt.
+#[derive(Debug, Clone, Copy)]
+struct Refused(Refusal);
+
+impl SendError for Refused {
+    fn missing_predecessor() -> Self {
+        Self(Refusal::Overloaded)
+    }
+
+    fn retry_after(&self) -> Option<Duration> {
+        self.0.retry().then_some(Duration::ZERO)
+    }
+
+    fn with_retry_after(&self, _: Duration) -> Self {
+        *self
+    }
 }
 
 pub(crate) enum Frame {
@@ -44,10 +64,10 @@ impl Node {
         let (sender, events) = inbox();
         let id = self.router.open_session(sender);
         let session = Session::new(id, env.shards, Arc::clone(&self.limits));
-        let (frames, asked, rounds) = (VecDeque::new(), BTreeMap::new(), BTreeMap::new());
+        let (frames, asked, order) = (VecDeque::new(), BTreeMap::new(), Order::default());
         let counted = 0;
         let socket =
-            Socket { session, id, frames, events, counted, client, connection, asked, rounds };
+            Socket { session, id, frames, events, counted, client, connection, asked, order };
         self.sockets.insert(id.count, socket);
         let tick = At::SessionTick(id.count);
         env.after(SESSION_TICK, Event::Node(self.index, self.boot, tick));
@@ -97,16 +117,12 @@ impl Node {
             }
             None => return,
         };
-        if let Up::Send(request, send, round) = &up {
-            let to = send.to.owner();
-            if socket.rounds.get(&to).is_some_and(|now| round < now) {
-                let result = Err(Refusal::Unavailable);
-                let told = Told::Sent { request: *request, result };
-                let (client, connection) = (socket.client, socket.connection);
-                let frame = Event::Client(client, connection, Box::new(told));
-                return env.socket(client, false, frame);
-            }
-            socket.asked.insert(*request, (to, *round));
+        if let Up::Send(request, send, after) = &up
+            && let Err(Refused(refusal)) = socket.admit(*request, send, after.as_ref(), now, env)
+        {
+            let told = Told::Sent { request: *request, result: Err(refusal) };
+            let frame = Event::Client(socket.client, socket.connection, Box::new(told));
+            return env.socket(socket.client, false, frame);
         }
         let gone = matches!(up, Up::Gone);
         self.session(count, env, |session, out| match up {
@@ -154,7 +170,7 @@ impl Node {
                 Told::Unwatch(shard) => self.router.unwatch(socket.id, shard),
                 output => {
                     if let Told::Sent { request, result } = &output {
-                        socket.answered(*request, result.is_err());
+                        socket.answered(*request, result.err(), now);
                     }
                     let frame = Event::Client(socket.client, socket.connection, Box::new(output));
                     env.socket(socket.client, false, frame);
@@ -165,11 +181,30 @@ impl Node {
 }
 
 impl Socket {
-    fn answered(&mut self, request: RequestRef, refused: bool) {
-        if let Some((to, round)) = self.asked.remove(&request).filter(|_| refused) {
-            let now = self.rounds.entry(to).or_default();
-            *now = (*now).max(round + 1);
+    /// Checks the order of a message. An overloaded node also refuses some at random.
+    fn admit(
+        &mut self,
+        request: RequestRef,
+        send: &Send,
+        after: Option<&Cid>,
+        now: Duration,
+        env: &mut Environment,
+    ) -> Result<(), Refused> {
+        let mark = self.order.mark(&send.to, &send.cid, after.map(Cid::as_str));
+        self.order.may(mark, now)?;
+        if env.defects.has(Defect::Overload) && env.rng.one_in(8) {
+            let refused = Refused(Refusal::Overloaded);
+            self.order.put_off(mark, &refused, Cause::NoSlot, now);
+            return Err(refused);
         }
+        self.order.under_way(mark);
+        self.asked.insert(request, mark);
+        Ok(())
+    }
+
+    fn answered(&mut self, request: RequestRef, refusal: Option<Refusal>, now: Duration) {
+        let mark = self.asked.remove(&request).expect("each message gets one reply");
+        self.order.answered(mark, refusal.map(Refused).as_ref(), now);
     }
 }
 

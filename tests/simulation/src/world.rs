@@ -107,6 +107,11 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         world.heal();
         drained = world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
     }
+    if drained && scenario.plant.has_defects() && scenario.seed.is_multiple_of(3) {
+        world.overload();
+        world.heal();
+        drained = world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
+    }
     if !drained {
         if scenario.plant == Plant::Nothing {
             world.explain();
