@@ -41,7 +41,7 @@ use testkit::cluster::{Preset, Program};
 
 use self::load::Load;
 use self::nodes::Nodes;
-use self::parts::Part;
+use self::parts::{Part, overload};
 use self::report::{Page, Section};
 
 /// Measures speed and memory use of clusters that it starts itself, and writes a report.
@@ -51,7 +51,7 @@ use self::report::{Page, Section};
 #[derive(Parser)]
 #[command(group = clap::ArgGroup::new("parts").required(true))]
 struct Arguments {
-    /// Measure all parts except accounts, backup, baseline and counts.
+    /// Measure all parts except accounts, backup, baseline, counts and overload.
     #[arg(long, group = "parts")]
     all: bool,
     /// Measure only these parts.
@@ -75,6 +75,8 @@ struct Arguments {
     /// with --quick 5].
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=86_400))]
     absence: Option<u32>,
+    #[command(flatten)]
+    overload: overload::Options,
     /// Path of another `rookery` program, for the parts `baseline` and `counts`.
     #[arg(long, required_if_eq("only", "baseline"))]
     baseline: Option<PathBuf>,
@@ -124,6 +126,7 @@ pub(crate) struct Stage {
     pub(crate) accounts: Vec<usize>,
     /// Time for which a node is absent, in seconds.
     pub(crate) absence: u32,
+    pub(crate) overload: overload::Options,
     /// Maximum number of open files in each process.
     pub(crate) files: u64,
 }
@@ -250,6 +253,7 @@ fn stage(arguments: &Arguments) -> anyhow::Result<Stage> {
         baseline: arguments.baseline.as_ref().map(std::path::absolute).transpose()?,
         accounts,
         absence: arguments.absence.unwrap_or(if arguments.quick { 5 } else { 120 }),
+        overload: arguments.overload.clone(),
         files: raise_file_limit(),
     })
 }
@@ -266,6 +270,9 @@ fn command(arguments: &Arguments) -> String {
     command.extend(arguments.accounts.iter().map(|count| format!(" --accounts {count}")));
     command.extend(arguments.absence.map(|seconds| format!(" --absence {seconds}")));
     command.extend(arguments.baseline.iter().map(|path| format!(" --baseline {}", path.display())));
+    if arguments.only.contains(&Part::Overload) {
+        command += &arguments.overload.arguments();
+    }
     if arguments.quick {
         return command + " --quick";
     }

@@ -315,7 +315,7 @@ impl Nodes {
         self.nodes[index].process.as_ref().context("the node is not running")
     }
 
-    fn processes(&self) -> impl Iterator<Item = &NodeProcess> {
+    pub(crate) fn processes(&self) -> impl Iterator<Item = &NodeProcess> {
         self.nodes.iter().filter_map(|node| node.process.as_ref())
     }
 

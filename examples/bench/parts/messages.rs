@@ -130,7 +130,7 @@ pub(crate) async fn latency(stage: &Stage) -> anyhow::Result<Found> {
         series: vec![line("p50", 1), line("p99", 2)],
     });
     found.charts.push(Chart {
-        file: "overload",
+        file: "check-marks",
         title: "Check marks by message rate, three nodes".to_owned(),
         x: ("msg/s due", Scale::Linear),
         y: ("check marks/s while sending", Scale::Linear),

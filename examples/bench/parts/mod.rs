@@ -16,6 +16,7 @@ mod kernel_events;
 mod machine_limits;
 mod media;
 mod messages;
+pub(crate) mod overload;
 mod shards;
 mod thread_shares;
 mod variants;
@@ -35,6 +36,8 @@ pub(crate) enum Part {
     Throughput,
     /// Latency by message rate, up to overload.
     Latency,
+    /// Starved nodes at 2, 5 and 10 times their capacity. Takes ten minutes, so --all leaves it out.
+    Overload,
     /// Messages stored for offline users, and delivered later.
     Offline,
     /// Groups of 10, 100 and 1,000 members.
@@ -114,7 +117,8 @@ impl Part {
     pub(crate) fn title(self) -> &'static str {
         match self {
             Self::Throughput => "Throughput",
-            Self::Latency => "Latency and overload",
+            Self::Latency => "Latency",
+            Self::Overload => "Overload",
             Self::Offline => "Offline users",
             Self::Groups => "Groups",
             Self::Cpu => "CPU time per message",
@@ -156,6 +160,14 @@ impl Part {
                  those that arrived during the measurement. *Refused temporarily* counts\n\
                  refusals with `retry: true`, which the clients repeat. Every message must\n\
                  still arrive once and in order."
+            }
+            Self::Overload => {
+                "Three nodes with a CPU limit, and 60 pairs of Rust clients. A closed loop gives the\n\
+                 capacity. Then the senders offer a multiple of it at fixed times, and withdraw\n\
+                 unsent messages at the end. Each row is one run on a new cluster. Journal bytes are\n\
+                 those of all nodes until the backlog is gone, and memory is that of the largest\n\
+                 node. Three quiet users each send one message at a time. *Normal after* is the time\n\
+                 from the end of the backlog to their last slow check mark."
             }
             Self::Offline => {
                 "50 receivers are offline while 50 senders keep 64 messages unanswered each.\n\
@@ -284,6 +296,7 @@ impl Part {
         match self {
             Self::Throughput => messages::throughput(stage).await,
             Self::Latency => messages::latency(stage).await,
+            Self::Overload => overload::overload(stage).await,
             Self::Offline => messages::offline(stage).await,
             Self::Groups => messages::groups(stage).await,
             Self::Cpu => connections::cpu(stage).await,

@@ -107,6 +107,18 @@ pub async fn slowed<T>(
     done
 }
 
+/// Returns the number of bytes that a node has appended to its journal since its start.
+#[must_use]
+pub fn journal_bytes(process: Pid) -> u64 {
+    let written = |thread: fs::DirEntry| {
+        let read = |file| fs::read_to_string(thread.path().join(file)).ok();
+        read("comm").filter(|name| name.trim_end() == "journal")?;
+        read("io")?.lines().find_map(|line| line.strip_prefix("wchar: ")?.parse::<u64>().ok())
+    };
+    let threads = fs::read_dir(format!("/proc/{process}/task"));
+    threads.into_iter().flatten().flatten().filter_map(written).sum()
+}
+
 pub(super) fn suspend(process: Pid, suspended: bool) {
     let signal = if suspended { Signal::STOP } else { Signal::CONT };
     let _already_ended = kill_process(process, signal);

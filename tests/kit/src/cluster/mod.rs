@@ -4,6 +4,7 @@
 
 pub mod commands;
 pub mod config_edit;
+pub mod cpu_limit;
 pub mod defects;
 pub mod disks;
 pub mod faulty_cluster;
