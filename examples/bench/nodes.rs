@@ -14,6 +14,7 @@ use rookery::admin::{ClusterView, ShardView};
 use rustix::process::Signal;
 use tempfile::TempDir;
 use testkit::cluster::NodeProcess;
+use testkit::cluster::disks::journal_end;
 use testkit::cluster::ports::{Addresses, Block, NODES_MAX};
 use testkit::cluster::probe::get;
 use testkit::costs::processor_seconds;
@@ -309,6 +310,11 @@ impl Nodes {
     /// Returns the disk space of a node's copies of files.
     pub(crate) fn file_bytes(&self, index: usize) -> u64 {
         disk_bytes(&self.dir.path().join(&self.nodes[index].name).join("media/files"))
+    }
+
+    /// Returns the bytes that all nodes have appended to their journals.
+    pub(crate) fn journal_bytes(&self) -> std::io::Result<u64> {
+        self.nodes.iter().map(|node| journal_end(&self.dir.path().join(&node.name))).sum()
     }
 
     fn process(&self, index: usize) -> anyhow::Result<&NodeProcess> {

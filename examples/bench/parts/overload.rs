@@ -8,7 +8,6 @@ use actors::clock;
 use clap::value_parser;
 use testkit::cluster::NodeProcess;
 use testkit::cluster::cpu_limit::CpuLimit;
-use testkit::cluster::disks::journal_bytes;
 use testkit::deadline::PATIENCE;
 use tokio::task::LocalSet;
 use tokio::time::sleep;
@@ -158,13 +157,13 @@ async fn measure(stage: &Stage, body_bytes: u16, offer: Offer) -> anyhow::Result
     let lasts = Duration::from_secs(if stage.quick { 10 } else { 20 });
     let nodes = Nodes::start(stage, 3).await?;
     let traffic = Traffic::connect(&nodes, body_bytes.into(), stage.overload.window.into()).await?;
-    let pids = || nodes.processes().map(NodeProcess::pid);
-    let totals = || (pids().map(journal_bytes).sum::<u64>(), traffic.counts().confirmed);
-    let limit = CpuLimit::start(pids(), f64::from(stage.overload.cpu_percent) / 100.0);
+    let pids = nodes.processes().map(NodeProcess::pid);
+    let totals = || nodes.journal_bytes().map(|bytes| (bytes, traffic.counts().confirmed));
+    let limit = CpuLimit::start(pids, f64::from(stage.overload.cpu_percent) / 100.0);
     let limited = clock::monotonic();
     let calm = Rates::over(CALM, &nodes, &traffic).await?;
 
-    let (began, before) = (clock::monotonic(), totals());
+    let (began, before) = (clock::monotonic(), totals()?);
     let usual = median(&traffic.quiet_ms(limited..began));
     let normal = NORMAL_MIN.max(Duration::from_millis(2 * usual as u64));
     traffic.offer(offer);
@@ -174,8 +173,8 @@ async fn measure(stage: &Stage, body_bytes: u16, offer: Offer) -> anyhow::Result
     let ended = clock::monotonic();
 
     let drained = seconds_until(DRAIN_FACTOR * lasts, || traffic.is_drained()).await;
-    let after = totals();
     let recovered = if drained.is_finite() { recovery(&traffic, normal).await } else { drained };
+    let after = totals()?;
     let (memory, quiet) = (nodes.peak_memory()? as f64, traffic.quiet_ms(began..ended));
     // A message counts as lost only if unlimited nodes do not deliver it either.
     drop(limit);

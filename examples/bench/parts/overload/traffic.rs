@@ -22,7 +22,7 @@ const BUSY_PAIRS: usize = 60;
 const QUIET_PAIRS: usize = 3;
 /// Time between a quiet sender's check mark and the next message.
 const QUIET_PAUSE: Duration = Duration::from_secs(1);
-/// Size of the random text from which bodies are cut, far above the journal's compression window.
+/// Size of the random text from which bodies are cut.
 const TEXT_BYTES: usize = 1 << 20;
 
 /// Load of the busy senders.

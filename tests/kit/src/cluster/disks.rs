@@ -107,16 +107,21 @@ pub async fn slowed<T>(
     done
 }
 
-/// Returns the number of bytes that a node has appended to its journal since its start.
-#[must_use]
-pub fn journal_bytes(process: Pid) -> u64 {
-    let written = |thread: fs::DirEntry| {
-        let read = |file| fs::read_to_string(thread.path().join(file)).ok();
-        read("comm").filter(|name| name.trim_end() == "journal")?;
-        read("io")?.lines().find_map(|line| line.strip_prefix("wchar: ")?.parse::<u64>().ok())
-    };
-    let threads = fs::read_dir(format!("/proc/{process}/task"));
-    threads.into_iter().flatten().flatten().filter_map(written).sum()
+/// Returns the end of the journal in a data directory, in bytes from the start of its first file.
+/// The node must have the default journal size.
+///
+/// A count of written bytes would include the preallocated zeros, whose share falls under load.
+pub fn journal_end(data: &Path) -> std::io::Result<u64> {
+    const FILE_BYTES: u64 = 64 << 20;
+    const BLOCK_BYTES: usize = 4_096;
+    let numbered = fs::read_dir(data.join("journal"))?.flatten().filter_map(|file| {
+        let number: u64 = file.file_name().to_str()?.strip_suffix(".raftlog")?.parse().ok()?;
+        Some((number, file.path()))
+    });
+    let (number, newest) = numbered.max().ok_or(std::io::ErrorKind::NotFound)?;
+    let bytes = fs::read(newest)?;
+    let last = bytes.chunks_exact(BLOCK_BYTES).rposition(|block| block != [0; BLOCK_BYTES]);
+    Ok((number - 1) * FILE_BYTES + (last.unwrap_or(0) * BLOCK_BYTES) as u64)
 }
 
 pub(super) fn suspend(process: Pid, suspended: bool) {
