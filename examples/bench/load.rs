@@ -1,32 +1,52 @@
 //! Loads: the traffic of pairs of users, which all compared servers get alike.
 
+use std::time::{Duration, Instant};
+
 use rand::distr::{Alphanumeric, SampleString};
 
-/// Senders who each write to one receiver, as fast as the server answers.
+/// Senders who each write to one receiver, at fixed times or as fast as the server answers.
 #[derive(Clone, Copy)]
 pub(crate) struct Load {
     pub(crate) name: &'static str,
     pub(crate) pairs: usize,
-    /// Number of unanswered messages of each sender.
+    /// Number of unanswered messages of each sender, in a closed loop.
     pub(crate) outstanding: usize,
     body_bytes: usize,
+    /// Messages per second of all senders together. `None` for a closed loop.
+    pub(crate) rate: Option<u32>,
 }
 
 impl Load {
     /// Many people, each with one short encrypted text.
     pub(crate) const EVERYDAY: Self =
-        Self { name: "the everyday load", pairs: 400, outstanding: 1, body_bytes: 572 };
+        Self { name: "the everyday load", pairs: 400, outstanding: 1, body_bytes: 572, rate: None };
     /// Few programs, each with several clear texts.
     pub(crate) const BURSTS: Self =
-        Self { name: "50 × 8", pairs: 50, outstanding: 8, body_bytes: 160 };
+        Self { name: "50 × 8", pairs: 50, outstanding: 8, body_bytes: 160, rate: None };
     pub(crate) const ALL: [Self; 2] = [Self::EVERYDAY, Self::BURSTS];
+    /// Loads for other servers. Only fixed rates give comparable latencies: in a closed loop, the
+    /// wait is the number of unanswered messages divided by the throughput.
+    pub(crate) const COMPARED: [Self; 4] = [
+        Self::EVERYDAY,
+        Self::BURSTS,
+        Self { name: "100 msg/s", pairs: 50, rate: Some(100), ..Self::EVERYDAY },
+        Self { name: "500 msg/s", pairs: 50, rate: Some(500), ..Self::EVERYDAY },
+    ];
+
+    /// Returns the due time of a pair's message, counted from 1, or `None` in a closed loop. The
+    /// pairs take turns, as in the load example.
+    pub(crate) fn due(self, opened: Instant, pair: usize, number: usize) -> Option<Instant> {
+        let earlier = number.checked_sub(1)? * self.pairs + pair;
+        Some(opened + Duration::from_secs(earlier as u64) / self.rate?)
+    }
 
     /// Returns the arguments of the load example.
     pub(crate) fn arguments(self, seconds: f64) -> String {
         let Self { pairs, outstanding, body_bytes, .. } = self;
+        let rate = self.rate.map(|rate| format!(" --rate {rate}")).unwrap_or_default();
         format!(
             "--pairs {pairs} --outstanding {outstanding} --body-bytes {body_bytes} --warmup 1 \
-             --seconds {seconds}"
+             --seconds {seconds}{rate}"
         )
     }
 

@@ -159,7 +159,7 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let done = match arguments.xmpp[..] {
         [port, load] => {
-            xmpp::run(port, Load::ALL[usize::from(load)], arguments.seconds).map(|()| true)
+            xmpp::run(port, Load::COMPARED[usize::from(load)], arguments.seconds).map(|()| true)
         }
         _ => run(&arguments),
     };

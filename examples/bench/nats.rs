@@ -76,7 +76,7 @@ impl Nats {
         Ok(nats)
     }
 
-    /// Returns the receipts per second, and p50 and p99 of the time until a receipt in ms.
+    /// Returns the receipts per second, and p50 and p99 of the delivery time at a fixed rate in ms.
     pub(crate) async fn measure(
         &self,
         positions: Positions,

@@ -45,6 +45,7 @@ struct Counts {
     receipts: Cell<u64>,
     sent: Cell<u64>,
     delivered: Cell<u64>,
+    /// Times from the due time to the delivery, in microseconds.
     latency: RefCell<Histogram<u64>>,
 }
 
@@ -66,13 +67,17 @@ async fn measure(port: u16, load: Load, seconds: f64) -> anyhow::Result<serde_js
         latency: RefCell::new(Histogram::new_with_max(60_000_000, 3)?),
     });
     let mut receiving = JoinSet::new();
-    let mut senders = Vec::new();
+    let (mut senders, mut receivers) = (Vec::new(), Vec::new());
     for pair in 0..pairs {
-        let receiver = enter(port, &format!("r{pair}")).await?;
-        receiving.spawn_local(receive(receiver, Rc::clone(&counts)));
+        receivers.push(enter(port, &format!("r{pair}")).await?);
         senders.push(enter(port, &format!("s{pair}")).await?);
     }
-    let until = clock::monotonic() + WARMUP + Duration::from_secs_f64(seconds);
+    let opened = clock::monotonic();
+    for (pair, socket) in receivers.into_iter().enumerate() {
+        let due = move |id| load.due(opened, pair, id).filter(|due| *due >= opened + WARMUP);
+        receiving.spawn_local(receive(socket, Rc::clone(&counts), due));
+    }
+    let until = opened + WARMUP + Duration::from_secs_f64(seconds);
     let mut sending = JoinSet::new();
     for (pair, socket) in senders.into_iter().enumerate() {
         let sender = Sender {
@@ -84,7 +89,7 @@ async fn measure(port: u16, load: Load, seconds: f64) -> anyhow::Result<serde_js
             until,
             counts: Rc::clone(&counts),
         };
-        sending.spawn_local(sender.run(outstanding));
+        sending.spawn_local(sender.run(move |id| load.due(opened, pair, id)));
     }
     tokio::time::sleep(WARMUP).await;
     counts.measuring.set(true);
@@ -103,7 +108,7 @@ async fn measure(port: u16, load: Load, seconds: f64) -> anyhow::Result<serde_js
         "pairs": pairs, "outstanding": outstanding, "seconds": lasted, "ok": true,
         "sent": counts.sent.get(), "delivered": counts.delivered.get(),
         "receipts_per_s": receipts as f64 / lasted,
-        "send_to_receipt_ms": {"p50": ms(0.5), "p99": ms(0.99)},
+        "send_to_delivered_ms": {"p50": ms(0.5), "p99": ms(0.99)},
     }))
 }
 
@@ -168,13 +173,21 @@ fn attribute<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     behind[1..].split(quote).next()
 }
 
-/// Answers each message with its receipt.
-async fn receive(mut socket: Socket, counts: Rc<Counts>) -> anyhow::Result<()> {
+/// Answers each message with its receipt. `due` gives the due time of a measured message.
+async fn receive(
+    mut socket: Socket,
+    counts: Rc<Counts>,
+    due: impl Fn(usize) -> Option<Instant>,
+) -> anyhow::Result<()> {
     while let Some(mut frame) = socket.next().await {
         loop {
             let text = frame?.into_text()?;
             if let Some(receipt) = receipt(&text) {
                 counts.delivered.set(counts.delivered.get() + 1);
+                if let Some(due) = attribute(&text, " id=").and_then(|id| due(id.parse().ok()?)) {
+                    let took = u64::try_from(due.elapsed().as_micros())?;
+                    counts.latency.borrow_mut().saturating_record(took);
+                }
                 socket.feed(Message::text(receipt)).await?;
             }
             // All available messages share one flush.
@@ -204,21 +217,32 @@ struct Sender {
     socket: Socket,
     to: String,
     load: Load,
-    next: u64,
-    waiting: VecDeque<(u64, Instant)>,
+    next: usize,
+    waiting: VecDeque<usize>,
     until: Instant,
     counts: Rc<Counts>,
 }
 
 impl Sender {
-    async fn run(mut self, outstanding: usize) -> anyhow::Result<()> {
+    async fn run(mut self, due: impl Fn(usize) -> Option<Instant>) -> anyhow::Result<()> {
+        let outstanding = if self.load.rate.is_some() { 0 } else { self.load.outstanding };
         for _ in 0..outstanding {
             self.send().await?;
         }
         self.socket.flush().await?;
         let grace = self.until + GRACE;
-        while !self.waiting.is_empty() {
-            let next = tokio::time::timeout_at(grace.into(), self.socket.next()).await;
+        loop {
+            let due = due(self.next + 1).filter(|due| *due < self.until);
+            if due.is_none() && self.waiting.is_empty() {
+                return Ok(());
+            }
+            let next =
+                tokio::time::timeout_at(due.unwrap_or(grace).into(), self.socket.next()).await;
+            if next.is_err() && due.is_some() {
+                self.send().await?;
+                self.socket.flush().await?;
+                continue;
+            }
             let next = next.context("receipts are missing")?;
             let mut frame = next.context("the server closed the connection")?;
             loop {
@@ -231,7 +255,6 @@ impl Sender {
             }
             self.socket.flush().await?;
         }
-        Ok(())
     }
 
     async fn send(&mut self) -> anyhow::Result<()> {
@@ -241,7 +264,7 @@ impl Sender {
             "<message xmlns='jabber:client' to='{to}' id='{id}' type='chat'><body>{body}</body>\
              <request xmlns='urn:xmpp:receipts'/></message>"
         );
-        self.waiting.push_back((id, clock::monotonic()));
+        self.waiting.push_back(id);
         self.counts.sent.set(self.counts.sent.get() + 1);
         self.socket.feed(Message::text(message)).await?;
         Ok(())
@@ -252,16 +275,13 @@ impl Sender {
             anyhow::ensure!(!text.contains("type='error'"), "refused: {text}");
             return Ok(());
         };
-        let id: u64 = attribute(&text[at..], " id=").and_then(|id| id.parse().ok()).unwrap_or(0);
-        let Some((sent, moment)) = self.waiting.pop_front() else { return Ok(()) };
+        let id: usize = attribute(&text[at..], " id=").and_then(|id| id.parse().ok()).unwrap_or(0);
+        let Some(sent) = self.waiting.pop_front() else { return Ok(()) };
         anyhow::ensure!(sent == id, "received the receipt of message {id} instead of {sent}");
-        let now = clock::monotonic();
         if self.counts.measuring.get() {
             self.counts.receipts.set(self.counts.receipts.get() + 1);
-            let took = u64::try_from((now - moment).as_micros()).unwrap_or(u64::MAX);
-            let _ = self.counts.latency.borrow_mut().record(took);
         }
-        if now < self.until {
+        if self.load.rate.is_none() && clock::monotonic() < self.until {
             self.send().await?;
         }
         Ok(())

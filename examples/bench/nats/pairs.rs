@@ -45,7 +45,7 @@ struct User {
     ack: Option<(Instant, String)>,
 }
 
-/// Returns the receipts per second, and p50 and p99 of the time until a receipt in ms.
+/// Returns the receipts per second, and p50 and p99 of the delivery time at a fixed rate in ms.
 pub(super) async fn measure(
     servers: &[SocketAddr],
     positions: Positions,
@@ -61,25 +61,34 @@ pub(super) async fn measure(
         tokio::try_join!(user(sender, receiver), user(receiver, sender))
     });
     let pairs: Vec<_> = stream::iter(pairs).buffered(AT_ONCE).try_collect().await?;
-    let begin = clock::monotonic() + WARMUP;
+    let opened = clock::monotonic();
+    let begin = opened + WARMUP;
     let end = begin + Duration::from_secs_f64(seconds);
     let mut tasks = JoinSet::new();
-    for (sender, receiver) in pairs {
+    for (pair, (sender, receiver)) in pairs.into_iter().enumerate() {
+        let due = move |number| load.due(opened, pair, number).filter(|due| *due < end);
         tasks.spawn(timeout_at((end + GRACE).into(), async move {
-            tokio::select! {
-                times = sender.send(load, begin..end) => times,
-                Err(error) = receiver.receive() => Err(error),
-            }
+            let mut times = Vec::new();
+            let arrived = |number| {
+                times.extend(due(number).filter(|due| *due >= begin).map(|due| due.elapsed()));
+            };
+            let receipts = tokio::select! {
+                receipts = sender.send(load, begin..end, due) => receipts,
+                Err(error) = receiver.receive(arrived) => Err(error),
+            };
+            receipts.map(|receipts| (receipts, times))
         }));
     }
-    let mut latency = Histogram::<u64>::new(3)?;
-    while let Some(times) = tasks.join_next().await {
-        for time in times?.context("receipts are missing")?? {
+    let (mut receipts, mut latency) = (0, Histogram::<u64>::new(3)?);
+    while let Some(ended) = tasks.join_next().await {
+        let (count, times) = ended?.context("receipts are missing")??;
+        receipts += count;
+        for time in times {
             latency.record(u64::try_from(time.as_micros())?)?;
         }
     }
     let ms = |quantile| latency.value_at_quantile(quantile) as f64 / 1e3;
-    Ok([latency.len() as f64 / seconds, ms(0.5), ms(0.99)])
+    Ok([receipts as f64 / seconds, ms(0.5), ms(0.99)])
 }
 
 impl User {
@@ -103,30 +112,40 @@ impl User {
         Ok(Self { client, peer, confirmed: 0, deliveries: 0, newest: 0, ack: None })
     }
 
-    /// Sends messages. Returns the time until the receipt for each one sent during `measured`.
-    async fn send(mut self, load: Load, measured: Range<Instant>) -> anyhow::Result<Vec<Duration>> {
-        let (mut sent, mut times) = (Vec::new(), Vec::new());
+    /// Sends messages, and waits for all receipts. Returns the number sent during `measured`.
+    async fn send(
+        mut self,
+        load: Load,
+        measured: Range<Instant>,
+        due: impl Fn(usize) -> Option<Instant>,
+    ) -> anyhow::Result<usize> {
+        let (mut sent, mut count) = (0, 0);
         loop {
             let now = clock::monotonic();
-            if now >= measured.end && self.newest == sent.len() {
-                return Ok(times);
+            let is_looping = load.rate.is_none() && now < measured.end;
+            while due(sent + 1).is_some_and(|due| due <= now)
+                || (is_looping && sent < self.confirmed + load.outstanding)
+            {
+                sent += 1;
+                count += usize::from(measured.contains(&now));
+                self.client.publish(&self.peer, sent, &load.body(sent));
             }
-            while now < measured.end && sent.len() < self.confirmed + load.outstanding {
-                sent.push(now);
-                self.client.publish(&self.peer, sent.len(), &load.body(sent.len()));
+            let (before, next) = (self.newest, due(sent + 1));
+            if next.is_none() && !is_looping && before == sent {
+                return Ok(count);
             }
-            let before = self.newest;
-            self.exchange().await?;
+            self.exchange(next).await?;
             self.acknowledge();
-            let received = sent.get(before..self.newest).context("a receipt is out of order")?;
-            times.extend(received.iter().filter(|at| measured.contains(*at)).map(Instant::elapsed));
+            anyhow::ensure!((before..=sent).contains(&self.newest), "a receipt is out of order");
         }
     }
 
-    /// Answers messages with receipts. Ends only with an error.
-    async fn receive(mut self) -> anyhow::Result<()> {
+    /// Answers messages with receipts, and reports each number. Ends only with an error.
+    async fn receive(mut self, mut arrived: impl FnMut(usize)) -> anyhow::Result<()> {
         loop {
-            self.exchange().await?;
+            let before = self.deliveries;
+            self.exchange(None).await?;
+            (before + 1..=self.deliveries).for_each(&mut arrived);
             anyhow::ensure!(self.newest == self.deliveries, "a message is missing or repeated");
             if self.acknowledge() {
                 self.client.publish(&self.peer, self.newest, &self.newest.to_string());
@@ -134,11 +153,11 @@ impl User {
         }
     }
 
-    /// Writes the queued commands, and waits for input or for the time of the acknowledgement.
-    async fn exchange(&mut self) -> anyhow::Result<()> {
+    /// Writes the queued commands, and waits for input, for `wake` or for a due acknowledgement.
+    async fn exchange(&mut self, wake: Option<Instant>) -> anyhow::Result<()> {
         self.client.flush().await?;
-        match self.ack {
-            Some((due, _)) => timeout_at(due.into(), self.client.read()).await.unwrap_or(Ok(()))?,
+        match self.ack.iter().map(|(due, _)| *due).chain(wake).min() {
+            Some(due) => timeout_at(due.into(), self.client.read()).await.unwrap_or(Ok(()))?,
             None => self.client.read().await?,
         }
         while let Some(message) = self.client.take()? {

@@ -26,7 +26,7 @@ pub(crate) async fn compare(stage: &Stage) -> anyhow::Result<Found> {
     let own = [("rookery, three nodes", 3), ("rookery, one node", 1)];
     let own = own.map(|(name, nodes)| (name.to_owned(), Server::Rookery { nodes }));
     let servers: Vec<_> = own.into_iter().chain(others).collect();
-    for load in Load::ALL {
+    for load in Load::COMPARED {
         in_turns(stage, &servers, load, &mut found).await?;
     }
     Ok(found)
@@ -47,10 +47,31 @@ async fn in_turns(
             columns.push(&values);
         }
     }
+    if load.rate.is_some() {
+        add_latencies(all, load, found);
+    } else {
+        add_throughputs(all, load, found);
+    }
+    Ok(())
+}
+
+fn add_latencies(all: Vec<(&(String, Server), Columns)>, load: Load, found: &mut Found) {
+    let mut rows = Vec::new();
+    for ((name, _), mut columns) in all {
+        let cells = columns.medians().into_iter().skip(1).map(short);
+        rows.push([name.clone()].into_iter().chain(cells).collect());
+        for (at, percentile) in [(1, "p50"), (2, "p99")] {
+            let what = format!("send → delivered at {}, {percentile}, {name}", load.name);
+            found.figures.push(Figure::new(what, "ms", columns.take(at)));
+        }
+    }
+    found.tables.push((vec![load.name, "delivered p50 ms", "p99 ms"], rows));
+}
+
+fn add_throughputs(all: Vec<(&(String, Server), Columns)>, load: Load, found: &mut Found) {
     let (mut rows, own) = (Vec::new(), found.figures.len());
     for ((name, server), mut columns) in all {
-        let cells = columns.medians().into_iter().map(short);
-        rows.push([name.clone()].into_iter().chain(cells).collect());
+        rows.push(vec![name.clone(), short(columns.medians()[0])]);
         found.figures.push(Figure::new(format!("{}, {name}", load.name), "msg/s", columns.take(0)));
         if let ([own, .., other], false) =
             (&found.figures[own..], matches!(server, Server::Rookery { .. }))
@@ -59,8 +80,7 @@ async fn in_turns(
             found.figures.push(Figure { goal: server.goal(load), ..own.against(other, what) });
         }
     }
-    found.tables.push((vec![load.name, "msg/s with receipts", "receipt p50 ms", "p99 ms"], rows));
-    Ok(())
+    found.tables.push((vec![load.name, "msg/s with receipts"], rows));
 }
 
 /// Returns the other servers with their names, and adds a note for each missing one.
@@ -96,7 +116,7 @@ impl Server {
         }
     }
 
-    /// Returns the receipts per second, and p50 and p99 of the time until a receipt in ms.
+    /// Returns the receipts per second, and p50 and p99 of the delivery time at a fixed rate in ms.
     async fn measure(&self, stage: &Stage, load: Load) -> anyhow::Result<[f64; 3]> {
         match self {
             Self::Rookery { nodes } => ours(stage, *nodes, load).await,
@@ -111,7 +131,7 @@ impl Server {
 async fn ejabberd(stage: &Stage, ctl: &Path, load: Load) -> anyhow::Result<[f64; 3]> {
     let server = Ejabberd::start(stage, ctl).await?;
     let mut client = tokio::process::Command::new(std::env::current_exe()?);
-    let index = Load::ALL.iter().take_while(|other| other.name != load.name).count();
+    let index = Load::COMPARED.iter().take_while(|other| other.name != load.name).count();
     client.args(["--all", "--xmpp", &server.port.to_string(), &index.to_string()]);
     client.args(["--seconds", &stage.seconds.to_string()]);
     let report = Generator::spawn(client)?.finish().await?;
@@ -124,6 +144,6 @@ async fn ours(stage: &Stage, count: usize, load: Load) -> anyhow::Result<[f64; 3
 }
 
 fn three(report: &serde_json::Value) -> [f64; 3] {
-    ["/receipts_per_s", "/send_to_receipt_ms/p50", "/send_to_receipt_ms/p99"]
+    ["/receipts_per_s", "/send_to_delivered_ms/p50", "/send_to_delivered_ms/p99"]
         .map(|pointer| number(report, pointer))
 }

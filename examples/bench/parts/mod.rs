@@ -274,7 +274,8 @@ impl Part {
                  servers keep three flushed copies of one stream with messages and receipts, and\n\
                  of a consumer for each user, or one copy of the consumer in memory.\n\
                  They use plain TCP without encryption. The servers\n\
-                 run in turn, each alone on the machine."
+                 run in turn, each alone on the machine. Latencies are those of 50 pairs with 572\n\
+                 bytes at equal fixed rates, from the due time until the receiver has the message."
             }
             Self::Media => {
                 "A file of 256 MiB, uploaded with one `PUT` and downloaded again. nginx stores one\n\
