@@ -4,6 +4,7 @@
 //! unanswered messages with the same `cid`, oldest first. Resumes after the last stored event and
 //! records everything in the history.
 
+mod flood;
 mod groups;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -22,6 +23,8 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 
 use crate::history::{Event, Occurrence};
 use crate::recorder::Recorder;
+use flood::SendQueue;
+pub(crate) use flood::{BODY_BYTES as FLOOD_BODY_BYTES, Traffic};
 pub(crate) use groups::{Groups, NewGroup};
 
 /// Maximum number of unanswered messages of a device.
@@ -68,6 +71,7 @@ pub(crate) struct DevicesState {
     pub(crate) phase: watch::Receiver<Phase>,
     /// Counter of the forced disconnects of all devices.
     pub(crate) storm: watch::Receiver<u64>,
+    pub(crate) traffic: watch::Receiver<Traffic>,
     pub(crate) tally: Arc<Tally>,
     /// Name and address of each node.
     pub(crate) nodes: Arc<Vec<(String, String)>>,
@@ -109,6 +113,8 @@ pub(crate) struct Person {
     pub(crate) new_groups: Vec<NewGroup>,
     /// Whether the user is temporary: connected only at the beginning and at the end.
     pub(crate) away: bool,
+    /// Whether the device sends during an overload.
+    pub(crate) floods: bool,
     /// Average time between two messages of this device.
     pub(crate) pause: Duration,
     /// Whether the device has all events and all replies.
@@ -140,6 +146,7 @@ struct Device {
     unanswered: BTreeMap<u64, OpenSend>,
     /// Time of the next attempt for each conversation with a refused message.
     held: BTreeMap<String, Instant>,
+    queue: SendQueue,
     heard_at: Instant,
     news_at: Instant,
     next_at: Instant,
@@ -166,6 +173,7 @@ pub(crate) async fn live(person: Person, shared: DevicesState, seed: u64) {
         count: 0,
         unanswered: BTreeMap::new(),
         held: BTreeMap::new(),
+        queue: SendQueue::default(),
         heard_at: now,
         news_at: now,
         next_at: now,
@@ -193,6 +201,10 @@ type Socket = WebSocketStream<TcpStream>;
 impl Device {
     fn phase(&self) -> Phase {
         *self.shared.phase.borrow()
+    }
+
+    fn traffic(&self) -> Traffic {
+        *self.shared.traffic.borrow()
     }
 
     fn is_away(&self) -> bool {
@@ -224,6 +236,7 @@ impl Device {
         };
         self.heard_at = Instant::now();
         self.held.clear();
+        self.queue = SendQueue::default();
         self.groups.reconnected();
         let all: Vec<u64> = self.unanswered.keys().copied().collect();
         for number in all {
@@ -335,6 +348,14 @@ impl Device {
                 self.send(socket, number).await?;
             }
         }
+        self.write_due(socket).await?;
+        match self.traffic() {
+            Traffic::Usual => {}
+            Traffic::Flood if self.person.floods && now >= self.next_at => {
+                return self.flood(socket).await;
+            }
+            Traffic::Flood | Traffic::Paused => return Some(()),
+        }
         // After a long wait for a reply, the device continues on another node.
         let forgotten = |u: &OpenSend| !u.refused && u.sent_at.elapsed() > ANSWER;
         if self.unanswered.values().any(forgotten) || self.groups.waits_longer_than(ANSWER) {
@@ -361,17 +382,34 @@ impl Device {
         if self.unanswered.len() >= WINDOW || self.held.contains_key(&to) {
             return Some(());
         }
+        let filling = "x".repeat(self.rng.below(200));
+        self.begin(socket, to, &filling).await
+    }
+
+    /// Sends the next large message of an overload, always in the same conversation.
+    async fn flood(&mut self, socket: &mut Socket) -> Option<()> {
+        self.next_at = Instant::now() + flood::PAUSE;
+        let to = self.person.friends[0].clone();
+        if self.unanswered.len() >= flood::WINDOW || self.held.contains_key(&to) {
+            return Some(());
+        }
+        self.queue.stall_sometimes(&mut self.rng);
+        let filling = flood::filling(&mut self.rng);
+        self.begin(socket, to, &filling).await
+    }
+
+    /// Records a new message, and makes its first attempt.
+    async fn begin(&mut self, socket: &mut Socket, to: String, filling: &str) -> Option<()> {
         self.count += 1;
         let (user, device) = self.name();
         let cid = self.cid(self.count);
-        let filling = self.rng.below(200);
-        let body = format!("{cid} {}", "x".repeat(filling));
+        let body = format!("{cid} {filling}");
         self.shared.recorder.write(Occurrence::Invoke {
             user,
             device,
             cid,
             to: to.clone(),
-            body: body.clone(),
+            body: flood::recorded(&body),
         });
         let unanswered = OpenSend { to, body, tries: 0, sent_at: Instant::now(), refused: false };
         self.unanswered.insert(self.count, unanswered);
@@ -397,12 +435,26 @@ impl Device {
 
     async fn send(&mut self, socket: &mut Socket, number: u64) -> Option<()> {
         let cid = self.cid(number);
+        let to = &self.unanswered.get(&number)?.to;
+        let previous = self.unanswered.range(..number).rfind(|(_, earlier)| earlier.to == *to);
+        let after = previous.map(|(number, _)| self.cid(*number));
         let message = self.unanswered.get_mut(&number)?;
         message.tries += 1;
         (message.refused, message.sent_at) = (false, Instant::now());
-        let d = json!({"to": message.to, "cid": cid, "kind": "text", "body": message.body});
+        let mut d = json!({"to": message.to, "cid": cid, "kind": "text", "body": message.body});
+        if let Some(after) = after {
+            d["after"] = after.into();
+        }
         let id = format!("{number}.{}", message.tries);
-        write(socket, &json!({"id": id, "op": "send", "d": d})).await
+        self.queue.push(json!({"id": id, "op": "send", "d": d}));
+        self.write_due(socket).await
+    }
+
+    async fn write_due(&mut self, socket: &mut Socket) -> Option<()> {
+        while let Some(frame) = self.queue.pop() {
+            write(socket, &frame).await?;
+        }
+        Some(())
     }
 
     fn hear(&mut self, frame: &Value) {
@@ -454,6 +506,7 @@ impl Device {
         if err["retry"] == true {
             let after = err["retry_after_ms"].as_u64().unwrap_or(300).clamp(20, 5_000);
             message.refused = true;
+            self.shared.recorder.progress().follow_refusal(user, cid);
             let at = Instant::now() + Duration::from_millis(after);
             self.held.insert(message.to.clone(), at);
             return;
@@ -473,7 +526,13 @@ fn event(frame: &Value) -> Option<Event> {
     Some(match frame["ev"].as_str()? {
         "message" => {
             let conv = Some(conv).filter(|conv| conv.starts_with("g:"));
-            Event::Message { mid, conv, from: text("from"), seq, body: text("body") }
+            Event::Message {
+                mid,
+                conv,
+                from: text("from"),
+                seq,
+                body: flood::recorded(&text("body")),
+            }
         }
         "sent" => Event::Sent { mid, conv, seq, cid: text("cid") },
         "receipt" => Event::Receipt { conv, delivered: number("delivered"), read: number("read") },

@@ -9,6 +9,7 @@ mod maintenance;
 mod membership;
 mod minority;
 mod operator;
+mod overload;
 
 use std::fs;
 use std::path::Path;
@@ -26,6 +27,7 @@ use testkit::cluster::resource_limits::Resource;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use crate::client::Traffic;
 use crate::cluster::Cluster;
 use crate::history::Occurrence;
 use crate::recorder::Recorder;
@@ -40,6 +42,7 @@ const SHORT_BEFORE_LONG: usize = 3;
 pub(crate) struct Nemesis {
     pub(crate) recorder: Recorder,
     pub(crate) storm: watch::Sender<u64>,
+    pub(crate) traffic: watch::Sender<Traffic>,
     pub(crate) rng: SimRng,
     /// Small file system for the data of the last original node, if available.
     pub(crate) small_disk: Option<SmallDisk>,
@@ -47,6 +50,8 @@ pub(crate) struct Nemesis {
     pub(crate) limits_threads: bool,
     /// Whether messages must arrive during a fault of a minority. Encrypting clients record no groups.
     pub(crate) demands_progress: bool,
+    /// Broken promises that let the run continue, so that the checker gets a complete history.
+    pub(crate) findings: Vec<String>,
     /// Kinds of fault in this run.
     faults: Vec<Fault>,
     done: u32,
@@ -68,10 +73,12 @@ impl Nemesis {
         Self {
             recorder,
             storm,
+            traffic: watch::Sender::new(Traffic::Usual),
             rng,
             small_disk,
             limits_threads,
             demands_progress: true,
+            findings: Vec::new(),
             faults,
             done,
             order,
@@ -110,7 +117,7 @@ impl Nemesis {
                 self.small_disk.is_some() && members.contains(&cluster.last_original())
             }
             Fault::FewThreads => self.limits_threads,
-            Fault::Greed => cluster.is_upgraded(),
+            Fault::Greed | Fault::Overload => cluster.is_upgraded(),
             Fault::Upgrade => !cluster.is_upgraded(),
             Fault::Join | Fault::Replace => cluster.is_upgraded() && !cluster.spares().is_empty(),
             Fault::Leave => cluster.is_upgraded() && members.len() > COPIES,
@@ -170,7 +177,9 @@ impl Nemesis {
         let mut spare = || spares[self.rng.below(spares.len())];
         match fault {
             Fault::KillMajority => (0..=count / 2).map(after).collect(),
-            Fault::KillAll | Fault::Roll | Fault::Upgrade | Fault::Restore => members,
+            Fault::KillAll | Fault::Roll | Fault::Upgrade | Fault::Restore | Fault::Overload => {
+                members
+            }
             Fault::Storm | Fault::Greed => Vec::new(),
             Fault::CutOneWay | Fault::CutLink | Fault::FlappingLink => {
                 vec![after(0), after(distance)]
@@ -234,6 +243,7 @@ impl Nemesis {
             Fault::WrongClock => self.wrong_clock(cluster, index, span).await,
             Fault::Drain => drain(cluster, index, span).await,
             Fault::Greed => self.greed(cluster, 2 * span).await,
+            Fault::Overload => self.overload(cluster).await,
             Fault::Upgrade => upgrade(cluster).await,
             Fault::Restore => self.restore(cluster).await,
             Fault::Backup => self.backup(cluster, index, span).await,

@@ -14,6 +14,10 @@ pub(crate) struct Progress {
     count: u64,
     /// Number and recipient of each message without a final reply, by sender and `cid`.
     unanswered: BTreeMap<(String, String), (u64, String)>,
+    /// Unanswered messages that a reader already has, by sender and `cid`.
+    unconfirmed: BTreeSet<(String, String)>,
+    /// Number of temporary refusals of such messages.
+    refusals_after_delivery: u64,
     /// Accepted messages that have not reached all readers, by number.
     accepted: BTreeMap<u64, AcceptedMessage>,
     /// Highest sequence number that a user has, by user and conversation.
@@ -64,6 +68,7 @@ impl Progress {
                 self.count += 1;
             }
             Occurrence::Ok { user, cid, seq, .. } => {
+                self.unconfirmed.remove(&(user.clone(), cid.clone()));
                 if let Some((number, to)) = self.unanswered.remove(&(user.clone(), cid.clone())) {
                     self.acknowledged.0 += 1;
                     self.acknowledged.1 += u64::from(to.starts_with("g:"));
@@ -88,6 +93,16 @@ impl Progress {
     /// Returns the number of messages so far.
     pub(crate) const fn count(&self) -> u64 {
         self.count
+    }
+
+    /// Follows a temporary refusal, which has no line in the history.
+    pub(crate) fn follow_refusal(&mut self, user: String, cid: String) {
+        self.refusals_after_delivery += u64::from(self.unconfirmed.contains(&(user, cid)));
+    }
+
+    /// Returns the number of temporary refusals of messages that a reader already had.
+    pub(crate) const fn refusals_after_delivery(&self) -> u64 {
+        self.refusals_after_delivery
     }
 
     /// Returns the traffic so far.
@@ -123,7 +138,9 @@ impl Progress {
 
     fn receive(&mut self, user: &str, event: &Event) {
         let (conv, seq) = match event {
-            Event::Message { conv, from, seq, .. } => {
+            Event::Message { conv, from, seq, body, .. } => {
+                let id = (from.clone(), body.split(' ').next().unwrap_or_default().to_owned());
+                self.unconfirmed.extend(self.unanswered.contains_key(&id).then_some(id));
                 (conv.clone().unwrap_or_else(|| format!("u:{from}")), *seq)
             }
             Event::Group { conv, seq, .. } => (conv.clone(), *seq),

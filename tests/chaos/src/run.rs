@@ -50,6 +50,8 @@ pub(crate) struct Plan {
 const DRAINED_WITHIN: Duration = Duration::from_secs(90);
 /// Ratio of all users to those with a second device.
 const TWO_DEVICES: usize = 5;
+/// Maximum number of users who send during an overload.
+const FLOODERS: usize = 24;
 const FRIENDS: usize = 4;
 const EXPIRY_MS: u64 = 30 * 24 * 3_600 * 1_000;
 
@@ -59,12 +61,8 @@ pub(crate) async fn run(plan: &Plan, mut tell: impl FnMut(String)) -> Result<u32
     let recorder = Recorder::create(&plan.history).map_err(failed)?;
     let mut rng = SimRng::new(plan.seed);
     // The small file system is declared before the cluster, so that it is unmounted after its node
-    // has ended. Its size is slightly above the amount of data that a run of this length writes.
-    let data = plan.dir.join(format!("data-{}", plan.nodes - 1));
-    let small_disk = SmallDisk::mount(&data, 512 + 4 * plan.lasts.as_secs());
-    if small_disk.is_none() {
-        tell("skipping the fault full_disk: mounting a small file system needs root rights".into());
-    }
+    // has ended.
+    let small_disk = small_disk(plan, &mut tell);
     let limits_threads = Resource::Threads.can_be_limited(&plan.program);
     if !limits_threads {
         tell("skipping the fault few_threads: `prlimit` or `setpriv` is missing or refused".into());
@@ -87,6 +85,7 @@ pub(crate) async fn run(plan: &Plan, mut tell: impl FnMut(String)) -> Result<u32
         recorder: recorder.clone(),
         phase: phases,
         storm: storms,
+        traffic: nemesis.traffic.subscribe(),
         tally: Arc::new(Tally::default()),
         nodes: Arc::new(cluster.nodes()),
         members: cluster.watch_members(),
@@ -124,6 +123,20 @@ pub(crate) async fn run(plan: &Plan, mut tell: impl FnMut(String)) -> Result<u32
     }
     recorder.flush().map_err(failed)?;
     ended
+}
+
+/// Mounts the file system for the fault `full_disk`. Its size is slightly above the amount of data
+/// that a run of this length writes.
+fn small_disk(plan: &Plan, tell: &mut impl FnMut(String)) -> Option<SmallDisk> {
+    if !plan.faults.contains(&Fault::FullDisk) {
+        return None;
+    }
+    let data = plan.dir.join(format!("data-{}", plan.nodes - 1));
+    let disk = SmallDisk::mount(&data, 512 + 4 * plan.lasts.as_secs());
+    if disk.is_none() {
+        tell("skipping the fault full_disk: mounting a small file system needs root rights".into());
+    }
+    disk
 }
 
 /// Starts the nodes and waits until the cluster is healthy.
@@ -187,7 +200,7 @@ async fn conduct(
     enter(phase, Phase::Finish, done);
     all(done, shared, "lack events or replies").await?;
     tell(format!("{faults} faults, {} messages acknowledged", acknowledged()));
-    Ok(faults)
+    if nemesis.findings.is_empty() { Ok(faults) } else { Err(nemesis.findings.join("\n")) }
 }
 
 /// Waits until the history has this much traffic. Each step towards it restarts the timeout.
@@ -248,6 +261,7 @@ fn people(plan: &Plan, rng: &mut SimRng) -> Vec<Person> {
         friends: friends.to_vec(),
         new_groups: Vec::new(),
         away,
+        floods: false,
         pause,
         done: Arc::new(AtomicBool::new(false)),
     };
@@ -258,7 +272,11 @@ fn people(plan: &Plan, rng: &mut SimRng) -> Vec<Person> {
             .map(|friend| format!("u:{friend}"))
             .collect();
         let new_groups = new_groups.remove(&at).unwrap_or_default();
-        people.push(Person { new_groups, ..person(name(at), "phone", &friends, false) });
+        people.push(Person {
+            new_groups,
+            floods: at < FLOODERS,
+            ..person(name(at), "phone", &friends, false)
+        });
         if at.is_multiple_of(TWO_DEVICES) {
             people.push(person(name(at), "tablet", &friends, false));
         } else if plan.encrypted && at % TWO_DEVICES == 1 {

@@ -1,4 +1,4 @@
-//! Short chaos runs: with many faults, with a backup, and with encryption.
+//! Short chaos runs: with many faults, with an overload, with a backup, and with encryption.
 //!
 //! They test the `rookery` in the build directory, which `cargo long-tests` builds first.
 
@@ -39,7 +39,10 @@ fn plan(name: &str) -> (TempDir, Plan) {
         lasts: LASTS,
         faults_min: 8,
         volume_min: Volume { messages: 5_000, posts: 1_000, changes: 50 },
-        faults: FAULTS.into_iter().filter(|fault| !fault.is_long()).collect(),
+        faults: FAULTS
+            .into_iter()
+            .filter(|fault| !fault.is_long() && *fault != Fault::Overload)
+            .collect(),
         encrypted: false,
     };
     (dir, plan)
@@ -72,6 +75,15 @@ async fn no_message_is_lost_duplicated_or_reordered_under_faults() {
     assert!(counts.acknowledged >= 5_000, "too few messages: {counts:?}");
     assert!(counts.posts_acknowledged >= 1_000, "too few group messages: {counts:?}");
     assert!(counts.changes >= 50, "too few group changes: {counts:?}");
+}
+
+#[tokio::test]
+async fn an_overloaded_cluster_keeps_the_order_and_wastes_little_work() {
+    let (dir, plan) = plan("an_overloaded");
+    let (lasts, faults) = (Duration::from_secs(1), vec![Fault::Overload]);
+    let plan = Plan { users: 6, rate: 10, group_size: 4, lasts, faults_min: 1, faults, ..plan };
+    let (faults, _) = clean(dir, Plan { volume_min: Volume::default(), ..plan }).await;
+    assert_eq!(faults, 1);
 }
 
 #[tokio::test]

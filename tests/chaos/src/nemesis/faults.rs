@@ -33,6 +33,8 @@ pub(crate) enum Fault {
     SlowFlushes,
     /// Lets a node run for a tenth of the time.
     Starved,
+    /// Starves all nodes while senders offer more than the cluster can take.
+    Overload,
     /// Fills the disk of a node.
     FullDisk,
     /// Kills a node and damages its journal before the restart.
@@ -76,7 +78,7 @@ pub(crate) enum Fault {
 }
 
 /// All kinds of fault.
-pub(crate) const FAULTS: [Fault; 35] = [
+pub(crate) const FAULTS: [Fault; 36] = [
     Fault::KillOne,
     Fault::CutOff,
     Fault::Freeze,
@@ -106,6 +108,7 @@ pub(crate) const FAULTS: [Fault; 35] = [
     Fault::HungDisk,
     Fault::SlowFlushes,
     Fault::Starved,
+    Fault::Overload,
     Fault::Upgrade,
     Fault::Join,
     Fault::Backup,
@@ -136,6 +139,7 @@ impl Fault {
             Self::HungDisk => "hung_disk",
             Self::SlowFlushes => "slow_flushes",
             Self::Starved => "starved",
+            Self::Overload => "overload",
             Self::FullDisk => "full_disk",
             Self::Corrupt => "corrupt",
             Self::LoseDisk => "lose_disk",
