@@ -7,6 +7,7 @@ use super::paged_queue::{PagedQueue, PagedRow};
 use crate::codec;
 use crate::ids::{Cid, MessageId, Number, Seq, Timestamp, UserId};
 use crate::lazy_box::LazyBox;
+use crate::message::Accepted;
 
 /// Record of one received message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +26,12 @@ pub struct Row {
     pub n: Number,
     /// Sender.
     pub from: UserId,
+}
+
+impl Row {
+    pub(super) const fn answer_to_retry(&self) -> Accepted {
+        Accepted { mid: self.mid, seq: self.seq, at: self.at, dup: true }
+    }
 }
 
 impl Keyed for Row {

@@ -8,7 +8,7 @@
 //!           (`rules`, `log`, `dedup_ledger`, `cids`). Its disk format is in `checkpoint`.
 //! Promises  proposes the messages of one session in the order in which they were sent. Answers
 //!           each proposal once, or reports that the session's stream is broken.
-//! Never     reads a message body, knows whether the user is online, or touches disk or network.
+//! Never     interprets a body, knows whether the user is online, or touches disk or network.
 //!           Does not outlive the leadership for which it was started: the shard worker gives the
 //!           actors of each term their own port and ignores the ports of earlier terms.
 //! Fails by  losing its streams and the acknowledgements that wait to be merged. Sessions then
@@ -61,6 +61,7 @@ mod paged_queue;
 mod queries;
 mod readers;
 mod receipts;
+mod retries;
 pub mod rules;
 pub mod send_queue;
 pub mod shares;

@@ -5,7 +5,8 @@ use super::log::Log;
 use super::rules::Mailbox;
 use super::shares::Shares;
 use crate::ids::{Conversation, Epoch, MessageId, Number, Seq};
-use crate::message::Send;
+use crate::message::{Accepted, Send};
+use crate::mutant::{Mutant, is_planted};
 
 impl Mailbox {
     /// Returns whether an acknowledgement up to `n` causes a delivery receipt. Assumes that it does
@@ -22,6 +23,16 @@ impl Mailbox {
     #[must_use]
     pub fn remembers(&self, send: &Send) -> bool {
         self.ledger.find(&send.from, &send.cid).is_some()
+    }
+
+    /// Returns the answer to a retry of a stored message, if its record is in memory.
+    pub(crate) fn answer_to_retry(&self, send: &Send) -> Option<Accepted> {
+        if self.erased || (self.is_partial() && !self.runs_for_send(send).is_empty()) {
+            return None;
+        }
+        let row = self.ledger.find(&send.from, &send.cid)?;
+        let is_same = row.fingerprint == send.content.fingerprint(&send.to);
+        (is_same && !is_planted(Mutant::ForgetsMessages)).then(|| row.answer_to_retry())
     }
 
     /// Returns whether the ledger knows a message.

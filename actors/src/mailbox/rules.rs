@@ -224,7 +224,7 @@ impl Mailbox {
             if row.fingerprint != fingerprint {
                 return Err(Refusal::Conflict);
             }
-            return Ok(Accepted { mid: row.mid, seq: row.seq, at: row.at, dup: true });
+            return Ok(row.answer_to_retry());
         }
         if matches!(send.to, Conversation::Group(_)) {
             return self.post(send, mid, now, effects);

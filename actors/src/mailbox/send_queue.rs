@@ -12,14 +12,17 @@
 //! with `Broken`. The session opens a new generation and repeats its unanswered messages, oldest
 //! first. Messages that had already been stored are recognised by their `cid`, and are answered
 //! again instead of stored again.
+//!
+//! **A retry is not proposed** while an earlier attempt is in flight. It shares that outcome.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::retries::{Attempt, MessageKey, Retries};
 use super::shares::{InFlight, Proposal, Room};
 use crate::features::change::{Change, Outcome};
 use crate::ids::{Conversation, DeviceId, MessageId, Number, Seq, SessionId, UserId};
-use crate::message::{Refusal, Send};
+use crate::message::{Accepted, Refusal, Send};
 use crate::packet::{ShardEvent, StreamPosition};
 
 /// Maximum number of remembered streams. Above it, the least recently used quarter is forgotten.
@@ -138,6 +141,7 @@ pub struct SendQueue {
     owner: UserId,
     streams: BTreeMap<SessionId, Stream>,
     in_flight: InFlight,
+    retries: Retries,
     /// Last ticket used.
     tickets: u64,
     handled: u64,
@@ -158,6 +162,7 @@ impl SendQueue {
             owner,
             streams: BTreeMap::new(),
             in_flight: InFlight::NEW,
+            retries: Retries::NEW,
             tickets: NO_TICKET,
             handled: 0,
             acks: BTreeMap::new(),
@@ -224,21 +229,24 @@ impl SendQueue {
                 return;
             }
         }
-        let admission = admission.and_then(|room| {
+        let message = MessageKey::of(&send);
+        let admitted = self.retries.join(&message, (session, position)).unwrap_or_else(|| {
+            let (room, ticket) = (admission?, self.tickets + 1);
             if self.in_flight() >= IN_FLIGHT_MAX {
                 return Err(Refusal::Overloaded);
             }
-            self.in_flight.insert(self.tickets + 1, session, position, &send, room)
+            self.in_flight.insert(ticket, session, position, &send, room)?;
+            self.retries.proposed(ticket, message);
+            self.tickets = ticket;
+            out.push(Output::Propose { ticket, change: Change::Append { mid, send } });
+            Ok(())
         });
-        if let Err(refusal) = admission {
+        if let Err(refusal) = admitted {
             if refusal.retry() {
                 self.break_stream(session, position.generation);
             }
             out.push(self.sent(session, position, Err(refusal)));
-            return;
         }
-        self.tickets += 1;
-        out.push(Output::Propose { ticket: self.tickets, change: Change::Append { mid, send } });
     }
 
     fn admit(&mut self, session: SessionId, position: StreamPosition) -> Admission {
@@ -298,13 +306,23 @@ impl SendQueue {
             Outcome::Done => Err(Refusal::Unavailable),
         };
         out.push(self.sent(session, position, result));
+        let again = result.map(|accepted| Accepted { dup: true, ..accepted });
+        for (session, position) in self.retries.take(ticket) {
+            out.push(self.sent(session, position, again));
+        }
     }
 
-    /// Handles the loss of a proposal. A lost generation is reported with a single `Broken`.
     fn lose(&mut self, ticket: u64, out: &mut Vec<Output>) {
         let Some(Proposal { session, position, .. }) = self.in_flight.remove(ticket) else {
             return;
         };
+        for attempt in [(session, position)].into_iter().chain(self.retries.take(ticket)) {
+            self.report_loss(attempt, out);
+        }
+    }
+
+    /// Tells a session that its proposal is lost. A lost generation gets a single `Broken`.
+    fn report_loss(&mut self, (session, position): Attempt, out: &mut Vec<Output>) {
         if position.generation == 0 {
             out.push(self.sent(session, position, Err(Refusal::Unavailable)));
             return;
@@ -323,7 +341,7 @@ impl SendQueue {
         &self,
         session: SessionId,
         position: StreamPosition,
-        result: Result<crate::message::Accepted, Refusal>,
+        result: Result<Accepted, Refusal>,
     ) -> Output {
         Output::Tell(session, ShardEvent::Sent { to: self.owner.clone(), position, result })
     }

@@ -104,7 +104,7 @@ impl Mailbox {
         of_cids(uses.iter().flat_map(|cid| rows.runs_with_key(cid.cid.into())).collect())
     }
 
-    fn runs_for_send(&self, send: &Send) -> Vec<RowRun> {
+    pub(in crate::mailbox) fn runs_for_send(&self, send: &Send) -> Vec<RowRun> {
         of_ledger(self.ledger.rows.runs_with_key(Ledger::key(&send.from, &send.cid)))
     }
 

@@ -95,6 +95,28 @@ fn refused(generation: u32, count: u32, why: Refusal) -> Output {
 }
 
 #[test]
+fn a_retry_shares_the_outcome_of_the_proposal_in_flight() {
+    let mut bench = Bench::new();
+    assert_eq!(bench.give(send(1, 1, 1)), [append(1, 1)]);
+    assert!((2..=99).all(|generation| bench.give(send(generation, 1, 1)).is_empty()));
+    assert_eq!(bench.give(send_of(session(2), 1, 1, 1, Err(Refusal::MailboxFull))), []);
+    let answer = |output| match output {
+        Output::Tell(session, ShardEvent::Sent { position, result, .. }) => {
+            (session.count, position.generation, result.unwrap().dup)
+        }
+        other => panic!("{other:?}"),
+    };
+    let told = bench.give(Input::Outcome { ticket: 1, outcome: accepted(1) });
+    let told: Vec<_> = told.into_iter().map(answer).collect();
+    assert_eq!(told, [(1, 1, false), (1, 99, true), (2, 1, true)]);
+
+    assert_eq!(bench.give(send(99, 2, 2)), [append(2, 2)]);
+    assert_eq!(bench.give(send(100, 1, 2)), []);
+    assert_eq!(bench.give(Input::Lost { ticket: 2 }), [broken(100)]);
+    assert_eq!(bench.give(send(100, 2, 3)), [broken(100)], "nothing overtakes the lost retry");
+}
+
+#[test]
 fn a_stream_is_admitted_only_in_order() {
     let mut bench = Bench::new();
     assert_eq!(bench.give(send(3, 2, 2)), [broken(3)]);
@@ -166,12 +188,14 @@ fn streams_and_sends_in_flight_are_bounded() {
         bench.send_queue.check();
     }
     assert_eq!(bench.give(send(1, 2, 9)), [broken(1)]);
-    let newest = bench.give(send_of(session(sessions), 1, 2, 9, Ok(())));
-    assert_eq!(newest, [append(sessions + 1, 9)]);
-    for _ in bench.send_queue.in_flight()..IN_FLIGHT_MAX {
-        bench.give(send(0, 0, 3));
+    let newest = bench.give(send_of(session(sessions), 1, 2, 0, Ok(())));
+    assert_eq!(newest, [append(sessions + 1, 0)]);
+    for cid in bench.send_queue.in_flight()..IN_FLIGHT_MAX {
+        bench.give(send(0, 0, cid as u64));
     }
-    assert_eq!(bench.give(send(0, 0, 3)), [refused(0, 0, Refusal::Overloaded)]);
+    assert_eq!(bench.give(send(0, 0, u64::MAX)), [refused(0, 0, Refusal::Overloaded)]);
+    let joins = |at: &u64| bench.give(send_of(session(*at), 0, 0, 1, Ok(()))).is_empty();
+    assert_eq!((1..100).filter(joins).count(), 16, "so are the retries of one message");
     bench.send_queue.check();
 }
 

@@ -3,7 +3,7 @@
 use super::{HostedShard, WorkerCore};
 use crate::group;
 use crate::ids::{Conversation, DeviceId, Number, Seq, SessionId, ShardId, UserId};
-use crate::mailbox::change::Change;
+use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::send_queue;
 use crate::message::Entry;
 use crate::packet::{Packet, ShardEvent};
@@ -186,6 +186,16 @@ impl WorkerCore {
         for output in outputs {
             match output {
                 send_queue::Output::Propose { ticket, change } => {
+                    // Applied state is committed, so this answer is true even on a stale leader.
+                    // Only the log can refuse for good.
+                    if let Change::Append { send, .. } = &change
+                        && let Some(mailbox) = hosted.replica.state().mailbox(user)
+                        && let Some(outcome) = mailbox.answer_to_retry(send).map(Outcome::Accepted)
+                    {
+                        let input = send_queue::Input::Outcome { ticket, outcome };
+                        self.mailboxes.send_if_running(user, input);
+                        continue;
+                    }
                     let origin = match ticket {
                         send_queue::NO_TICKET => Origin::Shard,
                         ticket => Origin::Mailbox(user.clone(), ticket),
