@@ -10,11 +10,13 @@ mod duplicate_sockets;
 mod events;
 mod session_count;
 
+use std::sync::Arc;
+
 use duplicate_sockets::stays;
 pub use events::{Input, Limits, Output};
 
 use crate::ids::{DeviceId, Number, SessionId, Timestamp};
-use crate::message::{Entry, Position, Resumed};
+use crate::message::{Content, Entry, EntryKind, Position, Resumed};
 use crate::mutant::{Mutant, is_planted};
 use crate::packet::{DetachReason, ShardEvent, Start};
 
@@ -352,12 +354,28 @@ impl Attachment {
         self.go_on(limits, head, least, out);
     }
 
-    fn push(&mut self, entries: Vec<Entry>, head: Number, out: &mut Vec<Output>) {
+    fn push(&mut self, mut entries: Vec<Entry>, head: Number, out: &mut Vec<Output>) {
         let Some(last) = entries.last() else {
             return;
         };
         self.sent = last.n;
+        if self.catch_up.is_none() {
+            self.omit_own_bodies(&mut entries);
+        }
         self.tell(entries, head, out);
+    }
+
+    /// Removes the bodies of this device's own messages. After `CaughtUp`, gateways discard them.
+    fn omit_own_bodies(&self, entries: &mut [Entry]) {
+        for entry in entries {
+            if let EntryKind::Sent { device, content, .. } = &mut entry.what
+                && *device == self.device
+            {
+                let (kind, extra) = (content.kind.clone(), content.extra.clone());
+                *content =
+                    Arc::new(Content { kind, body: "".into(), reply_to: content.reply_to, extra });
+            }
+        }
     }
 
     fn tell(&self, entries: Vec<Entry>, head: Number, out: &mut Vec<Output>) {

@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use proptest::prelude::*;
 
 use super::*;
-use crate::ids::{BootId, Conversation, Epoch, NodeId, Seq, UserId};
-use crate::message::{EntryKind, Resume};
+use crate::ids::{BootId, Cid, Conversation, Epoch, Kind, MessageId, NodeId, Seq, UserId};
+use crate::message::{Extra, Resume};
 
 const LIMITS: Limits = Limits { window: 8, page_bytes: 2000 };
 
@@ -86,6 +86,35 @@ fn cursor(dev: usize, n: u64) -> Output {
 
 fn closed_as(at: u64, generation: u32, why: DetachReason) -> Output {
     Output::Tell(session(at), ShardEvent::Closed { generation, why })
+}
+
+#[test]
+fn the_sending_device_gets_its_own_body_only_in_the_backlog() {
+    let copy = |body: &str| {
+        let kind = Kind::parse("text").unwrap();
+        let content =
+            Arc::new(Content { kind, body: body.into(), reply_to: None, extra: Extra::None });
+        let (conv, cid) =
+            (Conversation::User(UserId::parse("bob").unwrap()), Cid::parse("c").unwrap());
+        let (mid, seq, at, device) = (MessageId(1), Seq(1), Timestamp(1), device(0));
+        vec![Entry {
+            what: EntryKind::Sent { mid, conv, seq, at, cid, device, content },
+            ..entry(1)
+        }]
+    };
+    let told = |at, body| {
+        let tell = ShardEvent::Entries { generation: 1, entries: copy(body), head: Number(1) };
+        Output::Tell(session(at), tell)
+    };
+    let mut user = User::new(LIMITS);
+    give(&mut user, attach(1, 1, 0, 0, 0));
+    give(&mut user, attach(2, 1, 1, 0, 0));
+    assert_eq!(
+        give(&mut user, Input::Logged { entries: copy("hi") }),
+        [told(1, ""), told(2, "hi")]
+    );
+    give(&mut user, attach(3, 1, 0, 0, 1));
+    assert_eq!(give(&mut user, page(3, 0, copy("hi"), 1))[0], told(3, "hi"));
 }
 
 #[test]
