@@ -11,7 +11,13 @@ use super::frame;
 use super::rules::Class;
 use super::send_buffer::Route;
 use super::shard_queues::QueueId;
-use crate::packet::Packet;
+use crate::packet::{LeaderRequest, Packet, ShardRequest};
+
+/// Waiting bytes of a link up to which messages and envelopes can exceed the room of their queue.
+/// Gateways limit their number, and a lost one causes a resend of its whole stream.
+const BODIES_BYTES_MAX: u64 = 4 << 20;
+/// The same for other requests. A session takes their refusal for the loss of its leader.
+const REQUESTS_BYTES_MAX: u64 = 16 << 20;
 
 /// Encoded packets of one call.
 pub(super) struct Parcel {
@@ -46,6 +52,8 @@ pub(super) struct Intake {
     bytes: [AtomicU64; 3],
     /// Bytes of each class from which packets are refused.
     room: [AtomicU64; 3],
+    /// Bytes that wait in all queues.
+    pub(super) queued: AtomicU64,
     /// Whether each queue refuses packets.
     is_full: [AtomicBool; QueueId::COUNT],
     /// Number of calls that were refused for lack of room.
@@ -63,6 +71,7 @@ impl Intake {
             opening: AtomicU64::new(0),
             bytes: Default::default(),
             room: Default::default(),
+            queued: AtomicU64::new(0),
             is_full: std::array::from_fn(|_| AtomicBool::new(false)),
             refusals: AtomicU64::new(0),
             too_long: AtomicU64::new(0),
@@ -139,8 +148,23 @@ impl Intake {
     fn has_room(&self, class: Class, packets: &[Packet]) -> bool {
         let is_full = |it| self.is_full[QueueId::of(it).index()].load(Ordering::Relaxed);
         let [bytes, room] = [&self.bytes, &self.room].map(|it| &it[class.index()]);
-        bytes.load(Ordering::Relaxed) < room.load(Ordering::Relaxed)
-            && (class != Class::Normal || !packets.iter().any(is_full))
+        let bytes = bytes.load(Ordering::Relaxed);
+        let fits = bytes < room.load(Ordering::Relaxed);
+        if class != Class::Normal {
+            return fits;
+        }
+        let waiting = bytes + self.queued.load(Ordering::Relaxed);
+        packets.iter().all(|packet| (fits && !is_full(packet)) || waiting < overdraft(packet))
+    }
+}
+
+/// Returns the waiting bytes of a link up to which a packet needs no room in its queue.
+const fn overdraft(packet: &Packet) -> u64 {
+    match packet {
+        Packet::LeaderRequest(LeaderRequest { ask: ShardRequest::Send { .. }, .. })
+        | Packet::Envelopes { .. } => BODIES_BYTES_MAX,
+        Packet::LeaderRequest(_) | Packet::EnvelopesTaken { .. } => REQUESTS_BYTES_MAX,
+        _ => 0,
     }
 }
 
@@ -149,5 +173,27 @@ fn expected_bytes(packet: &Packet) -> usize {
     match packet {
         Packet::Raft(_, bytes) | Packet::Snapshot(_, bytes) => bytes.len() + 16,
         _ => 1_024,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ids::{BootId, NodeId, SessionId, ShardId, UserId};
+
+    #[test]
+    fn a_full_queue_takes_the_requests_of_sessions_up_to_a_limit() {
+        let (intake, _parcels) = Intake::new();
+        intake.set_open(true);
+        intake.set_full(|_| true);
+        let add = |packet| intake.add(Class::Normal, &[packet], |_| Route::Bulk);
+        let (shard, user) = (ShardId(0), UserId::parse("bob").unwrap());
+        let session = SessionId { node: NodeId(1), boot: BootId(1), count: 1 };
+        let request =
+            Packet::LeaderRequest(LeaderRequest { shard, user, session, ask: ShardRequest::Alive });
+        assert_eq!(add(Packet::Raft(shard, Default::default())), Err(Refused::NoCredit));
+        assert_eq!(add(request.clone()), Ok(()));
+        intake.queued.store(REQUESTS_BYTES_MAX, Ordering::Relaxed);
+        assert_eq!(add(request), Err(Refused::NoCredit));
     }
 }

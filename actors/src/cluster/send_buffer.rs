@@ -194,6 +194,7 @@ impl SendBuffer {
         self.intake.set_room(Class::Normal, credit.queue_room());
         self.intake.set_room(Class::Bulk, credit.room(Class::Bulk));
         if had_queues || !queues.is_empty() {
+            self.intake.queued.store(queues.bytes(), Ordering::Relaxed);
             self.intake.set_full(|queue| queues.is_full(queue, credit.queue_room()));
         }
     }
