@@ -17,7 +17,8 @@ use crate::packet::{
     Reserve, SessionPacket, ShardEvent, ShardRequest, StreamPosition, Subject, Verdict, Wire,
 };
 
-/// Time before an unanswered request is repeated, if it [`is_repeatable`].
+/// Time before an unanswered request is repeated, if it [`is_repeatable`]. For a message, which
+/// carries its body, the time grows by as much with each unanswered resend.
 const REPEAT_AFTER: Duration = Duration::from_millis(400);
 /// Maximum wait for the sender's own copy of an accepted message.
 const COPIED_WITHIN: Duration = Duration::from_secs(1);
@@ -250,11 +251,14 @@ impl Router {
         let session = SessionGuard::open(self, inbox);
         let deadline = clock::monotonic() + within;
         let patience = if is_repeatable(&ask) { REPEAT_AFTER } else { within };
-        let mut next = clock::monotonic();
+        let is_message = matches!(ask, ShardRequest::Send { .. });
+        let (mut next, mut unanswered) = (clock::monotonic(), 0);
         loop {
             let request =
                 LeaderRequest { shard, user: user.clone(), session: session.id, ask: ask.clone() };
-            let wait = if self.ask_leader(request).is_ok() { patience } else { NO_LEADER_WAIT };
+            let is_sent = self.ask_leader(request).is_ok();
+            let wait = if is_sent { patience * (1 + unanswered) } else { NO_LEADER_WAIT };
+            unanswered += u32::from(is_sent && is_message);
             next = (next + wait).min(deadline);
             while let Ok(inbound) = timeout_at(next.into(), arrivals.recv()).await {
                 // The channel is closed, so no answer can arrive.
@@ -262,6 +266,7 @@ impl Router {
                 let answer = match *inbound {
                     Inbound::Tell(ShardEvent::NotLeader { .. }) => {
                         next = next.min(clock::monotonic() + NO_LEADER_WAIT);
+                        unanswered = 0;
                         None
                     }
                     Inbound::Tell(tell) => answered(tell),

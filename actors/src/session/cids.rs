@@ -158,13 +158,18 @@ impl Cids {
         self.waiting.is_empty()
     }
 
+    /// Returns the request of the waiting send with this id and content.
+    pub(super) fn request_of(&self, cid: CidUse) -> Option<RequestRef> {
+        self.waiting.iter().find(|held| held.cid == cid).map(|held| held.request)
+    }
+
     /// Adds a send to the waiting ones.
     pub(super) fn wait(&mut self, held: HeldSend) {
         self.waiting.push_back(held);
     }
 
     /// Returns the next question for the mailbox. Only one is open at a time. It is repeated after
-    /// `patience` without an answer.
+    /// `patience` without an answer, with the same number, so that a late answer counts.
     pub(super) fn question(
         &mut self,
         now: Duration,
@@ -174,10 +179,14 @@ impl Cids {
         if self.waiting.is_empty() || asked.is_some() {
             return None;
         }
-        self.questions += 1;
-        let (request, of) = (OWN | self.questions, self.waiting.len());
+        let (request, of) = if let Some(open) = &self.asked {
+            (open.request, open.of)
+        } else {
+            self.questions += 1;
+            (OWN | self.questions, self.waiting.len())
+        };
         self.asked = Some(OpenQuestion { request, of, at: now });
-        let claims = self.waiting.iter().map(HeldSend::claim).collect();
+        let claims = self.waiting.iter().take(of).map(HeldSend::claim).collect();
         let all = matches!(self.known, KnownCids::Nothing);
         Some((request, Question::Reserve { claims, all }))
     }

@@ -245,16 +245,14 @@ impl<E: SendError> Order<E> {
     /// Refuses a message that could overtake an earlier one of its conversation.
     pub fn may(&mut self, mark: Mark, now: Duration) -> Result<(), E> {
         self.forget_old(now);
-        let hold = self.holds.get(&mark.to);
         let is_in_order = match mark.after {
             Some(after) => self.in_flight.contains(&after) || self.stored.contains(&after),
-            None => hold.is_none_or(|hold| hold.lets_in(mark)),
+            None => self.holds.get(&mark.to).is_none_or(|hold| hold.lets_in(mark)),
         };
-        if !is_in_order && mark.after.is_some() {
-            // A client can queue a stored message again. Its successors must wait, too.
-            self.stored.retain(|id| *id != mark.id());
+        if !is_in_order || self.paused.is_some() {
+            self.break_chain(mark);
         }
-        let (stop, until) = match (&self.paused, hold) {
+        let (stop, until) = match (&self.paused, self.holds.get(&mark.to)) {
             (Some(stop), _) => (Stop::clone(stop), stop.retry_at),
             (None, _) if is_in_order => return Ok(()),
             // Waiting for an earlier message does not extend the wait.
@@ -303,6 +301,7 @@ impl<E: SendError> Order<E> {
 
     /// Remembers a temporary refusal.
     pub fn put_off(&mut self, mark: Mark, error: &E, cause: Cause, now: Duration) {
+        self.break_chain(mark);
         if !self.needs_hold(mark) {
             return;
         }
@@ -313,6 +312,14 @@ impl<E: SendError> Order<E> {
             hold.stop = stop.clone();
         }
         self.remember(mark, &stop);
+    }
+
+    /// Makes the successors of a refused message wait, even if the client has queued a stored
+    /// message again.
+    fn break_chain(&mut self, mark: Mark) {
+        if mark.after.is_some() {
+            self.stored.retain(|id| *id != mark.id());
+        }
     }
 
     /// Returns whether the refusal of a message must hold its conversation.

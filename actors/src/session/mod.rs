@@ -39,10 +39,10 @@ pub struct RequestRef(pub u32);
 pub struct Limits {
     /// Maximum duration of the first attachment. Afterwards the client is told `unavailable`.
     pub first_attach: Duration,
-    /// Maximum wait for a later attachment, for the answer to a send, or for the answer to a
-    /// question.
+    /// Maximum wait for a reachable leader, or for the answer to a question. Sends and later
+    /// attachments wait three times as long for a leader that is only slow.
     pub leader_wait: Duration,
-    /// Time without an answer after which the session repeats a request.
+    /// Time without an answer after which the session first repeats a request.
     pub answer: Duration,
     /// Delay before the session tries again after a leader refused a request or could not be
     /// reached.
@@ -78,6 +78,13 @@ impl Default for Limits {
             watch: Duration::from_secs(600),
             cids_max: 256,
         }
+    }
+}
+
+impl Limits {
+    /// Returns the maximum wait for a leader. Giving up on a slow one only causes a retry.
+    fn patience(&self, is_reachable: bool) -> Duration {
+        self.leader_wait * if is_reachable { 3 } else { 1 }
     }
 }
 

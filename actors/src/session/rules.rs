@@ -39,6 +39,8 @@ pub struct Session {
     head: Number,
     /// Time of the newest request to attach.
     asked: Duration,
+    /// Whether that request has reached a leader, as far as the session knows.
+    has_leader: bool,
     /// Time of the last report of client activity to the leader.
     alive: Option<Duration>,
     pending: Option<Box<PendingRequests>>,
@@ -116,6 +118,7 @@ impl Session {
             acked: Number(0),
             head: Number(0),
             asked: Duration::ZERO,
+            has_leader: false,
             alive: None,
             pending: None,
             streams: None,
@@ -333,7 +336,8 @@ impl Session {
         if let Stage::WaitingForLeader { since, retry } = self.stage {
             let limits = &self.limits;
             let first = self.epoch.is_none();
-            let patience = if first { limits.first_attach } else { limits.leader_wait };
+            let patience =
+                if first { limits.first_attach } else { limits.patience(self.has_leader) };
             if now.saturating_sub(since) >= patience {
                 self.stage = Stage::Over;
                 out.push(Output::Unavailable);
@@ -343,9 +347,8 @@ impl Session {
         }
         self.tick_pending(now, out);
         self.tick_watching(now, out);
-        let attached = self.stage == Stage::Attached;
         self.with_streams(now, |streams, context| {
-            if !attached {
+            if !context.is_attached {
                 streams.cids().ask_again();
             }
             streams.tick(context, out);
@@ -462,10 +465,20 @@ impl Session {
         // A detached session cannot ask the mailbox about ids. The user's messages are then sent
         // without that question, as far as the known ids allow.
         let knows_all = is_alone && self.head <= self.sent;
-        let knows_all_cids = self.stage != Stage::Attached || knows_all;
+        let is_attached = self.stage == Stage::Attached;
+        let knows_all_cids = !is_attached || knows_all;
         let (session, own_shard, shards) = (self.id, self.own_shard, self.shards);
         let (limits, watching) = (&*self.limits, self.watching.as_deref());
-        let context = Context { session, own_shard, limits, now, shards, knows_all_cids, watching };
+        let context = Context {
+            session,
+            own_shard,
+            limits,
+            now,
+            shards,
+            is_attached,
+            knows_all_cids,
+            watching,
+        };
         act(streams, context);
     }
 }

@@ -1,4 +1,7 @@
 //! Send streams: a session's unanswered messages, first in, first out for each recipient.
+//!
+//! Timers here only decide when to resend or to give up. They count from the last answer in a
+//! stream, and resends back off, so that a slow leader gets little additional work.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -21,6 +24,8 @@ pub(super) struct Context<'a> {
     pub(super) now: Duration,
     /// Number of shards in the cluster.
     pub(super) shards: u16,
+    /// Whether the leader of the user's own mailbox has accepted the session.
+    pub(super) is_attached: bool,
     /// Whether the session has heard of everything logged for its user, as far as it can tell.
     pub(super) knows_all_cids: bool,
     /// Presence subscriptions of the session. Their shards are watched for new leaders, too.
@@ -39,6 +44,10 @@ pub(super) struct Streams {
     cids: Cids,
     /// Accepted messages whose copies have not come back as log entries, oldest first.
     accepted: VecDeque<CidUse>,
+    /// Retries of the client, each behind the request whose answer it shares.
+    joined: Vec<(RequestRef, RequestRef)>,
+    /// Time that the last answered message took.
+    delay: Duration,
 }
 
 #[derive(Debug)]
@@ -48,6 +57,8 @@ struct Stream {
     next: u32,
     flow: Flow,
     watched: bool,
+    /// Time of the last answer to the oldest waiting message.
+    answered: Duration,
     /// Waiting messages, oldest first.
     waiting: VecDeque<PendingSend>,
 }
@@ -67,8 +78,8 @@ enum Flow {
 struct PendingSend {
     request: RequestRef,
     position: StreamPosition,
-    /// Position in the previous generation. An acceptance with that position is valid, too.
-    before: StreamPosition,
+    /// Positions in earlier generations. An acceptance with one of them is valid, too.
+    before: Vec<StreamPosition>,
     since: Duration,
     forwarded: Duration,
     send: Box<Send>,
@@ -128,6 +139,9 @@ impl Streams {
         out: &mut Vec<Output>,
     ) {
         let cid = send.cid_use();
+        if let Some(first) = self.request_of(cid) {
+            return self.join(first, request, context.limits, out);
+        }
         if let Err(refusal) = self.admit(&send, cid, context.limits) {
             out.push(Output::Sent { request, result: Err(refusal) });
             return;
@@ -141,6 +155,27 @@ impl Streams {
             self.forward(context, held, out);
         } else {
             self.cids.wait(held);
+        }
+    }
+
+    /// Returns the unanswered request with this message.
+    fn request_of(&self, cid: CidUse) -> Option<RequestRef> {
+        let mut forwarded = self.to.values().flat_map(|stream| &stream.waiting);
+        let request = forwarded.find(|pending| pending.cid == cid).map(|pending| pending.request);
+        request.or_else(|| self.cids.request_of(cid))
+    }
+
+    fn join(
+        &mut self,
+        first: RequestRef,
+        retry: RequestRef,
+        limits: &Limits,
+        out: &mut Vec<Output>,
+    ) {
+        if self.joined.len() < limits.sends_max {
+            self.joined.push((first, retry));
+        } else {
+            out.push(Output::Sent { request: retry, result: Err(Refusal::Overloaded) });
         }
     }
 
@@ -158,13 +193,14 @@ impl Streams {
                 next: 1,
                 flow: Flow::Open { again: false },
                 watched: false,
+                answered: Duration::ZERO,
                 waiting: VecDeque::with_capacity(1),
             }
         });
         let mut pending = PendingSend {
             request,
             position: NOWHERE,
-            before: NOWHERE,
+            before: Vec::new(),
             since,
             forwarded: context.now,
             send,
@@ -244,17 +280,22 @@ impl Streams {
         let Some(stream) = self.to.get_mut(to) else {
             return;
         };
-        // A refusal counts only in the newest generation. In an older one, the message has been
-        // sent again since.
-        let Some(at) = stream.waiting.iter().position(|pending| {
-            pending.position == position || (result.is_ok() && pending.before == position)
-        }) else {
+        let is_meant = |it: &PendingSend| it.position == position || it.before.contains(&position);
+        let Some(at) = stream.waiting.iter().position(is_meant) else {
             return;
         };
+        self.delay = context.now.saturating_sub(stream.waiting[at].since);
+        // A refusal counts only in the newest generation. In an older one, the message has been
+        // sent again since.
+        if result.is_err() && stream.waiting[at].position != position {
+            return;
+        }
         // A temporary refusal is not passed on, because later messages would overtake this one. The
         // message keeps its turn and is sent again.
         if matches!(result, Err(Refusal::Unavailable | Refusal::Overloaded)) {
-            stream.park(context.now + context.limits.retry, out);
+            let Context { limits, now, .. } = context;
+            let waited = now.saturating_sub(stream.waiting[at].since.max(stream.answered));
+            stream.park(now + waited.min(limits.answer).max(limits.retry), out);
             return;
         }
         if let Err(refusal) = result
@@ -265,6 +306,9 @@ impl Streams {
         let Some(pending) = stream.waiting.remove(at) else {
             return;
         };
+        if at == 0 {
+            stream.answered = context.now;
+        }
         if position.generation == stream.generation
             && let Flow::Open { again } = &mut stream.flow
         {
@@ -278,8 +322,7 @@ impl Streams {
             }
             self.accepted.push_back(pending.cid);
         }
-        self.finish(&pending.send);
-        out.push(Output::Sent { request: pending.request, result });
+        self.finish(pending.request, &pending.send, result, out);
         self.drop_if_empty(context, to, out);
     }
 
@@ -335,31 +378,38 @@ impl Streams {
 
     /// Gives up messages that have waited too long, and repeats those that may be lost.
     pub(super) fn tick(&mut self, context: Context<'_>, out: &mut Vec<Output>) {
+        let Context { limits, now, .. } = context;
+        let expected = (self.delay.min(limits.leader_wait) * 2).max(limits.answer);
         let mut given_up = Vec::new();
         for (to, stream) in &mut self.to {
             let Some(oldest) = stream.waiting.front() else {
                 continue;
             };
-            if context.now.saturating_sub(oldest.since) >= context.limits.leader_wait {
+            let since = oldest.since.max(stream.answered);
+            if now >= since + limits.patience(matches!(stream.flow, Flow::Open { .. })) {
                 given_up.push(to.clone());
                 continue;
             }
             let lost = match stream.flow {
-                Flow::WaitingForLeader(until) => context.now >= until,
+                Flow::WaitingForLeader(until) => now >= until,
                 Flow::Open { .. } => {
-                    context.now.saturating_sub(oldest.forwarded) >= context.limits.answer
+                    let waited = oldest.forwarded.saturating_sub(since);
+                    now >= since + waited + waited.max(expected)
                 }
             };
             if lost {
                 reopen(&mut self.generation, context, to, stream, out);
-            } else if context.now.saturating_sub(oldest.since) >= context.limits.retry {
+            } else if now >= oldest.since + limits.retry {
                 stream.watch(out);
             }
         }
         for to in given_up {
             self.give_up(context, &to, 0, Refusal::Unavailable, out);
         }
-        if self.cids.oldest(context.now).is_some_and(|waited| waited >= context.limits.leader_wait)
+        if self
+            .cids
+            .oldest(now)
+            .is_some_and(|waited| waited >= limits.patience(context.is_attached))
         {
             for held in self.cids.take(|_| true) {
                 self.refuse(held.request, &held.send, Refusal::Unavailable, out);
@@ -402,14 +452,24 @@ impl Streams {
         self.go_on(context, out);
     }
 
-    fn finish(&mut self, send: &Send) {
+    /// Answers a request, and the retries that have joined it.
+    fn finish(
+        &mut self,
+        request: RequestRef,
+        send: &Send,
+        result: Result<Accepted, Refusal>,
+        out: &mut Vec<Output>,
+    ) {
         self.count -= 1;
         self.bytes -= send.content.weight();
+        out.push(Output::Sent { request, result });
+        let result = result.map(|accepted| Accepted { dup: true, ..accepted });
+        let retries = self.joined.extract_if(.., |(first, _)| *first == request);
+        out.extend(retries.map(|(_, request)| Output::Sent { request, result }));
     }
 
     fn refuse(&mut self, request: RequestRef, send: &Send, why: Refusal, out: &mut Vec<Output>) {
-        self.finish(send);
-        out.push(Output::Sent { request, result: Err(why) });
+        self.finish(request, send, Err(why), out);
     }
 
     fn drop_if_empty(&mut self, context: Context<'_>, to: &UserId, out: &mut Vec<Output>) {
@@ -481,7 +541,7 @@ fn reopen(
     }
     for pending in &mut stream.waiting {
         if pending.position != NOWHERE {
-            pending.before = pending.position;
+            pending.before.push(pending.position);
         }
         pending.position = StreamPosition { generation: stream.generation, count: stream.next };
         pending.forwarded = context.now;

@@ -351,8 +351,46 @@ fn a_session_without_a_leader_gives_up() {
     session.leader_failed(own_shard, at(100), &mut out);
     assert_eq!(starts(&did(|out| session.tick(at(250), out))), []);
     assert_eq!(starts(&did(|out| session.tick(at(300), out))).len(), 1);
+    session.leader_failed(own_shard, at(300), &mut out);
     assert_eq!(did(|out| session.tick(at(3_100), out)), [Output::Unavailable]);
     assert!(!session.needs_tick());
+}
+
+/// Returns the times up to `end` at which a check of the timers has such outputs.
+fn times_of(session: &mut Session, end: u64, such: fn(&[Output]) -> bool) -> Vec<u64> {
+    (0..=end).step_by(100).filter(|ms| such(&did(|out| session.tick(at(*ms), out)))).collect()
+}
+
+#[test]
+fn a_session_waits_for_a_slow_leader() {
+    let mut session = attached();
+    did(|out| session.leader_changed(shard_of(&user("alice"), SHARDS), at(0), out));
+    assert_eq!(times_of(&mut session, 8_900, |out| !out.is_empty()), [1_500, 4_500]);
+    did(|out| session.leader_failed(shard_of(&user("alice"), SHARDS), at(8_900), out));
+    assert_eq!(times_of(&mut session, 20_000, |out| out == [Output::Unavailable]), [17_900]);
+}
+
+#[test]
+fn resends_back_off_and_a_late_answer_counts() {
+    let resends: fn(&[Output]) -> bool = |out| !positions(out).is_empty();
+    let mut session = ready();
+    for n in 1..=2 {
+        did(|out| session.send(RequestRef(n), message("bob", &format!("c{n}"), "hi"), at(0), out));
+    }
+    assert_eq!(times_of(&mut session, 8_000, resends), [1_500, 3_000, 6_000]);
+    let out = did(|out| session.tell(sent("bob", 1, 1, 1), at(8_000), out));
+    assert_eq!(out, [Output::Sent { request: RequestRef(1), result: Ok(accepted(1)) }]);
+    assert_eq!(times_of(&mut session, 16_900, resends), [14_000], "the leader is known to be slow");
+    assert_eq!(refused(&did(|out| session.tick(at(17_000), out))), [(2, Refusal::Unavailable)]);
+}
+
+#[test]
+fn a_late_answer_about_cids_counts() {
+    let mut session = attached();
+    let out = did(|out| session.send(RequestRef(1), message("bob", "c1", "hi"), at(0), out));
+    assert_eq!(times_of(&mut session, 4_000, |out| !asked(out).is_empty()), [1_500, 3_000]);
+    let reply = cids_answered(asked(&out)[0].0, &[false], Some(&[]));
+    assert_eq!(positions(&did(|out| session.tell(reply, at(4_000), out))), [(1, 1, "c1")]);
 }
 
 #[test]
@@ -485,9 +523,10 @@ fn a_cid_used_for_something_else_is_a_conflict() {
         assert_eq!(out, conflict(request));
     }
     let out = did(|out| session.send(RequestRef(4), message("bob", "c1", "hi"), at(2), out));
-    let reply = cids_answered(asked(&out)[0].0, &[false], None);
-    let out = did(|out| session.tell(reply, at(3), out));
-    assert_eq!(positions(&out), [(1, 2, "c1")]);
+    assert_eq!(out, [], "a retry joins the attempt in flight");
+    let out = did(|out| session.tell(sent("bob", 1, 1, 1), at(3), out));
+    let result = Ok(Accepted { dup: true, ..accepted(1) });
+    assert_eq!(out[1..], [Output::Sent { request: RequestRef(4), result }]);
 }
 
 /// Returns the log entry for a message that the user sent from another device.
@@ -644,7 +683,7 @@ fn a_question_of_cids_survives_a_failover_or_its_messages_are_refused() {
     let out = did(|out| session.tell(tell, at(1_700), out));
     assert_eq!(asked(&out)[0].1.len(), 2);
     assert_eq!(did(|out| session.tell(cids_answered(lost, &[false], None), at(1_800), out)), []);
-    let out = did(|out| session.tick(at(3_000), out));
+    let out = did(|out| session.tick(at(9_000), out));
     assert_eq!(refused(&out), [(1, Refusal::Unavailable), (2, Refusal::Unavailable)]);
     assert!(session.streams_are_empty() && !session.needs_tick());
 }

@@ -15,8 +15,10 @@ const IN_FLIGHT_MAX: u64 = 1024;
 /// Maximum number of envelopes per packet, and their approximate maximum size in bytes.
 const COUNT: usize = 128;
 const BYTES: usize = 64 * 1024;
-/// Time without an acknowledgement after which all envelopes in flight are sent again.
+/// Minimum and maximum time without an acknowledgement after which all envelopes in flight are sent
+/// again. In between, the time follows the delay of acknowledgements, because envelopes carry bodies.
 const RESEND_AFTER: Duration = Duration::from_millis(500);
+const RESEND_AFTER_MAX: Duration = Duration::from_secs(4);
 
 /// Consecutive envelopes to one shard, sent in one packet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,6 +41,8 @@ struct SendWindow {
     next: u64,
     /// Time of the last acknowledgement, or of the first send after it.
     progress: Duration,
+    /// Time from `progress` to the last resend.
+    waited: Duration,
 }
 
 /// Progress of sending to other shards and of receiving from them.
@@ -48,6 +52,8 @@ pub struct OutboxSender {
     windows: BTreeMap<ShardId, SendWindow>,
     /// Per sending shard: the newest received envelope that this leader has proposed.
     proposed: BTreeMap<ShardId, u64>,
+    /// Recent peak of the time until an acknowledgement.
+    delay: Duration,
 }
 
 impl OutboxSender {
@@ -58,7 +64,7 @@ impl OutboxSender {
         let first = first.max(window.first);
         window.first = first;
         if window.next <= first {
-            (window.next, window.progress) = (first, now);
+            (window.next, window.progress) = (first, now.saturating_sub(window.waited));
         }
         let mut batches = Vec::new();
         while window.next < end && window.next - first < IN_FLIGHT_MAX {
@@ -75,8 +81,13 @@ impl OutboxSender {
         self.windows.retain(|to, _| outbox.bytes_for(*to) > 0);
         let mut batches = Vec::new();
         for to in outbox.waiting() {
-            if self.windows.get(&to).is_some_and(|window| now >= window.progress + RESEND_AFTER) {
-                self.reroute(to);
+            if let Some(window) = self.windows.get_mut(&to) {
+                let timeout =
+                    window.waited.max(self.delay * 2).clamp(RESEND_AFTER, RESEND_AFTER_MAX);
+                let waited = now.saturating_sub(window.progress);
+                if window.next > window.first && waited >= window.waited + timeout {
+                    (window.next, window.waited) = (window.first, waited);
+                }
             }
             batches.extend(self.send(outbox, to, now));
         }
@@ -86,7 +97,7 @@ impl OutboxSender {
     /// Restarts sending to a shard. The next `resend` repeats all unacknowledged envelopes.
     pub fn reroute(&mut self, to: ShardId) {
         if let Some(window) = self.windows.get_mut(&to) {
-            window.next = window.first;
+            (window.next, window.waited) = (window.first, Duration::ZERO);
         }
     }
 
@@ -97,7 +108,11 @@ impl OutboxSender {
         let window = self.windows.entry(by).or_default();
         let is_new = (first.max(window.first)..end).contains(&upto);
         if is_new {
-            (window.first, window.progress) = (upto + 1, now);
+            if upto < window.next {
+                let took = now.saturating_sub(window.progress).min(RESEND_AFTER_MAX);
+                self.delay = took.max(self.delay / 4 * 3);
+            }
+            (window.first, window.progress, window.waited) = (upto + 1, now, Duration::ZERO);
         }
         is_new
     }
@@ -173,6 +188,17 @@ mod tests {
         outbox.taken(TO, 3);
         sender.resend(&outbox, RESEND_AFTER * 9);
         assert!(sender.windows.is_empty(), "an empty queue needs no window");
+    }
+
+    #[test]
+    fn resends_back_off_and_follow_the_delay_of_acknowledgements() {
+        let (outbox, mut sender, at) = (outbox(2), OutboxSender::default(), Duration::from_millis);
+        let sends = |sender: &mut OutboxSender, times: std::ops::Range<u64>| -> Vec<u64> {
+            times.step_by(100).filter(|ms| !sender.resend(&outbox, at(*ms)).is_empty()).collect()
+        };
+        assert_eq!(sends(&mut sender, 0..3_500), [0, 500, 1_000, 2_000]);
+        sender.taken(&outbox, TO, 1, at(3_500));
+        assert_eq!(sends(&mut sender, 3_500..12_000), [7_500, 11_500]);
     }
 
     #[test]

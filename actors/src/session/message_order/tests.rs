@@ -79,6 +79,16 @@ fn a_message_waits_for_its_predecessor_however_late_it_arrives() {
 }
 
 #[test]
+fn a_stored_message_that_is_queued_again_passes_a_refusal_on() {
+    let mut order = Order::default();
+    order.answered(mark("bob", 2), None, at(0));
+    let queue = [mark("bob", 1), chained("bob", 2)];
+    assert!(queue.iter().all(|mark| send(&mut order, *mark, at(1))));
+    queue.iter().for_each(|mark| order.answered(*mark, Some(&busy(None)), at(2)));
+    assert!(!send(&mut order, chained("bob", 3), at(3)));
+}
+
+#[test]
 fn refused_messages_with_a_predecessor_never_close_the_connection() {
     let mut order = Order::default();
     order.answered(mark("bob", 1), Some(&busy(None)), at(0));

@@ -14,12 +14,11 @@ impl Session {
         let Some(Identity { device, grant, .. }) = &self.identity else { return };
         self.generation += 1;
         self.others = false;
-        self.asked = now;
-        // Many clients may connect at once, so the first attachment is repeated at growing
-        // intervals.
-        let rarer = if self.epoch.is_none() { self.generation.min(3) } else { 1 };
-        if let Stage::WaitingForLeader { retry, .. } = &mut self.stage {
-            *retry = now + self.limits.answer * rarer;
+        (self.asked, self.has_leader) = (now, true);
+        // A new attempt discards the answer to the previous one, so the intervals grow.
+        if let Stage::WaitingForLeader { since, retry } = &mut self.stage {
+            let waited = now.saturating_sub(*since).min(self.limits.answer * 2);
+            *retry = now + self.limits.answer + waited;
         }
         let start = match self.epoch {
             None => self.start,
@@ -160,9 +159,16 @@ impl Session {
     }
 
     pub(super) fn park(&mut self, retry_at: Duration, now: Duration) {
+        let had_leader = std::mem::take(&mut self.has_leader) && self.epoch.is_some();
         match &mut self.stage {
             Stage::Attached => self.stage = Stage::WaitingForLeader { since: now, retry: retry_at },
-            Stage::WaitingForLeader { retry, .. } => *retry = retry_at.min(*retry),
+            Stage::WaitingForLeader { since, retry } => {
+                *retry = retry_at.min(*retry);
+                // The wait for a slow leader must not use up the time for the next election.
+                if had_leader && now >= *since + self.limits.leader_wait {
+                    *since = now;
+                }
+            }
             Stage::New | Stage::DeviceRefused | Stage::Over => {}
         }
     }

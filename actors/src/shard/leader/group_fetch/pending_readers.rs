@@ -15,7 +15,8 @@ use crate::router::group_message_cache::MessageRange;
 use crate::shard::leader::Output;
 use crate::shard::leader::search::has_room;
 
-/// Time without a reply after which a request is repeated.
+/// Time without a reply after which a request is repeated. It doubles each time that both sources
+/// have been tried, up to 2 s, because each reply carries bodies.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
 /// Maximum number of entries held by all pending readers, about 40 MiB. Further readers are
 /// refused.
@@ -46,9 +47,14 @@ struct SentFetch {
     source: Source,
     /// Time of the request; `None` before the next tick.
     at: Option<Duration>,
+    resends: u32,
 }
 
 impl SentFetch {
+    fn is_due(&self, now: Duration) -> bool {
+        self.at.is_some_and(|at| now >= at + AGAIN_AFTER * (1 << (self.resends / 2).min(2)))
+    }
+
     /// Sends the request for a range of a group's messages.
     fn send(&self, from: ShardId, group: &GroupId, range: (Seq, Seq), out: &mut Vec<Output>) {
         let (first, last) = range;
@@ -185,7 +191,12 @@ impl PendingReaders {
                 continue;
             }
             self.last_ticket += 1;
-            let sent = SentFetch { ticket: self.last_ticket, source: Source::Nearest, at: None };
+            let sent = SentFetch {
+                ticket: self.last_ticket,
+                source: Source::Nearest,
+                at: None,
+                resends: 0,
+            };
             sent.send(from, group, range, out);
             missing.sent.insert(range, sent);
         }
@@ -206,7 +217,12 @@ impl PendingReaders {
             && sent.source == Source::Nearest
         {
             self.last_ticket += 1;
-            *sent = SentFetch { ticket: self.last_ticket, source: Source::Leader, at: None };
+            *sent = SentFetch {
+                ticket: self.last_ticket,
+                source: Source::Leader,
+                at: None,
+                resends: 0,
+            };
             sent.send(from, group, *range, out);
         }
     }
@@ -215,22 +231,22 @@ impl PendingReaders {
     /// may be missing.
     pub(super) fn retry(&mut self, from: ShardId, now: Duration, out: &mut Vec<Output>) {
         self.groups.retain(|_, missing| !missing.readers.is_empty());
-        let is_due = |sent: &SentFetch| sent.at.is_some_and(|at| now >= at + AGAIN_AFTER);
+        let is_due = |sent: &SentFetch| sent.is_due(now);
         let due = self.groups.iter().filter(|(_, missing)| missing.sent.values().any(is_due));
         let due: Vec<GroupId> = due.map(|(group, _)| group.clone()).collect();
         // The reader may be gone, while ranges inside its range are still needed.
         due.iter().for_each(|group| self.fetch_missing(from, group, out));
         for (group, missing) in &mut self.groups {
             for (range, sent) in &mut missing.sent {
-                let at = *sent.at.get_or_insert(now);
-                if now < at + AGAIN_AFTER {
+                sent.at.get_or_insert(now);
+                if !sent.is_due(now) {
                     continue;
                 }
                 sent.source = match sent.source {
                     Source::Nearest => Source::Leader,
                     Source::Leader => Source::Nearest,
                 };
-                sent.at = Some(now);
+                (sent.at, sent.resends) = (Some(now), sent.resends + 1);
                 sent.send(from, group, *range, out);
             }
         }

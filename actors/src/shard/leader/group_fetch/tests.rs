@@ -273,8 +273,11 @@ fn requests_alternate_between_replica_and_leader() {
     let first = ticket(&bench.read(1, 1, 1, 100_000));
     let sources = |out: Vec<Output>| asked(&out).into_iter().map(|ask| ask.4).collect::<Vec<_>>();
     assert_eq!(sources(bench.pass(HALF)), [], "the first tick starts the measurement");
-    for source in [Source::Leader, Source::Nearest, Source::Leader, Source::Nearest] {
-        assert_eq!(sources(bench.pass(HALF)), [source]);
+    for wait in [HALF, HALF * 2] {
+        for source in [Source::Leader, Source::Nearest] {
+            assert_eq!(sources(bench.pass(wait / 2)), []);
+            assert_eq!(sources(bench.pass(wait / 2)), [source]);
+        }
     }
     let out = bench.answer(first, "club", Vec::new(), 0);
     assert_eq!(sources(out), [Source::Leader], "an empty reply causes a request to the leader");

@@ -16,7 +16,8 @@ use crate::message::group::News;
 use crate::message::{CidUse, EntryKind, Limit, Refusal};
 use crate::packet::{Cost, GroupClaim, GroupClaimKind, MessageClaim, Requester, Verdict};
 
-/// Time after which a request without a copy counts as refused. Sessions give up sooner.
+/// Time after which a request without a copy counts as refused. A slower one is counted when its
+/// copy arrives.
 const LIFETIME: Duration = Duration::from_secs(5);
 /// Time for which such a request counts as in transit.
 const TRANSIT_TIME: Duration = Duration::from_secs(1);
