@@ -113,11 +113,12 @@ impl Outbox {
     pub(super) fn predecessor(&self, number: u64) -> Option<&str> {
         let letter = self.letter(number)?;
         let queue = &self.conversations.get(&letter.to)?.queue;
-        let earlier = queue.range(..queue.binary_search(&number).ok()?);
-        // An application can queue the same `cid` twice.
-        let previous =
-            earlier.filter_map(|queued| self.letter(*queued)).rfind(|it| it.cid != letter.cid)?;
-        Some(&previous.cid)
+        let cids = |end| queue.range(..end).filter_map(|it| Some(self.letter(*it)?.cid.as_str()));
+        // An application can queue the same `cid` twice. Only its first place orders other messages.
+        (0..queue.binary_search(&number).ok()?).rev().find_map(|at| {
+            let cid = self.letter(queue[at])?.cid.as_str();
+            (cid != letter.cid && cids(at).all(|earlier| earlier != cid)).then_some(cid)
+        })
     }
 
     /// Returns all unanswered messages, oldest first. Applications store them to survive a restart.
