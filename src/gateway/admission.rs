@@ -43,7 +43,7 @@ impl Connection {
         let held = self.order.may(mark, now.running);
         let room = held.and_then(|()| {
             let room = self.has_room(id, request, limits, now).map_err(|error| (error, Cause::Own));
-            let slot = room.and_then(|()| self.has_slot(limits));
+            let slot = room.and_then(|()| self.take_slot(mark, limits, now));
             slot.map_err(|(error, cause)| {
                 if error.code.retry() {
                     self.order.put_off(mark, &error, cause, now.running);
@@ -66,8 +66,12 @@ impl Connection {
         self.in_flight.share.without_slot(self.order.without_slot());
     }
 
-    fn has_slot(&self, limits: &Limits) -> Result<(), (Error, Cause)> {
-        self.in_flight.share.room(limits.sends_max).map_err(|wait| {
+    /// Counts a message in the load limit. A retry that joins an attempt in flight adds no load.
+    fn take_slot(&mut self, mark: Mark, limits: &Limits, now: Now) -> Result<(), (Error, Cause)> {
+        if mark.joins {
+            return Ok(());
+        }
+        self.in_flight.share.take(limits.sends_max, now.running).map_err(|wait| {
             (Error::too_fast("node overloaded; try again later", wait), Cause::NoSlot)
         })
     }

@@ -91,9 +91,6 @@ impl InFlight {
     ) -> RequestRef {
         self.newest = self.newest.wrapping_add(1) & (u32::MAX >> 1);
         let request = RequestRef(self.newest);
-        if message.is_some() {
-            self.share.take();
-        }
         self.has_progress |= self.waiting.is_empty();
         self.waiting.push(PendingRequest {
             request,
@@ -146,9 +143,6 @@ impl InFlight {
         };
         let waiting = self.waiting.swap_remove(index);
         self.has_progress = true;
-        if waiting.message.is_some() {
-            self.share.give_back();
-        }
         if self.waiting.is_empty() && self.waiting.capacity() > Self::KEPT {
             self.waiting = Vec::new();
         }

@@ -294,7 +294,7 @@ impl Connection {
         };
         let mark = match &request {
             Request::Send(draft, after) => {
-                Some(self.order.mark(&draft.to, &draft.cid, after.as_ref()))
+                Some(self.order.mark(&draft.to, &draft.cid, after.as_deref()))
             }
             _ => None,
         };
@@ -439,9 +439,8 @@ impl Connection {
             actions.push(Action::Answered(code, now.running.saturating_sub(since)));
             self.order.answered(mark, result.as_ref().err(), now.running);
             self.tell_share();
-            // A refused message is processed, too, and frees its capacity.
-            if !is_put_off {
-                self.in_flight.share.answered(now.running);
+            if !mark.joins {
+                self.in_flight.share.give_back(since, !is_put_off, now.running);
             }
         }
         match (re, result) {

@@ -1,8 +1,11 @@
-//! Load limit tests: all capacity is returned, in any order of events.
+//! Load limit tests: the delay is bounded at any speed, and all capacity is returned.
+
+use std::collections::VecDeque;
 
 use proptest::prelude::{any, prop};
 use proptest::{prop_assert, prop_assert_eq, proptest};
 
+use super::capacity::PROBES;
 use super::*;
 
 const MOST: usize = 16_384;
@@ -12,173 +15,113 @@ fn at(ms: u64) -> Duration {
 }
 
 /// Takes all free capacity, and returns the number of messages.
-fn fill(share: &mut Share) -> usize {
-    let before = share.in_flight;
-    while share.room(MOST).is_ok() {
-        share.take();
-    }
-    share.in_flight - before
+fn fill(share: &mut Share, now: Duration) -> usize {
+    std::iter::from_fn(|| share.take(MOST, now).ok()).count()
 }
 
-#[test]
-fn a_refused_message_gets_a_retry_time() {
-    let load_limit = Arc::default();
-    let (mut one, mut other) = (Share::of(&load_limit), Share::of(&load_limit));
-    assert_eq!(fill(&mut one), LIMIT_MIN);
-    assert_eq!(
-        other.room(MOST),
-        Ok(()),
-        "a connection without messages in flight can always send one"
-    );
-    assert_eq!(
-        one.room(LIMIT_MIN + 1),
-        Err(WAIT_MIN),
-        "a connection with many messages in flight cannot send more"
-    );
-    assert_eq!(other.room(LIMIT_MIN), Err(WAIT_MIN), "the limit of the node has no exception");
-    other.take();
-    assert_eq!(other.room(MOST), Err(WAIT_MIN), "all connections share the limit");
-    one.give_back();
-    one.give_back();
-    assert_eq!(other.room(MOST), Ok(()));
-}
-
-#[test]
-fn the_limit_follows_the_answer_rate() {
-    let load_limit = Arc::default();
-    let mut share = Share::of(&load_limit);
-    for second in 1..=3 {
-        for _ in 0..9_000 {
-            share.take();
-            share.give_back();
-            share.answered(at(second * 1_000));
+/// Offers ten times the `rate` of a cluster whose commits take `commit_ms`. Returns the answers per
+/// second and the longest delay of the second minute.
+fn overload(rate: u64, commit_ms: u64) -> (u64, Duration) {
+    let (mut share, mut queue) = (Share::of(&Arc::default()), VecDeque::new());
+    let (mut answers, mut longest) = (0, Duration::ZERO);
+    for ms in (0..120_000).step_by(100) {
+        let now = at(ms);
+        queue.extend((0..rate).map_while(|_| share.take(MOST, now).ok()).map(|()| now));
+        for _ in 0..rate / 10 {
+            let Some(since) = queue.pop_front_if(|since| *since + at(commit_ms) <= now) else {
+                break;
+            };
+            share.give_back(since, true, now);
+            if ms >= 60_000 {
+                (answers, longest) = (answers + 1, longest.max(now.saturating_sub(since)));
+            }
         }
     }
-    assert!((8_990..=9_001).contains(&fill(&mut share)), "{}", share.in_flight);
-    drop(share);
-    assert_eq!(load_limit.slots(5_000), 4_375);
-    let mut share = Share::of(&load_limit);
-    // For some seconds, the node answers only one message per second.
-    for second in 4..=20 {
-        share.take();
-        share.give_back();
-        share.answered(at(second * 1_000));
+    (answers / 60, longest)
+}
+
+#[test]
+fn a_cluster_of_any_speed_stays_busy_with_a_short_queue() {
+    for rate in [10, 100, 3_000] {
+        let (answered, longest) = overload(rate, 0);
+        assert!(answered == rate && longest < at(2_200), "{rate}: {answered}, {longest:?}");
     }
-    assert_eq!(fill(&mut share), LIMIT_MIN, "an earlier rate does not count");
+}
+
+#[test]
+fn slow_commits_alone_do_not_lower_the_throughput() {
+    let (answered, longest) = overload(100, 3_500);
+    assert!(answered == 100 && longest < at(8_500), "{answered}, {longest:?}");
+}
+
+#[test]
+fn a_burst_is_admitted_unless_the_node_was_just_overloaded() {
+    let load_limit = Arc::default();
+    let burst = |now| {
+        let mut share = Share::of(&load_limit);
+        let admitted = fill(&mut share, now);
+        assert_eq!(share.take(2 * MOST, now + BURST), Err(WAIT_MIN), "nothing was answered");
+        admitted
+    };
+    assert_eq!([0, 5_000, 60_000].map(at).map(burst), [MOST / 8 * 7, PROBES, MOST / 8 * 7]);
+}
+
+#[test]
+fn busy_senders_do_not_exclude_quiet_ones() {
+    let load_limit = Arc::default();
+    let [mut flood, mut busy] = [(); 2].map(|()| Share::of(&load_limit));
+    fill(&mut flood, at(0));
+    assert_eq!(fill(&mut busy, BURST), 1);
+    busy.give_back(BURST, true, BURST);
+    assert_eq!(fill(&mut busy, BURST), 0, "it has asked for more than one");
+    let mut quiet: Vec<Share> = (0..100).map(|_| Share::of(&load_limit)).collect();
+    let admitted = quiet.iter_mut().filter_map(|share| share.take(MOST, BURST).ok()).count();
+    assert_eq!(admitted, PROBES, "their number follows the capacity, too");
 }
 
 #[test]
 fn retry_times_grow_with_the_waiting_messages() {
-    let load_limit = Arc::default();
-    let (mut one, mut other) = (Share::of(&load_limit), Share::of(&load_limit));
-    fill(&mut one);
-    other.take();
-    one.without_slot(LIMIT_MIN);
-    assert_eq!(other.room(MOST), Err(WAIT_MIN + Duration::from_secs(1)));
-    other.without_slot(LIMIT_MIN * 1_000);
-    assert_eq!(other.room(MOST), Err(WAIT_MAX));
-    other.without_slot(0);
-    drop((one, other));
-    assert_eq!(load_limit.wait(), WAIT_MIN);
-    assert_eq!(load_limit.in_flight.load(Ordering::Relaxed), 0, "all capacity is returned");
-}
-
-/// Expected number of messages of a connection, in flight and waiting for capacity.
-#[derive(Debug, Clone, Copy, Default)]
-struct ExpectedLoad {
-    in_flight: usize,
-    waiting: usize,
-}
-
-/// Connections, each with its expected numbers.
-struct World {
-    load_limit: Arc<LoadLimit>,
-    most: usize,
-    now: Duration,
-    sockets: Vec<(Share, ExpectedLoad)>,
-}
-
-impl World {
-    fn has(&self) -> ExpectedLoad {
-        let has = self.sockets.iter().map(|(_, has)| has);
-        let sum = |all: ExpectedLoad, one: &ExpectedLoad| ExpectedLoad {
-            in_flight: all.in_flight + one.in_flight,
-            waiting: all.waiting + one.waiting,
-        };
-        has.fold(ExpectedLoad::default(), sum)
+    let mut share = Share::of(&Arc::default());
+    for ms in (0..1_000).step_by(10) {
+        share.take(1, at(ms)).unwrap();
+        share.give_back(at(ms), true, at(ms + 10));
     }
-
-    fn step(&mut self, what: u8, who: usize, count: usize) {
-        let all = self.has();
-        let who = who % self.sockets.len();
-        let (share, has) = &mut self.sockets[who];
-        match what % 8 {
-            // Sends several messages. Those without capacity wait.
-            0..=3 => {
-                let mut refused = 0;
-                for _ in 0..count {
-                    match share.room(self.most) {
-                        Ok(()) => {
-                            share.take();
-                            has.in_flight += 1;
-                        }
-                        Err(wait) => {
-                            assert!((WAIT_MIN..=WAIT_MAX).contains(&wait), "{wait:?}");
-                            refused += 1;
-                        }
-                    }
-                }
-                let room = self.most.saturating_sub(all.in_flight);
-                assert!(
-                    count - refused <= room,
-                    "{count} sent, {refused} refused, capacity for {room}"
-                );
-                assert!(
-                    room == 0 || count == 0 || has.in_flight > 0,
-                    "a connection without messages in flight can send one"
-                );
-                has.waiting = refused;
-                share.without_slot(refused);
-            }
-            4 | 5 => {
-                for _ in 0..count.min(has.in_flight) {
-                    share.give_back();
-                    has.in_flight -= 1;
-                    if what % 8 == 4 {
-                        share.answered(self.now);
-                    }
-                }
-            }
-            6 => {
-                has.waiting = count % 7 * has.waiting / 7;
-                share.without_slot(has.waiting);
-            }
-            _ => self.sockets[who] = (Share::of(&self.load_limit), ExpectedLoad::default()),
-        }
-    }
+    share.take(1, at(1_000)).unwrap();
+    let waits = [0, 100, 100_000].map(|waiting| {
+        share.without_slot(waiting);
+        share.take(1, at(1_000)).unwrap_err()
+    });
+    assert_eq!(waits, [WAIT_MIN, WAIT_MIN + at(1_000), WAIT_MAX]);
 }
 
 proptest! {
     #[test]
     fn all_capacity_is_returned_in_any_order_of_events(
-        most in prop::sample::select(vec![1_usize, 7, 300, LIMIT_MIN, 5_000, 16_384]),
-        steps in prop::collection::vec((any::<u8>(), any::<usize>(), 0_usize..1_500), 0..200),
+        most in prop::sample::select(vec![1_usize, 7, 300, MOST]),
+        steps in prop::collection::vec((any::<u8>(), 0_usize..9, 0_usize..200), 0..200),
     ) {
         let load_limit = Arc::default();
-        let sockets = (0..9).map(|_| (Share::of(&load_limit), ExpectedLoad::default())).collect();
-        let mut world =
-            World { load_limit: Arc::clone(&load_limit), most, now: Duration::ZERO, sockets };
+        let mut shares: Vec<Share> = (0..9).map(|_| Share::of(&load_limit)).collect();
+        let mut now = Duration::ZERO;
         for (what, who, count) in steps {
-            world.now += at(count as u64);
-            world.step(what, who, count);
-            let (has, figures) = (world.has(), load_limit.figures());
-            prop_assert_eq!((figures.in_flight, figures.without_slot), (has.in_flight, has.waiting));
-            prop_assert!(has.in_flight <= most, "{} of {}", has.in_flight, most);
-            prop_assert!((WAIT_MIN..=WAIT_MAX).contains(&load_limit.wait()));
-            prop_assert!(load_limit.slots(most) <= most);
+            let (share, since) = (&mut shares[who], now);
+            now += at(10 * count as u64);
+            match what % 8 {
+                0..=3 => for wait in (0..count).filter_map(|_| share.take(most, now).err()) {
+                    prop_assert!((WAIT_MIN..=WAIT_MAX).contains(&wait));
+                },
+                4 | 5 => for _ in 0..count.min(share.in_flight) {
+                    share.give_back(since, what % 8 == 4, now);
+                },
+                6 => share.without_slot(count),
+                _ => *share = Share::of(&load_limit),
+            }
+            let in_flight: usize = shares.iter().map(|share| share.in_flight).sum();
+            prop_assert_eq!(load_limit.figures().in_flight, in_flight);
+            prop_assert!(in_flight <= most);
         }
-        world.sockets.clear();
-        let figures = load_limit.figures();
-        prop_assert_eq!((figures.in_flight, figures.without_slot), (0, 0));
+        shares.clear();
+        let load = load_limit.lock();
+        prop_assert_eq!((load.figures.in_flight, load.figures.without_slot, load.quiet), (0, 0, 0));
     }
 }

@@ -150,7 +150,7 @@ fn a_message_that_is_never_repeated_delays_others_only_briefly() {
     let mut world = World::new(3, 7);
     assert_eq!(world.send_all(1, 1..=7, 0), 7);
     assert_eq!(world.send_all(0, 1..=4_000, 0), 0);
-    assert_eq!(world.wait(2, 100), 200 + 4_000 * 1_000 / 2_048);
+    assert_eq!(world.wait(2, 100), 200 + 4_000 / 2);
     let due = world.sockets[0].due(at(100)).as_millis();
     assert_eq!(due, 2_200, "the announced retry time plus a round trip");
     let mut actions = Vec::new();
@@ -192,13 +192,38 @@ fn final_refusals_count_as_answered_messages() {
     for refusal in [None, Some(Refusal::Blocked), Some(Refusal::MailboxFull)] {
         let mut world = World::new(1, 16_384);
         world.refusal = refusal;
-        for sent in 1..=12_000 {
-            world.send(0, 1, sent / 4);
-            world.answer(sent / 4);
+        for ms in 0..100 {
+            world.send(0, 1, ms);
+            world.answer(ms + 1);
         }
-        let slots = world.load_limit.slots(16_384);
-        assert!((3_990..=4_000).contains(&slots), "{refusal:?}: {slots}");
+        world.send_all(0, 1..=100, 100);
+        assert_eq!(world.send_all(0, 101..=110, 1_200), 10, "{refusal:?}");
     }
+}
+
+#[test]
+fn a_retry_in_flight_needs_no_capacity_and_gets_its_own_reply() {
+    let mut world = World::new(1, 1);
+    let d = json!({"to": "u:u0", "cid": "c1", "body": ""});
+    world.send(0, 1, 0);
+    assert_eq!(world.say(0, &json!({"id": "2", "op": "send", "d": d}), 0), []);
+    assert_eq!(world.answer(5), Some((0, vec![(1, Ok(())), (2, Ok(()))])));
+    assert_eq!((world.request.len(), world.load_limit.figures().in_flight), (0, 0));
+}
+
+#[test]
+fn a_message_is_refused_until_its_predecessor_is_in_flight() {
+    let mut world = World::new(1, 16);
+    let refusal = |world: &mut World, after: &str| {
+        let d = json!({"to": "u:u0", "cid": "c2", "after": after, "body": ""});
+        let (_, reply) = world.say(0, &json!({"id": "2", "op": "send", "d": d}), 0).pop()?;
+        reply.err().map(|error| (error.code, error.retry_after_ms))
+    };
+    assert_eq!(refusal(&mut world, "c1"), Some((Code::RateLimited, Some(200))));
+    assert_eq!(refusal(&mut world, "c2"), Some((Code::BadRequest, None)));
+    assert_eq!(refusal(&mut world, "no cid"), Some((Code::RateLimited, Some(200))));
+    world.send(0, 1, 0);
+    assert_eq!((refusal(&mut world, "c1"), world.request.len()), (None, 2));
 }
 
 #[test]

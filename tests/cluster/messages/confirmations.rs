@@ -239,18 +239,10 @@ async fn many_messages_arrive_in_the_order_of_sending() {
     let (_alice, mut a, bob, mut b) = pair(&cluster).await;
     let conv = bob.conv();
     let send = async {
-        let mut ids = Vec::new();
-        for i in 1..=MANY {
-            let d =
-                json!({"to": conv, "cid": format!("m{i}"), "kind": "text", "body": i.to_string()});
-            ids.push(a.ask("send", d).await.unwrap());
-            // Stays below the maximum number of requests in flight on one socket.
-            if let Some(old) = ids.len().checked_sub(100) {
-                a.reply(&ids[old]).await.unwrap();
-            }
-        }
-        for (i, id) in ids.iter().enumerate().skip(ids.len() - 99) {
-            assert_eq!(a.reply(id).await.unwrap()["seq"], i + 1);
+        let message = |i| json!({"to": conv, "cid": format!("m{i}"), "body": format!("{i}")});
+        // Stays below the maximum number of requests in flight on one socket.
+        for (i, ok) in a.send_all((1..=MANY).map(message), 100).await.iter().enumerate() {
+            assert_eq!(ok["seq"], i + 1);
         }
     };
     let receive = async {

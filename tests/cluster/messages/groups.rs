@@ -57,13 +57,12 @@ async fn all_members_receive_the_same_order() {
     }
     // All members send at the same time, through three nodes.
     const EACH: usize = 20;
-    for number in 0..EACH {
-        for (who, socket) in [("a", &mut a), ("b", &mut b), ("c", &mut c)] {
-            let (cid, body) = (format!("{who}{number}"), format!("{who} {number}"));
-            let d = json!({"to": conv, "cid": cid, "kind": "text", "body": body});
-            socket.ask("send", d).await.expect("the socket is open");
-        }
-    }
+    let post = async |who: &str, socket: &mut Socket| {
+        let message =
+            |n| json!({"to": conv, "cid": format!("{who}{n}"), "body": format!("{who} {n}")});
+        socket.send_all((0..EACH).map(message), EACH).await
+    };
+    tokio::join!(post("a", &mut a), post("b", &mut b), post("c", &mut c));
     let mut orders = Vec::new();
     for socket in [&mut a, &mut b, &mut c] {
         let mut order = Vec::new();

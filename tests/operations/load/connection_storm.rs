@@ -67,13 +67,13 @@ async fn a_thousand_simultaneous_connections_do_not_affect_other_users() {
         let (to, from) = (&users[(at + 1) % MANY], &users[(at + MANY - 1) % MANY]);
         async move {
             let d = json!({"to": to.conv(), "cid": "hi", "kind": "text", "body": from.name});
-            let id = socket.ask("send", d).await.expect("the socket is open");
+            let ok = socket.send_all([d], 1).await.remove(0);
             let message = socket.event("message").await;
             assert_eq!(
                 (&message["d"]["from"], &message["d"]["seq"]),
                 (&json!(from.name), &json!(1))
             );
-            socket.reply(&id).await.expect("the message is accepted")
+            ok
         }
     });
     assert!(join_all(chat).await.iter().all(|ok| ok["seq"] == 1));

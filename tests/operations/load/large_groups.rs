@@ -31,14 +31,10 @@ async fn ask(cluster: &Cluster, user: &User, path: &str) -> Value {
 /// Sends numbered messages without waiting for each reply. The numbers are the expected sequence
 /// numbers.
 async fn post(socket: &mut Socket, conv: &str, numbers: std::ops::Range<u64>) {
-    let mut asked = Vec::new();
-    for number in numbers {
-        let (cid, body) = (format!("p-{number}"), format!("post {number}"));
-        let d = json!({"to": conv, "cid": cid, "kind": "text", "body": body});
-        asked.push((number, socket.ask("send", d).await.unwrap()));
-    }
-    for (number, id) in asked {
-        assert_eq!(socket.reply(&id).await.unwrap()["seq"], number);
+    let message = |n| json!({"to": conv, "cid": format!("p-{n}"), "body": format!("post {n}")});
+    let stored = socket.send_all(numbers.clone().map(message), 200).await;
+    for (number, ok) in numbers.zip(stored) {
+        assert_eq!(ok["seq"], number);
     }
 }
 

@@ -17,15 +17,13 @@ const WINDOW: u64 = 256;
 
 /// Sends numbered messages with this text after the number, eight at a time.
 async fn fill(socket: &mut Socket, to: &User, many: u64, body: &str) {
-    let mut asked = Vec::new();
+    let mut batch = Vec::new();
     for number in 1..=many {
         let (cid, body) = (format!("m{number}"), format!("{number} {body}"));
         let d = json!({"to": to.conv(), "cid": cid, "kind": "text", "body": body});
-        asked.push(socket.ask("send", d).await.expect("the socket is open"));
-        if asked.len() == 8 || number == many {
-            for id in asked.drain(..) {
-                socket.reply(&id).await.expect("the message is accepted");
-            }
+        batch.push(d);
+        if batch.len() == 8 || number == many {
+            socket.send_all(std::mem::take(&mut batch), 8).await;
             // The sender acknowledges its own events, as the protocol requires.
             let mut newest = 0;
             while let Some(event) = socket.take_event() {

@@ -51,14 +51,8 @@ async fn the_sockets_of_an_account_wait_for_its_window_and_get_no_refusal() {
     let scene = Scene::start(1, "").await;
     let (url, greedy) = (scene.cluster.first_url(), &scene.greedy);
     let burst = async |device: &str| {
-        let (mut socket, mut asked) =
-            (Socket::login(&url, &greedy.token, device).await, Vec::new());
-        for _ in 0..80 {
-            asked.push(socket.ask("send", note(greedy, 1)).await.unwrap());
-        }
-        for id in asked {
-            socket.reply(&id).await.unwrap();
-        }
+        let mut socket = Socket::login(&url, &greedy.token, device).await;
+        socket.send_all((0..80).map(|_| note(greedy, 1)), 80).await;
     };
     scene
         .beside_ordinary_users(join_all(["a", "b", "c", "d", "e", "f", "g", "h"].map(burst)))

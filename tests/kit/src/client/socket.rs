@@ -196,6 +196,38 @@ impl Socket {
         self.request("send", d).await.unwrap_or_else(|err| panic!("{cid} was refused: {err}"))
     }
 
+    /// Sends the messages of one conversation with up to `window` in flight, and returns their `ok`
+    /// replies. Resends those that a slow machine refuses as overload, and panics at other refusals.
+    pub async fn send_all(
+        &mut self,
+        messages: impl IntoIterator<Item = Value>,
+        window: usize,
+    ) -> Vec<Value> {
+        let messages: Vec<Value> = messages.into_iter().collect();
+        let (mut stored, mut asked) = (Vec::new(), VecDeque::new());
+        loop {
+            for at in stored.len() + asked.len()..messages.len().min(stored.len() + window) {
+                let mut d = messages[at].clone();
+                if !asked.is_empty() {
+                    d["after"] = messages[at - 1]["cid"].clone();
+                }
+                asked.push_back(self.ask("send", d).await.expect("the socket is open"));
+            }
+            let Some(oldest) = asked.pop_front() else { return stored };
+            match self.reply(&oldest).await {
+                Ok(ok) => stored.push(ok),
+                Err(err) => {
+                    assert!(err["message"].to_string().contains("node overloaded"), "{err}");
+                    for id in asked.drain(..) {
+                        self.reply(&id).await.expect_err("its predecessor was refused");
+                    }
+                    let wait = err["retry_after_ms"].as_u64().expect("a retry time");
+                    tokio::time::sleep(Duration::from_millis(wait)).await;
+                }
+            }
+        }
+    }
+
     /// Sends a request that the node must refuse. Returns the error code.
     pub async fn refused(&mut self, op: &str, d: Value) -> String {
         let err = self.request(op, d).await.expect_err("this should be refused");
