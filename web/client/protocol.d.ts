@@ -559,6 +559,8 @@ export type ResetReason = "unknown_epoch" | "trimmed";
 
 /** Message to send. */
 export type SendMessageRequest = {
+  /** `cid` of the previous unanswered message in this conversation. The server refuses this message temporarily unless that one is in flight or was stored on this connection. */
+  after?: IdempotencyKey | null;
   /** Content of the message. */
   body: MessageBody;
   /** Id that makes a retry safe. Each message of a user needs its own id. */
