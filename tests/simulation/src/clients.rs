@@ -174,6 +174,10 @@ impl Client {
         let stored = usize::try_from(self.stored).unwrap();
         let Some(log) = env.oracle.logs.get(&self.user).filter(|_| stored > 0) else { return };
         let EntryKind::Sent { conv, cid, .. } = &log[env.rng.below(stored)].what else { return };
+        // The session could otherwise take the retry of the real message for the misuse.
+        if self.outbox.iter().any(|(unanswered, _)| unanswered == cid) {
+            return;
+        }
         let cid = cid.clone();
         let other = to.iter().find(|to| Conversation::User((*to).clone()) != *conv);
         if let Some(other) = other.filter(|other| !self.held.contains(other)) {
