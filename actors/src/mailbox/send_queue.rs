@@ -18,8 +18,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::retries::{Attempt, MessageKey, Retries};
-use super::shares::{InFlight, Proposal, Room};
+use super::in_flight::{Attempt, InFlight, MessageKey, Proposal};
+use super::shares::{Room, Size};
 use crate::features::change::{Change, Outcome};
 use crate::ids::{Conversation, DeviceId, MessageId, Number, Seq, SessionId, UserId};
 use crate::message::{Accepted, Refusal, Send};
@@ -141,7 +141,6 @@ pub struct SendQueue {
     owner: UserId,
     streams: BTreeMap<SessionId, Stream>,
     in_flight: InFlight,
-    retries: Retries,
     /// Last ticket used.
     tickets: u64,
     handled: u64,
@@ -162,7 +161,6 @@ impl SendQueue {
             owner,
             streams: BTreeMap::new(),
             in_flight: InFlight::NEW,
-            retries: Retries::NEW,
             tickets: NO_TICKET,
             handled: 0,
             acks: BTreeMap::new(),
@@ -230,13 +228,14 @@ impl SendQueue {
             }
         }
         let message = MessageKey::of(&send);
-        let admitted = self.retries.join(&message, (session, position)).unwrap_or_else(|| {
+        let joined = self.in_flight.find(&message).map(|first| first.join((session, position)));
+        let admitted = joined.unwrap_or_else(|| {
             let (room, ticket) = (admission?, self.tickets + 1);
             if self.in_flight() >= IN_FLIGHT_MAX {
                 return Err(Refusal::Overloaded);
             }
-            self.in_flight.insert(ticket, session, position, &send, room)?;
-            self.retries.proposed(ticket, message);
+            let needs = room.map(|room| (Size::of(&send.content), room));
+            self.in_flight.insert(ticket, (session, position), message, needs)?;
             self.tickets = ticket;
             out.push(Output::Propose { ticket, change: Change::Append { mid, send } });
             Ok(())
@@ -297,7 +296,7 @@ impl SendQueue {
     }
 
     fn answer(&mut self, ticket: u64, outcome: Outcome, out: &mut Vec<Output>) {
-        let Some(Proposal { session, position, .. }) = self.in_flight.remove(ticket) else {
+        let Some(Proposal { first, retries, .. }) = self.in_flight.remove(ticket) else {
             return;
         };
         let result = match outcome {
@@ -305,18 +304,18 @@ impl SendQueue {
             Outcome::Refused(refusal) => Err(refusal),
             Outcome::Done => Err(Refusal::Unavailable),
         };
-        out.push(self.sent(session, position, result));
+        out.push(self.sent(first.0, first.1, result));
         let again = result.map(|accepted| Accepted { dup: true, ..accepted });
-        for (session, position) in self.retries.take(ticket) {
+        for (session, position) in retries {
             out.push(self.sent(session, position, again));
         }
     }
 
     fn lose(&mut self, ticket: u64, out: &mut Vec<Output>) {
-        let Some(Proposal { session, position, .. }) = self.in_flight.remove(ticket) else {
+        let Some(Proposal { first, retries, .. }) = self.in_flight.remove(ticket) else {
             return;
         };
-        for attempt in [(session, position)].into_iter().chain(self.retries.take(ticket)) {
+        for attempt in [first].into_iter().chain(retries) {
             self.report_loss(attempt, out);
         }
     }

@@ -30,7 +30,6 @@ mod waiting_messages;
 
 use std::collections::BTreeMap;
 
-pub(super) use room::{InFlight, Proposal};
 pub use room::{Room, Size};
 use serde::Serialize;
 pub use usage::Usage;

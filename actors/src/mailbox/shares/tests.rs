@@ -7,6 +7,7 @@ use super::*;
 use crate::ids::{
     BootId, Cid, DeviceId, Epoch, Kind, MessageId, NodeId, Seq, SessionId, Timestamp,
 };
+use crate::mailbox::in_flight::{InFlight, MessageKey};
 use crate::mailbox::rules::{LARGE_GROUP, Policy};
 use crate::message::{Content, Extra, Refusal, Send};
 use crate::packet::{EnvelopeKind, StreamPosition};
@@ -56,8 +57,12 @@ impl Bench {
         self.tickets += 1;
         let session = SessionId { node: NodeId(1), boot: BootId(1), count: 1 };
         let position = StreamPosition { generation: 0, count: 0 };
-        let room = Some(self.mailbox.room_for(&send.from, MAX));
-        self.in_flight.insert(self.tickets, session, position, send, room)
+        let needs = Some((Size::of(&send.content), self.mailbox.room_for(&send.from, MAX)));
+        let message = MessageKey::of(send);
+        match self.in_flight.find(&message) {
+            Some(first) => first.join((session, position)),
+            None => self.in_flight.insert(self.tickets, (session, position), message, needs),
+        }
     }
 
     /// Stores messages until one is refused. Returns their number and the refusal.
