@@ -12,8 +12,8 @@ use super::{Limits, Now};
 
 impl SendError for Error {
     fn missing_predecessor() -> Self {
-        let text = "after: that message is neither in flight nor stored on this connection; \
-                    resend the unanswered messages, oldest first";
+        let text = "after: this connection has no such message in flight or stored in this \
+                    conversation; resend the unanswered messages, oldest first";
         Self::new(Code::RateLimited, text)
     }
 

@@ -11,6 +11,9 @@
 //! memory. Forgetting a stored message is safe: its successor is refused once, and the retry names
 //! no predecessor.
 //!
+//! A client can queue a stored message again. It then takes a new place in the order, and counts as
+//! stored only while no message before that place is refused.
+//!
 //! # Other messages
 //!
 //! A refusal holds the conversation: the node refuses later messages, too, until the client resends
@@ -49,7 +52,7 @@ const OVERDUE_RETRY: Duration = Duration::from_millis(200);
 /// flight. They take 100 KiB.
 pub const REFUSED_MAX: usize = 4_352;
 /// Maximum number of remembered stored messages of a connection: twice the requests in flight. They
-/// take 4 KiB.
+/// take 12 KiB.
 const STORED_MAX: usize = 512;
 
 /// Refusal of a message, as its client gets it.
@@ -87,8 +90,8 @@ pub struct Order<E> {
     holds: BTreeMap<u64, Hold<E>>,
     /// Ids of the attempts in flight.
     in_flight: Vec<u64>,
-    /// Ids of the last stored messages, oldest first.
-    stored: VecDeque<u64>,
+    /// Last stored messages, oldest first.
+    stored: VecDeque<StoredMessage>,
     /// Earliest time at which a hold can expire.
     first_end: Option<Duration>,
     /// Number of remembered refusals.
@@ -100,6 +103,14 @@ pub struct Order<E> {
     pings: u64,
     /// Time of the newest of these pings, until its pong arrives.
     pinged: Option<Duration>,
+}
+
+#[derive(Debug)]
+struct StoredMessage {
+    id: u64,
+    to: u64,
+    /// Place in the order of arrival, or 0 if the message has named no predecessor.
+    turn: u64,
 }
 
 /// Completeness of the remembered refusals.
@@ -246,12 +257,12 @@ impl<E: SendError> Order<E> {
     pub fn may(&mut self, mark: Mark, now: Duration) -> Result<(), E> {
         self.forget_old(now);
         let is_in_order = match mark.after {
-            Some(after) => self.in_flight.contains(&after) || self.stored.contains(&after),
+            Some(after) => {
+                self.stored.retain(|stored| stored.id != mark.id());
+                self.in_flight.contains(&after) || self.is_stored(after)
+            }
             None => self.holds.get(&mark.to).is_none_or(|hold| hold.lets_in(mark)),
         };
-        if !is_in_order || self.paused.is_some() {
-            self.break_chain(mark);
-        }
         let (stop, until) = match (&self.paused, self.holds.get(&mark.to)) {
             (Some(stop), _) => (Stop::clone(stop), stop.retry_at),
             (None, _) if is_in_order => return Ok(()),
@@ -259,7 +270,9 @@ impl<E: SendError> Order<E> {
             (None, Some(hold)) => (hold.stop.clone(), hold.until),
             (None, None) => return Err(E::missing_predecessor().with_retry_after(OVERDUE_RETRY)),
         };
-        self.remember(mark, &stop);
+        if self.needs_hold(mark) {
+            self.remember(mark, &stop);
+        }
         Err(stop.again(until, now))
     }
 
@@ -289,7 +302,8 @@ impl<E: SendError> Order<E> {
             if self.stored.len() == STORED_MAX {
                 self.stored.pop_front();
             }
-            self.stored.push_back(id);
+            let turn = mark.after.map_or(0, |_| mark.turn);
+            self.stored.push_back(StoredMessage { id, to: mark.to, turn });
         }
         match error {
             Some(error) if error.retry_after().is_some() => {
@@ -301,7 +315,7 @@ impl<E: SendError> Order<E> {
 
     /// Remembers a temporary refusal.
     pub fn put_off(&mut self, mark: Mark, error: &E, cause: Cause, now: Duration) {
-        self.break_chain(mark);
+        self.stored.retain(|stored| stored.to != mark.to || stored.turn <= mark.turn);
         if !self.needs_hold(mark) {
             return;
         }
@@ -314,27 +328,20 @@ impl<E: SendError> Order<E> {
         self.remember(mark, &stop);
     }
 
-    /// Makes the successors of a refused message wait, even if the client has queued a stored
-    /// message again.
-    fn break_chain(&mut self, mark: Mark) {
-        if mark.after.is_some() {
-            self.stored.retain(|id| *id != mark.id());
-        }
+    fn is_stored(&self, id: u64) -> bool {
+        self.stored.iter().rev().any(|stored| stored.id == id)
     }
 
     /// Returns whether the refusal of a message must hold its conversation.
     fn needs_hold(&self, mark: Mark) -> bool {
         let is_held = |hold: &Hold<E>| hold.refused.iter().any(|refused| refused.cid == mark.cid);
         (mark.after.is_none() || self.holds.get(&mark.to).is_some_and(is_held))
-            && !self.stored.contains(&mark.id())
+            && !self.is_stored(mark.id())
     }
 
     /// Adds a message to the remembered refusals. A repeated message keeps its place; a new one
     /// follows all earlier ones.
     fn remember(&mut self, mark: Mark, stop: &Stop<E>) {
-        if !self.needs_hold(mark) {
-            return;
-        }
         let Mark { to, cid, turn, .. } = mark;
         let end = stop.retry_at + GRACE;
         if let Some(hold) = self.holds.get_mut(&to) {

@@ -89,6 +89,17 @@ fn a_stored_message_that_is_queued_again_passes_a_refusal_on() {
 }
 
 #[test]
+fn an_early_answer_to_a_stored_message_lets_no_successor_overtake() {
+    let mut order = Order::default();
+    order.answered(mark("bob", 0), None, at(0));
+    assert!([1, 2].into_iter().all(|cid| send(&mut order, chained("bob", cid), at(1))));
+    order.answered(chained("bob", 2), None, at(2));
+    order.answered(chained("bob", 1), Some(&busy(None)), at(3));
+    assert!(!send(&mut order, chained("bob", 3), at(4)));
+    assert!(send(&mut order, chained("bob", 1), at(4)), "earlier messages still count");
+}
+
+#[test]
 fn refused_messages_with_a_predecessor_never_close_the_connection() {
     let mut order = Order::default();
     order.answered(mark("bob", 1), Some(&busy(None)), at(0));
