@@ -46,6 +46,7 @@ const SHARED: &[&str] = &[
     "lazy_box",
     "mutant",
     "rate_limit",
+    "resend_timer",
     "supervision",
     "tracked_queue",
 ];

@@ -136,6 +136,7 @@ pub mod packet;
 pub mod placement;
 pub mod rate_limit;
 pub mod register;
+mod resend_timer;
 pub mod restart;
 pub mod router;
 pub mod session;

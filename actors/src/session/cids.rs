@@ -158,11 +158,6 @@ impl Cids {
         self.waiting.is_empty()
     }
 
-    /// Returns the request of the waiting send with this id and content.
-    pub(super) fn request_of(&self, cid: CidUse) -> Option<RequestRef> {
-        self.waiting.iter().find(|held| held.cid == cid).map(|held| held.request)
-    }
-
     /// Adds a send to the waiting ones.
     pub(super) fn wait(&mut self, held: HeldSend) {
         self.waiting.push_back(held);
@@ -245,7 +240,7 @@ impl Cids {
     }
 
     /// Returns the waiting sends, oldest first.
-    pub(super) fn waiting(&self) -> impl Iterator<Item = &Send> {
-        self.waiting.iter().map(|held| &*held.send)
+    pub(super) fn waiting(&self) -> impl Iterator<Item = &HeldSend> {
+        self.waiting.iter()
     }
 }

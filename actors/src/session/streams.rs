@@ -13,6 +13,7 @@ use crate::ids::{Cid, SessionId, ShardId, UserId, shard_of};
 use crate::message::{Accepted, CidUse, Limit, Refusal, Send};
 use crate::mutant::{Mutant, is_planted};
 use crate::packet::{Cost, LeaderRequest, Reserved, ShardRequest, StreamPosition, Verdict};
+use crate::resend_timer::ResendTimer;
 
 /// Context of one call: the session, its settings and the time.
 #[derive(Debug, Clone, Copy)]
@@ -46,8 +47,7 @@ pub(super) struct Streams {
     accepted: VecDeque<CidUse>,
     /// Retries of the client, each behind the request whose answer it shares.
     joined: Vec<(RequestRef, RequestRef)>,
-    /// Time that the last answered message took.
-    delay: Duration,
+    timer: ResendTimer,
 }
 
 #[derive(Debug)]
@@ -139,10 +139,14 @@ impl Streams {
         out: &mut Vec<Output>,
     ) {
         let cid = send.cid_use();
-        if let Some(first) = self.request_of(cid) {
-            return self.join(first, request, context.limits, out);
-        }
-        if let Err(refusal) = self.admit(&send, cid, context.limits) {
+        let admitted = match self.unanswered(cid) {
+            Some((first, used)) if used == cid => {
+                return self.join(first, request, context.limits, out);
+            }
+            Some(_) => Err(Refusal::Conflict),
+            None => self.admit(&send, cid, context.limits),
+        };
+        if let Err(refusal) = admitted {
             out.push(Output::Sent { request, result: Err(refusal) });
             return;
         }
@@ -158,11 +162,11 @@ impl Streams {
         }
     }
 
-    /// Returns the unanswered request with this message.
-    fn request_of(&self, cid: CidUse) -> Option<RequestRef> {
-        let mut forwarded = self.to.values().flat_map(|stream| &stream.waiting);
-        let request = forwarded.find(|pending| pending.cid == cid).map(|pending| pending.request);
-        request.or_else(|| self.cids.request_of(cid))
+    /// Returns the unanswered request with this id, and its use of the id.
+    fn unanswered(&self, cid: CidUse) -> Option<(RequestRef, CidUse)> {
+        let forwarded = self.to.values().flat_map(|stream| &stream.waiting);
+        let held = self.cids.waiting().map(|held| (held.request, held.cid));
+        forwarded.map(|it| (it.request, it.cid)).chain(held).find(|(_, used)| used.cid == cid.cid)
     }
 
     fn join(
@@ -216,8 +220,7 @@ impl Streams {
     }
 
     fn admit(&self, send: &Send, cid: CidUse, limits: &Limits) -> Result<(), Refusal> {
-        let mut waiting = self.to.values().flat_map(|stream| &stream.waiting);
-        if self.cids.clashes(cid) || waiting.any(|pending| pending.cid.clashes(cid)) {
+        if self.cids.clashes(cid) {
             return Err(Refusal::Conflict);
         }
         let full = self.count >= limits.sends_max
@@ -284,7 +287,7 @@ impl Streams {
         let Some(at) = stream.waiting.iter().position(is_meant) else {
             return;
         };
-        self.delay = context.now.saturating_sub(stream.waiting[at].since);
+        self.timer.answered(context.now.saturating_sub(stream.waiting[at].since));
         // A refusal counts only in the newest generation. In an older one, the message has been
         // sent again since.
         if result.is_err() && stream.waiting[at].position != position {
@@ -379,7 +382,6 @@ impl Streams {
     /// Gives up messages that have waited too long, and repeats those that may be lost.
     pub(super) fn tick(&mut self, context: Context<'_>, out: &mut Vec<Output>) {
         let Context { limits, now, .. } = context;
-        let expected = (self.delay.min(limits.leader_wait) * 2).max(limits.answer);
         let mut given_up = Vec::new();
         for (to, stream) in &mut self.to {
             let Some(oldest) = stream.waiting.front() else {
@@ -393,8 +395,8 @@ impl Streams {
             let lost = match stream.flow {
                 Flow::WaitingForLeader(until) => now >= until,
                 Flow::Open { .. } => {
-                    let waited = oldest.forwarded.saturating_sub(since);
-                    now >= since + waited + waited.max(expected)
+                    let last = oldest.forwarded.saturating_sub(since);
+                    now >= since + self.timer.next(last, limits.answer..=limits.leader_wait * 2)
                 }
             };
             if lost {
@@ -493,7 +495,8 @@ impl Streams {
         assert!(self.to.values().all(|stream| !stream.waiting.is_empty()));
         // Invariant: the counters match the waiting messages.
         let forwarded = || self.to.values().flat_map(|stream| &stream.waiting);
-        let waiting = || forwarded().map(|pending| &*pending.send).chain(self.cids.waiting());
+        let held = || self.cids.waiting().map(|held| &held.send);
+        let waiting = || forwarded().map(|pending| &pending.send).chain(held());
         assert_eq!(self.count, waiting().count());
         assert_eq!(self.bytes, waiting().map(|send| send.content.weight()).sum::<usize>());
         for stream in self.to.values() {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::outbox::Outbox;
 use crate::ids::ShardId;
 use crate::packet::Envelope;
+use crate::resend_timer::ResendTimer;
 
 /// Maximum number of envelopes in flight to one shard (sent, but not yet acknowledged as applied).
 const IN_FLIGHT_MAX: u64 = 1024;
@@ -16,7 +17,7 @@ const IN_FLIGHT_MAX: u64 = 1024;
 const COUNT: usize = 128;
 const BYTES: usize = 64 * 1024;
 /// Minimum and maximum time without an acknowledgement after which all envelopes in flight are sent
-/// again. In between, the time follows the delay of acknowledgements, because envelopes carry bodies.
+/// again.
 const RESEND_AFTER: Duration = Duration::from_millis(500);
 const RESEND_AFTER_MAX: Duration = Duration::from_secs(4);
 
@@ -52,8 +53,7 @@ pub struct OutboxSender {
     windows: BTreeMap<ShardId, SendWindow>,
     /// Per sending shard: the newest received envelope that this leader has proposed.
     proposed: BTreeMap<ShardId, u64>,
-    /// Recent peak of the time until an acknowledgement.
-    delay: Duration,
+    timer: ResendTimer,
 }
 
 impl OutboxSender {
@@ -82,10 +82,9 @@ impl OutboxSender {
         let mut batches = Vec::new();
         for to in outbox.waiting() {
             if let Some(window) = self.windows.get_mut(&to) {
-                let timeout =
-                    window.waited.max(self.delay * 2).clamp(RESEND_AFTER, RESEND_AFTER_MAX);
+                let due = self.timer.next(window.waited, RESEND_AFTER..=RESEND_AFTER_MAX);
                 let waited = now.saturating_sub(window.progress);
-                if window.next > window.first && waited >= window.waited + timeout {
+                if window.next > window.first && waited >= due {
                     (window.next, window.waited) = (window.first, waited);
                 }
             }
@@ -109,8 +108,7 @@ impl OutboxSender {
         let is_new = (first.max(window.first)..end).contains(&upto);
         if is_new {
             if upto < window.next {
-                let took = now.saturating_sub(window.progress).min(RESEND_AFTER_MAX);
-                self.delay = took.max(self.delay / 4 * 3);
+                self.timer.answered(now.saturating_sub(window.progress).min(RESEND_AFTER_MAX));
             }
             (window.first, window.progress, window.waited) = (upto + 1, now, Duration::ZERO);
         }

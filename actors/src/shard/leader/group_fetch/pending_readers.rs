@@ -51,6 +51,10 @@ struct SentFetch {
 }
 
 impl SentFetch {
+    const fn new(ticket: u64, source: Source) -> Self {
+        Self { ticket, source, at: None, resends: 0 }
+    }
+
     fn is_due(&self, now: Duration) -> bool {
         self.at.is_some_and(|at| now >= at + AGAIN_AFTER * (1 << (self.resends / 2).min(2)))
     }
@@ -191,12 +195,7 @@ impl PendingReaders {
                 continue;
             }
             self.last_ticket += 1;
-            let sent = SentFetch {
-                ticket: self.last_ticket,
-                source: Source::Nearest,
-                at: None,
-                resends: 0,
-            };
+            let sent = SentFetch::new(self.last_ticket, Source::Nearest);
             sent.send(from, group, range, out);
             missing.sent.insert(range, sent);
         }
@@ -217,12 +216,7 @@ impl PendingReaders {
             && sent.source == Source::Nearest
         {
             self.last_ticket += 1;
-            *sent = SentFetch {
-                ticket: self.last_ticket,
-                source: Source::Leader,
-                at: None,
-                resends: 0,
-            };
+            *sent = SentFetch::new(self.last_ticket, Source::Leader);
             sent.send(from, group, *range, out);
         }
     }
