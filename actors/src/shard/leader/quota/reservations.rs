@@ -16,9 +16,11 @@ use crate::message::group::News;
 use crate::message::{CidUse, EntryKind, Limit, Refusal};
 use crate::packet::{Cost, GroupClaim, GroupClaimKind, MessageClaim, Requester, Verdict};
 
-/// Time after which a request without a copy counts as refused. A slower one is counted when its
-/// copy arrives.
-const LIFETIME: Duration = Duration::from_secs(5);
+/// Time after which a message without a copy counts as refused. Longer than a session waits for a
+/// slow leader. A later copy is still counted.
+const MESSAGE_LIFETIME: Duration = Duration::from_secs(11);
+/// The same for a command to a group, which a session gives up sooner.
+const COMMAND_LIFETIME: Duration = Duration::from_secs(5);
 /// Time for which such a request counts as in transit.
 const TRANSIT_TIME: Duration = Duration::from_secs(1);
 /// Bytes of one account in transit from which its requests wait: a quarter of an outbox queue.
@@ -111,14 +113,14 @@ impl Allowance<'_> {
     /// Reserves storage for a message that is not stored yet. Returns `None` if it must wait.
     pub(in crate::shard::leader) fn message(&mut self, claim: MessageClaim) -> Option<Verdict> {
         let key = (claim.cid.cid, claim.cid.meaning);
-        if self.renew(key, claim.cost) {
+        if self.renew(key, claim.cost, MESSAGE_LIFETIME) {
             return Some(Verdict::Granted);
         }
         let bytes_max = self.bytes_max(claim.is_cleanup);
         if self.counted.bytes >= bytes_max {
             return Some(Verdict::StorageFull);
         }
-        self.reserve(key, claim.cost, 0, bytes_max).then_some(Verdict::Granted)
+        self.reserve(key, claim.cost, 0, bytes_max, MESSAGE_LIFETIME).then_some(Verdict::Granted)
     }
 
     /// Reserves storage for a command to a group.
@@ -128,7 +130,7 @@ impl Allowance<'_> {
         Requester { session, request }: Requester,
     ) -> Result<(), Refusal> {
         let key = (hash_of(&claim.group), xxh3_64(&codec::encode(&(session, request))));
-        if self.renew(key, claim.cost) {
+        if self.renew(key, claim.cost, COMMAND_LIFETIME) {
             return Ok(());
         }
         let bytes_max = self.bytes_max(claim.kind == GroupClaimKind::Remove);
@@ -141,7 +143,8 @@ impl Allowance<'_> {
             return Err(Limit::Groups.into());
         }
         let has_place = !is_new || self.promised.groups < max;
-        let is_reserved = has_place && self.reserve(key, claim.cost, is_new.into(), bytes_max);
+        let is_reserved =
+            has_place && self.reserve(key, claim.cost, is_new.into(), bytes_max, COMMAND_LIFETIME);
         if is_reserved { Ok(()) } else { Err(Refusal::Overloaded) }
     }
 
@@ -161,10 +164,10 @@ impl Allowance<'_> {
     }
 
     /// Extends the reservation of a repeated request. Returns whether there is one.
-    fn renew(&mut self, key: Key, cost: Cost) -> bool {
+    fn renew(&mut self, key: Key, cost: Cost, lifetime: Duration) -> bool {
         match self.reservations.get_mut(&key) {
             Some(known) if known.cost.stored >= cost.stored => {
-                known.until = self.now + LIFETIME;
+                known.until = self.now + lifetime;
                 true
             }
             _ => false,
@@ -172,14 +175,21 @@ impl Allowance<'_> {
     }
 
     /// Adds a reservation, unless the request must wait. Returns whether it did.
-    fn reserve(&mut self, key: Key, cost: Cost, groups: u64, bytes_max: u64) -> bool {
+    fn reserve(
+        &mut self,
+        key: Key,
+        cost: Cost,
+        groups: u64,
+        bytes_max: u64,
+        lifetime: Duration,
+    ) -> bool {
         if self.promised.bytes >= bytes_max
             || self.transit >= TRANSIT_BYTES_MAX
             || self.reservations.len() >= RESERVATIONS_MAX
         {
             return false;
         }
-        let (since, until) = (self.now, self.now + LIFETIME);
+        let (since, until) = (self.now, self.now + lifetime);
         self.reservations.insert(key, Reservation { cost, groups, since, until });
         self.promised = self.promised.plus(Usage { bytes: cost.stored, groups });
         self.transit = self.transit.saturating_add(cost.transit);

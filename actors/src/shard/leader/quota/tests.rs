@@ -37,7 +37,9 @@ fn messages_wait_while_reservations_fill_the_storage() {
     assert_eq!(granted(of(&mut all, "eve", 20), 0, STORED), 10);
     assert_eq!(granted(of(&mut all, "eve", 20), 100, STORED), 0);
     assert_eq!(granted(of(&mut all, "ann", 0), 0, STORED), 30);
-    all.tick(Duration::from_secs(5));
+    all.tick(Duration::from_secs(9));
+    assert_eq!(granted(of(&mut all, "eve", 20), 100, STORED), 0, "their session still waits");
+    all.tick(Duration::from_secs(11));
     assert_eq!(granted(of(&mut all, "eve", 20), 100, STORED), 10, "refused messages cost nothing");
 }
 
