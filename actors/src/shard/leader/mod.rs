@@ -283,7 +283,11 @@ impl ShardLeader {
         let Some(mailbox) = state.mailbox(&to) else {
             // The leader itself cannot refuse for good: another node may lead by now and know the
             // user. Only an applied command can.
-            let reply = PendingReply::Send(session, to.clone(), position);
+            let cid = send.cid_use();
+            if self.replies.join(session, cid, position) {
+                return;
+            }
+            let reply = PendingReply::Send(session, cid, to.clone(), position);
             let change = Change::Append { mid, send };
             return self.replies.propose_change(replica, to, change, reply, out);
         };

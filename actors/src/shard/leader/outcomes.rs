@@ -66,7 +66,7 @@ impl ShardLeader {
             (PendingReply::UnknownMailbox(session, _), _) => {
                 out.push(Output::not_leader(session, replica.shard()));
             }
-            (PendingReply::Send(session, to, position), outcome) => {
+            (PendingReply::Send(session, _, to, position), outcome) => {
                 let result = match outcome {
                     Outcome::Accepted(accepted) => Ok(accepted),
                     Outcome::Refused(refusal) => Err(refusal),

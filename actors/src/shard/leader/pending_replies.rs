@@ -7,16 +7,20 @@ use super::read_your_writes::MailboxQuestion;
 use crate::features::request::LaterReply;
 use crate::ids::{SessionId, UserId};
 use crate::mailbox::change::Change;
+use crate::message::CidUse;
 use crate::packet::{Answer, LeaderRequest, Requester, StreamPosition};
 use crate::shard::replica::{Origin, Replica};
 use crate::shard::state::Command;
+
+/// Number of the newest replies among which a resent message looks for its proposal.
+const SEARCHED_MAX: usize = 1_024;
 
 /// Reply that a session gets when a command is applied.
 pub(super) enum PendingReply {
     /// Result of an attachment, after the device is recorded.
     Attach(LeaderRequest),
     /// Result of a message to a user without a mailbox in the leader's state.
-    Send(SessionId, UserId, StreamPosition),
+    Send(SessionId, CidUse, UserId, StreamPosition),
     /// Confirmation of a change.
     Confirmation(Requester),
     /// Refusal of a request to a mailbox that does not exist in the leader's state.
@@ -75,6 +79,19 @@ impl PendingReplies {
         } else {
             out.push(Output::not_leader(reply.session(), replica.shard()));
         }
+    }
+
+    /// Redirects the reply for a proposed message to its new attempt. Returns whether there is one.
+    pub(super) fn join(&mut self, session: SessionId, cid: CidUse, new: StreamPosition) -> bool {
+        for reply in self.by_ticket.values_mut().rev().take(SEARCHED_MAX) {
+            if let PendingReply::Send(of, used, _, position) = reply
+                && (*of, *used) == (session, cid)
+            {
+                *position = new.max(*position);
+                return true;
+            }
+        }
+        false
     }
 
     /// Removes the reply for a command that is applied or lost.

@@ -251,6 +251,30 @@ fn a_reply_about_one_group_leaves_others_missing() {
 }
 
 #[test]
+fn a_resend_to_a_missing_mailbox_joins_its_proposal() {
+    let mut bench = Bench::new();
+    let EntryKind::GroupMessage { content, from, .. } = post("club", 1, 6_000).what else {
+        panic!()
+    };
+    let (device, cid) = (DeviceId::parse("phone").unwrap(), Cid::parse("c").unwrap());
+    let send = Box::new(Send {
+        from,
+        device,
+        to: crate::ids::Conversation::User(user("eve")),
+        cid,
+        content,
+    });
+    for generation in 1..=3 {
+        let position = crate::packet::StreamPosition { generation, count: 1 };
+        let ask = ShardRequest::Send { position, send: send.clone() };
+        let ask = LeaderRequest { shard: ShardId(0), user: user("eve"), session: session(1), ask };
+        bench.leader.ask(&mut bench.replica, ask, bench.now, Timestamp(1), 1, &mut Vec::new());
+    }
+    bench.settle();
+    assert!((6_000..12_000).contains(&bench.replica.log().bytes()));
+}
+
+#[test]
 fn one_reply_serves_all_waiting_readers() {
     let mut bench = Bench::with(&[("club", 4)]);
     let ticket = ticket(&bench.read(1, 1, 1, 100_000));
