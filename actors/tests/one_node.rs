@@ -226,8 +226,11 @@ async fn a_message_not_fetched_for_thirty_days_expires_and_its_sender_is_notifie
     // A device that was silent for 30 days is removed. So alice must be active in between. After
     // each jump of the clock she needs a new session, because the node ends a silent one.
     let mut alice = Socket::attach(&node, "alice");
-    let backlog = alice.backlog().await;
-    assert!(matches!(&backlog[..], [only] if only.n == sent.n), "{backlog:?}");
+    let mut with_body = sent.clone();
+    if let EntryKind::Sent { content, .. } = &mut with_body.what {
+        Arc::make_mut(content).body = "hi".into();
+    }
+    assert_eq!(alice.backlog().await, [with_body]);
     alice.ask(ShardRequest::Acknowledge { generation: 1, n: sent.n });
     loop {
         let devices = node.router().ask(&user("alice"), Question::Devices, PATIENCE).await;

@@ -47,7 +47,7 @@ async fn each_account_has_its_own_http_rates_and_export() {
 }
 
 #[tokio::test]
-async fn the_sockets_of_an_account_wait_for_its_window_and_get_no_refusal() {
+async fn the_window_of_an_account_delays_its_sockets_and_refuses_nothing() {
     let scene = Scene::start(1, "").await;
     let (url, greedy) = (scene.cluster.first_url(), &scene.greedy);
     let burst = async |device: &str| {
