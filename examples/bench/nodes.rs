@@ -14,7 +14,6 @@ use rookery::admin::{ClusterView, ShardView};
 use rustix::process::Signal;
 use tempfile::TempDir;
 use testkit::cluster::NodeProcess;
-use testkit::cluster::disks::journal_end;
 use testkit::cluster::ports::{Addresses, Block, NODES_MAX};
 use testkit::cluster::probe::get;
 use testkit::costs::processor_seconds;
@@ -313,8 +312,13 @@ impl Nodes {
     }
 
     /// Returns the bytes that all nodes have appended to their journals.
-    pub(crate) fn journal_bytes(&self) -> std::io::Result<u64> {
-        self.nodes.iter().map(|node| journal_end(&self.dir.path().join(&node.name))).sum()
+    /// Not a number for nodes before 0.6.0, which do not count them.
+    pub(crate) async fn journal_bytes(&self) -> f64 {
+        let mut sum = 0.0;
+        for index in 0..self.count() {
+            sum += self.metric(index, "rookery_journal_bytes_total").await.unwrap_or(f64::NAN);
+        }
+        sum
     }
 
     fn process(&self, index: usize) -> anyhow::Result<&NodeProcess> {

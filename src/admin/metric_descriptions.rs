@@ -28,6 +28,7 @@ const ALL: &[(&str, &str)] = &[
     ),
     ("rookery_http_request_seconds", "Duration of HTTP requests."),
     ("rookery_http_requests_total", "Answered HTTP requests."),
+    ("rookery_journal_bytes_total", "Bytes appended to the journal."),
     ("rookery_journal_entries_total", "Raft entries written to the journal."),
     ("rookery_journal_flushes_total", "Writes to the journal, each with a flush."),
     (

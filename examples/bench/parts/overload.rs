@@ -158,12 +158,12 @@ async fn measure(stage: &Stage, body_bytes: u16, offer: Offer) -> anyhow::Result
     let nodes = Nodes::start(stage, 3).await?;
     let traffic = Traffic::connect(&nodes, body_bytes.into(), stage.overload.window.into()).await?;
     let pids = nodes.processes().map(NodeProcess::pid);
-    let totals = || nodes.journal_bytes().map(|bytes| (bytes, traffic.counts().confirmed));
+    let totals = async || (nodes.journal_bytes().await, traffic.counts().confirmed);
     let limit = CpuLimit::start(pids, f64::from(stage.overload.cpu_percent) / 100.0);
     let limited = clock::monotonic();
     let calm = Rates::over(CALM, &nodes, &traffic).await?;
 
-    let (began, before) = (clock::monotonic(), totals()?);
+    let (began, before) = (clock::monotonic(), totals().await);
     let usual = median(&traffic.quiet_ms(limited..began));
     let normal = NORMAL_MIN.max(Duration::from_millis(2 * usual as u64));
     traffic.offer(offer);
@@ -174,12 +174,12 @@ async fn measure(stage: &Stage, body_bytes: u16, offer: Offer) -> anyhow::Result
 
     let drained = seconds_until(DRAIN_FACTOR * lasts, || traffic.is_drained()).await;
     let recovered = if drained.is_finite() { recovery(&traffic, normal).await } else { drained };
-    let after = totals()?;
+    let after = totals().await;
     let (memory, quiet) = (nodes.peak_memory()? as f64, traffic.quiet_ms(began..ended));
     // A message counts as lost only if unlimited nodes do not deliver it either.
     drop(limit);
     seconds_until(PATIENCE, || traffic.is_drained()).await;
-    let journal = after.0.saturating_sub(before.0) as f64 / (after.1 - before.1) as f64;
+    let journal = (after.0 - before.0) / (after.1 - before.1) as f64;
     Ok(Row { rates, journal, memory, quiet, drained, recovered, calm, counts: traffic.counts() })
 }
 

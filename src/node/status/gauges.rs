@@ -30,6 +30,7 @@ impl View {
         let (stats, disk) = (journal.stats(), disk_waits::read());
         let slowest = stats.write_p99.max(disk.of(Operation::Flush));
         metrics::gauge!("rookery_journal_write_p99_seconds").set(slowest.as_secs_f64());
+        metrics::counter!("rookery_journal_bytes_total").absolute(stats.bytes);
         metrics::counter!("rookery_journal_entries_total").absolute(stats.entries);
         metrics::counter!("rookery_journal_flushes_total").absolute(stats.batches);
         for peer in self.router.links().map(|links| links.status()).unwrap_or_default() {

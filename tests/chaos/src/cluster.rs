@@ -175,6 +175,19 @@ impl Cluster {
         Some(terms.sum::<Option<f64>>()? / shards.len() as f64)
     }
 
+    /// Returns the bytes that all nodes have appended to their journals. Not a number for nodes
+    /// before 0.6.0, which do not count them.
+    pub(crate) async fn journal_bytes(&self) -> Option<f64> {
+        let mut sum = 0.0;
+        for index in self.members() {
+            let metrics = probe::get(self.addresses(index).admin, "/metrics").await?;
+            let mut lines = str::from_utf8(&metrics).ok()?.lines();
+            let value = lines.find_map(|line| line.strip_prefix("rookery_journal_bytes_total "));
+            sum += value.map_or(Ok(f64::NAN), str::parse).ok()?;
+        }
+        Some(sum)
+    }
+
     /// Returns the directory for an archive of the cluster.
     pub(crate) fn archive(&self) -> PathBuf {
         self.dir.join("archive")

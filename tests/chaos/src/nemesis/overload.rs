@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use rustix::process::Pid;
 use testkit::cluster::cpu_limit::CpuLimit;
-use testkit::cluster::disks::journal_end;
 use testkit::costs::processor_seconds;
 use testkit::deadline::eventually;
 use tokio::time::sleep;
@@ -55,6 +54,8 @@ impl Nemesis {
         self.traffic.send_replace(Traffic::Paused);
         drop(limit);
         self.drain_backlog().await?;
+        // Nodes update their metrics once a second.
+        sleep(IDLE).await;
 
         let work = self.work(cluster).await.since(before);
         println!("overload at {:.1} % of a core: {}", 100.0 * share, work.describe());
@@ -78,11 +79,11 @@ impl Nemesis {
 
     async fn work(&self, cluster: &Cluster) -> Work {
         let terms = eventually("all shards have a leader", || cluster.mean_term()).await;
-        let end = |index| journal_end(cluster.data(index)).expect("a running node has a journal");
+        let journal_bytes = eventually("all nodes answer", || cluster.journal_bytes()).await;
         let progress = self.recorder.progress();
         Work {
             messages: progress.count() as f64,
-            journal_bytes: cluster.members().into_iter().map(end).sum::<u64>() as f64,
+            journal_bytes,
             refusals_after_delivery: progress.refusals_after_delivery() as f64,
             terms,
         }

@@ -107,23 +107,6 @@ pub async fn slowed<T>(
     done
 }
 
-/// Returns the end of the journal in a data directory, in bytes from the start of its first file.
-/// The node must have the default journal size.
-///
-/// A count of written bytes would include the preallocated zeros, whose share falls under load.
-pub fn journal_end(data: &Path) -> std::io::Result<u64> {
-    const FILE_BYTES: u64 = 64 << 20;
-    const BLOCK_BYTES: usize = 4_096;
-    let numbered = fs::read_dir(data.join("journal"))?.flatten().filter_map(|file| {
-        let number: u64 = file.file_name().to_str()?.strip_suffix(".raftlog")?.parse().ok()?;
-        Some((number, file.path()))
-    });
-    let (number, newest) = numbered.max().ok_or(std::io::ErrorKind::NotFound)?;
-    let bytes = fs::read(newest)?;
-    let last = bytes.chunks_exact(BLOCK_BYTES).rposition(|block| block != [0; BLOCK_BYTES]);
-    Ok((number - 1) * FILE_BYTES + (last.unwrap_or(0) * BLOCK_BYTES) as u64)
-}
-
 pub(super) fn suspend(process: Pid, suspended: bool) {
     let signal = if suspended { Signal::STOP } else { Signal::CONT };
     let _already_ended = kill_process(process, signal);
