@@ -59,6 +59,9 @@ impl Nemesis {
 
         let work = self.work(cluster).await.since(before);
         println!("overload at {:.1} % of a core: {}", 100.0 * share, work.describe());
+        if work.journal_bytes.is_nan() {
+            self.findings.push("cannot judge the journal: a node does not count its bytes".into());
+        }
         if work.is_wasteful() {
             self.findings.push(format!("fault {} wasted work: {}", self.done, work.describe()));
         }
