@@ -32,9 +32,9 @@ browserTest("a new bubble restyles no earlier message", async (visit) => {
   const [ann, bob] = await Promise.all([visit.join("Ann"), visit.plainClient("Bob")]);
   await talkTo(ann, bob.user);
   const talk = bob.talk(`u:${visit.user("ann")}`);
-  await Promise.all(Array.from({ length: ROWS }, (_, i) => talk.send(`Line ${i + 1}`)));
+  await Promise.all(Array.from({ length: ROWS }, (_, i) => talk.send(`Line ${i + 1}.`)));
   const last = messages(ann)
-    .filter({ hasText: `Line ${ROWS}` })
+    .filter({ hasText: `Line ${ROWS}.` })
     .locator(".bubble");
   await last.waitFor();
 
