@@ -258,7 +258,8 @@ impl<E: SendError> Order<E> {
         self.forget_old(now);
         let is_in_order = match mark.after {
             Some(after) => {
-                self.stored.retain(|stored| stored.id != mark.id());
+                let id = mark.id();
+                self.stored.retain(|stored| stored.id != id);
                 self.in_flight.contains(&after) || self.is_stored(after)
             }
             None => self.holds.get(&mark.to).is_none_or(|hold| hold.lets_in(mark)),
