@@ -15,7 +15,7 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 use testkit::cluster::NodeProcess;
 use testkit::cluster::ports::{Addresses, Block, NODES_MAX};
-use testkit::cluster::probe::get;
+use testkit::cluster::probe::{self, get};
 use testkit::costs::processor_seconds;
 use testkit::deadline::PATIENCE;
 
@@ -312,13 +312,13 @@ impl Nodes {
     }
 
     /// Returns the bytes that all nodes have appended to their journals.
-    /// Not a number for nodes before 0.6.0, which do not count them.
-    pub(crate) async fn journal_bytes(&self) -> f64 {
-        let mut sum = 0.0;
+    /// `None` for nodes before 0.6.0, which do not count them.
+    pub(crate) async fn journal_bytes(&self) -> anyhow::Result<Option<f64>> {
+        let mut all = Vec::new();
         for index in 0..self.count() {
-            sum += self.metric(index, "rookery_journal_bytes_total").await.unwrap_or(f64::NAN);
+            all.push(probe::metric(&self.metrics(index).await?, "rookery_journal_bytes_total"));
         }
-        sum
+        Ok(all.into_iter().sum())
     }
 
     fn process(&self, index: usize) -> anyhow::Result<&NodeProcess> {
@@ -367,9 +367,7 @@ pub(crate) fn token(user: &str) -> anyhow::Result<String> {
 
 /// Returns the value of a metric without labels, from the text format of Prometheus.
 pub(crate) fn metric(metrics: &str, name: &str) -> anyhow::Result<f64> {
-    let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    let value = value.and_then(|value| value.parse().ok());
-    value.with_context(|| format!("the node has no metric `{name}`"))
+    probe::metric(metrics, name).with_context(|| format!("the node has no metric `{name}`"))
 }
 
 /// Returns the disk space of a file or directory. Files that a node deletes meanwhile count as 0.

@@ -75,7 +75,7 @@ pub(crate) struct Options {
 /// Results of one load.
 struct Row {
     rates: Rates,
-    /// Bytes in the journals of all nodes, for each check mark.
+    /// Bytes in the journals of all nodes, for each check mark. Not a number if they are not counted.
     journal: f64,
     /// Highest resident memory of a node, in bytes.
     memory: f64,
@@ -179,7 +179,8 @@ async fn measure(stage: &Stage, body_bytes: u16, offer: Offer) -> anyhow::Result
     // A message counts as lost only if unlimited nodes do not deliver it either.
     drop(limit);
     seconds_until(PATIENCE, || traffic.is_drained()).await;
-    let journal = (after.0 - before.0) / (after.1 - before.1) as f64;
+    let written = after.0?.zip(before.0?).map(|(after, before)| after - before);
+    let journal = written.map_or(f64::NAN, |bytes| bytes / (after.1 - before.1) as f64);
     Ok(Row { rates, journal, memory, quiet, drained, recovered, calm, counts: traffic.counts() })
 }
 

@@ -175,17 +175,14 @@ impl Cluster {
         Some(terms.sum::<Option<f64>>()? / shards.len() as f64)
     }
 
-    /// Returns the bytes that all nodes have appended to their journals. Not a number for nodes
-    /// before 0.6.0, which do not count them.
-    pub(crate) async fn journal_bytes(&self) -> Option<f64> {
-        let mut sum = 0.0;
+    /// Returns the metrics of each node, if all answer.
+    pub(crate) async fn metrics(&self) -> Option<Vec<String>> {
+        let mut all = Vec::new();
         for index in self.members() {
-            let metrics = probe::get(self.addresses(index).admin, "/metrics").await?;
-            let mut lines = str::from_utf8(&metrics).ok()?.lines();
-            let value = lines.find_map(|line| line.strip_prefix("rookery_journal_bytes_total "));
-            sum += value.map_or(Ok(f64::NAN), str::parse).ok()?;
+            let page = probe::get(self.addresses(index).admin, "/metrics").await?;
+            all.push(String::from_utf8(page.into()).ok()?);
         }
-        Some(sum)
+        Some(all)
     }
 
     /// Returns the directory for an archive of the cluster.

@@ -39,9 +39,7 @@ async fn status_says(cluster: &Cluster, node: &str, code: i32, says: &str) {
 async fn metric_reaches(cluster: &Cluster, node: &str, name: &str, least: f64) {
     eventually(&format!("{name} of {node} should reach {least}"), || async {
         let text = web::get(&format!("{}/metrics", cluster.admin_url(node))).await.ok()?.text;
-        let value =
-            text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<f64>().ok());
-        (value? >= least).then_some(())
+        (testkit::cluster::probe::metric(&text, name)? >= least).then_some(())
     })
     .await;
 }

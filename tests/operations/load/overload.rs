@@ -107,8 +107,7 @@ fn message(to: &User, number: u64) -> Value {
 async fn metric(cluster: &Cluster, name: &str) -> Option<f64> {
     let admin = cluster.admin_url(&cluster.names()[0]);
     let page = web::get(&format!("{admin}/metrics")).await.ok()?.text;
-    let line = page.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-    line?.parse().ok()
+    testkit::cluster::probe::metric(&page, name)
 }
 
 /// Waits for a receipt in which `read` covers `seq`, and returns its entry number.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rustix::process::Pid;
 use testkit::cluster::cpu_limit::CpuLimit;
+use testkit::cluster::probe::metric;
 use testkit::costs::processor_seconds;
 use testkit::deadline::eventually;
 use tokio::time::sleep;
@@ -46,7 +47,7 @@ impl Nemesis {
         self.outlast(Duration::ZERO).await?;
         // A checkpoint of the earlier traffic can disturb one measurement.
         let share = cpu_share(&nodes).await.min(cpu_share(&nodes).await) + SPARE_SHARE;
-        let before = self.work(cluster).await;
+        let before = self.work(cluster).await?;
 
         let limit = CpuLimit::start(nodes.iter().copied(), share);
         self.traffic.send_replace(Traffic::Flood);
@@ -57,11 +58,8 @@ impl Nemesis {
         // Nodes update their metrics once a second.
         sleep(IDLE).await;
 
-        let work = self.work(cluster).await.since(before);
+        let work = self.work(cluster).await?.since(before);
         println!("overload at {:.1} % of a core: {}", 100.0 * share, work.describe());
-        if work.journal_bytes.is_nan() {
-            self.findings.push("cannot judge the journal: a node does not count its bytes".into());
-        }
         if work.is_wasteful() {
             self.findings.push(format!("fault {} wasted work: {}", self.done, work.describe()));
         }
@@ -80,16 +78,18 @@ impl Nemesis {
         }
     }
 
-    async fn work(&self, cluster: &Cluster) -> Work {
+    async fn work(&self, cluster: &Cluster) -> Result<Work, String> {
         let terms = eventually("all shards have a leader", || cluster.mean_term()).await;
-        let journal_bytes = eventually("all nodes answer", || cluster.journal_bytes()).await;
+        let pages = eventually("all nodes answer", || cluster.metrics()).await;
+        let journals: Option<f64> =
+            pages.iter().map(|page| metric(page, "rookery_journal_bytes_total")).sum();
         let progress = self.recorder.progress();
-        Work {
+        Ok(Work {
             messages: progress.count() as f64,
-            journal_bytes,
+            journal_bytes: journals.ok_or("a node does not count the bytes of its journal")?,
             refusals_after_delivery: progress.refusals_after_delivery() as f64,
             terms,
-        }
+        })
     }
 }
 

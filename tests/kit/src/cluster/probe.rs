@@ -23,3 +23,8 @@ pub async fn get(address: SocketAddr, path: &str) -> Option<Bytes> {
     };
     tokio::time::timeout(TIMEOUT, exchange).await.ok()?
 }
+
+/// Returns the value of a metric, from the text format of Prometheus. `name` includes any labels.
+pub fn metric(metrics: &str, name: &str) -> Option<f64> {
+    metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?.parse().ok()
+}
