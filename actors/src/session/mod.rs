@@ -20,6 +20,7 @@ mod streams;
 #[cfg(test)]
 mod tests;
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 pub use rules::{Identity, Session};
@@ -85,6 +86,11 @@ impl Limits {
     /// Returns the maximum wait for a leader. Giving up on a slow one only causes a retry.
     fn patience(&self, is_reachable: bool) -> Duration {
         self.leader_wait * if is_reachable { 3 } else { 1 }
+    }
+
+    /// Returns the bounds of the time between two attempts of a message.
+    fn resend_timeout(&self) -> RangeInclusive<Duration> {
+        self.answer..=self.leader_wait * 2
     }
 }
 

@@ -287,7 +287,8 @@ impl Streams {
         let Some(at) = stream.waiting.iter().position(is_meant) else {
             return;
         };
-        self.timer.answered(context.now.saturating_sub(stream.waiting[at].since));
+        let took = context.now.saturating_sub(stream.waiting[at].since);
+        self.timer.answered(took, context.limits.resend_timeout());
         // A refusal counts only in the newest generation. In an older one, the message has been
         // sent again since.
         if result.is_err() && stream.waiting[at].position != position {
@@ -396,7 +397,7 @@ impl Streams {
                 Flow::WaitingForLeader(until) => now >= until,
                 Flow::Open { .. } => {
                     let last = oldest.forwarded.saturating_sub(since);
-                    now >= since + self.timer.next(last, limits.answer..=limits.leader_wait * 2)
+                    now >= since + self.timer.next(last, limits.resend_timeout())
                 }
             };
             if lost {

@@ -4,6 +4,7 @@
 //! themselves are replicated state and live in `outbox`. Losing the volatile part costs one resend.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::outbox::Outbox;
@@ -19,7 +20,7 @@ const BYTES: usize = 64 * 1024;
 /// Minimum and maximum time without an acknowledgement after which all envelopes in flight are sent
 /// again.
 const RESEND_AFTER: Duration = Duration::from_millis(500);
-const RESEND_AFTER_MAX: Duration = Duration::from_secs(4);
+const RESEND_TIMEOUT: RangeInclusive<Duration> = RESEND_AFTER..=Duration::from_secs(4);
 
 /// Consecutive envelopes to one shard, sent in one packet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,7 +83,7 @@ impl OutboxSender {
         let mut batches = Vec::new();
         for to in outbox.waiting() {
             if let Some(window) = self.windows.get_mut(&to) {
-                let due = self.timer.next(window.waited, RESEND_AFTER..=RESEND_AFTER_MAX);
+                let due = self.timer.next(window.waited, RESEND_TIMEOUT);
                 let waited = now.saturating_sub(window.progress);
                 if window.next > window.first && waited >= due {
                     (window.next, window.waited) = (window.first, waited);
@@ -108,7 +109,7 @@ impl OutboxSender {
         let is_new = (first.max(window.first)..end).contains(&upto);
         if is_new {
             if upto < window.next {
-                self.timer.answered(now.saturating_sub(window.progress).min(RESEND_AFTER_MAX));
+                self.timer.answered(now.saturating_sub(window.progress), RESEND_TIMEOUT);
             }
             (window.first, window.progress, window.waited) = (upto + 1, now, Duration::ZERO);
         }
