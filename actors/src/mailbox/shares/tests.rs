@@ -7,10 +7,11 @@ use super::*;
 use crate::ids::{
     BootId, Cid, DeviceId, Epoch, Kind, MessageId, NodeId, Seq, SessionId, Timestamp,
 };
-use crate::mailbox::in_flight::{InFlight, MessageKey};
+use crate::mailbox::change::Outcome;
 use crate::mailbox::rules::{LARGE_GROUP, Policy};
+use crate::mailbox::send_queue::{Input, Output, SendQueue};
 use crate::message::{Content, Extra, Refusal, Send};
-use crate::packet::{EnvelopeKind, StreamPosition};
+use crate::packet::{EnvelopeKind, ShardEvent, StreamPosition};
 
 const MAX: Size = Size { messages: 80, bytes: 1 << 20 };
 const SHARE: Refusal = Refusal::Limit(Limit::StrangerShare);
@@ -38,8 +39,9 @@ fn message(from: &str, number: u64, bytes: usize) -> Send {
 /// Mailbox of bob, with ann as a contact.
 struct Bench {
     mailbox: Mailbox,
-    in_flight: InFlight,
-    tickets: u64,
+    queue: SendQueue,
+    /// Ticket of the newest proposal.
+    ticket: u64,
 }
 
 impl Bench {
@@ -50,31 +52,38 @@ impl Bench {
         let copy = EnvelopeKind::Sent { mid, conv, seq, at: Timestamp(1), cid, device, content };
         mailbox.receive(copy, day(0), &mut Vec::new());
         mailbox.ensure_device(&phone(), day(0)).unwrap();
-        Self { mailbox, in_flight: InFlight::NEW, tickets: 0 }
+        Self { mailbox, queue: SendQueue::new(user("bob")), ticket: 0 }
     }
 
     fn propose(&mut self, send: &Send) -> Result<(), Refusal> {
-        self.tickets += 1;
         let session = SessionId { node: NodeId(1), boot: BootId(1), count: 1 };
         let position = StreamPosition { generation: 0, count: 0 };
-        let needs = Some((Size::of(&send.content), self.mailbox.room_for(&send.from, MAX)));
-        let message = MessageKey::of(send);
-        match self.in_flight.find(&message) {
-            Some(first) => first.join((session, position)),
-            None => self.in_flight.insert(self.tickets, (session, position), message, needs),
+        let admission = Ok(Some(self.mailbox.room_for(&send.from, MAX)));
+        let (send, mid) = (Box::new(send.clone()), MessageId(0));
+        match self.handle(Input::Send { session, position, send, mid, admission }) {
+            Some(Output::Tell(_, ShardEvent::Sent { result, .. })) => return result.map(drop),
+            Some(Output::Propose { ticket, .. }) => self.ticket = ticket,
+            joined => assert_eq!(joined, None),
         }
+        Ok(())
+    }
+
+    fn handle(&mut self, input: Input) -> Option<Output> {
+        let mut out = Vec::new();
+        self.queue.handle(Duration::ZERO, input, &mut out);
+        out.pop()
     }
 
     /// Stores messages until one is refused. Returns their number and the refusal.
     fn fill(&mut self, from: &str, bytes: usize) -> (u64, Refusal) {
         for count in 0..=MAX.messages {
-            let send = message(from, self.tickets, bytes);
+            let send = message(from, self.ticket, bytes);
             if let Err(refusal) = self.propose(&send) {
                 return (count, refusal);
             }
-            let mid = MessageId(self.tickets.into());
+            let mid = MessageId(self.ticket.into());
             self.mailbox.append(send, mid, day(0), &mut Vec::new()).unwrap();
-            self.in_flight.remove(self.tickets).unwrap();
+            self.handle(Input::Outcome { ticket: self.ticket, outcome: Outcome::Done }).unwrap();
         }
         panic!("no limit for {from}")
     }

@@ -34,6 +34,8 @@ mod quota;
 mod read_your_writes;
 pub mod retention;
 mod search;
+#[cfg(test)]
+mod tests;
 mod timers;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,11 +5,10 @@ use std::sync::Arc;
 
 use proptest::prelude::{any, prop};
 use proptest::{prop_assert_eq, proptest};
-use raft::eraftpb::{ConfState, HardState};
 
 use super::server::REQUESTS_MAX;
 use super::*;
-use crate::ids::{BootId, Cid, DeviceId, Epoch, Kind, ReplicaId, ShardId, Timestamp};
+use crate::ids::{BootId, Cid, DeviceId, Epoch, Kind, ShardId, Timestamp};
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::Policy;
 use crate::message::group::{Call, News};
@@ -20,10 +19,10 @@ use crate::packet::{
 };
 use crate::router::group_message_cache::GroupMessageCache;
 use crate::shard::leader::search::WAITING_PER_USER;
+use crate::shard::leader::tests::{serving_replica, settle};
 use crate::shard::leader::{Quota, RunPurpose};
-use crate::shard::raft_log::{LogPosition, RaftLog};
-use crate::shard::replica::{Origin, Outputs, Pace};
-use crate::shard::state::{Command, State};
+use crate::shard::replica::Origin;
+use crate::shard::state::Command;
 use crate::user::rules::Input;
 
 fn user(name: &str) -> UserId {
@@ -71,19 +70,10 @@ struct Bench {
 
 impl Bench {
     fn new() -> Self {
-        let members = ConfState::from((vec![1], Vec::new()));
-        let log =
-            RaftLog::restore(HardState::default(), members, LogPosition::default(), Vec::new());
-        let state = State::new(ShardId(0), 1);
-        let replica = Replica::new(ReplicaId(1), log, state, Pace::default());
         let leader = ShardLeader::new(1, Quota::default(), Policy::default())
             .sharing(GroupMessageCache::default());
-        let mut bench = Self { leader, replica, envelopes: 0, now: Duration::ZERO };
-        for _ in 0..100 {
-            bench.replica.tick();
-            bench.settle();
-        }
-        assert!(bench.replica.role().serves);
+        let mut bench =
+            Self { leader, replica: serving_replica(), envelopes: 0, now: Duration::ZERO };
         for ms in [0, 1_000] {
             bench.leader.pending_cids.tick(Duration::from_millis(ms));
         }
@@ -92,16 +82,8 @@ impl Bench {
     }
 
     fn settle(&mut self) {
-        let mut out = Outputs::default();
         self.replica.release();
-        loop {
-            self.replica.advance(Duration::ZERO, Timestamp(1), &mut out);
-            let writes = std::mem::take(&mut out.writes);
-            if writes.is_empty() {
-                return;
-            }
-            writes.iter().for_each(|write| self.replica.persisted(write.ticket, &mut out));
-        }
+        settle(&mut self.replica, Timestamp(1));
     }
 
     fn change(&mut self, command: Command) {
@@ -248,30 +230,6 @@ fn a_reply_about_one_group_leaves_others_missing() {
         bench.answer(club + 1, "team", posts("team", 2..=3), 0).is_empty(),
         "a repeated reply has no effect"
     );
-}
-
-#[test]
-fn a_resend_to_a_missing_mailbox_joins_its_proposal() {
-    let mut bench = Bench::new();
-    let EntryKind::GroupMessage { content, from, .. } = post("club", 1, 6_000).what else {
-        panic!()
-    };
-    let (device, cid) = (DeviceId::parse("phone").unwrap(), Cid::parse("c").unwrap());
-    let send = Box::new(Send {
-        from,
-        device,
-        to: crate::ids::Conversation::User(user("eve")),
-        cid,
-        content,
-    });
-    for generation in 1..=3 {
-        let position = crate::packet::StreamPosition { generation, count: 1 };
-        let ask = ShardRequest::Send { position, send: send.clone() };
-        let ask = LeaderRequest { shard: ShardId(0), user: user("eve"), session: session(1), ask };
-        bench.leader.ask(&mut bench.replica, ask, bench.now, Timestamp(1), 1, &mut Vec::new());
-    }
-    bench.settle();
-    assert!((6_000..12_000).contains(&bench.replica.log().bytes()));
 }
 
 #[test]

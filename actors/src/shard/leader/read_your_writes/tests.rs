@@ -2,12 +2,9 @@
 
 use std::sync::Arc;
 
-use raft::eraftpb::{ConfState, HardState};
-
 use super::*;
 use crate::ids::{
-    BootId, Cid, DeviceId, GroupId, Kind, MessageId, NodeId, ReplicaId, SessionId, ShardId,
-    Timestamp,
+    BootId, Cid, DeviceId, GroupId, Kind, MessageId, NodeId, SessionId, ShardId, Timestamp,
 };
 use crate::mailbox::rules::Policy;
 use crate::message::group::{Call, LinkHash, News};
@@ -16,9 +13,7 @@ use crate::message::{CidUse, Content, EntryKind, Extra, Send};
 use crate::packet::{Envelope, EnvelopeKind, LeaderRequest, Question, ShardEvent, ShardRequest};
 use crate::shard::leader::Quota;
 use crate::shard::leader::deferred_reads::SETTLED_WITHIN;
-use crate::shard::raft_log::{LogPosition, RaftLog};
-use crate::shard::replica::{Outputs, Pace};
-use crate::shard::state::State;
+use crate::shard::leader::tests::{serving_replica, settle};
 
 const WALL: Timestamp = Timestamp(1);
 
@@ -68,18 +63,8 @@ struct Bench {
 
 impl Bench {
     fn new() -> Self {
-        let members = ConfState::from((vec![1], Vec::new()));
-        let log =
-            RaftLog::restore(HardState::default(), members, LogPosition::default(), Vec::new());
-        let replica = Replica::new(ReplicaId(1), log, State::new(ShardId(0), 1), Pace::default());
         let leader = ShardLeader::new(1, Quota::default(), Policy::default());
-        let mut bench = Self { leader, replica, envelopes: 0, sessions: 0 };
-        for _ in 0..100 {
-            bench.replica.tick();
-            bench.apply();
-        }
-        assert!(bench.replica.role().serves);
-        bench
+        Self { leader, replica: serving_replica(), envelopes: 0, sessions: 0 }
     }
 
     /// A leader that has all copies in transit.
@@ -98,15 +83,7 @@ impl Bench {
 
     /// Applies all commands that are due. Returns the answers.
     fn apply(&mut self) -> Vec<Result<Answer, Refusal>> {
-        let mut done = Outputs::default();
-        loop {
-            self.replica.advance(Duration::ZERO, WALL, &mut done);
-            let writes = std::mem::take(&mut done.writes);
-            if writes.is_empty() {
-                break;
-            }
-            writes.iter().for_each(|write| self.replica.persisted(write.ticket, &mut done));
-        }
+        let done = settle(&mut self.replica, WALL);
         let mut out = Vec::new();
         for (origin, outcome) in done.outcomes {
             self.leader.outcome(&self.replica, origin, outcome, &mut out);
