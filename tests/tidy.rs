@@ -31,6 +31,7 @@ const SHARED: &[&str] = &[
     "features",
     "register",
     "facts",
+    "damage",
     "fitness",
     "disk_waits",
     "disk_space",

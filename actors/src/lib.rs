@@ -84,6 +84,7 @@
 //! | [`packet`] | packets between nodes, with the table of all requests |
 //! | `features` | contacts, settings, devices, keys, groups and more: requests, state and rules |
 //! | [`facts`] | settings and progress that the nodes compare |
+//! | [`damage`] | reports of unreadable state, with an account of its repair |
 //! | [`fitness`], [`disk_waits`] | detection of nodes that run, but work badly |
 //! | [`map`], [`placement`] | nodes of the cluster, and the nodes of each shard and of each file |
 //! | [`message`] | data types of messages between users |
@@ -95,7 +96,7 @@
 //! | [`register`] | small values that all nodes share |
 //! | `lazy_box`, `tracked_queue` | containers for the parts of a mailbox |
 //! | `supervision` | kinds and numbers of actors |
-//! | [`rate_limit`] | the algorithm of all rate limits |
+//! | [`rate_limit`], `resend_timer` | the algorithms of rate limits and of resends |
 //!
 //! # Design limits
 //!
@@ -111,6 +112,7 @@ pub mod archive;
 pub mod clock;
 pub mod cluster;
 pub mod codec;
+pub mod damage;
 
 pub mod disk_space;
 pub mod disk_waits;

@@ -81,3 +81,13 @@ pub(crate) fn is_planted(mutant: Mutant) -> bool {
 pub(crate) const fn is_planted(_: Mutant) -> bool {
     false
 }
+
+/// Returns whether a log entry contains the text in `ROOKERY_POISON`. Always `false` in a release
+/// build.
+pub(crate) fn is_poison(entry: &[u8]) -> bool {
+    static TEXT: std::sync::LazyLock<String> =
+        std::sync::LazyLock::new(|| std::env::var("ROOKERY_POISON").unwrap_or_default());
+    cfg!(debug_assertions)
+        && !TEXT.is_empty()
+        && entry.windows(TEXT.len()).any(|bytes| bytes == TEXT.as_bytes())
+}

@@ -1,12 +1,14 @@
 //! Node: starts the components of one node in order and stops them in reverse.
 
 mod bootstrap;
+mod damage_watch;
 mod data_dir;
 mod fitness_watch;
 mod introduction;
 mod map_sync;
 mod peer_progress;
 mod restored_data;
+mod scrub;
 mod worker_runtime;
 mod workers;
 
@@ -158,7 +160,7 @@ pub struct Node {
     /// Root, incarnation service and link supervisor. They run as long as the node.
     _running: [Running; 3],
     progress: Progress,
-    /// Tasks that follow the cluster map and the fitness.
+    /// Tasks that follow the cluster map, the fitness and the damage.
     tasks: Vec<JoinHandle<()>>,
 }
 
@@ -242,12 +244,20 @@ impl Node {
         router.set_workers(workers.iter().cloned().map(address).collect());
         node.workers = Workers(workers.into());
         let (settled_tx, granted) = watch::channel(None);
-        let port =
-            Port { router: router.clone(), granted: settled_tx, health: Arc::clone(&health_tx) };
+        let (checkpoints, damage) = (disks.checkpoints.clone(), disks.checkpoints.damage());
+        let port = Port {
+            router: router.clone(),
+            damage: damage.clone(),
+            granted: settled_tx,
+            health: Arc::clone(&health_tx),
+        };
         node.start_incarnations(Arc::clone(&map), port).await?;
         tokio::spawn(replicas.follow(granted, node.workers.clone(), Arc::clone(&health_tx)));
         let flushes = options.store.journal.durability == Durability::Disk;
         let probed = node.store.file_for_probes().filter(|_| flushes);
+        let scrub = scrub::Scrub::open(&options.data, checkpoints, options.shards)?;
+        let (workers, health) = (node.workers.clone(), Arc::clone(&health_tx));
+        node.tasks.push(damage_watch::start(router.clone(), workers, damage, scrub, health));
         node.start_links(options, &map, health_tx).await?;
         node.tasks.push(tokio::spawn(fitness_watch::run(router, probed)));
         Ok(node)

@@ -20,6 +20,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::codec;
+use crate::damage;
 use crate::disk_space::DiskSpace;
 use crate::fitness::Reports;
 use crate::ids::{NodeId, Timestamp};
@@ -100,6 +101,10 @@ pub const NODE_URL: Field<Option<String>> = Field::new(34);
 pub const SHARED_SETTINGS: Field<BTreeMap<String, Hash>> = Field::new(35);
 /// Present public address of the machine, and an outdated one in its configuration.
 pub const ADDRESSES: Field<(Option<IpAddr>, Option<IpAddr>)> = Field::new(36);
+/// Damage of the node's replicas, and the progress of its scrub.
+pub const DAMAGE: Field<damage::Report> = Field::new(37);
+/// Requests that an operator has made at this node since its start.
+pub const SCRUB_REQUESTS: Field<damage::Requests> = Field::new(38);
 
 /// Metrics by name and labels, with the time at which they were read.
 pub type Metrics = (Timestamp, Vec<(String, f64)>);

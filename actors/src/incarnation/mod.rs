@@ -55,7 +55,7 @@ pub trait Port: Send + Sync + 'static {
     fn granted(&self, incarnations: &Incarnations);
     /// Stops this node, because a newer data directory has replaced this one.
     fn superseded(&self);
-    /// Stops this node, because its data directory is an older copy.
+    /// Stops this node, because its data directory lacks confirmed entries.
     fn outdated(&self);
 }
 
@@ -144,10 +144,7 @@ impl Actor for IncarnationService {
             Msg::Down(node) => state.rules.down(node, &mut out),
             Msg::Note(from, note) => state.note(from, &note, &mut out),
             Msg::Outdated(missing) => {
-                tracing::error!(
-                    missing,
-                    "stopping: the data directory is an older copy that lacks confirmed entries"
-                );
+                tracing::error!(missing, "stopping: the data directory lacks confirmed entries");
                 state.port.outdated();
             }
             Msg::Map(map) => {

@@ -24,6 +24,8 @@ mod list_writer;
 mod loader;
 mod paged_lists;
 mod rows;
+mod run_copy;
+mod salvage;
 
 use std::collections::BTreeMap;
 
@@ -34,6 +36,8 @@ pub use list_writer::set_run_rows;
 pub use loader::{Loader, account_summary, profile};
 pub use paged_lists::RowRun;
 use rows::{List, ListHead, ListRuns, RunList};
+pub(crate) use run_copy::{RowSource, RunCopy, RunKey};
+pub(crate) use salvage::{Values, salvage};
 use serde::{Deserialize, Serialize};
 
 use super::backlog_size::BacklogSize;
@@ -374,6 +378,21 @@ fn bare_head(mailbox: &Mailbox) -> Head {
 /// of a command does not depend on them.
 #[must_use]
 pub fn digest(mailbox: &Mailbox) -> u64 {
+    digest_with(mailbox, |bytes| {
+        mailbox.ledger.from(0).for_each(|row| codec::append(bytes, row));
+        mailbox.cids.from(0).for_each(|row| codec::append(bytes, row));
+    })
+}
+
+/// Like `digest`, but comparable between all mailboxes. Covers only the numbers of the rows that
+/// can be on disk.
+pub(crate) fn digest_without_paged_rows(mailbox: &Mailbox) -> u64 {
+    let Mailbox { ledger, cids, .. } = mailbox;
+    let numbers = [ledger.rows.recent().end(), cids.first(), cids.rows.recent().end()];
+    digest_with(mailbox, |bytes| codec::append(bytes, &numbers))
+}
+
+fn digest_with(mailbox: &Mailbox, paged_rows: impl FnOnce(&mut Vec<u8>)) -> u64 {
     let mut head = head(mailbox, &CheckpointIndex::default());
     head.sealed = TrackedQueue::NEW;
     let mut bytes = codec::encode(&head);
@@ -400,8 +419,7 @@ pub fn digest(mailbox: &Mailbox) -> u64 {
     }
     mailbox.features.digest(&mut bytes);
     mailbox.features.devices.attachments().iter().for_each(|term| codec::append(&mut bytes, term));
-    mailbox.ledger.from(0).for_each(|row| codec::append(&mut bytes, row));
-    mailbox.cids.from(0).for_each(|row| codec::append(&mut bytes, row));
+    paged_rows(&mut bytes);
     mailbox.erasures.from(0).for_each(|row| codec::append(&mut bytes, row));
     let former = mailbox.group.iter().flat_map(|group| group.former());
     former.for_each(|former| codec::append(&mut bytes, &former));

@@ -13,11 +13,12 @@ use crate::incarnation;
 use crate::packet::Packet;
 use crate::router::Router;
 use crate::shard::worker::{self, Disks, HostedShard, Settings};
-use crate::store::{Incarnations, ShardRecovery, StoreError};
+use crate::store::{DamageLog, Incarnations, ShardRecovery, StoreError};
 
 /// Connection of the incarnation service to the rest of the node.
 pub(super) struct Port {
     pub(super) router: Router,
+    pub(super) damage: DamageLog,
     pub(super) granted: watch::Sender<Option<Incarnations>>,
     pub(super) health: Arc<watch::Sender<Health>>,
 }
@@ -57,7 +58,15 @@ impl incarnation::Port for Port {
     }
 
     fn outdated(&self) {
-        self.health.send_replace(Health::Outdated);
+        if self.damage.suspects_journal() {
+            tracing::error!(
+                "the last batch of the journal was damaged: the next start repairs this"
+            );
+            self.damage.abandon_journal();
+            self.health.send_replace(Health::Failed);
+        } else {
+            self.health.send_replace(Health::Outdated);
+        }
     }
 }
 

@@ -130,6 +130,7 @@ async fn open(
     }
     let opened = tokio::task::spawn_blocking(move || Store::open(&data, &wanted, store)).await;
     let opened = opened.map_err(text)??;
+    opened.0.checkpoints.require_writable()?;
     if is_new {
         let directory = std::path::absolute(&options.data).unwrap_or_else(|_| options.data.clone());
         tracing::warn!(

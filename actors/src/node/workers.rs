@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ractor::ActorRef;
+use tokio::sync::oneshot;
 
+use crate::ids::ShardId;
 use crate::router::Router;
 use crate::shard::worker::{HostedShard, Msg, ShardStatus};
 
@@ -60,6 +62,14 @@ impl Workers {
     /// Requests a checkpoint of all changed shards.
     pub(super) fn checkpoint(&self) {
         self.tell(|| Msg::Checkpoint);
+    }
+
+    /// Compares a few mailboxes between the replicas of a shard. A failure closes the channel.
+    pub(super) fn compare(&self, shard: ShardId) -> oneshot::Receiver<()> {
+        let (done, ended) = oneshot::channel();
+        let worker = &self.0[usize::from(shard.0) % self.0.len()];
+        let _stopping = worker.cast(Msg::Compare(shard, done.into()));
+        ended
     }
 
     /// Adds shards, given for each worker.

@@ -45,6 +45,13 @@ pub enum Step {
     Marks,
     /// Frees everything that the leader keeps for this backup.
     End,
+    /// Like `Part`, but an unreadable value is empty. Since 0.6.0.
+    Salvage {
+        /// Checkpoint of the reply to `Begin`.
+        of: PinnedCheckpoint,
+        /// Last key of the part before.
+        after: Option<Bytes>,
+    },
 }
 
 /// Checkpoint that a leader keeps unchanged.
@@ -123,7 +130,7 @@ pub struct Mark {
 pub struct Trace {
     /// Index of the last applied entry.
     pub index: u64,
-    /// Mark for each shard, in the order of their numbers.
+    /// Mark for each shard, in the order of their numbers. Empty if damage has stopped the shard.
     pub marks: Vec<Mark>,
     /// Earlier positions, oldest first. Each has the marks that differ from the next position.
     pub earlier: Vec<(u64, Vec<(ShardId, Mark)>)>,

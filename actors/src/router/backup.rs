@@ -9,8 +9,8 @@ use crate::facts::{self, Facts};
 use crate::ids::{NodeId, ShardId, Timestamp};
 use crate::map::remote_lookup::{self, Origin};
 use crate::message::Refusal;
-use crate::packet::BackUp;
-use crate::packet::backup::{Reply, Request};
+use crate::packet::backup::{Reply, Request, Step};
+use crate::packet::{BackUp, LeaderRequest, Question, ShardRequest};
 
 impl Router {
     /// Asks the leader of a shard for one step of a backup.
@@ -21,15 +21,29 @@ impl Router {
         within: Duration,
     ) -> Result<Reply, Refusal> {
         // An older program would close the link.
-        if self.map().nodes.keys().any(|node| self.lacks_backups(*node)) {
+        if self.map().nodes.keys().any(|node| self.lacks_step(*node, &request.step)) {
             return Err(Refusal::Upgrading);
         }
         Ok(*self.request_shard(shard, BackUp { step: Box::new(request) }, within).await?)
     }
 
-    /// Returns whether the program of a linked node knows no backups.
-    fn lacks_backups(&self, node: NodeId) -> bool {
-        self.read_facts(node, |facts| !facts.has(facts::LAST_BACKUP)).unwrap_or(false)
+    /// Returns the node that answers a step of a backup in the place of a leader.
+    pub(super) fn backup_source(&self, asked: &LeaderRequest) -> Option<NodeId> {
+        match asked.ask {
+            ShardRequest::Question { question: Question::Backup(_), .. } => {
+                self.stalled_replica(asked.shard)
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns whether the program of a linked node does not know a step.
+    fn lacks_step(&self, node: NodeId, step: &Step) -> bool {
+        let lacks = |facts: &Facts| match step {
+            Step::Salvage { .. } => !facts.has(facts::DAMAGE),
+            _ => !facts.has(facts::LAST_BACKUP),
+        };
+        self.read_facts(node, lacks).unwrap_or(false)
     }
 
     /// Returns the time of the last complete backup that each linked node reports.

@@ -10,6 +10,7 @@
 
 mod backup;
 pub mod cluster_clock;
+mod damage_reports;
 mod disk_reports;
 mod erase_message;
 mod fitness_reports;
@@ -258,7 +259,8 @@ impl Router {
     /// Sends a request to the leader of a mailbox's shard. Fails if the leader is unknown or
     /// unreachable.
     pub fn ask_leader(&self, ask: LeaderRequest) -> Result<(), NoLeader> {
-        let (_, leader) = self.leader(ask.shard).ok_or(NoLeader)?;
+        let leader = self.leader(ask.shard).map(|(_, leader)| leader);
+        let leader = self.backup_source(&ask).or(leader).ok_or(NoLeader)?;
         if leader == self.0.me {
             self.worker(ask.shard).ok_or(NoLeader)?.ask(ask);
             return Ok(());

@@ -92,6 +92,8 @@ pub struct Replica {
     piggyback: Piggyback,
     proposals: Proposals,
     committed: VecDeque<Entry>,
+    /// Index of the entry that is being applied. Stays set after a panic.
+    applying: Option<u64>,
     read_ahead: ReadAhead,
     /// Steps that are not durable yet: the ticket of a write, and the last step that becomes
     /// durable with it.
@@ -107,7 +109,7 @@ pub struct Replica {
     role: Role,
     kept: HardState,
     /// Whether the state is lost. Until another checkpoint arrives, this replica votes, but applies
-    /// no entries and does not lead.
+    /// no entries and serves no requests.
     lacks_state: bool,
     /// Whether this replica has never had a state. Until the first checkpoint arrives, it does not
     /// vote either.
@@ -161,6 +163,7 @@ impl Replica {
             piggyback: Piggyback::default(),
             proposals: Proposals::default(),
             committed: VecDeque::new(),
+            applying: None,
             read_ahead: ReadAhead::default(),
             writing: VecDeque::new(),
             held: VecDeque::new(),
@@ -230,6 +233,7 @@ impl Replica {
         self.propose_pending(wall, out);
         loop {
             self.apply(out);
+            self.applying = None;
             self.note_role(out);
             if self.installing || !self.raft.has_ready() {
                 break;
@@ -337,12 +341,19 @@ impl Replica {
         self.installing
     }
 
+    /// Returns the index of the entry at which `advance` has panicked.
+    pub(crate) const fn applying(&self) -> Option<u64> {
+        self.applying
+    }
+
     fn apply(&mut self, out: &mut Outputs) {
         while let Some(entry) = self.committed.front() {
             if self.installing || self.lacks_state {
                 return;
             }
             let position = LogPosition { index: entry.index, term: entry.term };
+            self.applying = Some(entry.index);
+            assert!(!mutant::is_poison(&entry.data), "planted poison entry");
             let own = self.proposals.take_batch(position);
             let is_own = own.is_some();
             let batch = match own.map_or_else(|| decode_batch(entry), |own| Ok(Some(own))) {
@@ -386,7 +397,7 @@ impl Replica {
         if role == self.role {
             return;
         }
-        if self.role.leads && !leads {
+        if self.role.leads && (!leads || self.lacks_state) {
             out.lost.extend(self.proposals.give_up());
             out.lost.extend(self.pending.drain(..).map(|(_, origin)| origin));
         }

@@ -7,7 +7,7 @@ mod directory;
 mod expiry;
 mod fuzzing;
 mod memory;
-
+mod probes;
 mod purge;
 mod queries;
 mod redistribution;
@@ -39,6 +39,8 @@ use crate::message::{Refusal, keys, provisional};
 use crate::mutant::{Mutant, is_planted};
 pub(crate) use fuzzing::{fuzz, seeds};
 use memory::{Loaded, Usage};
+use probes::Probes;
+pub(crate) use probes::{Probe, Sample};
 pub(crate) use redistribution::Redistribution;
 pub(crate) use schedule::PUSH_LOOK_BACK;
 pub use schedule::SCHEDULE_PREFIX;
@@ -72,6 +74,7 @@ pub struct State {
     unindexed: BTreeSet<UserId>,
     schedule: Schedule,
     loaded: Loaded,
+    probes: Probes,
     /// The index of the newest entry applied.
     applied: u64,
     applied_term: u64,
@@ -96,6 +99,7 @@ impl State {
             unindexed: BTreeSet::new(),
             schedule: Schedule::default(),
             loaded: Loaded::default(),
+            probes: Probes::default(),
             applied: 0,
             applied_term: 0,
             large: LARGE_GROUP,
@@ -152,6 +156,7 @@ impl State {
     pub fn warm(&mut self, user: UserId, mailbox: Mailbox, stored: CheckpointIndex) {
         if self.cold(&user).is_some() {
             self.insert(&user, mailbox, stored);
+            self.sample(&user);
         }
     }
 
@@ -165,6 +170,11 @@ impl State {
     #[must_use]
     pub fn mailbox(&self, user: &UserId) -> Option<&Mailbox> {
         self.warm.get(user).map(|warm| &warm.mailbox)
+    }
+
+    /// Returns a mailbox with the index of its runs, if it is in memory.
+    pub(super) fn stored_mailbox(&self, user: &UserId) -> Option<(&Mailbox, &CheckpointIndex)> {
+        self.warm.get(user).map(|warm| (&warm.mailbox, &warm.stored))
     }
 
     /// Whether the user has a mailbox, in memory or on disk.

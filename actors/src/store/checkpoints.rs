@@ -20,7 +20,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use super::error::{self, io};
-use super::{Fatal, LogStart, StoreError};
+use super::{DamageLog, Database, Fatal, LogStart, StoreError};
 use crate::ids::ShardId;
 
 mod gc;
@@ -137,6 +137,7 @@ struct Disk {
     db: sled::Db,
     dir: PathBuf,
     images: Arc<RwLock<BTreeMap<ShardId, ShardImage>>>,
+    damage: DamageLog,
 }
 
 /// Settings of the checkpoints.
@@ -215,7 +216,20 @@ impl Checkpoints {
         bytes_max: usize,
         reply: Reply<Chunk>,
     ) {
-        self.ask(reader::Read::Export { shard, after, bytes_max, reply });
+        let unreadable = reader::Unreadable::Fails;
+        self.ask(reader::Read::Export { shard, after, bytes_max, unreadable, reply });
+    }
+
+    /// Like `export`, but returns an empty value for each unreadable one.
+    pub fn salvage(
+        &self,
+        shard: ShardId,
+        after: Option<Vec<u8>>,
+        bytes_max: usize,
+        reply: Reply<Chunk>,
+    ) {
+        let unreadable = reader::Unreadable::IsEmpty;
+        self.ask(reader::Read::Export { shard, after, bytes_max, unreadable, reply });
     }
 
     /// Returns the current description of a shard's checkpoint.
@@ -241,6 +255,38 @@ impl Checkpoints {
     /// Returns all keys with this prefix and their values. Blocks until all are read.
     pub fn scan(&self, shard: ShardId, prefix: &[u8]) -> Result<Pairs, StoreError> {
         self.0.disk.scan(shard, prefix)
+    }
+
+    /// Reads about `bytes_max` bytes after a key, and records their damage. Returns the last key,
+    /// or `None` at the end of the shard. Blocks.
+    pub(crate) fn verify(
+        &self,
+        shard: ShardId,
+        after: Option<&[u8]>,
+        bytes_max: usize,
+    ) -> Result<Option<Vec<u8>>, StoreError> {
+        self.0.disk.verify(shard, after, bytes_max)
+    }
+
+    /// Returns the record to which all readers of the checkpoints report.
+    #[must_use]
+    pub fn damage(&self) -> DamageLog {
+        self.0.disk.damage.clone()
+    }
+
+    /// Fails if the database is too damaged for a running node.
+    pub(crate) fn require_writable(&self) -> Result<(), StoreError> {
+        let Disk { dir, damage, .. } = &self.0.disk;
+        if damage.read().database == Database::Abandoned {
+            let why = recovery::abandoned(dir).to_string();
+            return Err(StoreError::CheckpointsDamaged { dir: dir.clone(), why });
+        }
+        Ok(())
+    }
+
+    /// Replaces a value, if it is still unreadable after all earlier writes.
+    pub fn repair(&self, shard: ShardId, key: Vec<u8>, value: Vec<u8>) {
+        self.order(writer::WriteJob::Repair { shard, key, value });
     }
 
     /// Starts to receive a snapshot beside the valid checkpoint. Discards an earlier unfinished
@@ -309,9 +355,15 @@ impl Disk {
         images.get(&shard).map(ShardImage::id)
     }
 
-    fn failed(&self) -> impl Fn(sled::Error) -> StoreError + use<> {
-        let dir = self.dir.clone();
-        move |source| error::from_sled(&dir, source)
+    /// Converts an error of sled, and records damage.
+    fn failed(&self) -> impl Fn(sled::Error) -> StoreError {
+        |source| {
+            let error = error::from_sled(&self.dir, source);
+            if error.proves_damage() {
+                self.damage.report_database(&error);
+            }
+            error
+        }
     }
 }
 
@@ -346,6 +398,12 @@ fn answer_all(disk: &Disk, questions: &Mutex<Receiver<reader::Read>>) {
 
 #[cfg(test)]
 impl Checkpoints {
+    /// Creates a database without shards.
+    pub(crate) fn empty(data: &std::path::Path) -> Self {
+        let options = CheckpointOptions::new(Arc::new(|error| panic!("{error}")));
+        open(data, options, super::LostJournal::Refuse).expect("a new directory").checkpoints
+    }
+
     /// Returns the number of all keys in the database, including leftovers and images.
     pub(super) fn raw_keys(&self) -> usize {
         self.0.disk.db.iter().count()

@@ -154,6 +154,7 @@ pub fn restore_data(data: &Path, name: Option<&str>) -> Result<RestoreOutcome, S
 }
 
 fn put_back(data: &Path, aside: DamagedData) -> Result<RestoreOutcome, StoreError> {
+    super::damage_log::remove(data)?;
     let mut replaced = Vec::new();
     for part in &aside.parts {
         let (from, state) = (data.join(part), data.join("state"));

@@ -4,8 +4,10 @@ use std::fs::{self, File};
 use std::io::{ErrorKind, Write as _};
 use std::path::Path;
 
+use serde::de::DeserializeOwned;
+
 use super::error::{StoreError, io};
-use crate::file_system;
+use crate::{codec, file_system};
 
 /// Replaces the contents of a file durably and atomically. After a power cut, the file has either
 /// the old or the new contents.
@@ -24,6 +26,18 @@ pub(super) fn read_if_present(file: &Path) -> Result<Option<Vec<u8>>, StoreError
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         read => read.map(Some).map_err(io("read", file)),
     }
+}
+
+/// Reads a sealed value that the node can do without. Logs a damaged file, and ignores it.
+pub(crate) fn read_or_default<T: DeserializeOwned + Default>(
+    file: &Path,
+    version: u8,
+) -> Result<T, StoreError> {
+    let Some(bytes) = read_if_present(file)? else { return Ok(T::default()) };
+    Ok(codec::open(version, &bytes).unwrap_or_else(|error| {
+        tracing::error!(file = %file.display(), %error, "damaged file ignored");
+        T::default()
+    }))
 }
 
 pub(super) fn flush_directory(dir: &Path) -> Result<(), StoreError> {

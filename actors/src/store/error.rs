@@ -73,8 +73,7 @@ pub enum StoreError {
     /// or move the whole data directory away. In a cluster of three, the node then starts empty and
     /// the other two refill it.
     #[error(
-        "invalid {}: {why}; restore the file from a copy or move the data directory away",
-        file.display()
+        "invalid {}: {why}; {}", file.display(), identity_remedy(file)
     )]
     IdentityDamaged {
         /// Damaged or missing file.
@@ -84,9 +83,7 @@ pub enum StoreError {
     },
     /// The directory has data but no identity file. Restore the file, or move the directory away.
     #[error(
-        "{} is missing, but the directory has data: restore the file from a copy or move the data \
-         directory away",
-        file.display()
+        "{} is missing, but the directory has data; {}", file.display(), identity_remedy(file)
     )]
     IdentityMissing {
         /// Identity file.
@@ -291,6 +288,15 @@ pub struct SystemError {
     pub source: Arc<std::io::Error>,
 }
 
+/// Returns the repair of a data directory whose identity cannot be read from `file`.
+fn identity_remedy(file: &Path) -> String {
+    let dir = file.parent().unwrap_or(file).display().to_string().replace('\'', r"'\''");
+    format!(
+        "if the other nodes have all data, run `mv '{dir}' '{dir}.damaged'` and start the node \
+         with an empty directory. Otherwise restore the file from a copy, or run `rookery restore`"
+    )
+}
+
 impl StoreError {
     /// Returns whether only a newer program can read this directory.
     #[must_use]
@@ -330,6 +336,24 @@ impl StoreError {
     #[must_use]
     pub const fn refuses_configuration(&self) -> bool {
         matches!(self, Self::Unwritable { .. } | Self::FlushNotReal | Self::NoFilter { .. })
+    }
+
+    /// Returns whether a checksum or a scan has proved damage of the checkpoints.
+    pub(crate) fn proves_damage(&self) -> bool {
+        match self {
+            // The end of a file in the middle of a record is the only `Io` that `from_sled` leaves.
+            Self::Checkpoints { source, .. } => {
+                matches!(source, sled::Error::Corruption { .. } | sled::Error::Io(_))
+            }
+            Self::BadValue { why: BadBytes::Version { found, newest }, .. } => found <= newest,
+            Self::BadValue { .. } => !self.needs_newer_program(),
+            _ => false,
+        }
+    }
+
+    /// Returns whether a value is damaged or on a bad sector, so that another copy must replace it.
+    pub(crate) fn is_unreadable(&self) -> bool {
+        self.proves_damage() || matches!(self, Self::Io(_))
     }
 
     /// Returns whether votes and log are lost.

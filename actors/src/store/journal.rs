@@ -142,6 +142,7 @@ struct JournalState {
     stopped: Arc<AtomicBool>,
     thread: Mutex<Option<JoinHandle<()>>>,
     reader: Mutex<Option<reader::Reader>>,
+    has_cut_batch: bool,
 }
 
 enum Job {
@@ -194,12 +195,12 @@ impl Journal {
             dir,
             || Ok(()),
             move |bytes_read| {
-                scan::check(&place, durability, bytes_read)?;
-                recovery::open(config, &place)
+                let has_cut_batch = scan::check(&place, durability, bytes_read)?;
+                recovery::open(config, &place).map(|opened| (opened, has_cut_batch))
             },
         )?;
         let panicked = |panic: Panic| Err(recovery::unexplained(dir, panic_text(panic.as_ref())));
-        let (engine, recovered) = opened.unwrap_or_else(panicked)?;
+        let ((engine, recovered), has_cut_batch) = opened.unwrap_or_else(panicked)?;
         super::durable_file::flush_directory(dir)?;
         let engine = Arc::new(engine);
         let reader = Mutex::new(Some(reader::Reader::start(dir, Arc::clone(&engine))?));
@@ -222,8 +223,13 @@ impl Journal {
             .spawn(move || writer.run(&orders_in))
             .map_err(io("start a thread for", dir))?;
         let thread = Mutex::new(Some(thread));
-        let shared = JournalState { orders, pulse, pinned, stopped, thread, reader };
+        let shared = JournalState { orders, pulse, pinned, stopped, thread, reader, has_cut_batch };
         Ok((Self(Arc::new(shared)), recovered))
+    }
+
+    /// Returns whether `open` has cut an invalid last batch.
+    pub(super) fn has_cut_batch(&self) -> bool {
+        self.0.has_cut_batch
     }
 
     /// Submits records. The journal's thread calls `done` once they are on disk. After a failure or

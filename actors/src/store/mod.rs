@@ -2,7 +2,7 @@
 //!
 //! Owns      the data directory: `node.id` (identity), `births` (incarnation record),
 //!           `progress` (records of the other nodes), `map` (cluster map), `LOCK`, `journal/` (Raft
-//!           logs of all shards) and `state/` (their checkpoints).
+//!           logs of all shards), `state/` (their checkpoints) and `damage` (unreadable state).
 //!           Only one process uses it at a time.
 //! Promises  confirmed writes survive a power cut. Unreadable data is an error that names the file
 //!           and says what to do. The data of another node is refused and never changed.
@@ -31,6 +31,7 @@ use raft::eraftpb::{ConfState, HardState};
 use crate::ids::ShardId;
 
 mod checkpoints;
+mod damage_log;
 mod damaged_data;
 mod durable_file;
 mod error;
@@ -53,7 +54,10 @@ pub use checkpoints::{
     Checkpoint, CheckpointOptions, Checkpoints, Chunk, Last, Pairs, Replicas, Reply, ShardImage,
     Stored, VALUE_BYTES_MAX,
 };
+pub use damage_log::DamageLog;
+pub(crate) use damage_log::{Database, Poison, ShardDamage, VALUES_MAX};
 pub use damaged_data::{DamagedData, RestoreOutcome, data_set_aside, restore_data};
+pub(crate) use durable_file::read_or_default;
 pub use durable_file::replace;
 pub use error::{StoreError, SystemError};
 pub use fsync::{install_real_fsync, real_fsync_installed};
@@ -227,6 +231,9 @@ impl Store {
         let mut repeats = Vec::new();
         let shards = recover(logs, opened.images, &mut repeats);
         journal.write(repeats, Arc::new(|_| ()));
+        for (shard, _) in shards.iter().filter(|(_, found)| has_lost_state(found)) {
+            opened.checkpoints.damage().report_lost_state(*shard);
+        }
         let recovery = Recovery { shards, checkpoints_lost: opened.set_aside.is_some() };
         let checkpoints = opened.checkpoints;
         let (_lock, dir) = (lock, dir.to_owned());
@@ -252,6 +259,12 @@ impl Store {
     }
 }
 
+/// Returns whether a checkpoint is missing. A shard that has moved away needs none, and has no members.
+fn has_lost_state(found: &ShardRecovery) -> bool {
+    let members = found.journal.as_ref().and_then(|log| log.conf_state.as_ref());
+    found.state == Wholeness::Lost && members.is_none_or(|it| !it.voters.is_empty())
+}
+
 /// Open journal and checkpoints.
 struct Data {
     journal: Journal,
@@ -265,12 +278,20 @@ impl Data {
         let (journal, logs) = Journal::open(&file, options.journal)?;
         let checkpoints = checkpoints::open(dir, options.checkpoints, options.lost_journal)?;
         let data = Self { journal, logs, checkpoints };
-        if data.logs.is_empty() && !data.checkpoints.images.is_empty() {
-            data.close();
-            let why = "the journal is empty, but checkpoints exist".to_owned();
-            return Err(StoreError::JournalDamaged { file, at: 0, why });
+        let damage = data.checkpoints.checkpoints.damage();
+        let can_be_refilled = options.lost_journal == LostJournal::NewIncarnation;
+        if can_be_refilled && data.journal.has_cut_batch() {
+            damage.suspect_journal();
         }
-        Ok(data)
+        let why = if data.logs.is_empty() && !data.checkpoints.images.is_empty() {
+            "the journal is empty, but checkpoints exist"
+        } else if can_be_refilled && damage.read().has_lost_entries {
+            "an earlier start has cut a batch with confirmed entries"
+        } else {
+            return Ok(data);
+        };
+        data.close();
+        Err(StoreError::JournalDamaged { file, at: 0, why: why.to_owned() })
     }
 
     /// Opens the data of an existing directory. If the journal is lost and the options allow it,
@@ -322,6 +343,7 @@ impl Data {
              The command `restore-data` puts the old data back"
         );
         let data = Self::open(dir, options)?;
+        data.checkpoints.checkpoints.damage().count_finding();
         incarnations::mark(&journal, incarnations.directory)?;
         Ok(data)
     }

@@ -9,7 +9,7 @@
 use std::path::{Path, PathBuf};
 
 use super::StoreError;
-use super::durable_file::{read_if_present, replace};
+use super::durable_file::{read_or_default, replace};
 use crate::codec;
 use crate::facts::{Record, Records};
 use crate::ids::NodeId;
@@ -38,12 +38,7 @@ impl ProgressStore {
     /// Reads the records. Logs a damaged file and returns no records, because the next report of
     /// each node restores them.
     pub fn read(&self) -> Result<Records, StoreError> {
-        let file = self.dir.join(FILE);
-        let Some(bytes) = read_if_present(&file)? else { return Ok(Records::default()) };
-        Ok(codec::open(VERSION, &bytes).unwrap_or_else(|error| {
-            tracing::error!(file = %file.display(), %error, "progress file ignored");
-            Records::default()
-        }))
+        read_or_default(&self.dir.join(FILE), VERSION)
     }
 }
 

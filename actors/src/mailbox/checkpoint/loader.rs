@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::mem::take;
 
 use super::list_reader::ListReader;
-use super::rows::{COUNTER_END, List, ListHead, ListRuns, RunList};
+use super::rows::{COUNTER_END, List, ListHead, ListRuns, RunList, Runs};
 use super::{
     CheckpointIndex, ErasurePart, Groups, Head, Index, LISTS_LEVEL, ReferencePart, Tail,
     paged_lists, run_key,
@@ -233,6 +233,20 @@ impl Loader {
     #[must_use]
     pub fn keys(&self) -> Vec<Vec<u8>> {
         self.runs().map(|(list, first)| run_key(&self.whole.features.owner, list, first)).collect()
+    }
+
+    pub(super) fn stored_runs(&self, list: List) -> &Runs {
+        self.stored.lists.get(list)
+    }
+
+    /// Leaves even the partly removed run of the ledger or of the `cid`s on disk. The caller must
+    /// remove all its rows.
+    pub(super) fn leave_on_disk(&mut self, list: List) {
+        let Some(&(first, _)) = self.stored.lists.get(list).sealed.front() else { return };
+        match list {
+            List::Ledger => self.whole.head.first_row = first,
+            _ => self.whole.tail.first_cid = first,
+        }
     }
 
     fn runs(&self) -> impl Iterator<Item = (List, u64)> {

@@ -4,7 +4,7 @@ use super::list_reader::ListReader;
 use super::list_writer::ListWriter;
 use super::rows::List;
 use super::run_key;
-use crate::codec::BadBytes;
+use crate::codec::{self, BadBytes};
 use crate::ids::UserId;
 use crate::mailbox::indexed_queue::IndexedQueue;
 use crate::mailbox::paged_queue::{PagedQueue, PagedRow, Summaries};
@@ -36,6 +36,17 @@ impl Mailbox {
         match run {
             RowRun::Ledger(first) => self.ledger.rows.add_run(first, bytes),
             RowRun::Cids(first) => self.cids.rows.add_run(first, bytes),
+        }
+    }
+
+    /// Returns the number of rows in the value of a run, or `None` if it is malformed.
+    pub(super) fn count_rows(&self, run: RowRun, bytes: &[u8]) -> Option<usize> {
+        fn count<T: PagedRow>(_like: &PagedQueue<T>, bytes: &[u8]) -> Option<usize> {
+            codec::decode_all::<T>(bytes).ok().map(|rows| rows.len())
+        }
+        match run {
+            RowRun::Ledger(_) => count(&self.ledger.rows, bytes),
+            RowRun::Cids(_) => count(&self.cids.rows, bytes),
         }
     }
 }

@@ -161,8 +161,12 @@ impl Mailbox {
     /// `now`. Without `now`, only the former.
     #[must_use]
     pub fn run_to_purge(&self, now: Option<Timestamp>) -> Option<SealedRun> {
-        let mut due = self.log.purge.due(now.unwrap_or(ERASED));
-        due.find_map(|first| self.log.sealed.iter().find(|run| run.first == first)).copied()
+        self.runs_to_purge(now).next()
+    }
+
+    pub(crate) fn runs_to_purge(&self, now: Option<Timestamp>) -> impl Iterator<Item = SealedRun> {
+        let due = self.log.purge.due(now.unwrap_or(ERASED));
+        due.filter_map(|first| self.log.sealed.iter().find(|run| run.first == first)).copied()
     }
 
     /// Removes the content of erased messages from a run that was read from disk. The next
@@ -174,8 +178,11 @@ impl Mailbox {
         entries: &[Entry],
         now: Timestamp,
     ) -> Option<Vec<ErasureTarget>> {
-        let ends = (entries.first().map(|entry| entry.n), entries.last().map(Entry::last));
-        if !self.log.sealed.contains(&run) || ends != (Some(run.first), Some(run.last)) {
+        // A repaired run lacks the entries that were dropped before the repair.
+        let starts = run.first..=run.first.max(self.log.low().next());
+        let is_complete = entries.first().is_some_and(|entry| starts.contains(&entry.n))
+            && entries.last().map(Entry::last) == Some(run.last);
+        if !self.log.sealed.contains(&run) || !is_complete {
             return None;
         }
         let mut purged = entries.to_vec();

@@ -193,7 +193,8 @@ impl<T: PagedRow> PagedQueue<T> {
             + BloomFilter::weight(sealed as usize)
     }
 
-    fn forget_before(&mut self, first: u64) {
+    /// Removes the rows before a number. Needs its run, unless the number begins one.
+    pub(super) fn forget_before(&mut self, first: u64) {
         self.first = first;
         while let Some(run) = self.summaries.pop_front_if(|run| run.last < first) {
             self.loaded.remove(&run.first);

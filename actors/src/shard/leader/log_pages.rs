@@ -70,8 +70,7 @@ impl ShardLeader {
         match purpose {
             RunPurpose::GroupMessages(ticket) => self.fetch_server.run_lost(ticket),
             RunPurpose::Search(ticket) => self.searches.run_lost(ticket),
-            // A replica whose state cannot be read gives up its leadership, and sessions attach
-            // again.
+            // The worker repeats these reads after the repair.
             RunPurpose::Page(_) | RunPurpose::Cleaning => {}
         }
     }

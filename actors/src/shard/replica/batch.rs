@@ -6,8 +6,10 @@ use std::time::Duration;
 use raft::StateRole;
 
 use super::{Origin, Outputs, Replica};
+use crate::codec;
 use crate::ids::{Timestamp, millis};
 use crate::shard::raft_log::LogPosition;
+use crate::shard::state::Probe;
 use crate::shard::state::{Batch, Command};
 
 /// Approximate limit for the commands in one entry, in bytes. A Raft message with such an entry
@@ -31,6 +33,13 @@ impl Replica {
         self.is_urgent |= command.is_urgent();
         self.pending.push((command, origin));
         Ok(())
+    }
+
+    /// Proposes a probe, if this replica leads.
+    pub(crate) fn propose_probe(&mut self, probe: &Probe) {
+        if self.role.serves && self.raft.raft.state == StateRole::Leader {
+            let _left_to_the_next_scrub = self.raft.propose(codec::encode(probe), Vec::new());
+        }
     }
 
     /// Whether commands wait to be proposed.

@@ -230,6 +230,9 @@ impl Replica {
             out.writes.push(Write { ticket, hard_state, conf_state, ..Write::default() });
         }
         self.state.skip(entry.index, entry.term);
+        if entry.get_entry_type() == EntryType::EntryNormal {
+            self.state.probe(&entry.context);
+        }
         self.raft.advance_apply_to(entry.index);
     }
 

@@ -34,25 +34,21 @@ impl Replica {
         if self.installing || self.is_dormant {
             return false;
         }
-        if !self.lacks_state {
-            if self.would_win_too_early() {
-                return true;
-            }
-            if self.raft.raft.state == StateRole::Follower && self.is_only_voter() {
-                // Nobody else can lead, so this replica needs no election timeout.
-                return self.raft.campaign().is_ok();
-            }
-            self.draw_timeout();
-            let ticked = self.raft.tick();
-            self.draw_timeout();
-            return ticked;
+        if self.would_win_too_early() {
+            return true;
         }
-        if self.role.leader.is_some() {
-            // The library refuses to request a checkpoint while a request is pending or the leader
-            // is uncertain. The next tick tries again.
-            let _later = self.raft.request_snapshot();
+        if self.lacks_state {
+            self.tick_without_state();
+            return true;
         }
-        true
+        if self.raft.raft.state == StateRole::Follower && self.is_only_voter() {
+            // Nobody else can lead, so this replica needs no election timeout.
+            return self.raft.campaign().is_ok();
+        }
+        self.draw_timeout();
+        let ticked = self.raft.tick();
+        self.draw_timeout();
+        ticked
     }
 
     /// Starts the first election of a new shard, if the linked nodes are a majority. Returns

@@ -15,7 +15,7 @@ impl Replica {
         if self.installing || message.to != self.raft.raft.id || self.has_no_room_for(&message) {
             return;
         }
-        if self.absorbs_heartbeat(&message) {
+        if self.absorbs_heartbeat(&message) || self.is_outdated_checkpoint(&message) {
             return;
         }
         // A replica without state cannot serve requests, so it ignores a leadership transfer. The
@@ -29,10 +29,19 @@ impl Replica {
         if self.is_blank && asks_for_vote.contains(&message.get_msg_type()) {
             return;
         }
-        self.refuse_entries();
+        self.renew_request(&message);
         if let Err(error) = self.raft.step(message) {
             tracing::debug!(shard = %self.shard(), %error, "Raft message rejected");
         }
+    }
+
+    /// Returns the number of entries that a heartbeat proves lost. A leader sends no commit index
+    /// above the one that this replica has confirmed, so `step` would panic.
+    pub(crate) fn lost_entries(&self, message: &Message) -> Option<u64> {
+        let is_proof = message.get_msg_type() == MessageType::MsgHeartbeat
+            && message.to == self.raft.raft.id
+            && message.commit > self.last_index();
+        is_proof.then(|| message.commit - self.last_index())
     }
 }
 

@@ -6,6 +6,7 @@ use raft::eraftpb::Entry;
 
 use super::{Outputs, Replica, decode_batch};
 use crate::ids::UserId;
+use crate::mailbox::checkpoint::RowRun;
 use crate::shard::state::{Batch, State};
 
 /// Number of reads in advance at which a shard stops. More mailboxes could be evicted before their
@@ -54,6 +55,15 @@ impl ReadAhead {
 }
 
 impl Replica {
+    /// Returns the mailboxes for which the next entry waits, each with its missing runs.
+    pub(crate) fn awaited_reads(&self) -> Vec<(UserId, Vec<RowRun>)> {
+        let Some(Ok(Some(batch))) = self.committed.front().map(decode_batch) else {
+            return Vec::new();
+        };
+        let cold = self.state.missing(&batch).into_iter().map(|(user, _)| (user, Vec::new()));
+        cold.chain(self.state.missing_runs(&batch)).collect()
+    }
+
     /// Evicts mailboxes like [`State::evict`], except those of the entry that waits for the disk.
     /// On a slow disk, it could otherwise lose one mailbox while it waits for the next, without end.
     pub fn evict(&mut self, bytes: usize, keep: impl Fn(&UserId) -> bool) -> usize {

@@ -54,6 +54,21 @@ impl State {
         }
     }
 
+    /// Gives each account without an entry one that other users cannot find, because its own choice
+    /// is lost. Loading the mailbox completes the entry.
+    pub(crate) fn hide_unindexed(&mut self) {
+        for user in std::mem::take(&mut self.unindexed) {
+            let summary = AccountSummary::default();
+            self.directory.put(Entry {
+                user,
+                summary,
+                is_listed: false,
+                mail: None,
+                created_at: None,
+            });
+        }
+    }
+
     /// Updates the entry of a mailbox in memory.
     pub(in crate::shard) fn index_mailbox(&mut self, user: &UserId) {
         if let Some(summary) = self.account_summary(user) {

@@ -2,6 +2,8 @@
 //!
 //! The shard goes on meanwhile. It only writes no checkpoint while a backup reads the present one,
 //! and keeps log entries until the backup has them. `crate::archive` describes the whole backup.
+//!
+//! If damage has stopped all replicas, one of them gives its checkpoint and its whole log, but no marks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +19,7 @@ use crate::packet::backup::{LogEntry, PinnedCheckpoint, Reply, Request, Step, Tr
 use crate::packet::{Answer, Requester, ShardEvent};
 use crate::shard::replica::{Origin, Replica};
 use crate::shard::state::{Command, State};
-use crate::store::{Chunk, Last, REPLICAS_TO_SPARE_ONE, ShardImage, StoreError};
+use crate::store::{Chunk, Last, ShardDamage, ShardImage, StoreError};
 
 /// Approximate size of one reply, in bytes. Raft messages wait behind it on the link.
 const REPLY_BYTES: usize = 128 * 1024;
@@ -98,8 +100,13 @@ impl Lease {
     }
 
     fn log(&mut self, replica: &Replica, after: u64, upto: u64) -> Reply {
+        // The end of a stalled log may be uncommitted, so it must not continue the copy of a leader.
+        if replica.lacks_state() && self.has.is_none() {
+            return Reply::Gone;
+        }
         (self.pinned, self.has) = (None, Some(after));
-        let (applied, _) = replica.state().applied();
+        let applied =
+            if replica.lacks_state() { replica.last_index() } else { replica.state().applied().0 };
         let (low, high) = (after.saturating_add(1), upto.min(applied) + 1);
         let context = GetEntriesContext::empty(false);
         let Ok(entries) = replica.log().entries(low, high, REPLY_BYTES as u64, context) else {
@@ -109,6 +116,13 @@ impl Lease {
     }
 
     fn marks(&mut self, replica: &mut Replica) -> Reply {
+        if replica.lacks_state() {
+            return Reply::Marks(Trace {
+                index: replica.last_index(),
+                marks: Vec::new(),
+                earlier: Vec::new(),
+            });
+        }
         if self.barrier.is_none() {
             let without_effect = Command::Taken { by: replica.shard(), upto: 0 };
             let proposed = replica.propose(without_effect, Origin::Shard);
@@ -130,25 +144,32 @@ impl WorkerCore {
     /// Carries out one step of a backup.
     pub(super) fn backup_step(&mut self, shard: ShardId, asker: Requester, request: Request) {
         let (Request { backup, step }, now) = (request, self.now());
-        let Some(hosted) = self.shards.get_mut(&shard).filter(|hosted| hosted.role.serves) else {
+        let is_stalled = self.damage.read().shards.get(&shard).is_some_and(ShardDamage::is_stalled);
+        let can_answer =
+            |it: &&mut HostedShard| it.role.serves || is_stalled && it.replica.lacks_state();
+        let Some(hosted) = self.shards.get_mut(&shard).filter(can_answer) else {
             self.outgoing.tell(asker.session, ShardEvent::NotLeader { shard });
             return self.schedule();
         };
         let HostedShard { backups, replica, checkpoints, .. } = hosted;
         let lease = backups.renew(backup, now);
+        let salvages = matches!(step, Step::Salvage { .. });
         let reply = match step {
             Step::Begin => {
                 // The pin also keeps the next checkpoint from starting before the repeated step.
                 let begun = lease.begin(replica, self.storage.image(shard).unwrap_or_default());
                 if checkpoints.is_running() { Reply::Later } else { begun }
             }
-            Step::Part { of, after } if lease.pinned == Some(of) => {
+            Step::Part { of, after } | Step::Salvage { of, after } if lease.pinned == Some(of) => {
                 let worker = Arc::clone(&self.host);
                 let done = move |chunk| worker.send(Msg::BackupPart(shard, asker, of, chunk));
                 let after = after.map(Vec::from);
-                return self.storage.export(shard, after, REPLY_BYTES, Box::new(done));
+                return match salvages {
+                    true => self.storage.salvage(shard, after, REPLY_BYTES, Box::new(done)),
+                    false => self.storage.export(shard, after, REPLY_BYTES, Box::new(done)),
+                };
             }
-            Step::Part { .. } => Reply::Gone,
+            Step::Part { .. } | Step::Salvage { .. } => Reply::Gone,
             Step::Log { after, upto } => lease.log(replica, after, upto),
             Step::Marks => lease.marks(replica),
             Step::End => {
@@ -173,14 +194,8 @@ impl WorkerCore {
                 Reply::Part { pairs: pairs.collect(), is_last: last == Last::Yes }
             }
             Ok(_) | Err(StoreError::Replaced { .. }) => Reply::Gone,
-            Err(error) => {
-                let voters = self.shards.get(&shard).map(|it| it.replica.voting_nodes().count());
-                // Another replica then leads, and the backup reads its checkpoint.
-                if error.refuses_data() && voters >= Some(usize::from(REPLICAS_TO_SPARE_ONE)) {
-                    self.damaged(shard, &error);
-                }
-                Reply::Failed(error.to_string())
-            }
+            // The storage has recorded any damage. The backup retries while it is repaired.
+            Err(error) => Reply::Failed(error.to_string()),
         };
         self.answer_backup(shard, asker, reply);
     }
@@ -197,7 +212,7 @@ impl WorkerCore {
     }
 }
 
-fn log_entry(entry: Entry) -> LogEntry {
+pub(crate) fn log_entry(entry: Entry) -> LogEntry {
     let is_batch = entry.get_entry_type() == EntryType::EntryNormal;
     let batch = if is_batch { entry.data } else { Bytes::new() };
     LogEntry { index: entry.index, term: entry.term, batch }

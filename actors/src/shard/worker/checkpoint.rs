@@ -17,7 +17,6 @@ use crate::ids::{ShardId, UserId};
 use crate::level::UnknownLevel;
 use crate::mailbox::devices::last_seen;
 use crate::mutant::{Mutant, is_planted};
-use crate::shard::leader::RunPurpose;
 use crate::shard::raft_log::LogPosition;
 use crate::store::{Checkpoint, LogStart, Record, Replicas, StoreError};
 use progress::RunningCheckpoint;
@@ -66,7 +65,7 @@ impl WorkerCore {
         }
         self.store(checkpoints);
         for (shard, user, run) in to_clean {
-            self.load_run(shard, user, run, RunPurpose::Cleaning);
+            self.read_to_clean(shard, user, run);
         }
     }
 
@@ -125,20 +124,6 @@ impl WorkerCore {
                  `storage.memory_budget_mib`, or add nodes"
             );
         }
-    }
-
-    /// Discards a shard's state because its checkpoint is damaged. Another replica sends a new one.
-    /// Data of a newer program is not damaged.
-    pub(super) fn damaged(&mut self, shard: ShardId, error: &StoreError) {
-        if error.needs_newer_program() {
-            self.refused = Some(error.clone());
-            return;
-        }
-        tracing::error!(%shard, %error, "checkpoint damaged; requesting another from the leader");
-        if let Some(hosted) = self.shards.get_mut(&shard) {
-            hosted.replica.lose_state();
-        }
-        self.touch(shard);
     }
 }
 

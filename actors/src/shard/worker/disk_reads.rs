@@ -88,9 +88,13 @@ impl WorkerCore {
         read: Result<(Mailbox, CheckpointIndex), StoreError>,
         user: UserId,
     ) {
-        self.finish_load(version, &user, |state| {
+        let loaded = self.finish_load(version, &user, |state| {
             read.map(|(mailbox, stored)| state.warm(user.clone(), mailbox, stored))
         });
+        match loaded {
+            Ok(()) => _ = self.damage.change(version.shard, |it| it.mailboxes.remove(&user)),
+            Err(error) => self.mailbox_failed(version.shard, &user, &error),
+        }
     }
 
     /// Starts reading runs of a ledger and of `cid`s. A mailbox has one read at a time. At its end,
@@ -119,10 +123,13 @@ impl WorkerCore {
         read: Result<Vec<RowRunBytes>, StoreError>,
         user: &UserId,
     ) {
-        self.finish_load(version, user, |state| {
+        let loaded = self.finish_load(version, user, |state| {
             let added = read?.iter().try_for_each(|(run, bytes)| state.add_run(user, *run, bytes));
             added.map_err(|why| bad_mailbox(version.shard, user, why))
         });
+        if let Err(error) = loaded {
+            self.run_failed(version.shard, user, &error);
+        }
     }
 
     /// Ends the read of a mailbox. `insert` puts the data into the state.
@@ -131,10 +138,10 @@ impl WorkerCore {
         version: StateVersion,
         user: &UserId,
         insert: impl FnOnce(&mut State) -> Result<(), StoreError>,
-    ) {
+    ) -> Result<(), StoreError> {
         self.reads.end_mailbox(user);
         let shard = version.shard;
-        let Some(hosted) = self.shards.get_mut(&shard) else { return };
+        let Some(hosted) = self.shards.get_mut(&shard) else { return Ok(()) };
         // During the installation of a checkpoint, the disk is ahead of the state.
         let is_current = hosted.version() == version && !hosted.replica.is_installing();
         if is_current || is_planted(Mutant::WarmsLate) {
@@ -142,8 +149,9 @@ impl WorkerCore {
                 Ok(()) | Err(StoreError::Replaced { .. }) => {}
                 Err(error) => {
                     hosted.leader.fetch_lost(user);
+                    let _resent_by_sessions = hosted.leader.warmed(user);
                     self.resume_events(shard, user);
-                    return self.damaged(shard, &error);
+                    return Err(error);
                 }
             }
         }
@@ -156,6 +164,7 @@ impl WorkerCore {
         self.resume_events(shard, user);
         waited.into_iter().for_each(|ask| self.ask(ask));
         self.touch(shard);
+        Ok(())
     }
 
     /// Returns a run of log entries from the cache, or starts reading it from disk.
@@ -200,9 +209,12 @@ impl WorkerCore {
             Ok(entries) => entries,
             Err(error) => {
                 hosted.leader.run_lost(purpose);
+                if let RunPurpose::Page(page) = purpose {
+                    hosted.repairs.defer(user.clone(), checkpoint::log_key(user, run), page);
+                }
                 let is_current = !hosted.replica.is_installing();
                 if is_current && !matches!(error, StoreError::Replaced { .. }) {
-                    self.damaged(shard, &error);
+                    self.run_failed(shard, user, &error);
                 }
                 return;
             }

@@ -13,8 +13,8 @@ use ractor::ActorId;
 use super::Msg;
 use crate::ids::{ShardId, UserId};
 use crate::store::{
-    Checkpoint, Checkpoints, Chunk, EntriesRead, Journal, Pairs, Record, Reply, ShardImage, Store,
-    StoreError, Stored, Written,
+    Checkpoint, Checkpoints, Chunk, DamageLog, EntriesRead, Journal, Pairs, Record, Reply,
+    ShardImage, Store, StoreError, Stored, Written,
 };
 use crate::{group, mailbox, user};
 
@@ -135,6 +135,25 @@ pub trait Storage: Send + Sync {
 
     /// Deletes the checkpoint of a shard.
     fn discard(&self, shard: ShardId, reply: Reply<()>);
+
+    /// Returns the record to which the storage reports unreadable values. The default reports none.
+    fn damage(&self) -> DamageLog {
+        DamageLog::default()
+    }
+
+    /// Like `export`, but returns an empty value for each unreadable one.
+    fn salvage(
+        &self,
+        shard: ShardId,
+        after: Option<Vec<u8>>,
+        bytes_max: usize,
+        reply: Reply<Chunk>,
+    ) {
+        self.export(shard, after, bytes_max, reply);
+    }
+
+    /// Replaces a reported value, if it is still unreadable after all earlier writes.
+    fn repair(&self, _shard: ShardId, _key: Vec<u8>, _value: Vec<u8>) {}
 }
 
 /// Storage of a node.
@@ -215,5 +234,23 @@ impl Storage for Disks {
 
     fn discard(&self, shard: ShardId, reply: Reply<()>) {
         self.checkpoints.discard(shard, reply);
+    }
+
+    fn damage(&self) -> DamageLog {
+        self.checkpoints.damage()
+    }
+
+    fn salvage(
+        &self,
+        shard: ShardId,
+        after: Option<Vec<u8>>,
+        bytes_max: usize,
+        reply: Reply<Chunk>,
+    ) {
+        self.checkpoints.salvage(shard, after, bytes_max, reply);
+    }
+
+    fn repair(&self, shard: ShardId, key: Vec<u8>, value: Vec<u8>) {
+        self.checkpoints.repair(shard, key, value);
     }
 }

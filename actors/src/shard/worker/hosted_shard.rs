@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use super::ShardStatus;
 use super::backup::Backups;
 use super::checkpoint::CheckpointProgress;
+use super::repair::Repairs;
 use super::transfer::{IncomingTransfer, OutgoingTransfer};
 use crate::ids::{NodeId, ShardId};
 use crate::shard::leader::ShardLeader;
 use crate::shard::replica::{Replica, Role};
-use crate::store::Record;
+use crate::store::{DamageLog, Record};
 use crate::user::presence::Watchers;
 
 /// A shard on this node.
@@ -21,6 +22,7 @@ pub struct HostedShard {
     pub(super) transfers: BTreeMap<NodeId, OutgoingTransfer>,
     pub(super) arrival: Option<IncomingTransfer>,
     pub(super) backups: Backups,
+    pub(super) repairs: Repairs,
     /// Presence subscriptions for the shard's users. They last as long as this node's leadership.
     pub(super) watchers: Watchers,
     /// Approximate size of the state in memory at the last count, in bytes.
@@ -52,6 +54,7 @@ impl HostedShard {
             transfers: BTreeMap::new(),
             arrival: None,
             backups: Backups::default(),
+            repairs: Repairs::default(),
             watchers: Watchers::default(),
             failing_ticks: 0,
             replacements: 0,
@@ -71,7 +74,9 @@ impl HostedShard {
     }
 
     /// Records that the state was replaced by the checkpoint with this index, or deleted (0).
-    pub(super) fn state_replaced(&mut self, index: u64) {
+    pub(super) fn state_replaced(&mut self, index: u64, damage: &DamageLog) {
+        damage.change(self.shard(), std::mem::take);
+        self.repairs = Repairs::default();
         self.checkpoints.restart_at(index);
         self.replacements += 1;
     }

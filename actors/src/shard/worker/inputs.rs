@@ -2,6 +2,7 @@
 
 use super::backup::Backups;
 use super::outputs::keep;
+use super::repair::poison;
 use super::transfer::IncomingTransfer;
 use super::{WorkerCore, checkpoint};
 use crate::ids::{NodeId, ShardId};
@@ -114,6 +115,11 @@ impl WorkerCore {
         };
         match wire::decode(bytes) {
             Ok(message) if message.from == sender.0 && !carries_image(&message) => {
+                if self.damage.suspects_journal()
+                    && let Some(missing) = hosted.replica.lost_entries(&message)
+                {
+                    return self.router.report_lost_entries(missing);
+                }
                 hosted.replica.step(message);
                 // Raft messages skip the rate limit of flushes, because other replicas wait for the
                 // answer.
@@ -132,7 +138,7 @@ impl WorkerCore {
         let (now, wall) = (self.now(), self.wall());
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
         let mut done = std::mem::take(&mut self.spare_step);
-        hosted.replica.advance(now, wall, &mut done);
+        poison::watch(&self.damage, &mut hosted.replica, |it| it.advance(now, wall, &mut done));
         hosted.backups.observe(hosted.replica.state());
         if hosted.replica.wants_journal() {
             self.catch_up.add(shard);

@@ -129,6 +129,10 @@ pub enum Msg {
     Crash(UserId),
     /// Makes the actors of a random user or group fail. The number selects it.
     CrashOne(u64),
+    /// The value of this key was recorded as damaged, and no longer is.
+    Readable(ShardId, Vec<u8>),
+    /// Compares a few mailboxes between the replicas of a shard. Replies only after a success.
+    Compare(ShardId, RpcReplyPort<()>),
 }
 
 impl ractor::Message for Msg {}

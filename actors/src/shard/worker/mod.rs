@@ -18,7 +18,7 @@
 //! | batches | `flush_schedule`, `deferred_proposals`, `pacer` |
 //! | child actors | `child_actors`, `mailbox_actors`, `connected_users` |
 //! | disk | `recovery`, `checkpoint`, `disk_reads`, `run_cache`, `purge`, `backup`, `directory` |
-//! | replicas | `replica_placement`, `leader_balance`, `transfer`, `levels` |
+//! | replicas | `replica_placement`, `leader_balance`, `transfer`, `repair`, `levels` |
 //! | data outside the log | `presence`, `signals`, `profiles`, `account_events`, `group_fetch` |
 //!
 //! **Batching.** A message only marks its shard as due. The work is done by `Flush`, a message that
@@ -58,6 +58,7 @@ mod presence;
 pub(crate) mod profiles;
 mod purge;
 mod recovery;
+mod repair;
 mod replica_placement;
 pub(crate) mod run_cache;
 mod signals;
@@ -77,7 +78,7 @@ use crate::fitness::TickMeter;
 use crate::ids::{NodeId, ShardId, Timestamp};
 use crate::mailbox::rules::Policy;
 use crate::router::Router;
-use crate::store::{StoreError, Written};
+use crate::store::{DamageLog, StoreError, Written};
 use checkpoint::MemoryBudget;
 use connected_users::ConnectedUsers;
 use deferred_proposals::DeferredProposals;
@@ -91,7 +92,10 @@ use signals::RecentSignals;
 use transfer::{CatchUp, TransferQueue};
 
 pub use actor::{Arguments, Worker};
-pub(crate) use checkpoint::head::{HEAD_PREFIX, restore as restore_state, split as split_head};
+pub(crate) use backup::log_entry;
+pub(crate) use checkpoint::head::{
+    HEAD_PREFIX, chunk_keys as head_chunk_keys, restore as restore_state, split as split_head,
+};
 pub(crate) use checkpoint::{bad_mailbox, newer_log};
 pub use child_actors::Kind;
 pub use host::{Child, Disks, Host, Storage};
@@ -99,6 +103,8 @@ pub use hosted_shard::{HostedShard, StateVersion};
 pub use messages::{Msg, Push, Settings, ShardStatus};
 pub use recovery::open;
 pub(crate) use recovery::voters;
+pub use repair::damage_report;
+pub(crate) use repair::describe_value;
 
 /// Time before a retry on a link whose send buffer is full.
 const BUSY_LINK_AGAIN: Duration = Duration::from_millis(2);
@@ -113,6 +119,9 @@ pub struct WorkerCore {
     router: Router,
     settings: Settings,
     shards: BTreeMap<ShardId, HostedShard>,
+    /// Shards that a poison entry has stopped.
+    stopped: Vec<HostedShard>,
+    damage: DamageLog,
     flushes: FlushSchedule,
     deferred: DeferredProposals,
     outgoing: OutgoingPackets,
@@ -161,6 +170,8 @@ impl WorkerCore {
             users: ConnectedUsers::new(Arc::clone(&host), settings.limits),
             host,
             started: router.running(),
+            stopped: Vec::new(),
+            damage: storage.damage(),
             storage,
             router,
             settings,
@@ -211,6 +222,8 @@ impl WorkerCore {
             Msg::BackupPart(shard, asker, of, chunk) => self.backup_part(shard, asker, of, chunk),
             Msg::Imported(shard, number, done) => self.imported(shard, number, done)?,
             Msg::Discarded(shard) => self.discarded(shard),
+            Msg::Readable(shard, key) => self.readable(shard, &key),
+            Msg::Compare(shard, done) => self.compare(shard, done),
             Msg::Tick => self.tick(),
             Msg::Flush => {
                 self.flushes.message_arrived();
@@ -378,6 +391,9 @@ impl WorkerCore {
         }
         if self.ticks.is_multiple_of(5) {
             self.users.stop_idle(now);
+        }
+        if self.ticks.is_multiple_of(repair::ROUND_TICKS) {
+            self.repair();
         }
         self.runs.tick(now);
         self.update_presence(now);

@@ -5,6 +5,7 @@
 use super::{HostedShard, WorkerCore};
 use crate::ids::{ShardId, Timestamp, UserId};
 use crate::mailbox::change::Change;
+use crate::mailbox::checkpoint::log_key;
 use crate::mailbox::log::SealedRun;
 use crate::message::Entry;
 use crate::packet::Requester;
@@ -26,11 +27,29 @@ impl WorkerCore {
     /// Loads mailboxes whose purge was interrupted. Each replica does this itself.
     pub(super) fn resume_purges(&mut self) {
         let readable = self.replicas().filter(|it| !it.is_installing() && !it.lacks_state());
+        let damage = self.damage.read();
         let unloaded = readable
-            .map(|it| (it.shard(), it.state().unloaded_to_purge()))
+            .map(|it| {
+                let (mut users, damage) =
+                    (it.state().unloaded_to_purge(), damage.shards.get(&it.shard()));
+                users.retain(|(user, _)| damage.is_none_or(|it| !it.mailboxes.contains(user)));
+                (it.shard(), users)
+            })
             .find(|(_, users)| !users.is_empty());
         let Some((shard, users)) = unloaded else { return };
         users.iter().for_each(|(user, chunks)| self.load(shard, user, *chunks));
+    }
+
+    /// Starts to read a run for its purge. In the place of a damaged one, takes the next that is due.
+    pub(super) fn read_to_clean(&mut self, shard: ShardId, user: UserId, run: SealedRun) {
+        let Some(HostedShard { replica, role, .. }) = self.shards.get(&shard) else { return };
+        let (damage, now) = (self.damage.read(), role.serves.then(|| self.router.agreed()));
+        let is_whole = |run: &SealedRun| {
+            damage.shards.get(&shard).is_none_or(|it| !it.values.contains(&log_key(&user, *run)))
+        };
+        let due = replica.state().mailbox(&user).into_iter().flat_map(|it| it.runs_to_purge(now));
+        let Some(run) = [run].into_iter().chain(due).find(is_whole) else { return };
+        self.load_run(shard, user, run, RunPurpose::Cleaning);
     }
 
     /// Proposes the erasure of a message that a search has found.

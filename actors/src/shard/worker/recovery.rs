@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::checkpoint::head::restore;
+use super::repair::poison;
 use super::{HostedShard, Settings, Storage};
 use crate::ids::{NodeId, ReplicaId, ShardId};
 use crate::map::ClusterMap;
@@ -30,11 +31,24 @@ pub fn open(
     let me = ReplicaId::of(node, incarnations.incarnation.unwrap_or_default());
     // Later writes to the journal, such as votes, are on disk only after these.
     storage.log(record_first_members(map, node, incarnations, &mut found), Arc::new(|_| ()));
-    let mut all = Vec::new();
+    let (mut all, damage) = (Vec::new(), storage.damage());
     for shard in map.placement.keys().copied() {
-        let mut state = restore(shard, map.shards(), storage)?;
+        let mut recovered = found.remove(&shard).unwrap_or_default();
+        let mut state = State::new(shard, map.shards());
+        // After damage, sled can fall back to a checkpoint from before the start of the log.
+        if recovered.state == Wholeness::Whole {
+            match restore(shard, map.shards(), storage) {
+                Err(error) if error.proves_damage() => {
+                    tracing::error!(%shard, %error, "checkpoint damaged");
+                    recovered.state = Wholeness::Lost;
+                }
+                restored => state = restored?,
+            }
+        }
         state.set_large(settings.large_group);
-        let replica = replica(me, state, found.remove(&shard).unwrap_or_default(), settings);
+        let replica = replica(me, state, recovered, settings);
+        damage.change(shard, |it| it.lacks_state = replica.lacks_state() && !replica.is_dormant());
+        poison::forget_other_programs(&damage, shard);
         if replica.is_dormant() && map.keeps(node, shard) {
             tracing::info!(%shard, "no record of this shard; waiting for a checkpoint from its leader");
         }

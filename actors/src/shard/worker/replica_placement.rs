@@ -24,6 +24,10 @@ impl WorkerCore {
     pub(super) fn host(&mut self, shards: Vec<HostedShard>) {
         for hosted in shards {
             let shard = hosted.shard();
+            if self.is_poisoned(shard) {
+                self.stopped.push(hosted);
+                continue;
+            }
             self.shards.insert(shard, hosted);
             self.touch(shard);
         }
@@ -133,7 +137,7 @@ impl WorkerCore {
             }
             tracing::info!(%shard, "deleting the state of a moved shard");
             hosted.replica.discard(State::new(*shard, map.shards()));
-            hosted.state_replaced(0);
+            hosted.state_replaced(0, &self.damage);
             hosted.bytes = 0;
             let (worker, shard) = (Arc::clone(&self.host), *shard);
             self.storage.discard(shard, Box::new(move |_| worker.send(Msg::Discarded(shard))));

@@ -14,7 +14,7 @@
 
 mod catch_up;
 mod cursor;
-mod note;
+pub(super) mod note;
 mod outgoing_transfer;
 mod queue;
 mod rules;
@@ -87,9 +87,12 @@ impl WorkerCore {
         while !self.transfer_queue.is_empty() {
             let running: Vec<NodeId> =
                 self.shards.values().flat_map(|hosted| hosted.transfers.keys().copied()).collect();
+            let damage = self.damage.read();
             // A new transfer would not know the keys that a running checkpoint changes.
-            let is_ready =
-                |shard| self.shards.get(&shard).is_none_or(|it| !it.checkpoints.is_running());
+            let is_ready = |shard| {
+                self.shards.get(&shard).is_none_or(|it| !it.checkpoints.is_running())
+                    && damage.shards.get(&shard).is_none_or(|it| it.values.is_empty())
+            };
             let Some((shard, message)) = self.transfer_queue.pop(&running, is_ready) else {
                 return;
             };
@@ -157,6 +160,9 @@ impl WorkerCore {
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
         let transfer = hosted.transfers.get_mut(&node);
         let Some(transfer) = transfer.filter(|it| it.number() == number) else { return };
+        // The storage has recorded any damage, and the next attempt waits for its repair.
+        let read =
+            read.inspect_err(|error| tracing::warn!(%shard, %error, "cannot read a checkpoint"));
         let (Ok(read), Some(image)) = (read, self.storage.image(shard)) else {
             return self.end_transfer(shard, node, false);
         };
@@ -237,6 +243,12 @@ impl WorkerCore {
             Note::LivePiece { which, number, pairs, deletes, end } => {
                 return self.piece(from, shard, which, number, Content { pairs, deletes, end });
             }
+            Note::RowsWanted { key, after } => return self.send_rows(from, shard, key, after),
+            Note::Rows { key, rows } => return self.rows_arrived(from, shard, key, &rows),
+            Note::Probe(probe) => return self.propose_probe(shard, &probe),
+            Note::Samples { version, samples } => {
+                return self.samples_arrived(from, shard, version, samples);
+            }
             Note::Taken { which, pieces } => (which, pieces, None),
             Note::Over { which, taken } => (which, 0, Some(taken)),
         };
@@ -258,8 +270,7 @@ impl WorkerCore {
     /// Sends a note to the sender of a checkpoint. It has control priority, because it is small and
     /// never repeated. It can be lost only together with the link.
     fn answer(&self, to: NodeId, shard: ShardId, note: &Note) {
-        let packets = [Packet::Snapshot(shard, codec::seal(VERSION, note).into())];
-        let _link_lost = self.router.send(to, Class::Control, &packets);
+        let _link_lost = self.router.send(to, Class::Control, &[note.packet(shard)]);
     }
 
     fn piece(
@@ -391,7 +402,7 @@ impl WorkerCore {
         state.set_large(self.settings.large_group);
         let Some(hosted) = self.shards.get_mut(&shard) else { return Ok(()) };
         tracing::info!(%shard, index = state.applied().0, "checkpoint installed");
-        hosted.state_replaced(state.applied().0);
+        hosted.state_replaced(state.applied().0, &self.damage);
         hosted.replica.installed(state);
         if let Some(IncomingTransfer { rules, .. }) = hosted.arrival.take() {
             self.answer(rules.from, shard, &Note::Over { which: rules.which, taken: true });

@@ -26,7 +26,7 @@ const MOVED_BYTES: u64 = 16 << 20;
 pub(super) struct Collector {
     counted: UsageCount,
     walk: Option<Walk>,
-    /// Files with unreadable records or a wrong count. They stay until the next start.
+    /// Files with unreadable records or a wrong count. They stay until the next repair or start.
     stuck: BTreeSet<u64>,
 }
 
@@ -34,6 +34,8 @@ enum UsageCount {
     /// All keys before this one are counted.
     Before(Vec<u8>),
     All,
+    /// A damaged page of sled hides some keys, so no file can be freed.
+    Impossible,
 }
 
 /// Copied record. Its key does not point to the copy yet.
@@ -55,10 +57,20 @@ impl Collector {
         Self { counted: UsageCount::Before(Vec::new()), walk: None, stuck: BTreeSet::new() }
     }
 
+    /// Frees no further file, because a page of sled is damaged.
+    pub(super) fn stop(&mut self) {
+        (self.counted, self.walk) = (UsageCount::Impossible, None);
+    }
+
+    pub(super) fn retry_stuck(&mut self) {
+        self.stuck.clear();
+    }
+
     fn is_counted(&self, key: &[u8]) -> bool {
         match &self.counted {
             UsageCount::Before(next) => key < next.as_slice(),
             UsageCount::All => true,
+            UsageCount::Impossible => false,
         }
     }
 }
@@ -93,7 +105,13 @@ impl Writer {
         let UsageCount::Before(from) = &self.collector.counted else { return Ok(()) };
         let mut next = None;
         for item in self.disk.db.range(from.clone()..).take(COUNTED_KEYS) {
-            let (key, value) = item.map_err(self.disk.failed())?;
+            let (key, value) = match item.map_err(self.disk.failed()) {
+                Err(error) if error.proves_damage() => {
+                    self.collector.stop();
+                    return Ok(());
+                }
+                item => item?,
+            };
             if let Some(location) = layout::location_of(&key, &value) {
                 self.log.lives(location);
             }
@@ -110,8 +128,7 @@ impl Writer {
     pub(super) fn move_some(&mut self) -> Result<FinishedMove, StoreError> {
         let mut moved = FinishedMove::default();
         let Some(mut walk) = self.next_walk() else { return Ok(moved) };
-        let (number, dir) = (walk.number, value_log::dir_of(&self.disk.dir));
-        let mut bytes = 0;
+        let (number, mut bytes) = (walk.number, 0);
         for _ in 0..RECORDS.max(RECORDS_PER_VALUE * self.waiting_values()) {
             if bytes >= MOVED_BYTES {
                 break;
@@ -129,12 +146,17 @@ impl Writer {
                     return Ok(moved);
                 }
             };
-            if self.location_under(&key)? != Some(from) {
+            let present = self.location_under(&key);
+            if present.as_ref().is_err_and(StoreError::proves_damage) {
+                self.collector.stop();
+                return Ok(moved);
+            }
+            if present? != Some(from) {
                 continue;
             }
-            let read = value_log::read(&dir, &key, from).map_err(|error| error.to_string());
-            let value = match read.and_then(|read| read.map_err(|why| why.to_string())) {
-                Ok(value) => value,
+            let value = match self.disk.value(&key) {
+                Ok(Some(value)) => value,
+                Ok(None) => continue,
                 // Readers of the damaged value get the error, so its file must stay complete.
                 Err(why) => {
                     self.give_up(number, &why);
@@ -163,7 +185,9 @@ impl Writer {
     fn worth_freeing(&self) -> Option<u64> {
         let is_counted = matches!(self.collector.counted, UsageCount::All) && !self.has_trash();
         let is_stuck = |number: u64| self.collector.stuck.contains(&number);
-        is_counted
+        // sled can lose the keys of a shard. Its values may then be the only copy of its messages.
+        let has_all_keys = !self.disk.damage.read().shards.values().any(|it| it.lacks_state);
+        (is_counted && has_all_keys)
             .then(|| self.log.emptiest(is_stuck).or_else(|| self.log.overdue(is_stuck)))
             .flatten()
     }

@@ -20,16 +20,33 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(50);
 
 pub(super) enum Read {
-    Load { shard: ShardId, keys: Vec<Vec<u8>>, reply: Reply<Vec<Option<Vec<u8>>>> },
-    Export { shard: ShardId, after: Option<Vec<u8>>, bytes_max: usize, reply: Reply<Chunk> },
+    Load {
+        shard: ShardId,
+        keys: Vec<Vec<u8>>,
+        reply: Reply<Vec<Option<Vec<u8>>>>,
+    },
+    Export {
+        shard: ShardId,
+        after: Option<Vec<u8>>,
+        bytes_max: usize,
+        unreadable: Unreadable,
+        reply: Reply<Chunk>,
+    },
+}
+
+/// Effect of an unreadable value on an export.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Unreadable {
+    Fails,
+    IsEmpty,
 }
 
 impl Read {
     pub(super) fn answer(self, disk: &Disk) {
         match self {
             Self::Load { shard, keys, reply } => reply(disk.load(shard, &keys)),
-            Self::Export { shard, after, bytes_max, reply } => {
-                reply(disk.export(shard, after.as_deref(), bytes_max));
+            Self::Export { shard, after, bytes_max, unreadable, reply } => {
+                reply(disk.export(shard, after.as_deref(), bytes_max, unreadable));
             }
         }
     }
@@ -57,16 +74,29 @@ impl Disk {
     }
 
     /// Reads a value. Looks again if its record has moved, and waits for missing system resources.
-    fn value(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+    pub(super) fn value(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         for _ in 0..TRIES {
             let value = disk_waits::during(Operation::Read, || self.db.get(key));
             let value = value.map_err(self.failed())?;
             let Some(value) = value else { return Ok(None) };
-            if let Some(value) = self.unseal(key, &value)? {
+            if let Some(value) = self.unseal(key, &value).map_err(self.unreadable(key))? {
                 return Ok(Some(value));
             }
         }
-        Err(self.bad(key, BadBytes::Gone))
+        Err(self.unreadable(key)(self.bad(key, BadBytes::Gone)))
+    }
+
+    /// Records the damage that the error of a value shows.
+    fn unreadable(&self, key: &[u8]) -> impl Fn(StoreError) -> StoreError {
+        |error| {
+            if let Some((shard, generation)) = layout::location(key)
+                && self.generation(shard).is_some_and(|valid| valid.generation == generation)
+                && error.is_unreadable()
+            {
+                self.damage.report_value(shard, &key[PREFIX..], &error);
+            }
+            error
+        }
     }
 
     /// Returns the value that belongs to the stored bytes of a key, or `None` if its record has
@@ -99,7 +129,7 @@ impl Disk {
 
     /// Returns the value of a pair from a scan, or `None` if the key was deleted meanwhile.
     fn value_seen(&self, key: &[u8], value: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        match self.unseal(key, value)? {
+        match self.unseal(key, value).map_err(self.unreadable(key))? {
             None => self.value(key),
             value => Ok(value),
         }
@@ -114,10 +144,11 @@ impl Disk {
         shard: ShardId,
         after: Option<&[u8]>,
         bytes_max: usize,
+        unreadable: Unreadable,
     ) -> Result<Chunk, StoreError> {
         for _ in 0..TRIES {
             let Some(CheckpointId { generation, at }) = self.generation(shard) else { break };
-            let chunk = self.chunk(shard, generation, after, bytes_max);
+            let chunk = self.chunk(shard, generation, after, bytes_max, unreadable);
             if self.generation(shard) == Some(CheckpointId { generation, at }) {
                 return chunk.map(|chunk| Chunk { at, ..chunk });
             }
@@ -131,18 +162,19 @@ impl Disk {
         generation: u32,
         after: Option<&[u8]>,
         bytes_max: usize,
+        unreadable: Unreadable,
     ) -> Result<Chunk, StoreError> {
-        // The smallest key after `after` is `after` with a zero byte appended.
-        let from = match after {
-            Some(own) => layout::key(shard, generation, &[own, &[0]].concat()),
-            None => layout::key(shard, generation, b""),
-        };
-        let to = layout::key(shard, generation + 1, b"");
         let (mut chunk, mut bytes) = (Chunk::default(), 0);
-        let mut items = self.db.range(from..to);
+        let mut items = self.pairs_after(shard, generation, after);
         while let Some(item) = disk_waits::during(Operation::Read, || items.next()) {
             let (key, value) = item.map_err(self.failed())?;
-            let Some(value) = self.value_seen(&key, &value)? else { continue };
+            let value = match self.value_seen(&key, &value) {
+                Err(error) if unreadable == Unreadable::IsEmpty && error.is_unreadable() => {
+                    Some(Vec::new())
+                }
+                value => value?,
+            };
+            let Some(value) = value else { continue };
             bytes += key.len() + value.len();
             if bytes > bytes_max && !chunk.pairs.is_empty() {
                 return Ok(chunk);
@@ -151,6 +183,32 @@ impl Disk {
         }
         chunk.last = Last::Yes;
         Ok(chunk)
+    }
+
+    pub(super) fn verify(
+        &self,
+        shard: ShardId,
+        after: Option<&[u8]>,
+        bytes_max: usize,
+    ) -> Result<Option<Vec<u8>>, StoreError> {
+        let Some(CheckpointId { generation, .. }) = self.generation(shard) else { return Ok(None) };
+        match self.chunk(shard, generation, after, bytes_max, Unreadable::IsEmpty) {
+            Ok(Chunk { mut pairs, last: Last::No, .. }) => Ok(pairs.pop().map(|(key, _)| key)),
+            Ok(_) => Ok(None),
+            // A scan cannot pass such a page. The whole database needs a replacement.
+            Err(error) if error.is_unreadable() => {
+                self.damage.report_database(&error);
+                Ok(None)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    fn pairs_after(&self, shard: ShardId, generation: u32, after: Option<&[u8]>) -> sled::Iter {
+        // The smallest key after `after` is `after` with a zero byte appended.
+        let from = after.map_or_else(Vec::new, |own| [own, &[0]].concat());
+        self.db
+            .range(layout::key(shard, generation, &from)..layout::key(shard, generation + 1, b""))
     }
 
     /// Returns the rest of all keys with this prefix.

@@ -18,7 +18,7 @@ use crate::store::durable_file::flush_directory;
 use crate::store::error::{self, io};
 use crate::store::resource_check::sled_has_threads;
 use crate::store::start_progress::{self, panic_text};
-use crate::store::{LostJournal, damaged_data};
+use crate::store::{DamageLog, Database, LostJournal, damaged_data};
 
 /// Size of sled's segments, in bytes. sled keeps buffers of this size in memory.
 ///
@@ -59,7 +59,16 @@ pub(in crate::store) fn open(
         Some(newest) => state.join(newest.to_string()),
         None => state.join((1 + damaged_data::highest(data)?).to_string()),
     };
-    let (mut set_aside, mut opened) = (None, attempt(&dir, &options));
+    let damage = DamageLog::open(data)?;
+    if newest.is_none() {
+        damage.clear()?;
+    }
+    let mut set_aside = None;
+    // sled reads most pages only on demand, so it would open an abandoned database again.
+    let mut opened = match (damage.read().database, lost) {
+        (Database::Abandoned, LostJournal::NewIncarnation) => Err(abandoned(&dir)),
+        _ => attempt(&dir, &options, &damage),
+    };
     if let Err(error) = &opened
         && is_damage(error)?
     {
@@ -74,7 +83,10 @@ pub(in crate::store) fn open(
              The command `restore-data` puts the old ones back"
         );
         let next = 1 + damaged_data::highest(data)?.max(newest.unwrap_or(0));
-        (set_aside, opened) = (Some(moved), attempt(&state.join(next.to_string()), &options));
+        damage.clear()?;
+        damage.count_finding();
+        set_aside = Some(moved);
+        opened = attempt(&state.join(next.to_string()), &options, &damage);
     }
     let (disk, found) = opened?;
     flush_directory(&state)?;
@@ -94,19 +106,22 @@ fn is_damage(error: &StoreError) -> Result<bool, StoreError> {
         StoreError::Checkpoints { dir, source: sled::Error::Unsupported(_) } => {
             !is_sealed(&settings(dir)?)
         }
-        // The end of a file in the middle of a record is the only such error that is left.
-        StoreError::Checkpoints { source, .. } => {
-            matches!(source, sled::Error::Corruption { .. } | sled::Error::Io(_))
-        }
-        StoreError::BadValue { why: BadBytes::Version { found, newest }, .. } => found <= newest,
-        StoreError::BadValue { .. } => true,
-        _ => false,
+        error => error.proves_damage(),
     })
 }
 
-fn attempt(dir: &Path, options: &CheckpointOptions) -> Result<(Disk, Contents), StoreError> {
+pub(super) fn abandoned(dir: &Path) -> StoreError {
+    let why = std::io::Error::other("an earlier run has found an unreadable page");
+    StoreError::Checkpoints { dir: dir.to_owned(), source: sled::Error::Io(why) }
+}
+
+fn attempt(
+    dir: &Path,
+    options: &CheckpointOptions,
+    damage: &DamageLog,
+) -> Result<(Disk, Contents), StoreError> {
     let db = open_database(dir, options.cache_bytes)?;
-    let disk = Disk { db, dir: dir.to_owned(), images: Arc::default() };
+    let disk = Disk { db, dir: dir.to_owned(), images: Arc::default(), damage: damage.clone() };
     let found = look(&disk)?;
     Ok((Disk { images: Arc::new(RwLock::new(found.images.clone())), ..disk }, found))
 }

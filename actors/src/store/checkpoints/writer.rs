@@ -35,6 +35,7 @@ pub(super) enum WriteJob {
     ImportAbort { shard: ShardId },
     Discard { shard: ShardId, reply: Reply<()> },
     List { shard: ShardId, checkpoint: CheckpointId, keys: Vec<Vec<u8>> },
+    Repair { shard: ShardId, key: Vec<u8>, value: Vec<u8> },
     Close,
 }
 
@@ -49,6 +50,7 @@ impl WriteJob {
             | Self::ImportDelete { .. }
             | Self::ImportAbort { .. }
             | Self::List { .. }
+            | Self::Repair { .. }
             | Self::Close => {}
         }
     }
@@ -126,6 +128,9 @@ impl Writer {
         let panicked = || sled::Error::Io(std::io::Error::other("sled panicked"));
         if let Err(error) = served.unwrap_or_else(|_| Err(self.disk.failed()(panicked()))) {
             tracing::error!(%error, "cannot write checkpoints: the node must stop");
+            if error.proves_damage() {
+                self.disk.damage.abandon_database();
+            }
             (self.fatal)(error);
         }
     }
@@ -155,7 +160,13 @@ impl Writer {
         match next {
             Ok(order) => return Ok(Some(order)),
             Err(RecvTimeoutError::Disconnected) => return Ok(Some(WriteJob::Close)),
-            Err(RecvTimeoutError::Timeout) if self.has_trash() => self.remove_some()?,
+            Err(RecvTimeoutError::Timeout) if self.has_trash() => match self.remove_some() {
+                Err(error) if error.proves_damage() => {
+                    self.trash.pop_front();
+                    self.collector.stop();
+                }
+                removed => removed?,
+            },
             Err(RecvTimeoutError::Timeout) if self.waiting.is_empty() => self.flush()?,
             Err(RecvTimeoutError::Timeout) => {}
         }
@@ -190,6 +201,7 @@ impl Writer {
             WriteJob::List { shard, checkpoint, keys } => {
                 self.store_list(shard, checkpoint, &keys)?
             }
+            WriteJob::Repair { shard, key, value } => self.repair(shard, key, value)?,
             WriteJob::Close => return Ok(Next::End),
         }
         Ok(Next::Go)
@@ -293,6 +305,23 @@ impl Writer {
         Ok(())
     }
 
+    /// Writes a good copy of a run. The checkpoint keeps its index, because no reader sees a change.
+    fn repair(&mut self, shard: ShardId, own: Vec<u8>, value: Vec<u8>) -> Result<(), StoreError> {
+        self.flush()?;
+        let Some(generation) = self.generations.get(&shard).copied() else { return Ok(()) };
+        let present = self.disk.value(&layout::key(shard, generation, &own));
+        if !present.is_err_and(|error| error.is_unreadable()) {
+            return Ok(());
+        }
+        let values = self.seal_all(shard, generation, &[(own, value)])?;
+        self.log.sync()?;
+        let mut batch = sled::Batch::default();
+        self.fill(&mut batch, values)?;
+        self.write(batch)?;
+        self.collector.retry_stuck();
+        self.flush()
+    }
+
     fn begin(&mut self, shard: ShardId) {
         self.abort(shard);
         let generation = self.fresh(shard);
@@ -342,6 +371,7 @@ impl Writer {
         let checkpoint = CheckpointId { generation, at: image.at };
         self.show(shard, image);
         self.store_list(shard, checkpoint, &self.disk.find_listed(shard, generation)?)?;
+        self.collector.retry_stuck();
         self.trash.extend(before.map(|before| (shard, before)));
         Ok(Ok(()))
     }

@@ -5,7 +5,7 @@
 //!
 //! Every appended batch is flushed before the next one is written, so only the very last can be
 //! incomplete. An invalid batch before a valid one, or in an older file, is damage. Damage to the
-//! very last batch looks like an incomplete write; then this replica alone loses the batch.
+//! very last batch looks like an incomplete write; only the other nodes can tell the difference.
 //! Rewritten files are flushed less often: see `anchor`.
 //!
 //! ```text
@@ -57,19 +57,20 @@ enum End {
     Open(u64),
 }
 
-/// Refuses a journal that is damaged anywhere but at its end. Reads all files.
+/// Refuses a journal that is damaged anywhere but at its end. Reads all files. Returns whether an
+/// invalid last batch will be cut.
 pub(super) fn check(
     dir: &Path,
     durability: Durability,
     bytes_read: &BytesRead,
-) -> Result<(), StoreError> {
+) -> Result<bool, StoreError> {
     let end = match durability {
         Durability::Disk => End::Torn,
         // Without flushes, a power cut can leave any data.
         Durability::Memory => End::Open(0),
     };
     let appended = files(dir, APPEND)?;
-    check_queue(&appended, end, bytes_read)?;
+    let is_torn = check_queue(&appended, end, bytes_read)?;
     let (anchor, rewritten) = (Anchor::read(dir), files(dir, REWRITE)?);
     let newest = rewritten.last().map_or(0, |(number, _)| *number);
     if newest < anchor.file {
@@ -77,7 +78,8 @@ pub(super) fn check(
     }
     let end = End::Open(if newest == anchor.file { anchor.offset } else { 0 });
     check_queue(&rewritten, end, bytes_read)?;
-    appended.last().into_iter().chain(rewritten.last()).try_for_each(|(_, path)| complete(path))
+    appended.last().into_iter().chain(rewritten.last()).try_for_each(|(_, path)| complete(path))?;
+    Ok(is_torn)
 }
 
 /// Writes the head of a newest file if a crash or a full disk has left it without one. Such a file
@@ -101,21 +103,24 @@ fn check_queue(
     files: &[(u64, PathBuf)],
     newest: End,
     bytes_read: &BytesRead,
-) -> Result<(), StoreError> {
+) -> Result<bool, StoreError> {
+    let mut is_torn = false;
     for (at, (number, path)) in files.iter().enumerate() {
         if at > 0 && files[at - 1].0 + 1 != *number {
             return Err(damaged(path, 0, "the preceding file is missing"));
         }
         let bytes = std::fs::read(path).map_err(io("read", path))?;
         bytes_read.add(bytes.len() as u64);
-        check_bytes(
+        let valid = check_bytes(
             &bytes,
             path,
             *number,
             if at + 1 == files.len() { newest } else { End::Whole },
         )?;
+        // The rest of a preallocated file is zeros.
+        is_torn = bytes[valid..].iter().take(2 * BATCH_HEAD).any(|byte| *byte != 0);
     }
-    Ok(())
+    Ok(is_torn)
 }
 
 /// Returns the numbered files with this suffix, in order.
@@ -142,7 +147,8 @@ fn file_head(bytes: &[u8]) -> Option<(usize, bool)> {
     rest.starts_with(&VERSION_1).then_some((MAGIC.len() + VERSION_1.len(), false))
 }
 
-fn check_bytes(bytes: &[u8], path: &Path, number: u64, end: End) -> Result<(), StoreError> {
+/// Returns the length of the valid part.
+fn check_bytes(bytes: &[u8], path: &Path, number: u64, end: End) -> Result<usize, StoreError> {
     // If the version is damaged, raft-engine treats the newest file as empty.
     let head = file_head(bytes);
     let (mut at, signed) = head.unwrap_or((0, true));
@@ -155,19 +161,19 @@ fn check_bytes(bytes: &[u8], path: &Path, number: u64, end: End) -> Result<(), S
         }
     }
     if headed && at == bytes.len() {
-        return Ok(());
+        return Ok(at);
     }
     match end {
         End::Whole => Err(damaged(path, at, "an invalid batch in a file that is not the newest")),
         End::Open(from) if (at as u64) < from => {
             Err(damaged(path, at, "an invalid batch before the flush anchor"))
         }
-        End::Open(_) => Ok(()),
+        End::Open(_) => Ok(at),
         // Head and footer are valid, and only zeros follow. Only the entries between them were not
         // written.
-        End::Torn if at > 0 && whole_but_for_entries(&bytes[at..], signature) => Ok(()),
+        End::Torn if at > 0 && whole_but_for_entries(&bytes[at..], signature) => Ok(at),
         End::Torn => match good_batch_after(bytes, at + 1, signature) {
-            None => Ok(()),
+            None => Ok(at),
             Some(_) => Err(damaged(path, at, "an invalid batch before a valid one")),
         },
     }

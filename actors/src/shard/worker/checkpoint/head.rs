@@ -39,19 +39,20 @@ fn chunk_key(at: u16) -> Vec<u8> {
     vec![HEAD_PREFIX, high, low]
 }
 
+/// Returns the keys of the chunks in use. Those of an earlier, longer head can follow them.
+pub(crate) fn chunk_keys(image: &[u8]) -> Vec<Vec<u8>> {
+    (0..image.first_chunk().copied().map_or(0, u16::from_be_bytes)).map(chunk_key).collect()
+}
+
 /// Reassembles a head that `split` has divided.
 fn join(image: &[u8], storage: &dyn Storage, shard: ShardId) -> Result<Vec<u8>, StoreError> {
-    let Some((count, first)) = image.split_first_chunk::<2>() else {
+    let Some((_count, first)) = image.split_first_chunk::<2>() else {
         return Err(bad_head(shard, BadBytes::Short(image.len())));
     };
     let mut head = first.to_vec();
-    if u16::from_be_bytes(*count) > 0 {
-        let chunks: BTreeMap<Vec<u8>, Vec<u8>> =
-            storage.scan(shard, &[HEAD_PREFIX])?.into_iter().collect();
-        for at in 0..u16::from_be_bytes(*count) {
-            let chunk = chunks.get(&chunk_key(at));
-            head.extend(chunk.ok_or_else(|| bad_head(shard, BadBytes::Malformed))?);
-        }
+    for key in chunk_keys(image) {
+        let pair = storage.scan(shard, &key)?.pop();
+        head.extend(pair.ok_or_else(|| bad_head(shard, BadBytes::Malformed))?.1);
     }
     Ok(head)
 }

@@ -5,7 +5,10 @@ use serde::{Deserialize, Serialize};
 
 use super::rules::TransferId;
 use crate::codec;
+use crate::ids::{Number, ShardId};
+use crate::packet::Packet;
 use crate::shard::replica::carries_image;
+use crate::shard::state::{Probe, Sample};
 use crate::shard::wire;
 use crate::shard::worker::checkpoint::head::IMAGE_HEAD_BYTES_MAX;
 use crate::store::{Pairs, VALUE_BYTES_MAX};
@@ -16,9 +19,9 @@ pub(super) const VERSION: u8 = 1;
 /// Maximum size of a received key, in bytes. Far above all written keys.
 const RECEIVED_KEY_BYTES_MAX: usize = 64 * 1024;
 
-/// Messages between sender and receiver of a checkpoint.
+/// Messages between sender and receiver of a checkpoint, and those of `repair`.
 #[derive(Serialize, Deserialize)]
-pub(super) enum Note {
+pub(in crate::shard::worker) enum Note {
     /// From the sender: the next keys and values.
     Piece {
         which: TransferId,
@@ -40,6 +43,21 @@ pub(super) enum Note {
         deletes: Vec<Vec<u8>>,
         end: Option<(Vec<u8>, Vec<u8>)>,
     },
+    /// From a replica with a damaged run: its key, and for a log the entry after which it needs
+    /// more. Releases before 0.6.0 know neither this note nor the next ones.
+    RowsWanted { key: Vec<u8>, after: Number },
+    /// The answer: consecutive encoded rows.
+    Rows { key: Vec<u8>, rows: Vec<u8> },
+    /// To the leader: a probe to propose.
+    Probe(Probe),
+    /// To all other replicas: hashes for probes, with the version of the program.
+    Samples { version: codec::Version, samples: Vec<Sample> },
+}
+
+impl Note {
+    pub(in crate::shard::worker) fn packet(&self, shard: ShardId) -> Packet {
+        Packet::Snapshot(shard, codec::seal(VERSION, self).into())
+    }
 }
 
 /// Whether Raft's snapshot message belongs to the received checkpoint. For any other one, Raft
@@ -92,6 +110,8 @@ pub(crate) fn seeds() -> Vec<Vec<u8>> {
         Note::LivePiece { which, number: 1, pairs, deletes: vec![vec![1]], end },
         Note::Taken { which, pieces: 3 },
         Note::Over { which, taken: true },
+        Note::RowsWanted { key: vec![1], after: Number(7) },
+        Note::Rows { key: vec![1], rows: vec![2] },
     ];
     notes.iter().map(|note| codec::seal(VERSION, note)).collect()
 }

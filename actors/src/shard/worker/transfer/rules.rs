@@ -21,7 +21,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(30);
 /// Identifies a sequence of pieces. Equal ids have equal pieces, and a later transfer never has a
 /// lower id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct TransferId {
+pub(in crate::shard::worker) struct TransferId {
     /// The term of the sending leader.
     pub(super) leadership: u64,
     /// The index of the last entry in the checkpoint, at the start of the transfer.

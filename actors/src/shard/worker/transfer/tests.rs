@@ -80,7 +80,7 @@ impl Bench {
                 self.received.retain(|key, _| !deletes.contains(key));
                 (number, pairs, end)
             }
-            Note::Taken { .. } | Note::Over { .. } => panic!("not a piece"),
+            _ => panic!("not a piece"),
         };
         self.received.extend(pairs);
         let message = end.map(|(_, message)| wire::decode(&message).unwrap());
