@@ -46,6 +46,25 @@ groups:
         annotations:
           summary: "node {{ $labels.instance }} is unfit ({{ $labels.cause }}): other nodes do its work"
 
+      - alert: ReplicaDamaged
+        expr: rookery_damaged_replicas > 0
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "damage on {{ $labels.instance }} is not repaired: `rookery status` names the shard and the remedy"
+
+      - alert: DamageFound
+        expr: increase(rookery_damage_found_total[1d]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "node {{ $labels.instance }} has found damaged data: check its disk"
+
+      - alert: ReplicasDiffer
+        expr: rookery_diverged_replicas > 0
+        labels: {severity: page}
+        annotations:
+          summary: "a replica on {{ $labels.instance }} differs from another: `rookery status` names the shard"
+
       - alert: LinkBad
         expr: rookery_link_bad > 0
         for: 1m

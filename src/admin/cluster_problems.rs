@@ -3,7 +3,7 @@
 use super::view::{
     ClusterView, MissingView, NodeState, NodeView, Part, ProblemView, ReplicaView, ShardView,
 };
-use super::{backup_schedule, certificates, missing_files, unfit_nodes};
+use super::{backup_schedule, certificates, damage, missing_files, unfit_nodes};
 
 /// Returns the reasons why a cluster is incomplete, the most severe first.
 #[must_use]
@@ -17,7 +17,8 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
         let action = "wait until the node has started, or read its log";
         add(Part::Leaders, &[], "the node reports no shards".to_owned(), action.to_owned());
     }
-    let lost = leaderless(view);
+    let lost = leaderless(view)
+        - view.shards.iter().filter(|it| damage::is_stopped_by_damage(view, it)).count();
     let has_lost_majority = lost_majority(view);
     if let Some((text, action)) = has_lost_majority.clone() {
         add(Part::Leaders, &emptied(view), text, action);
@@ -41,11 +42,13 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
         // The same action brings missing leaders back.
         add(Part::Replicas, &down, text, if lost > 0 { String::new() } else { action });
     }
+    all.extend(damage::missing(view));
+    all.sort_by_key(|missing| missing.part != Part::Leaders);
     let after_leaders = all.iter().take_while(|missing| missing.part == Part::Leaders).count();
     all.splice(after_leaders..after_leaders, unfit_nodes::missing(view));
     all.extend(view.nodes.iter().filter(|node| has_full_disk(node)).map(full_disk));
     all.extend(view.files.iter().flat_map(|files| missing_files::missing(view, files)));
-    all.extend(view.problems.iter().map(different_setting));
+    all.extend(view.problems.iter().filter(|it| !damage::is_damage(it)).map(different_setting));
     all.extend(view.nodes.iter().filter_map(wrong_certificate));
     all.extend(certificates::missing(view));
     all.extend(backup_schedule::missing(view));
@@ -199,7 +202,8 @@ pub fn at_risk(view: &ClusterView) -> usize {
     let is_at_risk = |shard: &&ShardView| {
         let votes =
             |replica: &&ReplicaView| !replica.joining && !down.contains(&replica.node.as_str());
-        let voting = shard.replicas.iter().filter(votes).count();
+        let is_whole = |one: &&ReplicaView| !damage::is_damaged(view, &one.node, shard);
+        let voting = shard.replicas.iter().filter(votes).filter(is_whole).count();
         shard.leader.is_some() && voting.saturating_sub(1) * 2 <= shard.replicas.len()
     };
     view.shards.iter().filter(is_at_risk).count()
@@ -209,8 +213,8 @@ pub fn at_risk(view: &ClusterView) -> usize {
 const BEHIND_MAX: u64 = 1_000;
 
 /// Returns the shards that would lose their majority if a node stopped. Draining nodes count as
-/// stopped, because they soon will be. Replicas far behind their leader, on a hung disk or behind a
-/// cut link do not count.
+/// stopped, because they soon will be. Replicas that are damaged, far behind their leader, on a hung
+/// disk or behind a cut link do not count.
 #[must_use]
 pub fn lost_without(view: &ClusterView, node: &str) -> Vec<u16> {
     lost_without_all(view, &[node])
@@ -228,7 +232,8 @@ pub(super) fn lost_without_all(view: &ClusterView, stopped: &[&str]) -> Vec<u16>
         let votes = |one: &&ReplicaView| {
             !one.joining && one.behind.is_none_or(|behind| behind <= BEHIND_MAX) && stays(&one.node)
         };
-        let voters = || shard.replicas.iter().filter(votes);
+        let is_whole = |one: &&ReplicaView| !damage::is_damaged(view, &one.node, shard);
+        let voters = || shard.replicas.iter().filter(votes).filter(is_whole);
         let reached_from = |leader: &ReplicaView| {
             voters().filter(|one| !unfit_nodes::is_cut(view, &leader.node, &one.node)).count()
         };
@@ -259,6 +264,8 @@ pub fn needed(view: &ClusterView, node: &str) -> Option<(String, String)> {
         format!("start node {down} first")
     } else if let Some(repair) = unfit_nodes::repair_before_stop(view, node) {
         repair
+    } else if view.problems.iter().any(|it| it.node != node && damage::is_damage(it)) {
+        "wait for the repair of the damage that `rookery status` names".to_owned()
     } else if view.shards.iter().any(has_few) {
         "with fewer than 3 copies, choose a time at which the users can wait".to_owned()
     } else {

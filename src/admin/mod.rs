@@ -14,6 +14,7 @@ mod backup;
 mod backup_schedule;
 mod certificates;
 mod cluster_problems;
+mod damage;
 mod departure;
 mod drain;
 pub(crate) mod explain;
@@ -30,6 +31,7 @@ mod next_level;
 mod nodes;
 mod nodes_view;
 mod safety;
+mod scrub;
 mod send_check;
 mod settled_view;
 mod storage_warnings;
@@ -71,6 +73,8 @@ pub use certificates::CertificateView;
 pub use cluster_problems::{
     at_risk, joining, leaderless, lost_majority, lost_without, missing, needed,
 };
+pub use damage::is_stopped_by_damage;
+pub(crate) use damage::problems as damage_problems;
 pub use drain::{Drain, StopInProgress, drain_routes};
 pub use guard::Guard;
 pub(crate) use heartbeat::Heartbeat;
@@ -82,6 +86,8 @@ pub use nodes::Nodes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
 pub use safety::{DomainView, LossView, admission_warning, record_type, warnings};
 pub(crate) use safety::{outdated_address, relay_warning};
+pub(crate) use scrub::routes as scrub_routes;
+pub use scrub::{NodeScrubView, ScrubRequest, ScrubView};
 pub(crate) use send_check::SendCheck;
 pub(crate) use storage_warnings::storage_warnings;
 pub use token::AdminTokens;
@@ -173,6 +179,8 @@ pub(crate) fn account_calls() -> OpenApiRouter<SharedApi> {
     actor_tree::crash,
     drain::begin,
     drain::undo,
+    scrub::begin,
+    scrub::show,
     nodes::list,
     nodes::plan,
     nodes::change,

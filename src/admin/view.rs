@@ -34,8 +34,8 @@ pub struct ClusterView {
     /// Features and time of the level that waits. Omitted if none does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_level: Option<NextLevelView>,
-    /// Settings that differ between the answering node and others, and nodes that it refuses.
-    /// Omitted if empty.
+    /// Settings that differ between the answering node and others, nodes that it refuses, and
+    /// damaged state on any node. Omitted if empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<ProblemView>,
     /// Bad links between running nodes, anywhere in the cluster. Omitted if there are none.
@@ -156,7 +156,7 @@ pub enum Part {
     Leaders,
     /// Replicas on nodes that are down.
     Replicas,
-    /// Replicas that are still copying data, and copies of files.
+    /// Replicas that are damaged or still copying data, and copies of files.
     Copies,
     /// Equal settings on all nodes, and fit machines, links and certificates.
     Settings,
@@ -175,12 +175,12 @@ pub struct LevelView {
     pub waits_for: Vec<String>,
 }
 
-/// Problem between the answering node and another one.
+/// Problem between the answering node and another one, or damage on a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ProblemView {
-    /// Name of the other node.
+    /// Name of the other node, or of the damaged one.
     pub node: String,
-    /// Name of the setting, or another subject.
+    /// Name of the setting, or another subject, such as `damaged shard 3` or `divergence`.
     pub subject: String,
     /// Whether the two nodes exchange no data.
     pub separates: bool,

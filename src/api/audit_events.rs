@@ -73,6 +73,7 @@ const EVENTS: &[(Method, &str, &str)] = &[
     (Method::DELETE, "/admin/media/lost", "forget_files"),
     (Method::POST, "/admin/drain", "drain"),
     (Method::DELETE, "/admin/drain", "undo_drain"),
+    (Method::POST, "/admin/verify", "verify"),
     (Method::POST, "/admin/nodes", "change_nodes"),
     (Method::POST, "/admin/actors/crash", "crash_actors"),
     (Method::POST, "/admin/backup", "backup"),

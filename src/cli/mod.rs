@@ -46,6 +46,7 @@ mod status;
 mod token;
 mod upgrade;
 mod user;
+mod verify;
 mod watch;
 
 use std::io::Write;
@@ -236,13 +237,19 @@ enum Command {
     /// Show the nodes and shards of a running cluster, and which losses it survives.
     ///
     /// Exits with 1 if no node answers, if a shard lacks its leader or a replica, if a file lacks a
-    /// copy, if a node is unfit or a link is bad, if settings differ between the nodes, if a
-    /// certificate is for another name, or if the nightly backup has failed or is overdue.
+    /// copy, if a node is unfit or damaged, if a link is bad, if settings differ between the nodes,
+    /// if a certificate is for another name, or if the nightly backup has failed or is overdue.
     #[command(after_help = "Examples:\n  \
         rookery status --url http://127.0.0.1:8180\n  \
         rookery status --watch --config cluster.toml\n  \
         rookery status --safe-to-stop b --config cluster.toml && ssh b systemctl restart rookery@b")]
     Status(Status),
+    /// Read the stored state on all nodes now, and repair damage from other replicas.
+    ///
+    /// The chat stays available. Each node also does this by itself, slowly and about once a week.
+    /// Exits with 1 if damage remains, or if a node is down. After Ctrl-C, the nodes continue.
+    #[command(after_help = "Example: rookery verify --config cluster.toml")]
+    Verify(verify::Options),
     /// Move clients and shard leaderships away from a node, before you stop it.
     ///
     /// The node keeps its data and stays in the cluster. The command ends when the node is empty.
@@ -455,6 +462,7 @@ pub(crate) fn main() -> ExitCode {
         Command::Archive(options) => block_on(archive::run(options)),
         Command::Restore(options) => block_on(restore::run(options)),
         Command::Status(status) => block_on(status::run(status)),
+        Command::Verify(options) => block_on(verify::run(options)),
         Command::Drain(options) => block_on(drain::run(options)),
         Command::Nodes(options) => block_on(nodes::run(options)),
         Command::Files(options) => block_on(files::run(options)),

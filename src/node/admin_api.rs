@@ -36,6 +36,7 @@ pub(super) fn routes(
     let guard = Guard::new(config, own);
     let operators = operators
         .merge(admin::actor_routes(router.clone(), test_faults::accepts_crashes()))
+        .merge(admin::scrub_routes(router.clone()))
         .merge(documents::admin_routes());
     let routes = self::router(status, view.recorder().clone(), rest, operators, guard);
     let page = pages::operator_router(config.http.chat_files.clone());

@@ -13,8 +13,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
 
-use actors::facts::Metrics;
+use actors::damage::Finding;
 use actors::facts::rules::Problem;
+use actors::facts::{self, Metrics};
 use actors::ids::{NodeId, ShardId, Timestamp};
 use actors::map::{self, ClusterMap, Member};
 use actors::message::Refusal;
@@ -178,7 +179,15 @@ impl View {
                     || status.is_ok_and(|at| self.is_current(&own[at], health.get(shard))),
             }
         };
-        let shards: Vec<ShardObservation> = self.router.map().placement.iter().map(seen).collect();
+        let mut shards: Vec<ShardObservation> =
+            self.router.map().placement.iter().map(seen).collect();
+        // The users of other shards must not wait for a replica that cannot recover.
+        let damage = self.router.fact_of(self.me, facts::DAMAGE).unwrap_or_default();
+        shards.retain(|seen| match damage.shards.get(&seen.shard) {
+            Some(Finding::Poisoned(_) | Finding::Stalled(_)) => false,
+            Some(Finding::NoState) => self.router.map().replicas() > 1,
+            Some(Finding::Unreadable(_)) | None => true,
+        });
         let mut readiness = lock(&self.readiness);
         let had_started = readiness.has_started();
         readiness.observe(&shards, self.router.running());
@@ -292,7 +301,9 @@ impl View {
             separates: problem.separates,
             text: problem.text,
         };
-        self.router.problems().into_iter().map(view).chain(self.different_settings()).collect()
+        let damage = admin::damage_problems(&self.router.map(), &self.router.damage());
+        let problems = self.router.problems().into_iter().map(view);
+        problems.chain(self.different_settings()).chain(damage).collect()
     }
 
     fn shard(

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use actors::clock;
-use rookery::admin::{ClusterView, NodeState, Part, needed};
+use rookery::admin::{ClusterView, NodeState, Part, is_stopped_by_damage, needed};
 use rookery::config::Config;
 use tokio::time::sleep;
 
@@ -171,7 +171,10 @@ fn stop_of(view: &ClusterView, name: &str) -> Stop {
         let remedy = "wait for its end, which `rookery nodes wait` shows";
         return Stop::Harmful("a change of the nodes is running".to_owned(), remedy.to_owned());
     }
-    let Some((reason, remedy)) = needed(view, name) else { return Stop::Safe };
+    // Only an upgrade may bring such a shard back.
+    let mut running = view.clone();
+    running.shards.retain(|shard| !is_stopped_by_damage(view, shard));
+    let Some((reason, remedy)) = needed(&running, name) else { return Stop::Safe };
     let has_few = view.shards.iter().any(|shard| shard.replicas.len() < 3)
         || view.files.as_ref().is_some_and(|files| files.copies == 1);
     let is_whole = view.nodes.iter().all(|node| node.state == NodeState::Up)

@@ -4,7 +4,7 @@
 use std::fs;
 
 use actors::disk_waits::{self, Operation};
-use actors::facts::Metrics;
+use actors::facts::{self, Metrics};
 use actors::ids::Timestamp;
 use actors::map::ClusterMap;
 use actors::shard::worker::ShardStatus;
@@ -50,6 +50,7 @@ impl View {
                 .absolute(kind.failures());
         }
         self.record_shards(own);
+        self.record_damage();
         self.record_fitness(&disk);
         self.record_process();
         self.certificates.record();
@@ -74,6 +75,18 @@ impl View {
         let (own_clock, agreed) = (clock::wall(), self.router.agreed());
         let offset = own_clock.since(agreed).as_secs_f64() - agreed.since(own_clock).as_secs_f64();
         metrics::gauge!("rookery_clock_offset_seconds").set(offset);
+    }
+
+    fn record_damage(&self) {
+        let (map, report) = (self.router.map(), self.router.fact_of(self.me, facts::DAMAGE));
+        let report = report.unwrap_or_default();
+        let own = map.placement.keys().filter(|shard| map.keeps(self.me, **shard));
+        let damaged = own.filter(|shard| report.is_damaged(**shard)).count();
+        metrics::gauge!("rookery_damaged_replicas").set(number(damaged));
+        metrics::gauge!("rookery_diverged_replicas").set(number(report.diverged.len()));
+        metrics::counter!("rookery_damage_found_total").absolute(report.found);
+        let scrubbed_at = report.scrubbed_at.unwrap_or_default();
+        metrics::gauge!("rookery_scrub_end_seconds").set(number64(scrubbed_at.0 / 1000));
     }
 
     /// Updates the gauges for memory, disk and start time of the process.
