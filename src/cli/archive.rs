@@ -25,7 +25,8 @@ pub(crate) struct Options {
     /// New directory for the archive.
     #[arg(long)]
     to: PathBuf,
-    /// Save what is left, even if the newest confirmed messages may be missing.
+    /// Save what is left, even if the newest confirmed messages may be missing, or if stored data is
+    /// damaged. The data directories keep the damaged bytes.
     #[arg(long)]
     incomplete: bool,
     /// Like --incomplete, and even if no given directory has some shards. Their accounts and groups
@@ -72,9 +73,11 @@ pub(crate) async fn run(options: Options) -> Outcome {
     let copied = file_copy::copy(&mut disks, &pool, &mut snapshot, None, false).await?;
     snapshot.finish()?;
     let names = |shards: &[ShardId]| shards.iter().map(ToString::to_string).collect::<Vec<_>>();
+    let lost = snapshot.lost_values()?;
     if json {
         let mut report = snapshots::json(&snapshot);
         report["absent_shards"] = names(&absent).into();
+        report["lost_values"] = lost.into();
         say(report);
         return Ok(());
     }
@@ -89,6 +92,9 @@ pub(crate) async fn run(options: Options) -> Outcome {
     if !lacking.is_empty() {
         let shards = names(&lacking).join(" ");
         say(format_args!("confirmed messages may be missing in the shards {shards}"));
+    }
+    if !lost.is_empty() {
+        say(format_args!("damaged and not saved:{}", snapshots::lost_lines(&lost)));
     }
     if !absent.is_empty() {
         let shards = names(&absent).join(" ");

@@ -287,12 +287,12 @@ async fn verify(source: &Source, json: bool) -> Outcome {
         say(json!({"verified": all.iter().map(snapshots::json).collect::<Vec<Value>>()}));
     }
     for Snapshot { dir, contents } in all.iter().filter(|_| !json) {
-        let state = if snapshots::is_complete(contents) { "" } else { ", but incomplete" };
+        let state = if contents.is_complete() { "" } else { ", but incomplete" };
         say(format_args!("{}: undamaged{state}: {}", dir.display(), snapshots::summary(contents)));
     }
-    match all.last().filter(|newest| !snapshots::is_complete(&newest.contents)) {
+    match all.last().filter(|newest| !newest.contents.is_complete()) {
         Some(newest) => Err(Failure::new(format!(
-            "{} may lack files or messages, because not all nodes took part; save the cluster again",
+            "{} may lack files or messages, because of damage or absent nodes; save the cluster again",
             newest.dir.display()
         ))),
         None => Ok(()),

@@ -46,6 +46,10 @@ pub(crate) struct Options {
     /// Leave out photos and other files that are damaged in the backup, instead of refusing it.
     #[arg(long)]
     without_damaged_files: bool,
+    /// Accept the loss of stored data that was too damaged to be saved. An account whose mailbox is
+    /// lost stays reserved and locked.
+    #[arg(long)]
+    incomplete: bool,
     /// Print the result as JSON.
     #[arg(long)]
     json: bool,
@@ -73,8 +77,23 @@ pub(crate) async fn only_node(
     Ok([consequences(&from.contents, false), write_audit_logs(from, &config)].concat())
 }
 
+/// Refuses a snapshot with lost values, unless the operator accepts their loss.
+pub(crate) fn refuse_loss(from: &Snapshot, is_accepted: bool) -> Outcome {
+    if from.contents.has_lost_values() && !is_accepted {
+        let text = format!(
+            "{} is incomplete, because stored data was damaged. It lacks:{}\n  to do: name the folder \
+             of an earlier backup, or accept this loss with --incomplete",
+            from.dir.display(),
+            snapshots::lost_lines(&from.lost_values()?)
+        );
+        return Err(Failure::with_code(3, text));
+    }
+    Ok(())
+}
+
 async fn restore(source: &Source, options: &Options) -> Outcome {
     let from = source.newest().await?;
+    refuse_loss(&from, options.incomplete)?;
     let has_written_config = write_config(&from, &options.config)?;
     let remove_written_config = || {
         if has_written_config {
@@ -348,6 +367,12 @@ fn consequences(contents: &Contents, keeps_epochs: bool) -> Vec<String> {
     if let lacking @ 1.. = contents.incomplete_shards().count() {
         let shards = plural(lacking, "shard");
         lines.push(format!("the archive may lack confirmed messages of {shards}"));
+    }
+    if contents.has_lost_values() {
+        let text = "damaged messages are left out, and the newest deliveries and erasures of their \
+                    shards may be missing. An account whose mailbox is lost is empty and locked: \
+                    `rookery user list` shows it";
+        lines.push(text.to_owned());
     }
     match contents.files {
         None => {

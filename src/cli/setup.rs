@@ -72,6 +72,9 @@ pub(crate) struct Options {
     /// Leave out photos and other files that are damaged in the backup, instead of refusing it.
     #[arg(long, requires = "restore")]
     without_damaged_files: bool,
+    /// Accept the loss of stored data that was too damaged to be saved in the backup.
+    #[arg(long, requires = "restore")]
+    incomplete: bool,
     /// Only run the checks, and print the steps.
     #[arg(long)]
     dry_run: bool,

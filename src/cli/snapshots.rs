@@ -55,9 +55,11 @@ pub(crate) fn all_in(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     if all.is_empty() { Err(ArchiveError::NothingSaved(dir.to_owned()).into()) } else { Ok(all) }
 }
 
-/// Returns whether a snapshot has all confirmed messages and all files.
-pub(crate) fn is_complete(contents: &Contents) -> bool {
-    contents.has_all_files() && contents.incomplete_shards().next().is_none()
+/// Returns the first of some lost values, each on an indented line.
+pub(crate) fn lost_lines(lost: &[String]) -> String {
+    const NAMED_MAX: usize = 20;
+    let more = (lost.len() > NAMED_MAX).then(|| format!("and {} more", lost.len() - NAMED_MAX));
+    lost.iter().take(NAMED_MAX).chain(&more).flat_map(|line| ["\n  ", line]).collect()
 }
 
 /// Returns a description such as `cluster nest of 2026-03-07 02:00:00 UTC with 31 mailboxes and 2 files (1 MiB)`.
@@ -82,7 +84,7 @@ pub(crate) fn json(Snapshot { dir, contents }: &Snapshot) -> Value {
         "path": dir.to_string_lossy(),
         "cluster": contents.cluster,
         "time_ms": contents.time,
-        "complete": is_complete(contents),
+        "complete": contents.is_complete(),
         "mailboxes": contents.mailboxes(),
         "incomplete_shards": incomplete,
         "files": files.count,

@@ -129,7 +129,7 @@ impl BackupDirectory {
                 Err(error) => return Err(error),
             };
             if complete < keep {
-                complete += usize::from(contents.is_some_and(|it| it.has_all_files()));
+                complete += usize::from(contents.is_some_and(|it| it.is_complete()));
             } else if contents.is_some_and(|it| it.is_much_larger_than(&newest.contents)) {
                 pruned.larger.push(dir);
             } else {

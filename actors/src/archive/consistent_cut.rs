@@ -14,11 +14,11 @@
 use crate::packet::backup::Trace;
 
 /// Returns the latest consistent index of each shard. `traces` are in the order of the shards.
-/// Returns `None` if they do not reach back far enough.
+/// Returns `None` if they do not reach back far enough. A trace without marks restricts no other.
 #[must_use]
 pub fn consistent_cut(mut traces: Vec<Trace>) -> Option<Vec<u64>> {
     let shards = traces.len();
-    if traces.iter().any(|trace| trace.marks.len() != shards) {
+    if traces.iter().any(|trace| ![0, shards].contains(&trace.marks.len())) {
         return None;
     }
     let mut has_moved = true;
@@ -35,7 +35,7 @@ pub fn consistent_cut(mut traces: Vec<Trace>) -> Option<Vec<u64>> {
 /// Returns the one of two shards that knows of a step which the other one has not taken yet.
 fn shard_ahead(traces: &[Trace], sender: usize, receiver: usize) -> Option<usize> {
     let (queue, applied) =
-        (traces[sender].marks[receiver], traces[receiver].marks[sender].received);
+        (traces[sender].marks.get(receiver)?, traces[receiver].marks.get(sender)?.received);
     if applied >= queue.end {
         Some(receiver)
     } else {

@@ -18,7 +18,7 @@
 //! ```text
 //! archive         description: cluster, time, and the checksum of each part
 //! shard-<n>       all keys and values of one shard
-//! log-<n>         log entries after them; only in a backup
+//! log-<n>         log entries after them; only in a backup, or for a shard with `lost_values`
 //! cluster.toml    configuration; only in a backup
 //! audit-<node>.gz audit log of a node, with the checksum of gzip; only in a backup
 //! file-list       id and description of each file, in the order of the ids
@@ -34,6 +34,7 @@
 mod backup_directory;
 mod consistent_cut;
 mod file_pool;
+mod lost_values;
 mod offline_archive;
 mod pair_file;
 mod redistribution;
@@ -161,6 +162,18 @@ pub enum ArchiveError {
          missing; add --incomplete to save them, or stop all nodes first"
     )]
     Moments,
+    /// The newest replica of a shard in the given directories has unreadable values.
+    #[error(
+        "shard {0} is damaged; start the nodes and run `rookery verify` to repair it, or add \
+         --incomplete to save the rest"
+    )]
+    Unreadable(ShardId),
+    /// The head of a shard is unreadable, and no restore could replace it.
+    #[error(
+        "the head of shard {0} is damaged; repeat the backup after the shard's next checkpoint, or \
+         see \"Damaged state\" in docs/operate/repair.md"
+    )]
+    LostHead(ShardId),
     /// A data directory cannot be opened or written.
     #[error(transparent)]
     Store(#[from] StoreError),

@@ -1,21 +1,29 @@
 //! Offline archive: writes the state of each shard as its replicas would agree on it after a start.
 
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+
+use bytes::Bytes;
+use raft::eraftpb::Entry;
 
 use super::pair_file::{CHUNK_BYTES, PairWriter, shard_file};
 use super::replay::{self, wait};
 use super::{
-    ArchiveError, Contents, Kind, Progress, RestoreState, SavedShard, Snapshot, check_owner,
-    create_directory, failed, names_in, options,
+    ArchiveError, Contents, Kind, Progress, RestoreState, SavedShard, ShardCopy, Snapshot,
+    check_owner, create_directory, failed, names_in, options,
 };
 use crate::clock;
 use crate::ids::{Incarnation, NodeId, ReplicaId, ShardId};
-use crate::packet::backup::Mark;
+use crate::mailbox::checkpoint::head_of;
+use crate::packet::backup::{Mark, PinnedCheckpoint};
 use crate::shard::state::State;
-use crate::shard::worker::{Disks, HEAD_PREFIX, Storage, restore_state, split_head, voters};
+use crate::shard::worker::{
+    Disks, HEAD_PREFIX, Storage, head_chunk_keys, log_entry, restore_state, split_head, voters,
+};
 use crate::store::{
-    DiskTrust, Identity, Last, LogStart, MapStore, Recovery, Store, StoreOptions, Wholeness,
+    DiskTrust, Identity, Last, LogStart, MapStore, Recovery, ShardImage, Store, StoreOptions,
+    Wholeness,
 };
 
 /// Loss that the operator accepts in an archive.
@@ -23,7 +31,7 @@ use crate::store::{
 pub enum Loss {
     /// No loss.
     Nothing,
-    /// The newest confirmed messages of some shards.
+    /// The newest confirmed messages of some shards, and unreadable values.
     Messages,
     /// Also whole shards, with their accounts and groups.
     Shards,
@@ -46,6 +54,8 @@ struct Source {
     disks: Disks,
     /// Raft id of the replicas. `None` if the node has never taken part.
     replica: Option<ReplicaId>,
+    /// Shards with unreadable values that a restore can replace.
+    damaged: BTreeSet<ShardId>,
 }
 
 impl Source {
@@ -58,7 +68,66 @@ impl Source {
         let disks = Disks::of(&store);
         let incarnation = store.incarnations.incarnation;
         let replica = incarnation.map(|own| ReplicaId::of(identity.is.node_id, own));
-        Ok(Self { store, recovery, disks, replica })
+        Ok(Self { store, recovery, disks, replica, damaged: BTreeSet::new() })
+    }
+
+    /// Reads all values of a shard, and notes their damage. Returns whether there is none.
+    fn examine(&mut self, shard: ShardId) -> Result<bool, ArchiveError> {
+        let head = head_chunk_keys(&self.disks.image(shard).unwrap_or_default().head);
+        let (mut is_damaged, mut is_unusable) = (false, false);
+        let read = self.read_all(shard, |pairs| {
+            for (key, _) in pairs.iter().filter(|(_, value)| value.is_empty()) {
+                is_damaged = true;
+                is_unusable |= head.iter().any(|chunk| chunk == key);
+            }
+            Ok(())
+        });
+        match read {
+            Err(ArchiveError::Store(error)) if error.proves_damage() => is_unusable = true,
+            read => read?,
+        }
+        if is_unusable {
+            self.recovery.shards.entry(shard).and_modify(|found| found.state = Wholeness::Lost);
+        } else if is_damaged {
+            self.damaged.insert(shard);
+        }
+        Ok(!is_unusable && !is_damaged)
+    }
+
+    /// Saves a damaged shard like a backup, because its log may need the unreadable values.
+    fn salvage(&self, shard: ShardId, to: &Path) -> Result<SavedShard, ArchiveError> {
+        let ShardImage { at: LogStart { index, term }, head, .. } =
+            self.disks.image(shard).unwrap_or_default();
+        let owners: BTreeSet<_> =
+            self.disks.listed_keys(shard)?.iter().filter_map(|key| head_of(key)).collect();
+        let pinned = PinnedCheckpoint { leadership: term, index, term };
+        let mut copy = ShardCopy::begin(to, shard, pinned, &head, owners.len())?;
+        self.read_all(shard, |pairs| copy.add_salvaged(pairs))?;
+        let later = self.entries(shard).iter().filter(|entry| entry.index > index);
+        copy.add_entries(&later.cloned().map(log_entry).collect::<Vec<_>>())?;
+        copy.finish()
+    }
+
+    /// Passes all keys and values of a shard to `take`. Unreadable values are empty.
+    fn read_all(
+        &self,
+        shard: ShardId,
+        mut take: impl FnMut(&[(Bytes, Bytes)]) -> Result<(), ArchiveError>,
+    ) -> Result<(), ArchiveError> {
+        let (mut after, mut is_read) = (None, self.disks.image(shard).is_none());
+        while !is_read {
+            let chunk = wait(|reply| self.disks.salvage(shard, after.take(), CHUNK_BYTES, reply))?;
+            after = chunk.pairs.last().map(|(key, _)| key.clone());
+            is_read = chunk.last == Last::Yes;
+            let pairs = chunk.pairs.into_iter().map(|(key, value)| (key.into(), value.into()));
+            take(&pairs.collect::<Vec<_>>())?;
+        }
+        Ok(())
+    }
+
+    fn entries(&self, shard: ShardId) -> &[Entry] {
+        let log = self.recovery.shards.get(&shard).and_then(|found| found.journal.as_ref());
+        log.map_or(&[], |log| &log.entries)
     }
 
     /// Returns the end of a replica's log: term and index of its last entry.
@@ -81,10 +150,25 @@ pub fn save(
     on_read: Progress<'_>,
     on_written: Progress<'_>,
 ) -> Result<OfflineArchive, ArchiveError> {
-    let sources = open_all(dirs, to, &options(disk))?;
+    let mut sources = open_all(dirs, to, &options(disk))?;
     let Some(first) = sources.first() else { return Err(ArchiveError::NoData(to.to_owned())) };
     let is = first.store.identity.is.clone();
     let all = || (0..is.shards).map(ShardId);
+    let mut marks = Vec::new();
+    for shard in all() {
+        examine_best(&mut sources, shard)?;
+        let source = best(&sources, shard);
+        let is_damaged = source.is_some_and(|it| it.damaged.contains(&shard));
+        if is_damaged && accepted < Loss::Messages {
+            return Err(ArchiveError::Unreadable(shard));
+        }
+        marks.push(if is_damaged {
+            Vec::new()
+        } else {
+            state_of(source, shard, is.shards)?.marks()
+        });
+        on_read(marks.len() as u64, is.shards.into());
+    }
     let mut lacking: Vec<ShardId> = all().filter(|shard| !has_majority(&sources, *shard)).collect();
     let absent: Vec<ShardId> =
         lacking.iter().copied().filter(|shard| !has_replica(&sources, *shard)).collect();
@@ -93,11 +177,6 @@ pub fn save(
     }
     if !absent.is_empty() && accepted < Loss::Shards {
         return Err(ArchiveError::Absent(absent));
-    }
-    let mut marks = Vec::new();
-    for shard in all() {
-        marks.push(state_of(best(&sources, shard), shard, is.shards)?.marks());
-        on_read(marks.len() as u64, is.shards.into());
     }
     lacking = all().filter(|shard| lacking.contains(shard) || is_behind(&marks, *shard)).collect();
     if !lacking.is_empty() && accepted < Loss::Messages {
@@ -109,14 +188,13 @@ pub fn save(
     create_directory(to)?;
     let mut saved = Vec::new();
     for shard in all() {
-        let best = best(&sources, shard);
-        let mut state = state_of(best, shard, is.shards)?;
-        for (other, marks) in all().zip(&marks).filter(|(other, _)| *other != shard) {
-            let Mark { received, first, .. } = marks[usize::from(shard.0)];
-            state.mend(other, received, first);
-        }
-        saved
-            .push(SavedShard { is_complete: !lacking.contains(&shard), ..write(state, best, to)? });
+        saved.push(match best(&sources, shard) {
+            Some(source) if source.damaged.contains(&shard) => source.salvage(shard, to)?,
+            source => {
+                let state = mended(state_of(source, shard, is.shards)?, &marks);
+                SavedShard { is_complete: !lacking.contains(&shard), ..write(state, source, to)? }
+            }
+        });
         on_written(saved.len() as u64, is.shards.into());
     }
     let incarnations = sources.iter().filter_map(|source| source.store.incarnations.highest());
@@ -206,10 +284,32 @@ fn has_majority(sources: &[Source], shard: ShardId) -> bool {
     here.len() * 2 > voters.len()
 }
 
-/// Returns the replica that Raft would elect.
-fn best(sources: &[Source], shard: ShardId) -> Option<&Source> {
-    let replicas = sources.iter().filter_map(|source| Some((source.end(shard)?, source)));
-    replicas.max_by_key(|(end, _)| *end).map(|(_, source)| source)
+/// Returns a replica that Raft would elect, by preference one without known damage.
+fn best<S: Borrow<Source>>(sources: impl IntoIterator<Item = S>, shard: ShardId) -> Option<S> {
+    let rank = |source: &Source| Some((source.end(shard)?, !source.damaged.contains(&shard)));
+    let replicas = sources.into_iter().filter_map(|source| Some((rank(source.borrow())?, source)));
+    replicas.max_by_key(|(rank, _)| *rank).map(|(_, source)| source)
+}
+
+/// Reads replicas of a shard until the condition of the best one is known.
+fn examine_best(sources: &mut [Source], shard: ShardId) -> Result<(), ArchiveError> {
+    while let Some(source) = best(&mut *sources, shard) {
+        if source.damaged.contains(&shard) || source.examine(shard)? {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Adapts the envelopes of a shard to the marks of the others. A damaged shard has no marks.
+fn mended(mut state: State, marks: &[Vec<Mark>]) -> State {
+    let shard = state.shard();
+    for (other, marks) in (0..).map(ShardId).zip(marks).filter(|(other, _)| *other != shard) {
+        if let Some(Mark { received, first, .. }) = marks.get(usize::from(shard.0)) {
+            state.mend(other, *received, *first);
+        }
+    }
+    state
 }
 
 /// Returns whether another shard knows of envelopes that this one has neither sent nor applied.
@@ -219,16 +319,16 @@ fn is_behind(marks: &[Vec<Mark>], shard: ShardId) -> bool {
     marks[at]
         .iter()
         .zip(marks)
-        .any(|(own, theirs)| theirs[at].received >= own.end || theirs[at].first > own.received + 1)
+        .filter_map(|(own, theirs)| Some((own, theirs.get(at)?)))
+        .any(|(own, theirs)| theirs.received >= own.end || theirs.first > own.received + 1)
 }
 
 /// Returns the last state of a shard. Without a source, it is empty.
 fn state_of(source: Option<&Source>, shard: ShardId, shards: u16) -> Result<State, ArchiveError> {
     let mut state = State::new(shard, shards);
-    if let Some(Source { disks, recovery, .. }) = source {
+    if let Some(source @ Source { disks, .. }) = source {
         state = restore_state(shard, shards, disks)?;
-        let log = recovery.shards.get(&shard).and_then(|found| found.journal.as_ref());
-        for entry in log.iter().flat_map(|log| &log.entries) {
+        for entry in source.entries(shard) {
             replay::apply(&mut state, entry, disks)?;
         }
     }

@@ -13,8 +13,8 @@ use super::redistribution::NewShards;
 use super::replay::{self, wait};
 use super::restore_state::{FILE, RestoreState, RestoredCluster};
 use super::{
-    ArchiveError, Progress, SavedShard, Snapshot, check_owner, create_directory, failed, names_in,
-    options, remove, shard_copy,
+    ArchiveError, Progress, SavedShard, Snapshot, check_owner, create_directory, failed,
+    lost_values, names_in, options, remove, shard_copy,
 };
 use crate::ids::{NodeId, ReplicaId, ShardId};
 use crate::placement::place;
@@ -27,7 +27,7 @@ use crate::store::{
 
 /// Size of the changed mailboxes from which a replay writes a checkpoint, in bytes.
 pub(super) const REPLAYED_BYTES: usize = 32 << 20;
-/// Folder of the scratch store, during a restore into another number of shards.
+/// Folder of the scratch store, during a restore into another number of shards or with lost values.
 const SCRATCH: &str = "scratch";
 /// Contents of a data directory that a restore leaves in place.
 const KEPT: [&str; 4] = ["media", "LOCK", FILE, "restore.new"];
@@ -144,10 +144,11 @@ impl Target {
         placement.retain(|_, nodes| nodes.contains(&to.node.node_id));
         let own = placement.iter().map(|(shard, nodes)| (*shard, replicas(nodes))).collect();
         let store = self.open(dir, to.node.shards)?;
-        let result = match from.contents.shards == to.node.shards {
-            true => copy_shards(&Disks::of(&store), from, &own, progress),
-            false => self.redistribute(&Disks::of(&store), from, &own, progress),
-        };
+        let result =
+            match from.contents.shards == to.node.shards && !from.contents.has_lost_values() {
+                true => copy_shards(&Disks::of(&store), from, &own, progress),
+                false => self.redistribute(&Disks::of(&store), from, &own, progress),
+            };
         store.close();
         result?;
         // Without an incarnation, the data would count as that of an earlier one.
@@ -221,6 +222,9 @@ pub(super) fn write_state(
     let SavedShard { shard, mut at, .. } = *saved;
     if at.index > 0 {
         import(disks, &from.dir, saved, replicas)?;
+    }
+    if saved.has_lost_values() {
+        lost_values::replace(disks, from, saved)?;
     }
     if let Some(checksum) = saved.log {
         let log = PairReader::open(log_file(&from.dir, shard), checksum)?;

@@ -14,6 +14,7 @@ use super::pair_file::{PairWriter, log_file, shard_file};
 use super::{ArchiveError, SavedShard};
 use crate::ids::ShardId;
 use crate::packet::backup::{LogEntry, PinnedCheckpoint};
+use crate::shard::worker::head_chunk_keys;
 use crate::store::LogStart;
 
 /// Files of one shard in an unfinished backup.
@@ -25,6 +26,9 @@ pub struct ShardCopy {
     log: PairWriter,
     /// Index of the last entry in checkpoint and log.
     end: u64,
+    is_complete: bool,
+    /// Keys of the values without which the shard cannot be restored.
+    head_keys: Vec<Vec<u8>>,
 }
 
 impl ShardCopy {
@@ -41,13 +45,39 @@ impl ShardCopy {
         pairs.write_buffer()?;
         let at = LogStart { index: pinned.index, term: pinned.term };
         let log = PairWriter::create(log_file(dir, shard))?;
-        Ok(Self { shard, at, mailboxes, pairs, log, end: at.index })
+        Ok(Self {
+            shard,
+            at,
+            mailboxes,
+            pairs,
+            log,
+            end: at.index,
+            is_complete: true,
+            head_keys: head_chunk_keys(head),
+        })
     }
 
     /// Adds keys and values of the checkpoint.
     pub fn add_pairs(&mut self, pairs: &[(Bytes, Bytes)]) -> Result<(), ArchiveError> {
         pairs.iter().try_for_each(|(key, value)| self.pairs.add(key, value))?;
         self.pairs.write_buffer()
+    }
+
+    /// Like `add_pairs`, but an empty value is a lost one, and makes the shard incomplete.
+    pub fn add_salvaged(&mut self, pairs: &[(Bytes, Bytes)]) -> Result<(), ArchiveError> {
+        for (key, _) in pairs.iter().filter(|(_, value)| value.is_empty()) {
+            self.is_complete = false;
+            if self.head_keys.iter().any(|head| head == key) {
+                return Err(ArchiveError::LostHead(self.shard));
+            }
+        }
+        self.add_pairs(pairs)
+    }
+
+    /// Returns whether no value is lost.
+    #[must_use]
+    pub const fn is_complete(&self) -> bool {
+        self.is_complete
     }
 
     /// Adds the entries that follow [`ShardCopy::end`].
@@ -70,9 +100,9 @@ impl ShardCopy {
 
     /// Ends both files, and waits until they are on disk.
     pub fn finish(self) -> Result<SavedShard, ArchiveError> {
-        let Self { shard, at, mailboxes, pairs, log, .. } = self;
+        let Self { shard, at, mailboxes, pairs, log, is_complete, .. } = self;
         let (checksum, log) = (pairs.finish()?, Some(log.finish()?));
-        Ok(SavedShard { shard, at, mailboxes, is_complete: true, checksum, log })
+        Ok(SavedShard { shard, at, mailboxes, is_complete, checksum, log })
     }
 }
 

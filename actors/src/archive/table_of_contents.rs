@@ -13,6 +13,7 @@
 //! crc = <8 hexadecimal digits over all lines before>
 //! ```
 //! Format 1 has no `kind`, `time`, `files`, `config` and logs. All checksums are CRC-32.
+//! Format 3 has the same lines, and keeps older programs from restoring `lost_values`.
 
 use std::fmt::Write as _;
 use std::io::{Read as _, Write as _};
@@ -28,8 +29,8 @@ use crate::store::LogStart;
 pub(super) const CONTENTS: &str = "archive";
 /// Name of the saved configuration.
 const CONFIG: &str = "cluster.toml";
-/// Version of the format.
-const FORMAT: u32 = 2;
+/// Newest version of the format. Only a snapshot with lost values needs it.
+const FORMAT: u32 = 3;
 
 /// Archive or single backup: its directory and its description.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -185,6 +186,18 @@ impl Contents {
         self.files.is_some_and(|files| files.is_complete)
     }
 
+    /// Returns whether damage has kept values from being saved.
+    #[must_use]
+    pub fn has_lost_values(&self) -> bool {
+        self.saved.iter().any(SavedShard::has_lost_values)
+    }
+
+    /// Returns whether all confirmed messages and all files are there.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.has_all_files() && self.incomplete_shards().next().is_none()
+    }
+
     /// Returns a number that differs between all snapshots.
     pub(super) fn id(&self) -> u128 {
         xxhash_rust::xxh3::xxh3_128(self.text().as_bytes())
@@ -196,8 +209,9 @@ impl Contents {
             Kind::Archive => "archive",
             Kind::Backup => "backup",
         };
+        let format = if self.has_lost_values() { FORMAT } else { 2 };
         let mut text = format!(
-            "format = {FORMAT}\ncluster = {cluster}\nshards = {shards}\n\
+            "format = {format}\ncluster = {cluster}\nshards = {shards}\n\
              incarnation = {incarnation}\nkind = {kind}\n"
         );
         let mut line = |name: &str, numbers: Vec<u64>| {

@@ -20,6 +20,8 @@ use crate::cli::file_copy::FileSource;
 
 /// Time for which a request is repeated, while nodes restart or shards elect a leader.
 const PATIENCE: Duration = Duration::from_secs(45);
+/// Time for which an unreadable part waits for its repair. A leader steps down sooner for a whole replica.
+const REPAIR_WAIT: Duration = Duration::from_secs(15);
 /// Pause before a failed request is repeated.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
 /// Pause before a step is repeated that the leader has postponed.
@@ -45,6 +47,8 @@ pub(super) struct Cluster {
     may_have_files: bool,
     /// Number of pauses that are left for nodes with files.
     file_pauses: u32,
+    /// Time that is left for repairs. After one wait in vain, the backup is incomplete anyway.
+    repair_wait: Duration,
 }
 
 impl Cluster {
@@ -57,6 +61,7 @@ impl Cluster {
             next: clock::monotonic(),
             may_have_files: true,
             file_pauses: FILE_PAUSES,
+            repair_wait: REPAIR_WAIT,
         })
     }
 
@@ -79,17 +84,29 @@ impl Cluster {
         self.call(Method::PUT, "/admin/backup/last", time, ANSWER_WITHIN).await.map(drop)
     }
 
-    /// Asks the leader of a shard for a step. The reply is neither `Later` nor `Failed`.
+    /// Asks the leader of a shard for a step. The reply is never `Later`, and `Failed` only for a `Part`.
     pub(super) async fn step(&mut self, shard: ShardId, step: Step) -> Result<Reply, Failure> {
         let (path, deadline) =
             (format!("/admin/backup/shards/{shard}"), clock::monotonic() + PATIENCE);
+        let repair_end =
+            matches!(step, Step::Part { .. }).then(|| clock::monotonic() + self.repair_wait);
+        let mut has_warned = false;
         let request = json!(Request { backup: self.backup, step });
         loop {
             let reply =
                 self.call(Method::POST, &path, Some(request.clone()), ANSWER_WITHIN).await?;
             let (pause, why) = match Reply::decode(&reply).map_err(other_version)? {
                 Reply::Later => (LATER, "its leader writes nothing to disk".to_owned()),
-                Reply::Failed(why) => (AGAIN_AFTER, why),
+                Reply::Failed(why) if repair_end.is_none_or(|end| clock::monotonic() < end) => {
+                    if !std::mem::replace(&mut has_warned, true) {
+                        eprintln!("shard {shard} is unreadable: waiting for its repair");
+                    }
+                    (AGAIN_AFTER, why)
+                }
+                failed @ Reply::Failed(_) => {
+                    self.repair_wait = Duration::ZERO;
+                    return Ok(failed);
+                }
                 reply => return Ok(reply),
             };
             if clock::monotonic() > deadline {

@@ -65,7 +65,13 @@ impl Job<'_> {
             }
         })?;
         let pruned = self.prune(&backups, &snapshot)?;
-        Ok(Some(Saved { snapshot, copied, pruned, cleanup_error: None }))
+        Ok(Some(Saved {
+            lost: snapshot.lost_values()?,
+            snapshot,
+            copied,
+            pruned,
+            cleanup_error: None,
+        }))
     }
 
     /// Writes a backup to a bucket. Returns `None` if another one is running there.
@@ -102,9 +108,10 @@ impl Job<'_> {
         let mut snapshot = Snapshot { dir: backups.unfinished(), contents };
         let room = Room::for_scratch(&mirror, self.config.as_ref());
         let copied = self.write(&backups, &mirror, &room, &locked.pool(), &mut snapshot).await?;
+        let lost = snapshot.lost_values()?;
         locked.publish(&snapshot.dir, self.verifies).await?;
         let mut pruned = self.prune(&backups, &snapshot)?;
-        let swept = if snapshot.contents.has_all_files() { locked.sweep().await } else { Ok(()) };
+        let swept = if snapshot.contents.is_complete() { locked.sweep().await } else { Ok(()) };
         let cleanup_error = swept.err().map(|failure| locked.bucket.shown(&failure.message));
         if let Some(error) = &cleanup_error {
             eprintln!("warning: old backups can stay until the next one: {error}");
@@ -120,7 +127,7 @@ impl Job<'_> {
         for path in paths.chain([&mut snapshot.dir]) {
             *path = locked.bucket.shown(&path.to_string_lossy()).into();
         }
-        Ok(Saved { snapshot, copied, pruned, cleanup_error })
+        Ok(Saved { snapshot, lost, copied, pruned, cleanup_error })
     }
 
     /// Returns the description of a backup without data.
@@ -158,7 +165,7 @@ impl Job<'_> {
     }
 
     fn prune(&self, backups: &BackupDirectory, new: &Snapshot) -> Result<PruneReport, Failure> {
-        let keep = self.keep.filter(|_| new.contents.has_all_files());
+        let keep = self.keep.filter(|_| new.contents.is_complete());
         Ok(keep.map(|keep| backups.prune(keep.into(), new)).transpose()?.unwrap_or_default())
     }
 }

@@ -12,13 +12,15 @@ const NAMED_MAX: usize = 5;
 /// Written backup, with the names that the operator knows.
 pub(super) struct Saved {
     pub(super) snapshot: Snapshot,
+    /// Descriptions of the values that damage has kept from being saved.
+    pub(super) lost: Vec<String>,
     pub(super) copied: CopyReport,
     pub(super) pruned: PruneReport,
     /// Reason why old backups or their pieces stay in the bucket.
     pub(super) cleanup_error: Option<String>,
 }
 
-pub(super) fn print(Saved { snapshot, copied, pruned, .. }: &Saved, json: bool) {
+pub(super) fn print(Saved { snapshot, lost, copied, pruned, .. }: &Saved, json: bool) {
     for dir in &pruned.larger {
         eprintln!(
             "warning: {} stays, because it has more than twice the accounts and groups of the \
@@ -41,6 +43,7 @@ pub(super) fn print(Saved { snapshot, copied, pruned, .. }: &Saved, json: bool) 
         let deleted: Vec<_> = pruned.deleted.iter().map(|dir| dir.to_string_lossy()).collect();
         report["new_files"] = copied.new.into();
         report["missing_files"] = missing.into();
+        report["lost_values"] = lost.as_slice().into();
         report["deleted"] = deleted.into();
         return say(report);
     }
@@ -53,13 +56,20 @@ pub(super) fn print(Saved { snapshot, copied, pruned, .. }: &Saved, json: bool) 
     if !pruned.deleted.is_empty() {
         say(format_args!("{} deleted", plural(pruned.deleted.len(), "old backup")));
     }
-    if contents.has_all_files() {
+    if contents.is_complete() {
         say("the backup is complete");
     }
 }
 
 /// Returns the reason why a backup is incomplete, with the remedy.
-pub(super) fn incompleteness(Saved { snapshot, copied, .. }: &Saved) -> Option<String> {
+pub(super) fn incompleteness(Saved { snapshot, lost, copied, .. }: &Saved) -> Option<String> {
+    if !lost.is_empty() {
+        return Some(format!(
+            "the backup is incomplete, because stored data is damaged. It lacks:{}\n  to do: see \
+             \"Damaged state\" in docs/operate/repair.md. No old backup was deleted",
+            snapshots::lost_lines(lost)
+        ));
+    }
     if snapshot.contents.has_all_files() {
         return None;
     }

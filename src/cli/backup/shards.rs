@@ -87,16 +87,27 @@ impl Copies<'_> {
             return Err(unexpected());
         };
         let mut copy = ShardCopy::begin(self.dir, shard, pinned, &head, mailboxes)?;
-        let (mut after, mut is_read) = (None, pinned.index == 0);
+        let (mut after, mut is_read, mut salvages) = (None, pinned.index == 0, false);
         while !is_read {
-            let (pairs, is_last) =
-                match self.cluster.step(shard, Step::Part { of: pinned, after }).await? {
-                    Reply::Part { pairs, is_last } => (pairs, is_last),
-                    Reply::Gone => return Ok(()),
-                    _ => return Err(unexpected()),
-                };
+            let step = match salvages {
+                true => Step::Salvage { of: pinned, after: after.clone() },
+                false => Step::Part { of: pinned, after: after.clone() },
+            };
+            let (pairs, is_last) = match self.cluster.step(shard, step).await? {
+                Reply::Part { pairs, is_last } => (pairs, is_last),
+                Reply::Failed(_) => {
+                    salvages = true;
+                    continue;
+                }
+                Reply::Gone => return Ok(()),
+                _ => return Err(unexpected()),
+            };
             self.room.require(0)?;
-            copy.add_pairs(&pairs)?;
+            if salvages {
+                copy.add_salvaged(&pairs)?
+            } else {
+                copy.add_pairs(&pairs)?
+            }
             (after, is_read) = (pairs.last().map(|(key, _)| key.clone()), is_last);
             self.follow_all_if_due().await?;
         }
@@ -144,6 +155,11 @@ impl Copies<'_> {
             let Reply::Marks(trace) = self.cluster.step(*shard, Step::Marks).await? else {
                 return Err(unexpected());
             };
+            // Only the restore of an incomplete shard can do without a cut.
+            if trace.marks.is_empty() && self.whole[shard].is_complete() {
+                self.whole.remove(shard);
+                return Ok(false);
+            }
             traces.push(trace);
         }
         let Some(cut) = consistent_cut(traces) else { return Ok(false) };

@@ -35,6 +35,7 @@ impl Restoration {
         let source = Source::open(place, None).await?;
         let read = async {
             let backup = source.newest().await?;
+            restore::refuse_loss(&backup, options.incomplete)?;
             Ok((backup.config()?, backup))
         };
         let (text, backup) = read.await.map_err(|failure| source.explained(failure))?;
