@@ -3,6 +3,7 @@
 //! Waits after each fault until the cluster is healthy, and records both moments in the history.
 
 mod backup;
+mod bit_rot;
 mod faults;
 mod greed;
 mod maintenance;
@@ -117,7 +118,7 @@ impl Nemesis {
                 self.small_disk.is_some() && members.contains(&cluster.last_original())
             }
             Fault::FewThreads => self.limits_threads,
-            Fault::Greed | Fault::Overload => cluster.is_upgraded(),
+            Fault::Greed | Fault::Overload | Fault::Rot => cluster.is_upgraded(),
             Fault::Upgrade => !cluster.is_upgraded(),
             Fault::Join | Fault::Replace => cluster.is_upgraded() && !cluster.spares().is_empty(),
             Fault::Leave => cluster.is_upgraded() && members.len() > COPIES,
@@ -214,6 +215,7 @@ impl Nemesis {
             Fault::Roll => self.roll(cluster).await,
             Fault::FullDisk => self.fill(cluster, span).await,
             Fault::Corrupt => self.corrupt(cluster, index),
+            Fault::Rot => self.rot(cluster, index).await,
             Fault::LoseDisk => {
                 cluster.kill(&[index]);
                 empty(cluster.data(index)).map_err(|error| error.to_string())?;

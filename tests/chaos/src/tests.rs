@@ -41,7 +41,7 @@ fn plan(name: &str) -> (TempDir, Plan) {
         volume_min: Volume { messages: 5_000, posts: 1_000, changes: 50 },
         faults: FAULTS
             .into_iter()
-            .filter(|fault| !fault.is_long() && *fault != Fault::Overload)
+            .filter(|fault| !fault.is_long() && !matches!(fault, Fault::Overload | Fault::Rot))
             .collect(),
         encrypted: false,
     };

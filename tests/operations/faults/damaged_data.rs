@@ -8,21 +8,14 @@ use std::process::Command;
 
 use testkit::client::socket::Socket;
 use testkit::client::traffic::Traffic;
-use testkit::cluster::Cluster;
 use testkit::cluster::disks::copy_directory;
+use testkit::cluster::{Cluster, bit_rot};
 
 use crate::ROOKERY;
 
 /// Returns all files below a directory, largest first.
 fn files(below: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    let mut folders = vec![below.to_owned()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).unwrap() {
-            let path = entry.unwrap().path();
-            if path.is_dir() { folders.push(path) } else { found.push(path) }
-        }
-    }
+    let mut found = bit_rot::files(below);
     found.sort_by_key(|path| std::cmp::Reverse(path.metadata().map_or(0, |meta| meta.len())));
     found
 }

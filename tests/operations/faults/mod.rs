@@ -1,5 +1,6 @@
 //! Faults: damaged disks, scarce resources and wrong settings lose no data.
 mod absence;
+mod bit_rot;
 mod cluster_sizes;
 mod damaged_data;
 mod edited_replicas;
@@ -7,5 +8,6 @@ mod edited_settings;
 mod half_dead_nodes;
 mod lost_disk;
 mod mismatched_nodes;
+mod poison_entry;
 mod scarce_resources;
 mod zones;

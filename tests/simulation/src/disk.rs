@@ -1,17 +1,19 @@
 //! Disk: simulated storage of a node, which may lose unsynced data in a power failure.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use actors::codec::BadBytes;
+use actors::damage::Report;
 use actors::ids::{ShardId, UserId};
 use actors::mailbox::checkpoint::{self, Loader};
 use actors::mailbox::rules::Mailbox;
 use actors::shard::state::State;
-use actors::shard::worker::Storage;
+use actors::shard::worker::{Storage, damage_report};
 use actors::store::{
-    self, Checkpoint, Chunk, EntriesRead, Last, LogStart, Pairs, Record, Recovered, Reply,
-    ShardImage, ShardRecovery, StoreError, Stored, Written,
+    self, Checkpoint, Chunk, DamageLog, EntriesRead, Last, LogStart, Pairs, Record, Recovered,
+    Reply, ShardImage, ShardRecovery, StoreError, Stored, Written,
 };
 use raft::eraftpb::Entry;
 use testbase::rng::{SimRng, mix};
@@ -23,6 +25,8 @@ use super::environment::{Counts, Plant};
 struct Image {
     head: ShardImage,
     pairs: BTreeMap<Vec<u8>, Vec<u8>>,
+    /// Keys whose values only the checks of the simulation can read.
+    rotten: BTreeSet<Vec<u8>>,
 }
 
 /// Operation on checkpoints, or read of the journal, that has not ended yet.
@@ -37,6 +41,7 @@ enum Operation {
     ImportFinish(ShardId, ShardImage, Reply<()>),
     ImportAbort(ShardId),
     Discard(ShardId, Reply<()>),
+    Repair(ShardId, Vec<u8>, Vec<u8>),
 }
 
 /// Answer to a completed operation. It must be given without the lock of the disk, because the
@@ -78,6 +83,7 @@ struct Disk {
     fresh: u64,
     next: u64,
     counts: Counts,
+    damage: DamageLog,
 }
 
 /// Copy of a disk, like a snapshot of the machine.
@@ -120,6 +126,7 @@ impl Drive {
             fresh: 0,
             next: 0,
             counts: Counts::default(),
+            damage: DamageLog::default(),
         })))
     }
 
@@ -186,6 +193,31 @@ impl Drive {
     /// Replaces the disk by an empty one.
     pub(crate) fn lose(&self) {
         self.disk().lose();
+    }
+
+    /// Makes a random value of a shard unreadable.
+    pub(crate) fn rot(&self, shard: ShardId, rng: &mut SimRng) {
+        if let Some(Image { pairs, rotten, .. }) = self.disk().images.get_mut(&shard) {
+            rotten.extend(pairs.keys().nth(rng.below(pairs.len().max(1))).cloned());
+        }
+    }
+
+    /// Finds all unreadable values.
+    pub(crate) fn scrub(&self) {
+        let disk = self.disk();
+        for (shard, image) in &disk.images {
+            image.rotten.iter().for_each(|key| _ = disk.verify(*shard, key));
+        }
+    }
+
+    pub(crate) fn report(&self) -> Report {
+        damage_report(&self.damage())
+    }
+
+    /// Returns whether all values are readable, and the node knows it.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.report().shards.is_empty()
+            && self.disk().images.values().all(|it| it.rotten.is_empty())
     }
 
     /// Copies the durable contents.
@@ -311,14 +343,23 @@ impl Storage for Drive {
     }
 
     fn listed_keys(&self, shard: ShardId) -> Result<Vec<Vec<u8>>, StoreError> {
-        Ok(self.scan(shard, &[])?.into_iter().map(|(key, _)| key).collect())
+        Ok(self
+            .disk()
+            .images
+            .get(&shard)
+            .into_iter()
+            .flat_map(|it| it.pairs.keys())
+            .cloned()
+            .collect())
     }
 
     fn scan(&self, shard: ShardId, prefix: &[u8]) -> Result<Pairs, StoreError> {
         let disk = self.disk();
         let pairs = disk.images.get(&shard).into_iter().flat_map(|image| &image.pairs);
         let found = pairs.filter(|(key, _)| key.starts_with(prefix));
-        Ok(found.map(|(key, value)| (key.clone(), value.clone())).collect())
+        found
+            .map(|(key, value)| disk.verify(shard, key).map(|()| (key.clone(), value.clone())))
+            .collect()
     }
 
     fn import_begin(&self, shard: ShardId, reply: Reply<()>) {
@@ -344,9 +385,37 @@ impl Storage for Drive {
     fn discard(&self, shard: ShardId, reply: Reply<()>) {
         self.begin(Operation::Discard(shard, reply));
     }
+
+    fn damage(&self) -> DamageLog {
+        self.disk().damage.clone()
+    }
+
+    fn repair(&self, shard: ShardId, key: Vec<u8>, value: Vec<u8>) {
+        self.begin(Operation::Repair(shard, key, value));
+    }
 }
 
 impl Disk {
+    /// Refuses an unreadable value, and reports it.
+    fn verify(&self, shard: ShardId, key: &[u8]) -> Result<(), StoreError> {
+        if !self.images[&shard].rotten.contains(key) {
+            return Ok(());
+        }
+        let (dir, why) = ("state".into(), BadBytes::Checksum);
+        let error = StoreError::BadValue { dir, key: key.escape_ascii().to_string(), why };
+        self.damage.report_value(shard, key, &error);
+        Err(error)
+    }
+
+    fn repair(&mut self, shard: ShardId, key: Vec<u8>, value: Vec<u8>) {
+        if let Some(image) = self.images.get_mut(&shard)
+            && image.rotten.remove(&key)
+        {
+            image.pairs.insert(key, value);
+            self.counts.repaired_runs += 1;
+        }
+    }
+
     fn end(&mut self, number: u64) -> Answer {
         let Some(operation) = self.operations.remove(&number) else { return Box::new(|| ()) };
         match operation {
@@ -390,6 +459,10 @@ impl Disk {
                 self.counts.discards += 1;
                 Box::new(move || reply(Ok(())))
             }
+            Operation::Repair(shard, key, value) => {
+                self.repair(shard, key, value);
+                Box::new(|| ())
+            }
             Operation::ImportAbort(shard) => {
                 self.imports.remove(&shard);
                 Box::new(|| ())
@@ -412,15 +485,18 @@ impl Disk {
         let Checkpoint { shard, at, replicas, head, puts, deletes } = checkpoint;
         let before = self.images.remove(&shard).unwrap_or_default();
         assert!(before.head.at.index <= at.index, "the checkpoint is older than the previous one");
-        let Image { head: before, mut pairs } = before;
+        let Image { head: before, mut pairs, mut rotten } = before;
+        rotten.retain(|key| !deletes.contains(key) && puts.iter().all(|(put, _)| put != key));
         let generation = before.generation;
         self.replaced = Some((shard, before));
         for key in &deletes {
             pairs.remove(key);
         }
         pairs.extend(puts);
-        self.images
-            .insert(shard, Image { head: ShardImage { generation, at, replicas, head }, pairs });
+        self.images.insert(
+            shard,
+            Image { head: ShardImage { generation, at, replicas, head }, pairs, rotten },
+        );
     }
 
     fn load(
@@ -429,6 +505,7 @@ impl Disk {
         keys: &[Vec<u8>],
     ) -> Result<Vec<Option<Vec<u8>>>, StoreError> {
         let image = self.images.get(&shard).ok_or(StoreError::Replaced { shard })?;
+        keys.iter().try_for_each(|key| self.verify(shard, key))?;
         let heads = keys.iter().any(|key| checkpoint::head_of(key).is_some());
         self.counts.loads += u64::from(heads);
         self.counts.runs += u64::from(!heads);
@@ -452,6 +529,7 @@ impl Disk {
             if bytes > bytes_max && !chunk.pairs.is_empty() {
                 return Ok(chunk);
             }
+            self.verify(shard, key)?;
             chunk.pairs.push((key.clone(), value.clone()));
         }
         chunk.last = Last::Yes;
@@ -480,7 +558,7 @@ impl Disk {
         if self.plant == Plant::SendsHalf {
             head.head = [vec![0, 0], State::new(shard, self.shards).checkpoint().0].concat();
         }
-        self.images.insert(shard, Image { head, pairs });
+        self.images.insert(shard, Image { head, pairs, rotten: BTreeSet::new() });
         self.counts.installs += 1;
         Ok(())
     }

@@ -218,6 +218,8 @@ pub(crate) struct Counts {
     pub(crate) outlasted: u64,
     /// Messages that were confirmed during a lasting overload.
     pub(crate) confirmed_late: u64,
+    /// Unreadable runs that were fetched from another replica.
+    pub(crate) repaired_runs: u64,
 }
 
 impl Counts {
@@ -249,6 +251,7 @@ impl Counts {
         self.sent_away += other.sent_away;
         self.outlasted += other.outlasted;
         self.confirmed_late += other.confirmed_late;
+        self.repaired_runs += other.repaired_runs;
     }
 
     /// Returns whether all counters are above 0.
@@ -269,7 +272,8 @@ impl Counts {
         let of_users = [self.notices, self.copies, self.presence, self.typing];
         let of_operators =
             [self.weeks_off, self.risen, self.versions, self.discards, self.zones_lost];
-        let of_defects = [self.unfit, self.sent_away, self.outlasted, self.confirmed_late];
+        let of_defects =
+            [self.unfit, self.sent_away, self.outlasted, self.confirmed_late, self.repaired_runs];
         let all = all.iter().chain(&of_clients).chain(&of_users).chain(&of_operators);
         all.chain(&of_defects).all(|count| *count > 0)
     }
@@ -310,6 +314,10 @@ pub(crate) struct Environment {
     pub(crate) oracle: Oracle,
     pub(crate) plant: Plant,
     pub(crate) has_released_host: bool,
+    /// Whether values have become unreadable.
+    pub(crate) has_rot: bool,
+    /// Whether the nodes compare their replicas.
+    pub(crate) has_probes: bool,
     pub(crate) shards: u16,
     pub(crate) connections: u64,
     /// Slowdown factor of the clients.
@@ -350,6 +358,8 @@ impl Environment {
             oracle: Oracle::default(),
             plant,
             has_released_host: false,
+            has_rot: false,
+            has_probes: false,
             shards,
             connections: 0,
             pace: 1,

@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a broken promise is a panic")]
 #![allow(clippy::print_stdout, reason = "a program for the command line")]
 
+mod bit_rot;
 mod campaign;
 mod clients;
 mod defects;

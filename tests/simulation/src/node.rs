@@ -461,6 +461,9 @@ impl Node {
         let Some(message) = self.actors.next_message() else { return };
         let sends = planted_sends(&message, env);
         env.counts.row_reads += u64::from(matches!(message, Msg::RowsRead(..)));
+        if env.has_rot && matches!(message, Msg::Tick) {
+            self.watch_damage(env);
+        }
         self.worker.handle(message).expect("no disk fails");
         for (owner, ticket, mid, send) in sends {
             self.answer_early(&owner, ticket, mid, &send, env);
@@ -473,7 +476,7 @@ impl Node {
                 replica.state().check();
             }
             // A crash can interrupt the deletion of a shard that has moved away.
-            let may_lack = replica.is_dormant() || env.changes.is_some();
+            let may_lack = replica.is_dormant() || env.changes.is_some() || env.has_rot;
             assert!(!replica.lacks_state() || may_lack, "{shard} has lost its state");
             if env.changes == Some(Changes::OfThree) && replica.role().serves {
                 // Only the replica of a lost disk is removed before it is replaced.
@@ -488,6 +491,18 @@ impl Node {
         for notice in notices {
             env.counts.notices += 1;
             env.oracle.notified(&notice);
+        }
+    }
+
+    /// Publishes the damage, and sometimes compares a shard with its other replicas.
+    fn watch_damage(&mut self, env: &mut Environment) {
+        let report = self.drive.report();
+        assert!(report.diverged.is_empty(), "replicas differ: {report:?}");
+        self.router.set_damage(&report);
+        if env.has_probes && env.rng.below(8) == 0 {
+            let shard = ShardId(env.rng.below(env.shards.into()) as u16);
+            let (done, _unread) = ractor::concurrency::oneshot();
+            self.worker.handle(Msg::Compare(shard, done.into())).expect("no disk fails");
         }
     }
 

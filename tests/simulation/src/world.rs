@@ -112,6 +112,10 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         world.heal();
         drained = world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
     }
+    if drained && scenario.plant == Plant::Nothing && scenario.seed % 3 == 1 {
+        world.rot();
+        drained = world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
+    }
     if !drained {
         if scenario.plant == Plant::Nothing {
             world.explain();

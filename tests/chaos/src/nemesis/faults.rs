@@ -39,6 +39,8 @@ pub(crate) enum Fault {
     FullDisk,
     /// Kills a node and damages its journal before the restart.
     Corrupt,
+    /// Kills a node, and flips a bit, zeroes a block or truncates a file in its stored state.
+    Rot,
     /// Kills a node and deletes all its data.
     LoseDisk,
     /// Crashes actors of a node, one after another.
@@ -78,7 +80,7 @@ pub(crate) enum Fault {
 }
 
 /// All kinds of fault.
-pub(crate) const FAULTS: [Fault; 36] = [
+pub(crate) const FAULTS: [Fault; 37] = [
     Fault::KillOne,
     Fault::CutOff,
     Fault::Freeze,
@@ -109,6 +111,7 @@ pub(crate) const FAULTS: [Fault; 36] = [
     Fault::SlowFlushes,
     Fault::Starved,
     Fault::Overload,
+    Fault::Rot,
     Fault::Upgrade,
     Fault::Join,
     Fault::Backup,
@@ -142,6 +145,7 @@ impl Fault {
             Self::Overload => "overload",
             Self::FullDisk => "full_disk",
             Self::Corrupt => "corrupt",
+            Self::Rot => "rot",
             Self::LoseDisk => "lose_disk",
             Self::CrashActors => "crash_actors",
             Self::Storm => "storm",

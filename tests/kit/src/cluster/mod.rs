@@ -2,6 +2,7 @@
 //!
 //! All nodes end with the test process.
 
+pub mod bit_rot;
 pub mod commands;
 pub mod config_edit;
 pub mod cpu_limit;
@@ -405,10 +406,14 @@ impl Cluster {
     /// Returns a user with a valid token, but without an account.
     pub fn user_without_account(&self, name: &str) -> User {
         let name = unique(name);
-        let user = actors::ids::UserId::parse(&name).expect("valid user name");
+        User { token: self.token(&name), name }
+    }
+
+    /// Returns a valid token for exactly this name.
+    pub fn token(&self, name: &str) -> String {
+        let user = actors::ids::UserId::parse(name).expect("valid user name");
         let tokens = rookery::auth::Tokens::new(SECRET, &self.config.cluster.name);
-        let token = tokens.issue(&user, Duration::from_secs(86_400)).expect("valid lifetime").token;
-        User { name, token }
+        tokens.issue(&user, Duration::from_secs(86_400)).expect("valid lifetime").token
     }
 
     /// Returns the resident memory of a node, in bytes.

@@ -65,8 +65,10 @@ impl Chat {
 
 /// Checks that a data directory contains all parts, and nothing that the node has set aside.
 pub fn assert_nothing_moved(data: &Path, what: &str) {
-    const OWN: [&str; 8] =
-        ["LOCK", "ballast", "births", "journal", "media", "node.id", "progress", "state"];
+    const OWN: [&str; 10] = [
+        "LOCK", "ballast", "births", "damage", "journal", "media", "node.id", "progress", "scrub",
+        "state",
+    ];
     let names = fs::read_dir(data).unwrap().map(|item| item.unwrap().file_name());
     let names: BTreeSet<String> = names.map(|name| name.to_string_lossy().into_owned()).collect();
     // A node can be killed while it replaces a part.

@@ -1,0 +1,127 @@
+//! Bit rot: three nodes repair damaged state by themselves, and a single node names it and continues.
+//!
+//! `ROOKERY_SEEDS=200 cargo long-tests random_flips` runs a longer campaign.
+
+mod scene;
+mod single_node;
+
+use std::fs;
+
+use scene::{ABOUT, Damage, Scene};
+use serde_json::json;
+use testkit::cluster::bit_rot::{Records, Rot};
+use testkit::cluster::commands::{answers, done, run};
+
+#[tokio::test]
+async fn each_kind_of_damage_is_repaired_on_leader_and_follower() {
+    const FETCHED: &str = "damaged run fetched";
+    const REPLACED: &str = "checkpoint installed";
+    let scene = Scene::start(3).await;
+    for (at, damage, repair) in [
+        (0, Damage::SealedRun(40), FETCHED),
+        (1, Damage::SealedRun(40), FETCHED),
+        (0, Damage::Ledger, FETCHED),
+        (1, Damage::Cids, REPLACED),
+        (0, Damage::Head, REPLACED),
+        (1, Damage::Directory, REPLACED),
+        (0, Damage::Schedule, REPLACED),
+        (0, Damage::OpenRun, REPLACED),
+        (1, Damage::OpenRun, REPLACED),
+        (0, Damage::File(Rot::FlippedBit, "/conf"), REPLACED),
+        (0, Damage::File(Rot::FlippedBit, "scrub"), "damaged file ignored"),
+        // The repair depends on the data at the damaged place.
+        (0, Damage::File(Rot::Truncation, "state/2/values/"), "node ready"),
+        (1, Damage::File(Rot::ZeroedBlock, "state/1/db"), "node ready"),
+        (0, Damage::LastBatch, "node ready"),
+        (1, Damage::LastBatch, "node ready"),
+    ] {
+        let node = &scene.nodes().await[at];
+        let before = scene.logged(node, repair);
+        scene.damage(node, damage, 1).await;
+        scene.heals(node).await;
+        assert!(scene.logged(node, repair) > before, "{damage:?}: {}", scene.cluster.log(node));
+    }
+    scene.delivers_all(&scene.nodes().await[0]).await;
+
+    let cluster = &scene.cluster;
+    for file in ["node.id", "births"] {
+        scene.damage("a", Damage::File(Rot::FlippedBit, file), 1).await;
+        assert_eq!(cluster.exit("a").await.code(), Some(3));
+        let log = cluster.log("a");
+        let remedy = log.rsplit('`').find(|part| part.starts_with("mv ")).expect(&log);
+        assert!(std::process::Command::new("sh").args(["-c", remedy]).status().unwrap().success());
+        cluster.start_node("a");
+        scene.heals("a").await;
+    }
+}
+
+#[tokio::test]
+async fn damage_together_with_a_second_fault_is_repaired() {
+    let scene = Scene::start(3).await;
+    let (cluster, nodes) = (&scene.cluster, scene.nodes().await);
+    // No replica is whole.
+    for (node, n) in nodes.iter().zip([40, 120, 200]) {
+        scene.damage(node, Damage::SealedRun(n), 0).await;
+    }
+    scene.delivers_all(&nodes[0]).await;
+    done(cluster, &["verify"]).await;
+    assert!(nodes.iter().all(|node| scene.logged(node, "damaged run fetched") > 0));
+
+    // The whole replica needs the vote of the damaged leader.
+    cluster.kill9(&nodes[2]);
+    scene.damage(&nodes[0], Damage::OpenRun, 0).await;
+    let (code, report, text) = run(cluster, &["verify"]).await;
+    let result = (code, &report["damage"], &report["silent"]);
+    assert_eq!(result, (Some(1), &json!([]), &json!([nodes[2]])), "{text}");
+
+    // Only the transfer to a new disk finds this damage.
+    let leader = &scene.nodes().await[0];
+    scene.damage(leader, Damage::SealedRun(80), 0).await;
+    fs::remove_dir_all(cluster.data(&nodes[2])).unwrap();
+    cluster.start_node(&nodes[2]);
+    cluster.ready().await;
+    scene.delivers_all(leader).await;
+}
+
+#[tokio::test]
+async fn random_flips_on_one_of_three_nodes_need_no_operator() {
+    let seeds = std::env::var("ROOKERY_SEEDS").map_or(3, |seeds| seeds.parse().unwrap());
+    let scene = Scene::start(3).await;
+    for seed in 0..seeds {
+        let node = &scene.nodes().await[0];
+        let part = if seed % 3 == 0 { "journal/0" } else { "state/" };
+        scene.damage(node, Damage::File(Rot::FlippedBit, part), seed).await;
+        scene.heals(node).await;
+        scene.delivers_all(&scene.nodes().await[0]).await;
+    }
+}
+
+#[tokio::test]
+async fn divergence_and_damage_without_a_good_copy_are_named() {
+    let scene = Scene::start(3).await;
+    let (cluster, nodes) = (&scene.cluster, scene.nodes().await);
+    let odd = &nodes[1];
+    cluster.terminate(odd).await;
+    Records::With(ABOUT).forge(&cluster.data(odd));
+    cluster.start_node(odd);
+    cluster.ready().await;
+    // Each attempt compares a random sample.
+    answers(cluster, "verify", 1, &format!("shard 0 on node {odd} differs")).await;
+    answers(cluster, "status", 1, &format!("the mailbox of {}", scene.bob.name)).await;
+    scene.counts(odd, "rookery_diverged_replicas", 1.0).await;
+
+    // The remedy of the manual.
+    cluster.terminate(odd).await;
+    fs::remove_dir_all(cluster.data(odd)).unwrap();
+    cluster.start_node(odd);
+    scene.heals(odd).await;
+
+    for node in &nodes {
+        scene.damage(node, Damage::SealedRun(40), 0).await;
+    }
+    scene.request_scrub().await;
+    answers(cluster, "status", 1, "no replica is whole").await;
+    answers(cluster, "status --safe-to-stop a", 1, "damage").await;
+    scene.counts("a", "rookery_damaged_replicas", 1.0).await;
+    scene.serves_carol().await;
+}
