@@ -59,7 +59,7 @@ async fn the_long_lists_of_an_account_are_limited() {
     }
 }
 
-async fn many_passkeys(Scene { cluster, greedy, .. }: &Scene) {
+pub(super) async fn many_passkeys(Scene { cluster, greedy, .. }: &Scene) {
     let url = cluster.first_url();
     let post = |path, body| call(&url, Method::POST, path, greedy, Some(body));
     for seed in 0..=16 {
@@ -70,7 +70,7 @@ async fn many_passkeys(Scene { cluster, greedy, .. }: &Scene) {
     }
 }
 
-async fn long_chain(Scene { cluster, greedy, .. }: &Scene) {
+pub(super) async fn long_chain(Scene { cluster, greedy, .. }: &Scene) {
     let (url, mut last) = (cluster.first_url(), String::new());
     for n in 1..=257 {
         let device = format!("d{}", n / 2);

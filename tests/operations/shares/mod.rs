@@ -6,6 +6,7 @@ mod stalled_request;
 mod connections;
 mod disk;
 mod key_packages;
+mod largest_records;
 mod lists;
 mod mailboxes;
 mod rates;
