@@ -303,12 +303,12 @@ impl Nodes {
 
     /// Returns the disk space of a node's data directory.
     pub(crate) fn disk_bytes(&self, index: usize) -> u64 {
-        disk_bytes(&self.dir.path().join(&self.nodes[index].name))
+        disk_bytes(&self.data(index))
     }
 
     /// Returns the disk space of a node's copies of files.
     pub(crate) fn file_bytes(&self, index: usize) -> u64 {
-        disk_bytes(&self.dir.path().join(&self.nodes[index].name).join("media/files"))
+        disk_bytes(&self.data(index).join("media/files"))
     }
 
     /// Returns the bytes that all nodes have appended to their journals.
@@ -332,6 +332,11 @@ impl Nodes {
     /// Returns the path of the configuration file.
     pub(crate) fn config(&self) -> PathBuf {
         self.dir.path().join(CONFIG)
+    }
+
+    /// Returns the data directory of a node.
+    pub(crate) fn data(&self, index: usize) -> PathBuf {
+        self.dir.path().join(&self.nodes[index].name)
     }
 
     pub(crate) fn pids(&self) -> impl Iterator<Item = u32> {

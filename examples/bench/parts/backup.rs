@@ -37,7 +37,7 @@ pub(super) async fn backup(stage: &Stage) -> anyhow::Result<Found> {
         stage.say(&format!("storing {mib} MiB"));
         // An eighth of the data is messages.
         let (messages, files) = ((mib - stored) / 8, (mib - stored) / 8 * 7);
-        report(stage, &nodes, &format!("{FILL} --seconds {}", messages / 16)).await?;
+        store_messages(stage, &nodes, messages).await?;
         upload_many(&nodes, files).await?;
         if stored == 0 {
             beside(stage, &nodes, &mut found).await?;
@@ -51,6 +51,10 @@ pub(super) async fn backup(stage: &Stage) -> anyhow::Result<Found> {
     let head = vec!["data MiB", "seconds", "memory of the command MiB", "growth of the nodes MiB"];
     found.tables.push((head, rows));
     Ok(found)
+}
+
+pub(super) async fn store_messages(stage: &Stage, nodes: &Nodes, mib: usize) -> anyhow::Result<()> {
+    report(stage, nodes, &format!("{FILL} --seconds {}", mib / 16)).await.map(drop)
 }
 
 /// Measures messages alone, and then during a backup.

@@ -17,6 +17,7 @@ mod machine_limits;
 mod media;
 mod messages;
 pub(crate) mod overload;
+mod scrub;
 mod shards;
 mod thread_shares;
 mod variants;
@@ -81,6 +82,8 @@ pub(crate) enum Part {
     Media,
     /// Memory of backups, and messages during one. Needs 40 GiB of disk, so --all leaves it out.
     Backup,
+    /// Messages during a scrub, and its memory. Needs 5 GiB of disk, so --all leaves it out.
+    Scrub,
     /// Limits of this machine: echoes and disk flushes.
     Floors,
 }
@@ -140,6 +143,7 @@ impl Part {
             Self::Compare => "Comparison with other servers",
             Self::Media => "Files",
             Self::Backup => "Backups",
+            Self::Scrub => "Scrub",
             Self::Floors => "Limits of this machine",
         }
     }
@@ -285,6 +289,11 @@ impl Part {
                 "Three nodes with files of 4 MiB, and an eighth of the data in messages. Each\n\
                  backup goes to an empty directory on the disk of the nodes, with default options."
             }
+            Self::Scrub => {
+                "Three nodes, which restart before each measurement. 50 pairs send at a fixed rate,\n\
+                 without a scrub and with one at its weekly pace on all nodes. Growth is that of the\n\
+                 resident memory over a whole `rookery verify`."
+            }
             Self::Floors => {
                 "Limits that no design can exceed on this machine. Echo: messages of 256 bytes\n\
                  return over loopback, with client and server on one thread. Append: writes\n\
@@ -319,6 +328,7 @@ impl Part {
             Self::Compare => comparison::compare(stage).await,
             Self::Media => media::media(stage).await,
             Self::Backup => backup::backup(stage).await,
+            Self::Scrub => scrub::scrub(stage).await,
             Self::Floors => machine_limits::floors(stage).await,
         }
     }
