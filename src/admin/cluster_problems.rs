@@ -3,11 +3,18 @@
 use super::view::{
     ClusterView, MissingView, NodeState, NodeView, Part, ProblemView, ReplicaView, ShardView,
 };
-use super::{backup_schedule, certificates, damage, missing_files, unfit_nodes};
+use super::{backup_schedule, certificates, damage, first_start, missing_files, unfit_nodes};
 
 /// Returns the reasons why a cluster is incomplete, the most severe first.
 #[must_use]
 pub fn missing(view: &ClusterView) -> Vec<MissingView> {
+    let is_setting =
+        |it: &&ProblemView| !damage::is_damage(it) && it.subject != first_start::SUBJECT;
+    let settings = view.problems.iter().filter(is_setting).map(different_setting);
+    if let Some(waiting) = first_start::missing(view) {
+        let disks = view.nodes.iter().filter(|node| has_full_disk(node)).map(full_disk);
+        return [waiting].into_iter().chain(disks).chain(settings).collect();
+    }
     let mut all = Vec::new();
     let mut add = |part, nodes: &[&str], text, action| {
         all.push(MissingView::new(part, nodes, text, action));
@@ -48,7 +55,7 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
     all.splice(after_leaders..after_leaders, unfit_nodes::missing(view));
     all.extend(view.nodes.iter().filter(|node| has_full_disk(node)).map(full_disk));
     all.extend(view.files.iter().flat_map(|files| missing_files::missing(view, files)));
-    all.extend(view.problems.iter().filter(|it| !damage::is_damage(it)).map(different_setting));
+    all.extend(settings);
     all.extend(view.nodes.iter().filter_map(wrong_certificate));
     all.extend(certificates::missing(view));
     all.extend(backup_schedule::missing(view));

@@ -18,6 +18,7 @@ mod damage;
 mod departure;
 mod drain;
 pub(crate) mod explain;
+pub(crate) mod first_start;
 pub(crate) mod groups;
 mod guard;
 mod heartbeat;

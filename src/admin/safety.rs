@@ -65,8 +65,11 @@ pub const fn record_type(address: IpAddr) -> &'static str {
     if address.is_ipv4() { "A" } else { "AAAA" }
 }
 
-/// Returns the effect of the loss of each machine.
+/// Returns the effect of the loss of each machine. During the first start, there is no chat to lose.
 pub(super) fn losses(view: &ClusterView) -> Vec<LossView> {
+    if super::first_start::missing(view).is_some() {
+        return Vec::new();
+    }
     let loss = |node: &NodeView| LossView { node: node.name.clone(), needed: reason(view, node) };
     view.nodes.iter().map(loss).collect()
 }

@@ -34,7 +34,7 @@ pub struct ClusterView {
     /// Features and time of the level that waits. Omitted if none does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_level: Option<NextLevelView>,
-    /// Settings that differ between the answering node and others, nodes that it refuses, and
+    /// Settings that differ between the answering node and others, nodes that it refuses or awaits, and
     /// damaged state on any node. Omitted if empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<ProblemView>,

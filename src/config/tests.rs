@@ -62,7 +62,7 @@ fn the_committed_example_shows_exactly_the_defaults() {
     assert_eq!(config.raft, bare.raft);
     assert_eq!(config.link, bare.link);
     assert_eq!(config.process, bare.process);
-    assert_eq!(config.http, bare.http);
+    assert_eq!(super::Http { chat: false, ..config.http }, bare.http);
     assert_eq!(config.push, bare.push);
     assert_eq!(config.media, bare.media);
     assert_eq!(config.auth.token_life, bare.auth.token_life);
@@ -519,7 +519,7 @@ fn old_secrets_are_as_good_as_the_one_that_signs() {
 #[test]
 fn origins_are_as_browsers_send_them() {
     let none = "cors_origins = []";
-    let config = Config::parse("my.toml", &example("chat = false", "chat = true")).unwrap();
+    let config = Config::parse("my.toml", EXAMPLE).unwrap();
     assert_eq!(
         config.http.origins(&config.nodes)[0],
         config.nodes[0].url,
@@ -666,9 +666,9 @@ fn a_push_service_has_an_address_a_secret_and_spans() {
 fn browsers_are_notified_through_public_hosts() {
     let with = |push: &str| format!("{EXAMPLE}\n[push]\n{push}\n");
     let parsed = |text: &str| Config::parse("my.toml", &with_own_secrets(text)).unwrap();
-    assert!(!parsed(EXAMPLE).notifies_browsers());
-    assert!(parsed(&example("chat = false", "chat = true")).notifies_browsers());
-    assert!(parsed(&with("web = true")).notifies_browsers());
+    assert!(parsed(EXAMPLE).notifies_browsers());
+    assert!(!parsed(&example("chat = true", "chat = false")).notifies_browsers());
+    assert!(parsed(&with("web = true").replace("chat = true", "chat = false")).notifies_browsers());
     assert_eq!(parsed(EXAMPLE).push_contact(), None);
     let own = example("http://127.0.0.1:8080", "https://chat.example.org");
     assert_eq!(parsed(&own).push_contact().as_deref(), Some("https://chat.example.org"));

@@ -303,7 +303,9 @@ impl View {
         };
         let damage = admin::damage_problems(&self.router.map(), &self.router.damage());
         let problems = self.router.problems().into_iter().map(view);
-        problems.chain(self.different_settings()).chain(damage).collect()
+        let awaited = self.router.awaited().into_iter().map(|node| self.name(node));
+        let first_start = awaited.map(admin::first_start::problem);
+        problems.chain(self.different_settings()).chain(damage).chain(first_start).collect()
     }
 
     fn shard(

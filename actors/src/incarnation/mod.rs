@@ -57,6 +57,8 @@ pub trait Port: Send + Sync + 'static {
     fn superseded(&self);
     /// Stops this node, because its data directory lacks confirmed entries.
     fn outdated(&self);
+    /// Reports the nodes for which the first start of this node waits.
+    fn first_start_awaits(&self, _nodes: Vec<NodeId>) {}
 }
 
 /// Message to the incarnation service.
@@ -218,8 +220,8 @@ impl State {
             WaitReason::ForNothing => {}
             WaitReason::FirstIncarnation(nodes) => tracing::warn!(
                 missing = names(nodes),
-                "new data directory: waiting for all other nodes to confirm \
-                 that this node had no earlier one"
+                "first start: waiting for the missing nodes, because a new cluster needs all of its \
+                 nodes once. After that, a majority is enough"
             ),
             WaitReason::NextIncarnation(nodes) => tracing::warn!(
                 missing = names(nodes),
@@ -242,6 +244,10 @@ impl State {
             self.perform(effect).await?;
         }
         self.port.emptied(self.rules.emptied());
+        self.port.first_start_awaits(match self.rules.waiting() {
+            WaitReason::FirstIncarnation(nodes) => nodes,
+            _ => Vec::new(),
+        });
         Ok(())
     }
 

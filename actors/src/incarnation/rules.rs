@@ -81,7 +81,7 @@ pub enum Effect {
 pub enum WaitReason {
     /// The node has an incarnation.
     ForNothing,
-    /// First start of the node. These nodes have not recorded it yet, and all of them must.
+    /// First start of the node. These nodes have not answered or recorded it yet, and all of them must.
     FirstIncarnation(Vec<NodeId>),
     /// The node had an earlier data directory. These nodes have not recorded the new one, and a
     /// majority of the others must.
@@ -240,7 +240,12 @@ impl Rules {
         let all = self.others.len();
         let claim = claim(all, all, earlier, own).unwrap_or(Incarnation::FIRST);
         let missing = self.others.iter().copied().filter(|node| !self.witness(*node, claim));
+        let absent = self.others.iter().copied().filter(|node| !self.heard.contains_key(node));
         match claim {
+            // There is no claim to record until all nodes have answered.
+            Incarnation::FIRST if self.claim().is_none() => {
+                WaitReason::FirstIncarnation(absent.collect())
+            }
             Incarnation::FIRST => WaitReason::FirstIncarnation(missing.collect()),
             _ => WaitReason::NextIncarnation(missing.collect()),
         }

@@ -228,8 +228,7 @@ fn a_first_incarnation_waits_for_the_last_node() {
     cluster.link(A, B);
     while cluster.deliver(A, B) || cluster.deliver(B, A) {}
     assert_eq!((cluster.granted(A), cluster.granted(B)), (None, None));
-    // B waits, too: no node claims an incarnation before all others have answered.
-    assert_eq!(cluster.nodes[&A].waiting(), WaitReason::FirstIncarnation(vec![B, C]));
+    assert_eq!(cluster.nodes[&A].waiting(), WaitReason::FirstIncarnation(vec![C]));
     cluster.heal();
     assert!(cluster.all_take_part());
 }

@@ -45,6 +45,10 @@ impl incarnation::Port for Port {
         self.router.set_emptied(nodes);
     }
 
+    fn first_start_awaits(&self, nodes: Vec<NodeId>) {
+        self.router.set_awaited(nodes);
+    }
+
     fn granted(&self, incarnations: &Incarnations) {
         self.router.accept(self.router.me(), incarnations.incarnation);
         if let Some(replicas) = incarnations.first_replicas {

@@ -55,6 +55,8 @@ struct State {
     files_safe_at: Option<u64>,
     /// Nodes that have lost their data, and wait for their next incarnation.
     emptied: BTreeSet<NodeId>,
+    /// Nodes for which the first start of this node waits.
+    awaited: Vec<NodeId>,
     /// Whether this node has created a new cluster in the place of a founder of an existing one.
     is_duplicate: bool,
     /// Waiting nodes by name, with the time of their last request.
@@ -76,6 +78,7 @@ impl Membership {
             empty_at: None,
             files_safe_at: None,
             emptied: BTreeSet::new(),
+            awaited: Vec::new(),
             is_duplicate: false,
             waiting: BTreeMap::new(),
         };
@@ -292,6 +295,16 @@ impl Router {
     #[must_use]
     pub fn emptied(&self) -> BTreeSet<NodeId> {
         self.membership().emptied.clone()
+    }
+
+    pub(crate) fn set_awaited(&self, nodes: Vec<NodeId>) {
+        self.membership().awaited = nodes;
+    }
+
+    /// Returns the nodes for which the first start of this node waits.
+    #[must_use]
+    pub fn awaited(&self) -> Vec<NodeId> {
+        self.membership().awaited.clone()
     }
 
     /// Returns whether a cluster that has grown from this node's name is looking for the node. This

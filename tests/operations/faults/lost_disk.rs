@@ -261,12 +261,12 @@ async fn the_old_disk_of_a_replaced_node_is_refused() {
 async fn a_new_cluster_starts_even_if_nodes_are_killed_meanwhile() {
     let cluster = Cluster::prepared(ROOKERY, 3, "");
     cluster.start_node("a");
-    says(&cluster, "a", "new data directory").await;
+    says(&cluster, "a", "first start: waiting").await;
     cluster.start_node("b");
-    says(&cluster, "b", "new data directory").await;
+    says(&cluster, "b", "first start: waiting").await;
     cluster.kill9("a");
     cluster.start_node("c");
-    says(&cluster, "c", "new data directory").await;
+    says(&cluster, "c", "first start: waiting").await;
     cluster.kill9("b");
     cluster.start_all();
     cluster.ready().await;
