@@ -1,4 +1,4 @@
-// Tests of the files that browsers load: the page of the README, and the first visit of the chat.
+// Tests of the files that browsers load: the example page, and the first visit of the chat.
 
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -10,10 +10,8 @@ import { becomes } from "./support/eventually.js";
 
 const web = fileURLToPath(new URL("../", import.meta.url));
 
-browserTest("the page of the README works as it is printed", async (visit) => {
-  const readme = await readFile(join(web, "../README.md"), "utf8");
-  const page = /```html\n(.*?)```/s.exec(readme)?.[1] ?? "";
-  assert(page.includes("openChat"), "README.md has no example page");
+browserTest("the example page works as it is written", async (visit) => {
+  const page = await readFile(join(web, "../examples/hello.html"), "utf8");
   const folder = await mkdtemp(join(tmpdir(), "rookery-hello-"));
   const file = join(folder, "hello.html");
   await writeFile(file, page.replaceAll("http://127.0.0.1:8080", visit.url));
