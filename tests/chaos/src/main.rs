@@ -123,6 +123,9 @@ impl Arguments {
         if self.upgrade {
             command += " --upgrade";
         }
+        if let Some(program) = &self.rookery {
+            command += &format!(" --rookery '{}'", program.display());
+        }
         if !self.faults.is_empty() {
             let names: Vec<&str> = self.faults.iter().map(|fault| fault.name()).collect();
             command += &format!(" --faults {}", names.join(","));
