@@ -13,12 +13,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [simulation, overload, rot, fuzz, orders, walks, audit, upgrades]
+        part: [simulation, overload, rot, fuzz, orders, walks, machines, audit, upgrades]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:
       image: rust:1.95-bookworm
-      options: --init
+      # Network namespaces need the privileges.
+      options: --init ${{ matrix.part == 'machines' && '--privileged' || '' }}
     steps:
       - uses: actions/checkout@v4
         with:

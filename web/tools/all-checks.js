@@ -19,8 +19,8 @@ const RUST_COSTS = join(LOGS, "rust-costs");
 /** Slots of a job of cargo. Two such jobs never run together, because they would wait for each other's lock. */
 const CARGO_SLOTS = 2;
 
-/** Web tests that `.ci/nightly` runs: the judge of the walks, and releases before the last one. */
-const NIGHTLY_FILES = /^tests\/(walk\/judge\.test\.js$|upgrades\/older\/)/;
+/** Web tests that `.ci/nightly` runs: the judge of the walks, three machines, and releases before the last one. */
+const NIGHTLY_FILES = /^tests\/((walk\/judge|servers\/three-machines)\.test\.js$|upgrades\/older\/)/;
 /** Part of the names of the Rust tests that run releases before the last one. */
 const NIGHTLY_NAMES = "release_0_";
 
@@ -57,11 +57,11 @@ function longTests(target) {
 
 const BUILDS = [
   step("install tools", ".ci/install tools"),
-  // The walks of devices use the terminal chat, and the tests of trust use the test device.
+  // Web tests run these three examples.
   cargoStep(
     "test build",
     `cargo test --workspace --locked --no-run && cargo long-tests --locked --no-run &&
-      cargo build --workspace --locked --example chat --example device`,
+      cargo build --workspace --locked --example chat --example device --example hello`,
   ),
 ];
 
