@@ -4,11 +4,12 @@
 
 use std::time::Duration;
 
+use clap::Parser;
 use tempfile::TempDir;
 use testkit::build_directory;
 use testkit::capacity::{self, Load};
 
-use super::{FAULTS, Fault, KILLS, Plan, judge, run};
+use super::{Arguments, FAULTS, Fault, KILLS, Plan, judge, run};
 use crate::checker::Counts;
 use crate::progress::Volume;
 
@@ -114,4 +115,21 @@ async fn each_device_reads_each_encrypted_message_once_under_faults() {
     assert!(faults >= 3, "too few faults");
     assert!(counts.acknowledged >= 100, "too few messages: {counts:?}");
     assert!(counts.posts_acknowledged >= 20, "too few group messages: {counts:?}");
+}
+
+#[test]
+fn the_documented_commands_are_valid_and_the_manual_has_each_fault() {
+    let manual = include_str!("../../../docs/chaos-testing.md");
+    for page in [include_str!("../../../README.md"), manual] {
+        let commands: Vec<_> =
+            page.lines().filter_map(|it| it.split_once("-p rookery-chaos -- ")).collect();
+        assert!(!commands.is_empty());
+        for (_, options) in commands {
+            let words = ["chaos"].into_iter().chain(options.split_whitespace());
+            Arguments::try_parse_from(words).unwrap_or_else(|error| panic!("{options}: {error}"));
+        }
+    }
+    for name in FAULTS.map(Fault::name) {
+        assert!(manual.contains(&format!("`{name}`")), "{name} is not in the manual");
+    }
 }

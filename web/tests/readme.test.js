@@ -1,0 +1,100 @@
+// Tests of the README's commands and of the small examples, on three nodes from the root `cluster.toml`.
+
+import assert from "node:assert/strict";
+import { execFile, spawn } from "node:child_process";
+import { existsSync } from "node:fs";
+import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname, join, resolve } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { program, skip } from "../client/tests/cluster.js";
+import { reservePorts } from "../client/tests/ports.js";
+import { becomes, eventually } from "./support/eventually.js";
+
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
+const HELLO = join(dirname(program), "examples/hello");
+const PYTHON = process.env.BOT_PYTHON;
+const run = promisify(execFile);
+
+describe("the README", { skip }, () => {
+  let [folder, ports, url] = [];
+  const groups = [];
+
+  /** Reads a file of the repository, with free ports in the place of the usual ones. */
+  const read = async (path) =>
+    (await readFile(join(ROOT, path), "utf8")).replace(/(?<=:)8[0-3]8\d\b/g, (port) => ports.first + (port - 8080));
+  const shell = (line) => run("bash", ["-ec", line], { cwd: folder }).catch((failure) => failure);
+
+  /** Returns the commands of the block below a heading, and a pattern for each line of their output. */
+  async function blockOf(heading) {
+    const section = (await read("README.md")).split(`## ${heading}\n`)[1];
+    const lines = /```console\n(.*?)\n```/s.exec(section)[1].split(/(?<!\\)\n/);
+    const pattern = (line) => new RegExp(line.replace(/[^\w\s…]/g, "\\$&").replaceAll("…", ".*"));
+    return {
+      commands: lines.filter((line) => line.startsWith("$ ")).map((line) => line.slice(2)),
+      output: lines.filter((line) => !line.startsWith("$ ")).map(pattern),
+    };
+  }
+
+  const prints = (line, output) =>
+    becomes(
+      () => shell(line),
+      ({ code, stdout }) => !code && output.every((pattern) => pattern.test(stdout)),
+    );
+
+  before(async () => {
+    [folder, ports] = [await mkdtemp(join(tmpdir(), "rookery-readme-")), await reservePorts()];
+    url = `http://127.0.0.1:${ports.first}`;
+    await writeFile(join(folder, "cluster.toml"), await read("cluster.toml"));
+    await mkdir(join(folder, "target/debug"), { recursive: true });
+    await symlink(resolve(program), join(folder, "target/debug/rookery"));
+    // With the package at hand, npx downloads nothing.
+    await symlink(join(ROOT, "web/node_modules"), join(folder, "node_modules"));
+  });
+
+  after(async () => {
+    for (const { pid, exitCode } of groups) if (exitCode === null) process.kill(-pid, "SIGKILL");
+    await rm(folder, { recursive: true, maxRetries: 5 });
+    await ports.release();
+  });
+
+  test("starts three nodes with the web chat, and the first two name the missing one", async () => {
+    const { commands, output } = await blockOf("Run a cluster");
+    const [a, b, c, status] = commands;
+    const start = (line) =>
+      groups.push(spawn("bash", ["-c", `${line}\nwait`], { cwd: folder, detached: true, stdio: "ignore" }));
+    [a, b].forEach(start);
+    const waiting = await becomes(
+      () => shell(status).then(({ stdout, stderr }) => stdout + stderr),
+      /first start is waiting for node c:/,
+    );
+    assert.doesNotMatch(waiting, /chat survives|majority/);
+    await becomes(() => readFile(join(folder, "a.log"), "utf8"), /first start: waiting.* missing="c"/);
+
+    start(c);
+    await prints(status, output);
+    await eventually(async () => (await fetch(`${url}/readyz`)).ok);
+    const page = await fetch(url);
+    assert.deepEqual([page.status, new URL(page.url).pathname], [200, "/chat/"]);
+  });
+
+  test("sends a message over the socket", async () => {
+    const { commands, output } = await blockOf("Write a client");
+    // wscat waits only two seconds for answers, and a retry has the same effect.
+    await prints(commands.join("\n"), output);
+  });
+
+  for (const [language, command, lacks] of [
+    ["Rust", [HELLO], !existsSync(HELLO) && "run `cargo build --example hello`"],
+    ["Python", [PYTHON, join(ROOT, "examples/hello.py")], !PYTHON && "BOT_PYTHON is not set"],
+  ]) {
+    test(`links to a ${language} example that works with a new and an existing account`, { skip: lacks }, async () => {
+      for (let attempt = 0; attempt < 2; attempt++) {
+        const { stdout } = await run(command[0], [...command.slice(1), url]);
+        assert.match(stdout, new RegExp(`received.*: hello from ${language}`));
+      }
+    });
+  }
+});
