@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
-use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
+use hyper::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use hyper::{Method, Request, Response, StatusCode, Uri};
 use hyper_util::client::legacy::ResponseFuture;
 use rookery::http::client::{self, HttpsClient, KeepAlive, PlainClient};
@@ -128,7 +128,8 @@ pub(crate) async fn open(
     if !matches!(uri.scheme_str(), Some("http" | "https")) {
         return Err(RequestError::BadAddress(base.to_owned()));
     }
-    let mut request = Request::builder().method(call.method).uri(uri);
+    let agent = concat!("rookery/", env!("CARGO_PKG_VERSION"));
+    let mut request = Request::builder().method(call.method).uri(uri).header(USER_AGENT, agent);
     if let Some(token) = call.token {
         request = request.header(AUTHORIZATION, format!("Bearer {token}"));
     }

@@ -136,6 +136,8 @@ impl Dial {
         let mut request = format!("ws://{host}/v1/socket").into_client_request()?;
         let protocol = HeaderValue::from_static(self.format.subprotocol());
         request.headers_mut().insert(header::SEC_WEBSOCKET_PROTOCOL, protocol);
+        let agent = HeaderValue::from_static(http::USER_AGENT);
+        request.headers_mut().insert(header::USER_AGENT, agent);
         Ok(request)
     }
 }
@@ -179,19 +181,29 @@ pub(super) fn packet(frame: Vec<u8>, format: Format) -> Packet {
 mod tests {
     use super::*;
 
-    #[test]
-    fn an_unreachable_address_is_named_once() {
-        let url = "http://127.0.0.1:1".to_owned();
-        let dial = Dial {
-            url: url.clone(),
+    const URL: &str = "http://127.0.0.1:1";
+
+    fn dial() -> Dial {
+        Dial {
+            url: URL.to_owned(),
             user: "ann".to_owned(),
             device: "phone".to_owned(),
             label: None,
             credential: Credential::Token(String::new()),
             token: None,
             format: Format::Json,
-        };
-        let why = dial.failed(Failed::Unreachable { url, why: "refused".to_owned() }).why;
-        assert_eq!(why.to_string(), "http://127.0.0.1:1: refused");
+        }
+    }
+
+    #[test]
+    fn an_unreachable_address_is_named_once() {
+        let failed = Failed::Unreachable { url: URL.to_owned(), why: "refused".to_owned() };
+        assert_eq!(dial().failed(failed).why.to_string(), "http://127.0.0.1:1: refused");
+    }
+
+    #[test]
+    fn the_handshake_names_the_client() {
+        let request = dial().upgrade("127.0.0.1:1").unwrap();
+        assert_eq!(request.headers()[header::USER_AGENT], http::USER_AGENT);
     }
 }

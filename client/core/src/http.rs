@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::{Method, Request, StatusCode, header};
+use hyper::{Method, Request, Response, header};
 use hyper_util::rt::TokioIo;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -15,7 +15,10 @@ use serde_json::{Value, json};
 
 use super::protocol::{Device, Fault, Letter};
 use super::stream;
+use super::verdict::{Verdict, judge};
 
+/// Value of the header `User-Agent`. Some proxies refuse requests without one.
+pub(super) const USER_AGENT: &str = concat!("rookery-client/", env!("CARGO_PKG_VERSION"));
 /// Timeout of a call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum size of a response, in bytes.
@@ -29,7 +32,8 @@ pub enum Failed {
         "{0:?} is not the address of a node; write http://host:port, such as http://127.0.0.1:8080"
     )]
     Address(String),
-    /// The node cannot be reached, or the connection broke. Another node may work.
+    /// The node cannot be reached, the connection broke, or a proxy answered in the node's place.
+    /// Another node may work.
     #[error("cannot reach {url}: {why}")]
     Unreachable {
         /// Address of the node.
@@ -37,7 +41,7 @@ pub enum Failed {
         /// Cause.
         why: String,
     },
-    /// The node refused the call.
+    /// The node refused the call, or the request is too large for a proxy.
     #[error("{0}")]
     Refused(Fault),
 }
@@ -182,6 +186,7 @@ pub async fn call<T: DeserializeOwned>(
         .method(method)
         .uri(path)
         .header(header::HOST, host)
+        .header(header::USER_AGENT, USER_AGENT)
         .header(header::CONTENT_TYPE, "application/json");
     if let Some(token) = token {
         request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
@@ -189,13 +194,15 @@ pub async fn call<T: DeserializeOwned>(
     let request = request.body(Full::new(Bytes::from(bytes)));
     let request = request.map_err(|_| Failed::Address(url.to_owned()))?;
     let exchange = tokio::time::timeout(CALL_TIMEOUT, exchange(url, request)).await;
-    let (status, bytes) = match exchange {
-        Ok(Ok(answer)) => answer,
+    let (head, bytes) = match exchange {
+        Ok(Ok(answer)) => answer.into_parts(),
         Ok(Err(why)) => return Err(unreachable(why)),
         Err(_) => return Err(unreachable("no reply within 10 s".to_owned())),
     };
-    if !status.is_success() {
-        return Err(Failed::Refused(fault_of(status, &bytes)));
+    match judge(head.status, &head.headers, &bytes) {
+        Verdict::Accepted => {}
+        Verdict::Refused(fault) => return Err(Failed::Refused(fault)),
+        Verdict::Foreign(why) => return Err(unreachable(why)),
     }
     // An answer without content stands for `()`.
     let bytes = if bytes.is_empty() { Bytes::from_static(b"null") } else { bytes };
@@ -236,55 +243,20 @@ pub fn host_of(url: &str) -> Option<&str> {
     (port_fits && is_host).then_some(authority)
 }
 
-async fn exchange(url: &str, request: Request<Full<Bytes>>) -> Result<(StatusCode, Bytes), String> {
+async fn exchange(url: &str, request: Request<Full<Bytes>>) -> Result<Response<Bytes>, String> {
     let stream = stream::connect(url).await.map_err(|e| e.to_string())?;
     let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
     let (mut sender, connection) = handshake.map_err(|e| e.to_string())?;
     let driver = tokio::spawn(connection);
     let answer = async {
         let response = sender.send_request(request).await.map_err(|e| e.to_string())?;
-        let status = response.status();
-        let body = Limited::new(response.into_body(), ANSWER_MAX).collect().await;
-        Ok((status, body.map_err(|e| e.to_string())?.to_bytes()))
+        let (head, body) = response.into_parts();
+        let body = Limited::new(body, ANSWER_MAX).collect().await;
+        Ok(Response::from_parts(head, body.map_err(|e| e.to_string())?.to_bytes()))
     };
     let answer = answer.await;
     driver.abort();
     answer
-}
-
-/// Reads a problem document.
-pub(super) fn fault_of(status: StatusCode, bytes: &[u8]) -> Fault {
-    #[derive(Deserialize)]
-    struct Problem {
-        code: Option<String>,
-        detail: Option<String>,
-        title: Option<String>,
-        retry_after_ms: Option<u64>,
-    }
-    let problem: Option<Problem> = serde_json::from_slice(bytes).ok();
-    let (code, message, retry_after_ms) = match problem {
-        Some(problem) => (problem.code, problem.detail.or(problem.title), problem.retry_after_ms),
-        None => (None, None, None),
-    };
-    let code = code.unwrap_or_else(|| code_of(status).to_owned());
-    let message = message.unwrap_or_else(|| status.to_string());
-    let retry = status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
-    Fault { code, message, retry, retry_after_ms }
-}
-
-fn code_of(status: StatusCode) -> &'static str {
-    match status.as_u16() {
-        400 | 422 => "bad_request",
-        401 => "unauthenticated",
-        403 => "forbidden",
-        404 => "not_found",
-        409 => "conflict",
-        410 => "gone",
-        413 => "too_large",
-        429 => "rate_limited",
-        503 => "unavailable",
-        _ => "internal",
-    }
 }
 
 #[cfg(test)]
@@ -316,20 +288,5 @@ mod tests {
             assert!(message.starts_with(&format!("{wrong:?} is not")), "{message}");
             assert!(message.contains("such as http://127.0.0.1:8080"), "{message}");
         }
-    }
-
-    #[test]
-    fn a_refusal_says_how_long_to_wait() {
-        let body = br#"{"title":"Too Many Requests","code":"rate_limited","retry_after_ms":700}"#;
-        let fault = fault_of(StatusCode::TOO_MANY_REQUESTS, body);
-        assert_eq!((fault.code.as_str(), fault.retry_after_ms), ("rate_limited", Some(700)));
-    }
-
-    #[test]
-    fn http_errors_keep_their_code() {
-        let body = br#"{"type":"about:blank","code":"conflict","detail":"taken"}"#;
-        let fault = fault_of(StatusCode::CONFLICT, body);
-        assert_eq!((fault.code.as_str(), fault.message.as_str()), ("conflict", "taken"));
-        assert_eq!(fault_of(StatusCode::SERVICE_UNAVAILABLE, b"x").code, "unavailable");
     }
 }

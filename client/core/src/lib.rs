@@ -54,6 +54,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 mod timers;
+mod verdict;
 mod watchdog;
 mod watermarks;
 

@@ -8,7 +8,7 @@ use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Empty, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
-use hyper::header::{AUTHORIZATION, HOST, HeaderName};
+use hyper::header::{AUTHORIZATION, HOST, HeaderName, USER_AGENT};
 use hyper::{Method, Request, Response};
 use hyper_util::rt::TokioIo;
 use tokio::task::AbortHandle;
@@ -16,8 +16,9 @@ use tokio::time::timeout;
 
 use super::attempts::Node;
 use crate::Fault;
-use crate::http::{fault_of, host_of};
+use crate::http::{self, host_of};
 use crate::stream;
+use crate::verdict::{Verdict, judge};
 
 /// Timeout for opening a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -34,6 +35,13 @@ pub(super) type Body = UnsyncBoxBody<Bytes, io::Error>;
 pub(super) enum Interruption {
     Broken(String),
     Refused(Fault),
+}
+
+impl Interruption {
+    /// Whether a node has refused the request with this code.
+    pub(super) fn is(&self, code: &str) -> bool {
+        matches!(self, Self::Refused(fault) if fault.code == code)
+    }
 }
 
 /// Connection to a media address.
@@ -88,6 +96,7 @@ impl Link {
             .method(method)
             .uri(path)
             .header(HOST, &self.host)
+            .header(USER_AGENT, http::USER_AGENT)
             .header(AUTHORIZATION, &self.authorization);
         for (name, value) in headers {
             request = request.header(name, value);
@@ -110,20 +119,25 @@ impl Link {
     }
 }
 
-/// Returns a successful response unchanged, and the error of any other one.
+/// Returns a successful response of a node unchanged, and the error of any other one.
 pub(super) async fn accepted(
     response: Response<Incoming>,
 ) -> Result<Response<Incoming>, Interruption> {
-    let status = response.status();
-    if status.is_success() {
-        return Ok(response);
+    let (head, mut body) = response.into_parts();
+    let problem = if head.status.is_success() { Bytes::new() } else { problem(&mut body).await };
+    match judge(head.status, &head.headers, &problem) {
+        Verdict::Accepted => Ok(Response::from_parts(head, body)),
+        Verdict::Refused(fault) => Err(Interruption::Refused(fault)),
+        Verdict::Foreign(why) => Err(Interruption::Broken(why)),
     }
-    let problem = Limited::new(response.into_body(), PROBLEM_MAX).collect();
-    let problem = match timeout(SILENCE_MAX, problem).await {
+}
+
+/// Reads the body of an error. Empty if it is too long, or does not arrive.
+async fn problem(body: &mut Incoming) -> Bytes {
+    match timeout(SILENCE_MAX, Limited::new(body, PROBLEM_MAX).collect()).await {
         Ok(Ok(problem)) => problem.to_bytes(),
         Ok(Err(_)) | Err(_) => Bytes::new(),
-    };
-    Err(Interruption::Refused(fault_of(status, &problem)))
+    }
 }
 
 /// Returns a header of a response, parsed.

@@ -13,9 +13,9 @@ use data_encoding::BASE64;
 use futures_util::StreamExt;
 use futures_util::stream::poll_fn;
 use http_body_util::{BodyExt, StreamBody};
-use hyper::body::{Frame, Incoming};
+use hyper::Method;
+use hyper::body::Frame;
 use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderName, LOCATION};
-use hyper::{Method, Response, StatusCode};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -168,13 +168,15 @@ impl Upload {
             let moved = || sent.bytes.load(Ordering::Relaxed);
             self.offset = None;
             let response = link.send(Method::PATCH, &path, &headers, body, moved).await?;
-            if response.status() == StatusCode::CONFLICT {
+            let response = match accepted(response).await {
                 // The nodes have more or fewer bytes. After this answer, the connection may be
                 // unusable, because the body was not sent completely.
-                link = Link::open(node).await?;
-                continue;
-            }
-            let response = accepted(response).await?;
+                Err(refusal) if refusal.is("conflict") => {
+                    link = Link::open(node).await?;
+                    continue;
+                }
+                result => result?,
+            };
             if let Some(id) = header(&response, "media-id") {
                 return Ok(id);
             }
@@ -211,12 +213,14 @@ impl Upload {
     async fn query(&mut self, link: &mut Link, path: &str) -> Result<Option<String>, Interruption> {
         let headers = [(RESUMABLE, "1.0.0".to_owned())];
         let response = link.send(Method::HEAD, path, &headers, nothing(), || 0).await?;
-        if response.status() == StatusCode::NOT_FOUND {
+        let response = match accepted(response).await {
             // The upload has expired, or no node has stored it. It is created again.
-            self.path = None;
-            return Ok(None);
-        }
-        let response: Response<Incoming> = accepted(response).await?;
+            Err(refusal) if refusal.is("not_found") => {
+                self.path = None;
+                return Ok(None);
+            }
+            result => result?,
+        };
         self.offset = header(&response, OFFSET.as_str());
         if self.offset.is_none() {
             return Err(Interruption::Broken("the node named no offset of the upload".to_owned()));
@@ -246,10 +250,10 @@ impl Upload {
         };
         let headers = [(RESUMABLE, "1.0.0".to_owned())];
         let response = link.send(Method::DELETE, &path, &headers, nothing(), || 0).await?;
-        if matches!(response.status(), StatusCode::NOT_FOUND | StatusCode::GONE) {
-            return Ok(());
+        match accepted(response).await {
+            Err(refusal) if refusal.is("not_found") || refusal.is("gone") => Ok(()),
+            result => result.map(drop),
         }
-        accepted(response).await.map(drop)
     }
 }
 

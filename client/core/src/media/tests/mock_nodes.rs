@@ -21,6 +21,8 @@ pub(super) struct State {
     pub(super) lost_answers: usize,
     /// Status and problem document for all uploads.
     pub(super) refusal: Option<(u16, &'static str)>,
+    /// Statuses of the pages with which a proxy answers the next requests. `None` lets one pass.
+    pub(super) pages: VecDeque<Option<u16>>,
     /// Method and path of each request.
     pub(super) log: Vec<String>,
 }
@@ -102,24 +104,31 @@ async fn answer(
     state: &Mutex<State>,
 ) -> Option<()> {
     assert_eq!(head.headers["authorization"], "Bearer token");
+    assert!(head.headers["user-agent"].starts_with("rookery-client/"));
+    let page = state.lock().unwrap().pages.pop_front().flatten();
+    if let Some(status) = page {
+        let headers = [("content-type", "text/html".to_owned())];
+        stream.write_all(&response(status, &headers, b"<h1>Another page</h1>")).await.ok()?;
+        return None;
+    }
     state.lock().unwrap().log.push(format!("{} {}", head.method, head.path));
     let path = head.path.split('?').next().unwrap();
     let response = match (head.method.as_str(), path) {
         ("GET", "/v1/media") => {
             let body = format!(r#"{{"url":"{url}","size_max":20000000,"keep_ms":1}}"#);
-            response(200, &[], body.as_bytes())
+            response(200, &[("content-type", "application/json".to_owned())], body.as_bytes())
         }
         ("GET", path) => return send_file(stream, head, path, state).await,
         ("PUT", path) => store(stream, head, path, state).await?,
         ("POST", _) => create(head, &mut state.lock().unwrap())?,
         ("HEAD", path) => match state.lock().unwrap().uploads.get(path) {
             Some(upload) => response(200, &progress(upload), b""),
-            None => response(404, &[], b""),
+            None => refusal(404),
         },
         ("PATCH", path) => receive(stream, head, path, state).await?,
         ("DELETE", path) => {
             let known = state.lock().unwrap().uploads.remove(path).is_some();
-            response(if known { 204 } else { 404 }, &[], b"")
+            if known { response(204, &[], b"") } else { refusal(404) }
         }
         other => panic!("unexpected request {other:?}"),
     };
@@ -135,6 +144,10 @@ fn response(status: u16, headers: &[(&str, String)], body: &[u8]) -> Vec<u8> {
         text += &format!("{name}: {value}\r\n");
     }
     [text.as_bytes(), b"\r\n", body].concat()
+}
+
+fn refusal(status: u16) -> Vec<u8> {
+    response(status, &[("content-type", "application/problem+json".to_owned())], b"")
 }
 
 /// Stores a whole file. Its path ends with the hash of its content.
@@ -197,7 +210,7 @@ async fn receive(
     let offset: usize = head.headers["upload-offset"].parse().unwrap();
     let mut missing: usize = head.headers["content-length"].parse().unwrap();
     if state.lock().unwrap().uploads[path].bytes.len() != offset {
-        return Some(response(409, &[], b""));
+        return Some(refusal(409));
     }
     let mut room = state.lock().unwrap().breaks.pop_front().unwrap_or(usize::MAX);
     while missing > 0 {
@@ -227,7 +240,7 @@ async fn send_file(
         (state.files.get(id).cloned(), room)
     };
     let Some(file) = file else {
-        let problem = br#"{"code":"not_found","detail":"no such file"}"#;
+        let problem = br#"{"code":"not_found","retry":false,"detail":"no such file"}"#;
         return stream.write_all(&response(404, &[], problem)).await.ok();
     };
     let range = head.headers.get("range").map_or("bytes=0-", String::as_str);

@@ -104,11 +104,26 @@ async fn encrypted_bytes_are_stored_as_they_are() {
 }
 
 #[tokio::test]
+async fn transfers_outlast_the_pages_of_a_proxy_but_not_its_size_limit() {
+    let nodes = Nodes::start(1).await;
+    let content = noise(1_000);
+    // Each attempt begins with a request for the address of the service.
+    nodes.state().pages = [Some(404), None, None, Some(403)].into();
+    let file = nodes.media.upload(content.clone()).finish().await.unwrap();
+    nodes.state().pages = [None, Some(200), None, Some(404)].into();
+    assert_eq!(fetched(&nodes.media, &file).await.unwrap(), content);
+    nodes.state().pages = [None, None, Some(413)].into();
+    let error = nodes.media.upload(noise(1)).finish().await.unwrap_err();
+    assert!(error.to_string().contains("status 413"), "{error}");
+}
+
+#[tokio::test]
 async fn a_hopeless_upload_fails_at_once() {
     let nodes = Nodes::start(2).await;
     let error = nodes.media.upload(noise(20_000_000)).finish().await.unwrap_err();
     assert!(matches!(error, MediaError::TooLarge { size_max: 20_000_000 }));
-    let problem = r#"{"code":"rate_limited","detail":"daily limit","retry_after_ms":3600000}"#;
+    let problem =
+        r#"{"code":"rate_limited","retry":true,"detail":"daily limit","retry_after_ms":3600000}"#;
     nodes.state().refusal = Some((429, problem));
     let error = nodes.media.upload(noise(1)).finish().await.unwrap_err();
     assert_eq!(error.to_string(), "rate_limited: daily limit");
