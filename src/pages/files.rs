@@ -28,6 +28,9 @@ const LIST: &str = "/* FILES */";
 /// Start of the picture's address in the page. Other messengers need it with an origin.
 const PICTURE: &str = r#"property="og:image" content=""#;
 
+/// Start of the place for the tag in the page itself. Proxies can remove the header `ETag`.
+const VERSION: &str = r#"name="version" content=""#;
+
 /// Most files in the cache. Each build in a directory adds files with other names.
 const CACHED_MAX: usize = 2_000;
 
@@ -85,7 +88,7 @@ impl Files {
             return Some(cached);
         }
         // The tag ignores the origin, because a service worker expects the same one of all nodes.
-        let bytes = if path == PAGE { self.with_origin(&bytes) } else { bytes };
+        let bytes = if path == PAGE { self.completed(&bytes, &tag) } else { bytes };
         let file = Arc::new(File::new(&path, bytes, tag));
         let mut cached = self.cached();
         if cached.len() >= CACHED_MAX {
@@ -103,9 +106,13 @@ impl Files {
         }
     }
 
-    fn with_origin(&self, page: &[u8]) -> Bytes {
+    /// Writes the origin and the tag into the page.
+    fn completed(&self, page: &[u8], tag: &str) -> Bytes {
         let origin = self.origin.replace('"', "%22");
-        String::from_utf8_lossy(page).replacen(PICTURE, &format!("{PICTURE}{origin}"), 1).into()
+        String::from_utf8_lossy(page)
+            .replacen(PICTURE, &format!("{PICTURE}{origin}"), 1)
+            .replacen(VERSION, &format!("{VERSION}{}", tag.trim_matches('"')), 1)
+            .into()
     }
 
     /// Writes the files for offline use into the service worker, as JSON: tags by paths.

@@ -33,6 +33,10 @@ use source::Source;
 /// Response header that allows a script to control pages outside its own folder.
 const SERVICE_WORKER_ALLOWED: HeaderName = HeaderName::from_static("service-worker-allowed");
 
+/// Values of `Cache-Control`. `no-transform` asks proxies to leave the scripts of a page alone.
+const IMMUTABLE: &str = "public, max-age=31536000, immutable";
+const REVALIDATED: &str = "no-cache, no-transform";
+
 /// Folder of the modules that other pages can import. These import assets.
 const PARTS: &str = "chat/parts/";
 
@@ -207,7 +211,7 @@ impl Pages {
         let headers = response.headers_mut();
         // An asset never changes. For other files, the browser asks each time whether they have.
         let is_asset = path.starts_with(files::ASSETS);
-        let caching = if is_asset { "public, max-age=31536000, immutable" } else { "no-cache" };
+        let caching = if is_asset { IMMUTABLE } else { REVALIDATED };
         headers.insert(CACHE_CONTROL, HeaderValue::from_static(caching));
         headers.insert(VARY, HeaderValue::from_static("accept-encoding"));
         headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));

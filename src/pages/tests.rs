@@ -108,6 +108,14 @@ async fn the_picture_of_the_page_has_an_origin_but_its_tag_has_none() {
 }
 
 #[tokio::test]
+async fn the_page_contains_its_tag() {
+    static PAGE: &[(&str, &[u8])] = &[("chat/index.html", br#"<meta name="version" content="">"#)];
+    let source = Source { embedded: PAGE, chat_missing: None, directory: None };
+    let page = Files::new(source, String::new()).get(source::PAGE).await.unwrap();
+    assert_eq!(page.bytes, format!(r#"<meta name="version" content={}>"#, page.tag));
+}
+
+#[tokio::test]
 async fn shared_content_is_not_read() {
     let endless = Body::from_stream(futures_util::stream::pending::<std::io::Result<Vec<u8>>>());
     let request = Request::post("/chat/share").body(endless).unwrap();
@@ -194,10 +202,10 @@ async fn only_files_with_a_hash_in_their_name_are_immutable() {
     for (path, caching) in [
         ("/chat/assets/app-A1.js", "public, max-age=31536000, immutable"),
         ("/chat/assets/app-B2.js", "no-store"),
-        ("/chat/", "no-cache"),
-        ("/chat/sw.js", "no-cache"),
-        ("/chat/parts/seal.js", "no-cache"),
-        ("/client/rookery.js", "no-cache"),
+        ("/chat/", "no-cache, no-transform"),
+        ("/chat/sw.js", "no-cache, no-transform"),
+        ("/chat/parts/seal.js", "no-cache, no-transform"),
+        ("/client/rookery.js", "no-cache, no-transform"),
     ] {
         assert_eq!(ask(&router, path, &[]).await.headers[CACHE_CONTROL], caching, "{path}");
     }

@@ -113,17 +113,24 @@ async function storeLanguage(language) {
 /** Takes an unchanged file from the cache of an earlier version, and gets any other. @param {string} path */
 async function copyOrStoreFile(path) {
   const known = await caches.match(path);
-  if (known && isPresent(path, known)) await (await caches.open(CACHE)).put(path, known);
+  if (known && (path.startsWith(ASSETS) || hasTag(path, known))) await (await caches.open(CACHE)).put(path, known);
   // The next chance after a failure is the next visit, so a broken connection gets a second try.
   else await storeFile(path).catch(() => storeFile(path));
 }
 
+/** @param {string} path @param {Response} answer */
+const hasTag = (path, answer) => !!answer.headers.get("etag")?.includes(FILES[path]);
+
 /**
- * @param {string} path
- * @param {Response} answer
+ * Whether an answer belongs to this version. Proxies can remove or change the `ETag`, so the page also contains its hash, and
+ * names each bundled script by its own. Other files hardly differ between versions. Any other HTML is the page of a proxy or of a captive portal.
+ *
+ * @param {string} path @param {Response} answer
  */
-function isPresent(path, answer) {
-  return answer.ok && answer.headers.get("etag")?.includes(FILES[path] ?? "") === true;
+async function isPresent(path, answer) {
+  if (!answer.ok || hasTag(path, answer)) return answer.ok;
+  if (path === PAGE) return (await answer.clone().text()).includes(FILES[path]);
+  return !answer.headers.get("content-type")?.includes("html");
 }
 
 /**
@@ -135,7 +142,7 @@ async function storeFile(path) {
   // The name of an asset changes with its content, so the copy that the page has loaded is good.
   const answer = await fetch(path, { cache: path.startsWith(ASSETS) ? "default" : "no-cache" });
   // During an upgrade, some nodes still have the files of another version.
-  if (!isPresent(path, answer)) throw new Error(`${path} has another version`);
+  if (!(await isPresent(path, answer))) throw new Error(`${path} has another version`);
   await (await caches.open(CACHE)).put(path, path === PAGE ? await withDelayedTags(answer) : answer);
 }
 

@@ -11,10 +11,11 @@ const GERMAN = { "Incoming call": "Eingehender Anruf" };
 const CATALOGUES = { de: GERMAN, es: {} };
 const [DE, ES] = catalogueFiles(CATALOGUES).map(({ name }) => `/chat/assets/${name}`);
 const source = await buildServiceWorker(CATALOGUES);
+const PAGE = readFileSync(new URL("../index.html", import.meta.url), "utf8");
 const origin = "https://chat.example.org";
 
 /** Browser with its caches. `served` has the present files of the node, with their hashes. */
-function browser(languages = ["en-GB"]) {
+function browser(languages = ["en-GB"], proxy = (answer) => answer) {
   /** @type {Map<string, Map<string, Response>>} */
   const stored = new Map();
   /** @type {Record<string, string>} */
@@ -44,9 +45,8 @@ function browser(languages = ["en-GB"]) {
     fetched.push(path);
     if (path === DE) return Response.json(GERMAN, { headers: { etag: `"${served[path]}"` } });
     const hash = served[path === "/chat/" ? "/chat/index.html" : path];
-    const text =
-      path === "/chat/" ? readFileSync(new URL("../index.html", import.meta.url), "utf8") : `${path} ${hash}`;
-    return new Response(text, { status: hash ? 200 : 404, headers: { etag: `"${hash}"` } });
+    const text = path === "/chat/" ? PAGE.replace('"version" content="', `$&${hash}`) : `${path} ${hash}`;
+    return proxy(new Response(text, { status: hash ? 200 : 404, headers: { etag: `"${hash}"` } }), path);
   };
   /** Shown notifications: title and options. @type {[title: string, options: { body: string, renotify: boolean, silent: boolean }][]} */
   const notices = [];
@@ -198,10 +198,31 @@ test("another version gets only the changed files, and replaces the earlier one"
   assert.equal(await (await tell("fetch", get("/chat/app.js")))?.text(), "/chat/app.js b2");
 });
 
-test("a version is not installed while the node has files of another one", async () => {
-  const { served, start } = browser();
-  Object.assign(served, { "/chat/index.html": "a1", "/chat/app.js": "b1" });
-  await assert.rejects(start({ "/chat/index.html": "a1", "/chat/app.js": "b2" })("install"), /another version/);
+const FILES = { "/chat/index.html": "hash1", "/chat/icon.svg": "hash2", "/chat/assets/app-A.js": "hash3" };
+
+/** Installs the worker of `FILES` from a node with some files, through a proxy. */
+function install(files, proxy) {
+  const { served, start } = browser(undefined, proxy);
+  Object.assign(served, files);
+  return start(FILES)("install");
+}
+
+test("a version is installed only from a node with its files, whatever a proxy does to the tags", async () => {
+  const { "/chat/assets/app-A.js": _, ...withoutScript } = FILES;
+  const withHeaders = (headers) => (answer) => new Response(answer.body, { status: answer.status, headers });
+  for (const proxy of [undefined, withHeaders({}), withHeaders({ etag: '"proxy"' })]) {
+    await install(FILES, proxy);
+    for (const files of [{ ...FILES, "/chat/index.html": "hash4" }, withoutScript])
+      await assert.rejects(install(files, proxy), /another version/);
+  }
+});
+
+test("the page of a captive portal takes the place of no file", async () => {
+  const portal = () => new Response("<h1>Sign in</h1>", { headers: { "content-type": "text/html" } });
+  for (const replaced of ["/chat/", "/chat/assets/app-A.js"]) {
+    const proxy = (answer, path) => (path === replaced ? portal() : answer);
+    await assert.rejects(install(FILES, proxy), /another version/);
+  }
 });
 
 test("each push makes a sound and leaves one notification, and only a later message ends that of a call", async ({
