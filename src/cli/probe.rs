@@ -161,6 +161,10 @@ async fn try_site(site: &Site, given_relay: Option<&[String]>, report: &mut Repo
         Err(verdict) => return report.add("page", verdict),
     };
     report.add("page", web::page(site, description.as_ref()).await);
+    if description.as_ref().is_some_and(|it| it.has_chat) {
+        report.add("worker", web::service_worker(site).await);
+    }
+    report.add("api", web::api(site).await);
     report.add("socket", web::socket(site).await);
     let Some(Description { media_url, relay, client, .. }) = description else {
         let why =

@@ -1,10 +1,11 @@
-//! Web tests: the page, the socket and a large upload, through each proxy on the way.
+//! Web tests: the page, its service worker, the API, the socket and a large upload, through each
+//! proxy on the way.
 
 use bytes::Bytes;
 use futures_util::{SinkExt as _, StreamExt as _};
 use hyper::header::{
-    CONNECTION, CONTENT_TYPE, LOCATION, ORIGIN, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL,
-    SEC_WEBSOCKET_VERSION, UPGRADE,
+    AUTHORIZATION, CONNECTION, CONTENT_TYPE, ETAG, LOCATION, ORIGIN, SEC_WEBSOCKET_KEY,
+    SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE,
 };
 use hyper::{Method, Response, StatusCode};
 use hyper_util::rt::TokioIo;
@@ -22,6 +23,9 @@ use crate::cli::http::{self, RequestError};
 
 /// Subprotocol that browsers ask for.
 const PROTOCOL: &str = "rookery.v1.json";
+const WORKER_PATH: &str = "/chat/sw.js";
+/// Call that needs a token.
+const API_PATH: &str = "/v1/profile";
 const SEE_BLOCKS: &str = "`rookery setup DOMAIN --behind-proxy` prints the settings for the proxy";
 
 /// Returns the settings of the node, or `None` for a node of an earlier version.
@@ -53,6 +57,52 @@ pub(super) async fn page(site: &Site, description: Option<&Description>) -> Verd
         ),
         _ if has_chat => Verdict::ok("the node is ready, and serves the web chat"),
         _ => Verdict::not_tried("the node is ready, but has no web chat (`http.chat`)"),
+    }
+}
+
+/// Applies the test by which the service worker accepts the page.
+pub(super) async fn service_worker(site: &Site) -> Verdict {
+    let (worker, page) = match tokio::try_join!(site.get(WORKER_PATH), site.get("/chat/")) {
+        Ok(answers) => answers,
+        Err(why) => return unreachable(site, &why),
+    };
+    let script = String::from_utf8_lossy(worker.body());
+    let listed = script.split_once(r#""/chat/index.html":""#);
+    let Some((version, _)) = listed.and_then(|(_, rest)| rest.split_once('"')) else {
+        return refused(WORKER_PATH, &worker);
+    };
+    let tag = page.headers().get(ETAG).map(|tag| tag.as_bytes()).unwrap_or_default();
+    if [tag, page.body()].iter().any(|text| String::from_utf8_lossy(text).contains(version)) {
+        return Verdict::ok("the service worker accepts the page, so notifications can work");
+    }
+    Verdict::failed(
+        "the service worker refuses the page, so the chat neither opens offline nor notifies",
+        format!("let the proxy neither cache nor rewrite /chat/ and {WORKER_PATH}"),
+    )
+}
+
+/// Clients take a proxy's error page for a missing connection, so they need the node's own errors.
+pub(super) async fn api(site: &Site) -> Verdict {
+    let request = site.request(Method::GET, API_PATH).header(AUTHORIZATION, "Bearer probe");
+    let with_token = site.exchange(request, Bytes::new(), ANSWER_WITHIN);
+    let (with, without) = match tokio::try_join!(with_token, site.get(API_PATH)) {
+        Ok(answers) => answers,
+        Err(why) => return unreachable(site, &why),
+    };
+    match (detail(&with), detail(&without)) {
+        (Some(_), _) if with.status() != StatusCode::UNAUTHORIZED => refused(API_PATH, &with),
+        (Some(with), Some(without)) if with == without => Verdict::failed(
+            "a proxy removes the header `Authorization`, so every call is refused",
+            "let the proxy pass that header",
+        ),
+        (Some(_), Some(_)) => Verdict::ok("tokens reach the node, and its errors reach the client"),
+        _ => Verdict::failed(
+            format!(
+                "a proxy answers {API_PATH} with a page of its own ({}), so clients retry forever",
+                with.status()
+            ),
+            "let the proxy pass the node's errors unchanged; nginx needs `proxy_intercept_errors off`",
+        ),
     }
 }
 

@@ -53,7 +53,7 @@ async function run(internet, [machine, successor, outsider], browser) {
     const { text } = await eventually(() => outsider.run(program, "probe", DOMAIN).then((it) => !it.code && it));
     assert.deepEqual(
       text.match(/^\S+ +\w+(?=: )/gm).map((line) => line.replace(/^ok +/, "")),
-      ["page", "socket", "upload", "address", "relay", "relay"],
+      ["page", "worker", "api", "socket", "upload", "address", "relay", "relay"],
     );
   };
 
@@ -84,6 +84,11 @@ async function run(internet, [machine, successor, outsider], browser) {
   await machine.pass();
   await startProxy(machine, "nginx", nginx.replace("X-Forwarded-For $remote_addr", "X-Real-IP $remote_addr"));
   assert.match(await probe(1), /FAILED +address/);
+  const withSettings = (lines) => startProxy(machine, "nginx", nginx.replace("proxy_pass", `${lines} proxy_pass`));
+  await withSettings('proxy_hide_header ETag; proxy_set_header Authorization "";');
+  assert.match(await probe(1), /ok +worker.*FAILED +api: .*`Authorization`/s);
+  await withSettings("proxy_intercept_errors on; error_page 401 /healthz; rewrite ^/chat/$ /healthz break;");
+  assert.match(await probe(1), /FAILED +worker.*FAILED +api: .*proxy_intercept_errors/s);
   await startProxy(machine, "nginx", nginx);
   await passes();
   await reaches(bob, ann, "Through nginx");
