@@ -67,10 +67,12 @@ const LAYERS = [
   ["views/", "media/"],
   ["sources/"],
   ["messages/"],
+  ["outbox/"],
   ["storage/", "rules/", "dial/"],
   ["model/"],
   ["live.js"],
   ["http.js"],
+  ["answers.js"],
 ];
 
 /** Plugin with one rule: no import of the library runs upward, and no folder names a type above it. @type {import("eslint").ESLint.Plugin} */
@@ -112,6 +114,12 @@ const FOREIGN_TABLES = [
   `VariableDeclarator:matches([init.name='tables'], [init.property.name='tables']) Property[key.name=${TABLE}]`,
   "NewExpression[callee.name='Deletions']",
 ].map((selector) => ({ selector, message: "Only client/messages/ knows this table. Use `chat.messages`." }));
+
+/** Writes to the unsent messages. Any module may read them. */
+const OUTBOX_WRITES = [
+  "Property[key.name='table'] > Literal[value='outbox']",
+  "CallExpression[callee.property.name=/^(set|delete|clear)$/] > MemberExpression.callee:matches([object.name='outbox'], [object.property.name='outbox'])",
+].map((selector) => ({ selector, message: "Only client/outbox/ writes unsent messages. Use its functions." }));
 
 /** Syntax that hides a fault. */
 const TRAPS = [
@@ -187,9 +195,11 @@ export default [
   { ignores: ["**/tests/**"], plugins: { errors }, rules: { "errors/explained": "error" } },
   {
     files: ["{client,e2ee,npm}/**"],
-    ignores: ["**/tests/**", "client/messages/**"],
-    rules: { "no-restricted-syntax": ["error", ...TRAPS, ...FOREIGN_TABLES] },
+    ignores: ["**/tests/**"],
+    rules: { "no-restricted-syntax": ["error", ...TRAPS, ...FOREIGN_TABLES, ...OUTBOX_WRITES] },
   },
+  { files: ["client/messages/**"], rules: { "no-restricted-syntax": ["error", ...TRAPS, ...OUTBOX_WRITES] } },
+  { files: ["client/outbox/**"], rules: { "no-restricted-syntax": ["error", ...TRAPS, ...FOREIGN_TABLES] } },
   { files: ["client/**"], ignores: ["**/tests/**"], plugins: { layers }, rules: { "layers/downward": "error" } },
   {
     files: ["e2ee/**"],
@@ -200,7 +210,7 @@ export default [
     files: ["chat/**"],
     ignores: ["chat/tests/**"],
     rules: {
-      "no-restricted-syntax": ["error", ...TRAPS, ...FOREIGN_TABLES, ...UNTRANSLATED, LAZY_INSIDE],
+      "no-restricted-syntax": ["error", ...TRAPS, ...FOREIGN_TABLES, ...OUTBOX_WRITES, ...UNTRANSLATED, LAZY_INSIDE],
       "no-restricted-imports": ["error", { patterns: [INSIDE] }],
     },
   },

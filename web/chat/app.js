@@ -11,7 +11,7 @@ import { isBackFromProvider, watchSessionEnd } from "./account/sign-on.js";
 import { keepStories } from "./stories/inbox.js";
 import { untilNodeAnswers } from "./ui/node-answer.js";
 import { TalkList } from "./list/talk-list.js";
-import { isMissingModule, offerReload, toastError } from "./ui/toast.js";
+import { isMissingModule, offerReload, reasonOf, toast, toastError } from "./ui/toast.js";
 import { guideToServer } from "./ui/server.js";
 import { skeleton } from "./ui/placeholders.js";
 import { cancelColumn, sideColumn } from "./ui/side-column.js";
@@ -91,6 +91,7 @@ const chat = openChat({
   url: location.origin,
   login,
   requests: true,
+  keepOrder: true,
   compressVideo: async (file, options) => {
     // The service worker does not store this module, and browsers remember a failed import.
     await untilNodeAnswers(options.signal);
@@ -106,10 +107,18 @@ const chat = openChat({
     },
   },
 });
-chat.on("undone", (_, refusal) => toastError(refusal));
+chat.on("undone", (conv, refusal) =>
+  refusal.reasonCode === "already_sent" ? showKept(conv, refusal) : toastError(refusal),
+);
 guideToServer(chat);
 keepStories(chat);
 watchSessionEnd(chat);
+
+/** Says that a deleted message stays with its recipients, as soon as the user looks. @param {Conv} conv @param {unknown} refusal */
+function showKept(conv, refusal) {
+  if (document.hidden) document.addEventListener("visibilitychange", () => showKept(conv, refusal), { once: true });
+  else toast(reasonOf(refusal), { label: t("Show"), run: () => open(conv) });
+}
 
 /** Creates the elements of a signed-in user. */
 function layout() {

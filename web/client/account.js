@@ -2,6 +2,7 @@
 
 import { signOrder } from "./erasure.js";
 import { Refusal } from "./http.js";
+import { withdrawalsIn } from "./model/withdrawal.js";
 
 /** @import { Chat, Profile } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -20,7 +21,8 @@ export function takeOver(chat) {
 
 /** @param {Host} chat @param {{ evenUnsent?: boolean }} [options] */
 export async function signOut(chat, { evenUnsent } = {}) {
-  if (!evenUnsent && [...chat.tables.outbox.values()].some((row) => row.read === undefined && !row.refusal)) {
+  const hasUnsent = [...chat.tables.outbox.values()].some((row) => row.read === undefined && !row.refusal);
+  if (!evenUnsent && (hasUnsent || withdrawalsIn(chat).some(({ settledAt }) => !settledAt))) {
     throw new Refusal({
       code: "conflict",
       reasonCode: "unsent_messages",

@@ -5,7 +5,9 @@
 
 import { Client } from "./chat.js";
 import { GroupTalk } from "./groups.js";
+import { dropContent } from "./media/send.js";
 import { timeOf } from "./model/row.js";
+import { findRow, remove as removeRow } from "./outbox/rows.js";
 import { hasAll, searchedText, wordsOf } from "./search.js";
 
 /** @import { Conv, Message, Settings } from "./rookery.js" */
@@ -25,7 +27,6 @@ export { fileUrl, openFile } from "./media/open.js";
 export { sendFile } from "./media/send.js";
 export {
   changeSettings as set,
-  discard,
   edit,
   erase,
   react,
@@ -37,7 +38,6 @@ export {
 
 /** @type {any} */
 const oldClient = Client.prototype;
-oldClient.enqueue ??= oldClient.write;
 oldClient.requestFromLeader ??= oldClient.askLeader;
 oldClient.requestWithRetry ??= oldClient.insist;
 
@@ -50,6 +50,19 @@ export async function settings(chat, changes) {
 export async function block(chat, user, on = true) {
   await chat.requestWithRetry(on ? "block" : "unblock", { user });
   await chat.people.loadBlocked();
+}
+
+/** The old tab with the socket erases no message that turns up, so it decides first. @param {any} talk @param {Message} message */
+export async function discard({ chat, conv }, { key }) {
+  const row = findRow(chat.data, conv, key);
+  if (!row) return false;
+  const isQueued = !row.refusal && row.progress === undefined;
+  // Without an answer, the message may be on its way.
+  if (isQueued && (await chat.requestFromLeader(["withdraw", row.cid], 1_000).catch(() => false)) === false)
+    return false;
+  await removeRow(chat, row);
+  if (row.progress !== undefined) dropContent(chat, key);
+  return true;
 }
 
 /** Number of messages that are loaded after a jump. */

@@ -1,6 +1,7 @@
 // Archive: everything in a conversation, and messages that are never sent twice. For exports and imports.
 
 import { END, byOrder, isSilent } from "./model/row.js";
+import { remove } from "./outbox/rows.js";
 import { NEWEST } from "./sources/history.js";
 
 /** @import * as rookery from "./rookery.js" */
@@ -46,7 +47,7 @@ export async function sendOnce(given, draft, cid) {
   // No further event tells of a message that the cluster had before.
   const isDeleted = chat.messages.hintedDeletions().has(message);
   if (message.at < start && message.mid && (isDeleted || (await chat.messages.find(conv, message.mid)))) {
-    await chat.data.commit([{ table: "outbox", key: cid, conv }]);
+    await remove(chat, { cid, conv });
   }
   return message;
 }

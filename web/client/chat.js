@@ -10,6 +10,8 @@ import { Requests } from "./message-requests.js";
 import { forOlderTabs } from "./messages/older-tabs.js";
 import { MessageStore } from "./messages/store.js";
 import { UNSENT, isSilent } from "./model/row.js";
+import { add } from "./outbox/rows.js";
+import { endOf as endOfWithdrawal, remindLeader, withdrawalOf, withoutOutdatedRows } from "./outbox/withdrawals.js";
 import { People } from "./people.js";
 import { Privacy } from "./privacy.js";
 import { search } from "./search.js";
@@ -25,7 +27,7 @@ import { List } from "./views/conversation-list.js";
 /** @import { Live } from "./live.js" */
 /** @import { Row } from "./model/row.js" */
 /** @import { Frame, SendRequest } from "./rules/effects.js" */
-/** @import { Change, OutboxRow } from "./storage/data.js" */
+/** @import { Change } from "./storage/data.js" */
 /** @import { Notice, Request, Tabs } from "./tabs.js" */
 
 /** Time in which a request waits for a connection, in milliseconds. */
@@ -191,21 +193,18 @@ export class Client {
     this.storageState.share();
   }
 
-  /** Reads all stored data again, because this tab may have missed a notice. */
-  async reload() {
+  /** Reads stored data again, because this tab may have missed a notice. @param {string[]} [tables] Default: all. */
+  async reload(tables) {
     const { data } = this;
-    const known = new Set(data.tables.outbox.keys());
-    await data.load().catch((error) => console.warn("rookery: cannot read the stored data again:", error));
-    if (data !== this.data) return;
-    this.reloaded();
-    for (const row of data.tables.outbox.values()) if (!known.has(row.cid)) this.leader?.submit(row);
+    await data.load(tables).catch((error) => console.warn("rookery: cannot read the stored data again:", error));
+    if (data === this.data) this.reloaded();
   }
 
   /** Shows data that was read again. @param {Conv[]} [convs] Conversations whose messages may have changed. Default: all. */
   reloaded(convs) {
     this.privacyState.show();
     this.talks.refresh(convs);
-    this.leader?.cleanUp();
+    this.leader?.reloaded();
   }
 
   /** Tells the other tabs that a write begins. Returns the function that tells them its changes. */
@@ -232,18 +231,25 @@ export class Client {
     this.handleNotice(notice);
   }
 
-  /** Handles a notice of the tab with the socket, or of another tab. @param {Notice} notice */
-  async handleNotice(notice) {
+  /**
+   * Handles a notice of the tab with the socket, or of another tab.
+   *
+   * @param {Notice} notice @param {boolean} [isLate] Whether this tab has read the stored data since the write began.
+   */
+  async handleNotice(notice, isLate) {
     const { changes, frame, link, nodes, storage, isNew, isReload, isEnd } = notice;
     if (changes) {
-      this.data.apply(this.messages.receive(changes, !notice.written));
+      const current = withoutOutdatedRows(this.data, changes, isLate);
+      this.data.apply(this.messages.receive(current, !notice.written));
       if (changes.some(({ key }) => key === "session")) this.session?.resume(this.data.session);
-      for (const { table, row } of changes) if (table === "outbox" && row) this.leader?.submit(row);
+      const reloading = isLate && current.length < changes.length && this.reload(["outbox"]);
+      if (reloading) void this.leader?.dispatcher.waitFor(reloading);
     }
     if (frame) this.people.handleEvent(frame);
     if (notice.opened) this.leader?.catchUp?.opened(notice.opened);
     if (notice.story) this.emit("story", notice.story);
     if (notice.delayed) this.emit("delayed", notice.delayed.conv, new Refusal(notice.delayed.fault));
+    if (notice.undone) this.emit("undone", notice.undone.conv, new Refusal(notice.undone.fault));
     if (link) {
       // Other tabs have written since this one has read the data, and before it has heard them.
       if (!this.#linkNotice.link && !this.leader) void this.reload();
@@ -253,6 +259,7 @@ export class Client {
         this.people.watchAll();
         this.talks.resume();
         this.privacyState.refresh();
+        if (!this.leader) remindLeader(this);
       } else if (link.state === "catching-up") this.talks.reportOpen();
     }
     if (nodes && !this.leader) {
@@ -371,8 +378,13 @@ export class Client {
 
   // Messages
 
-  /** Stores a message and sends it. @param {SendRequest} request @returns {Promise<Message>} */
-  send({ to, ttl_s, ...request }) {
+  /**
+   * Stores a message and sends it.
+   *
+   * @param {SendRequest} request @param {boolean} [isRepeatable] Whether the `cid` may have been used before.
+   * @returns {Promise<Message>}
+   */
+  send({ to, ttl_s, ...request }, isRepeatable) {
     const sent = this.talks.waitUntilSent(request.cid);
     sent.catch(() => {
       // The state of the message shows a refusal, so a caller may ignore this promise.
@@ -380,7 +392,10 @@ export class Client {
     const row = { ...request, conv: /** @type {Conv} */ (to), at: Date.now(), seq: UNSENT };
     const enqueue = () => {
       const ttl = ttl_s ?? (isSilent(row) ? 0 : this.talk(to).timer.value);
-      return this.enqueue({ ...row, ...(ttl && { ttl_s: ttl }), from: this.user });
+      // A program can send a message that it has discarded.
+      const withdrawal = withdrawalOf(this.data, row.cid);
+      const more = withdrawal && endOfWithdrawal(withdrawal);
+      return add(this, { ...row, ...(ttl && { ttl_s: ttl }), from: this.user }, { isRepeatable, more });
     };
     // With a signed-in user, the message is visible when this function returns.
     const { failure } = this;
@@ -388,13 +403,6 @@ export class Client {
     else if (this.me.value) enqueue();
     else this.signedIn.then(enqueue, (cause) => this.talks.rejectSends(cause));
     return sent;
-  }
-
-  /** Adds a row to the outbox. @param {OutboxRow} row @param {Change[]} [more] */
-  async enqueue(row, more = []) {
-    // The message is stored before it is sent.
-    await this.data.commit([...more, { table: "outbox", key: row.cid, row }]);
-    this.leader?.submit(row);
   }
 
   /** @param {any} conv @returns {any} */

@@ -6,6 +6,7 @@ import { discard, setState } from "./message-actions.js";
 import { DELETE } from "./model/deletion.js";
 import { newCid } from "./model/draft.js";
 import { UNSENT, isSameEra, isSilent } from "./model/row.js";
+import { changeOf } from "./outbox/rows.js";
 
 /** @import { Message } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -15,7 +16,7 @@ import { UNSENT, isSameEra, isSilent } from "./model/row.js";
 /**
  * Part of the chat that this module uses.
  *
- * @typedef {Pick<Client, "data" | "enqueue" | "leader" | "link" | "messages" | "signedIn" | "tables" | "talks"
+ * @typedef {Pick<Client, "data" | "leader" | "link" | "messages" | "signedIn" | "tables" | "talks"
  *   | "user">} Host
  */
 
@@ -83,16 +84,8 @@ async function publish(chat, deletion) {
   const content = { kind: DELETE, body: JSON.stringify([deletion]), client: { deletion } };
   /** @type {OutboxRow} */
   const row = { ...content, conv: `u:${user}`, cid: newCid(), from: user, at: Date.now(), seq: UNSENT };
-  const more = () => [{ table: "outbox", key: row.cid, row }];
+  const more = () => [changeOf(row)];
   if (!(await chat.messages.ingest([{ type: "deletion", deletion }], { more }))) throw offline();
-  chat.leader?.submit(row);
+  chat.leader?.submit();
   await Promise.all([chat.leader?.purger.run(), chat.talks.idle]);
-}
-
-/** Sends refused deletions again, for example after the approval of this device. @param {Host} chat */
-export function repeatDeletions(chat) {
-  for (const { refusal, cid, sealed, ...row } of [...chat.tables.outbox.values()]) {
-    if (refusal && row.kind === DELETE)
-      void chat.enqueue({ ...row, cid: newCid(), at: Date.now() }, [{ table: "outbox", key: cid }]);
-  }
 }

@@ -32,9 +32,13 @@ export {
   timeText,
 } from "./model/row.js";
 export { TIMER, readTimer } from "./model/timer.js";
+export { ProxyWatch } from "./answers.js";
 export { ENCRYPTED_ONLY } from "./presses.js";
+export { frozenError } from "./storage/freeze.js";
 export { indexedDbStore } from "./storage/indexed-db.js";
 export { memoryStore } from "./storage/memory-store.js";
+export { WaitWatch } from "./storage/wait-watch.js";
+export { acquireLock, withLock } from "./storage/web-lock.js";
 export { WriteQueue } from "./storage/write-queue.js";
 
 /** @typedef {import("./storage/data.js").Change} Change */

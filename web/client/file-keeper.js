@@ -1,5 +1,5 @@
 // File keeper: gives each stored message its own copy of its file, because nodes delete files after some weeks. Loads one file at
-// a time, in the tab with the socket.
+// a time, in the tab with the socket. It stops after a failed write, because a browser evicts all data of a page from a full disk.
 
 import { filesOf } from "./media/files.js";
 import { openFile } from "./media/open.js";
@@ -15,6 +15,8 @@ import { Projector } from "./views/projector.js";
 
 /** Interval in which postponed files are considered again, in milliseconds. */
 const CHECK_EVERY = 600_000;
+/** Pause after a download that has found no connection. It doubles up to the interval above. */
+const RETRY_AFTER = 5_000;
 /** Rows of the table `self` that can allow a postponed file. The application has `keepFiles` for its own setting. */
 const SETTINGS = ["blocked", "keepFiles"];
 
@@ -25,8 +27,11 @@ export class FileKeeper {
   /** Conversations and times of messages to consider. The last one comes first. @type {[Conv, string][]} */
   #due = [];
   #isRunning = false;
-  /** Ids of loaded files that the storage has refused. They are not loaded again and again. @type {Set<string>} */
+  /** Ids of loaded files that the storage has not kept. They are not loaded again and again. @type {Set<string>} */
   #refused = new Set();
+  #retryAfter = RETRY_AFTER;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #retryTimer;
 
   /** @param {Host} host @param {AbortSignal} signal Aborted when this tab loses the socket. */
   constructor(host, signal) {
@@ -34,7 +39,19 @@ export class FileKeeper {
     this.#signal = signal;
     this.#files = filesOf(host);
     const timer = setInterval(() => this.checkAll(), CHECK_EVERY);
-    signal.addEventListener("abort", () => clearInterval(timer));
+    let lackedSpace = false;
+    const end = this.#files.lacksSpace.subscribe((lacksSpace) => {
+      const isFreed = lackedSpace && !lacksSpace;
+      lackedSpace = lacksSpace;
+      if (!isFreed) return;
+      this.#refused.clear();
+      this.checkAll();
+    });
+    signal.addEventListener("abort", () => {
+      clearInterval(timer);
+      clearTimeout(this.#retryTimer);
+      end();
+    });
   }
 
   /** Follows the writes of all tabs. @param {Change[]} changes */
@@ -86,13 +103,19 @@ export class FileKeeper {
   async #run() {
     if (this.#isRunning) return;
     this.#isRunning = true;
+    let hasFailed = false;
     for (let next; !this.#signal.aborted && (next = this.#due.pop());) {
       await this.#keepAt(...next).catch((error) => {
+        hasFailed ||= !!error?.retry;
         // The next check repeats it.
         if (!error?.retry && !this.#signal.aborted) console.warn("rookery: cannot keep a file:", error);
       });
     }
     this.#isRunning = false;
+    if (!hasFailed || this.#signal.aborted) return;
+    clearTimeout(this.#retryTimer);
+    this.#retryTimer = setTimeout(() => this.checkAll(), this.#retryAfter);
+    this.#retryAfter = Math.min(2 * this.#retryAfter, CHECK_EVERY);
   }
 
   /** @param {Conv} conv @param {string} time */
@@ -104,17 +127,22 @@ export class FileKeeper {
   /** @param {Message} message */
   async #keep(message) {
     const { data, link, options, requests } = this.#host;
-    const { copies } = this.#files;
+    const { copies, lacksSpace } = this.#files;
     const file = !message.erased && fileOf(message);
     if (!file || !file.id || this.#signal.aborted || (await copies.isOwner(file.id, message))) return;
     // A content that is on this device becomes the copy of this message.
     if (await this.#files.opened(file.id, message)) return;
-    const isUnwanted = this.#refused.has(file.id) || requests.has(message.conv) || data.blocked.includes(message.from);
+    const isUnwanted =
+      lacksSpace.value ||
+      this.#refused.has(file.id) ||
+      requests.has(message.conv) ||
+      data.blocked.includes(message.from);
     if (isUnwanted || !["live", "catching-up"].includes(link.value.state) || !(await options.keepFiles?.(file))) return;
     await openFile(this.#host, message, { signal: this.#signal }).catch(async (error) => {
       if (error.reasonCode !== "file_expired" && error.reasonCode !== "file_damaged") throw error;
       await copies.giveUp(file.id ?? "", message);
     });
+    this.#retryAfter = RETRY_AFTER;
     if (!(await copies.isOwner(file.id, message))) this.#refused.add(file.id);
   }
 }

@@ -1,5 +1,7 @@
 // HTTP: calls of the API, addresses of the nodes, and refusals.
 
+import { judgeAnswer } from "./answers.js";
+
 /** @import { Calls, Codes, ReasonCode } from "./rookery.js" */
 
 /** Time after which a call without an answer is repeated at another node. All times are in milliseconds. */
@@ -10,10 +12,11 @@ const SIGN_ON_TIMEOUT = 110_000;
 const AVOIDED_FOR = 30_000;
 
 /**
- * Refusal as the protocol describes it. Only the library sets `reasonCode` and `isDowngrade`.
+ * Refusal as the protocol describes it. Only the library sets `reasonCode`, `isDowngrade`, and `proxyStatus`: the HTTP
+ * status of an answer that was not a node's.
  *
  * @typedef {{ code: string, message?: string, detail?: string, retry?: boolean, retry_after_ms?: number,
- *   limit?: string, reasonCode?: string, isDowngrade?: boolean }} Fault
+ *   limit?: string, reasonCode?: string, isDowngrade?: boolean, status?: number, proxyStatus?: number }} Fault
  */
 
 export class Refusal extends Error {
@@ -28,6 +31,7 @@ export class Refusal extends Error {
     this.code = /** @type {Codes} */ (fault.code);
     this.reasonCode = /** @type {ReasonCode | undefined} */ (fault.reasonCode);
     this.limit = fault.limit;
+    this.proxyStatus = fault.proxyStatus;
     this.retry = !!fault.retry;
     this.retryAfterMs = fault.retry_after_ms;
     this.isDowngrade = !!fault.isDowngrade;
@@ -182,10 +186,10 @@ export class Nodes {
       try {
         left.throwIfAborted();
         const response = await fetch(url + path, { ...options, method, headers, body, signal: end.signal });
-        const isJson = /json$/.test(response.headers.get("content-type") ?? "");
-        const answer = await (isJson ? response.json() : response.text());
-        if (response.ok) return answer;
-        fault = { code: "unavailable", ...answer };
+        const found = await judgeAnswer(response);
+        const isJson = /json(;|$)/.test(response.headers.get("content-type") ?? "");
+        if (!found) return await (isJson ? response.json() : response.text());
+        fault = found;
       } catch {
         // JavaScript does not tell these two causes apart.
         const message = `${url} cannot be reached, or its setting \`[http] cors_origins\` lacks this page`;

@@ -5,6 +5,7 @@
 export { allMessages, sendOnce } from "./archive.js";
 export { openChat } from "./chat.js";
 export { openConnection } from "./connection.js";
+export { judgeAnswer } from "./answers.js";
 export { race } from "./dial/race.js";
 export { Nodes, Refusal } from "./http.js";
 export { live } from "./live.js";
@@ -29,6 +30,7 @@ export { sendReport } from "./report.js";
 export { notify } from "./seal.js";
 export { asciiDigits, fold, hasAll, search, wordsOf } from "./search.js";
 export { withLabel } from "./sign-in.js";
+export { withLock } from "./storage/web-lock.js";
 export { isQuiet, totalUnread } from "./views/conversation-list.js";
 export { mayPin } from "./views/pins.js";
 export { findMessages, firstMessageFrom } from "./views/query.js";

@@ -1,7 +1,6 @@
 // Leader tab: the tab that has the socket. It receives events, stores them, and sends the messages of all tabs.
 
 import { Wire } from "./connection.js";
-import { repeatDeletions } from "./deletion-actions.js";
 import { dropOrphanedEdits } from "./edit-drafts.js";
 import { mayErase, orderIn } from "./erasure.js";
 import { UNBROKEN_LOG } from "./group-readers.js";
@@ -12,8 +11,10 @@ import { migrate } from "./messages/migration.js";
 import { touchedBy } from "./messages/notices.js";
 import { Purger } from "./messages/purger.js";
 import { canAddress } from "./model/addressees.js";
-import { withoutContentFields } from "./model/content-fields.js";
-import { UNSENT, attachmentOf, isChange, isSilent, isUnencrypted } from "./model/row.js";
+import { attachmentOf, isSilent } from "./model/row.js";
+import { Dispatcher } from "./outbox/dispatcher.js";
+import { confirmedReports } from "./outbox/read-reports.js";
+import { retryDeletions } from "./outbox/rows.js";
 import { isLatePress } from "./presses.js";
 import { CatchUp, SHORT_BACKLOG } from "./sources/catch-up.js";
 import { beginEra } from "./sources/eras.js";
@@ -22,23 +23,21 @@ import { ListCompletion } from "./sources/list-completion.js";
 import { loadConversations } from "./sources/node-list.js";
 import { TimerKeeper } from "./timer-keeper.js";
 
-/** @import { Conv } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { Row } from "./model/row.js" */
-/** @import { Effect, Fault, Frame, SendRequest } from "./rules/effects.js" */
+/** @import { Effect, Fault, Frame } from "./rules/effects.js" */
 /** @import { Change, Data, OutboxRow } from "./storage/data.js" */
 /**
  * Part of the chat that this module uses.
  *
- * @typedef {Pick<Client, "call" | "data" | "emit" | "enqueue" | "history" | "leader" | "link" | "messages" | "name"
+ * @typedef {Pick<Client, "call" | "data" | "emit" | "history" | "leader" | "link" | "messages" | "name"
  *   | "nodes" | "options" | "post" | "replaced" | "requestFromLeader" | "requestWithRetry" | "requests" | "revoked"
- *   | "session" | "share" | "signedIn" | "signedOut" | "storageState" | "tables" | "talk" | "talks" | "unseal"
- *   | "user">} Host
+ *   | "session" | "share" | "signedIn" | "signedOut" | "storageState" | "tables" | "tabs" | "talk" | "talks"
+ *   | "unseal" | "user">} Host
  */
 
 /** Pause after an end that needs no login, but that another attempt would probably repeat. All times are in milliseconds. */
 const LONG_PAUSE = 30_000;
-const DAY = 86_400_000;
 /** Interval for the check whether the token ends soon. */
 const RENEW_EVERY = 60_000;
 /** Age of a message that is still worth a notification. */
@@ -58,8 +57,8 @@ export class Leader {
   #wire;
   /** @type {Frame[]} */
   #queue = [];
-  /** Messages that wait for the missed events, by `cid`, with the timer of their conversation before these. @type {Map<string, number | undefined>} */
-  #held = new Map();
+  /** @type {Dispatcher} */
+  dispatcher;
   /** Keeps the messages for bots in their order. */
   #passing = Promise.resolve();
   /** Set while a long backlog arrives. @type {CatchUp | undefined} */
@@ -101,6 +100,17 @@ export class Leader {
     this.#data = chat.data;
     this.#timers = new TimerKeeper(chat);
     const { signal } = this.#end;
+    this.dispatcher = new Dispatcher(
+      chat,
+      {
+        upload: async (cid, options) => (await import("./media/send.js")).upload(chat, cid, options),
+        encrypt: async (row) => (await import("./seal.js")).encrypt(chat, row),
+        isObsolete: ({ kind, at }) => isLatePress(kind, at),
+        held: ({ conv }) => this.catchUp?.want(conv),
+        accepted: (row, mid) => this.#passToBots(row, mid),
+      },
+      signal,
+    );
     this.#listCompletion = new ListCompletion(chat, signal);
     this.purger = new Purger(chat.messages, chat.data, (rows) => this.#forgetCopies(rows), signal);
     migrate(chat.messages, chat.data, signal).catch((error) =>
@@ -122,28 +132,23 @@ export class Leader {
     if (this.#storing) await Promise.allSettled([this.#storing]);
     if (this.#isOver || this.#isLost || !session) return;
     this.#wire = new Wire(session, { ...options, resume: this.#data.position }, (effect) => this.#handleEffect(effect));
-    this.#reviewClearText();
-    for (const row of this.#data.tables.outbox.values()) this.submit(row);
-  }
-
-  /** Gives unsent clear text to the encryption again: its conversation may have become encrypted since. */
-  #reviewClearText() {
-    const isClear = (/** @type {OutboxRow} */ { sealed, kind, body }) =>
-      sealed && sealed.kind === kind && sealed.body === body;
-    // The user has agreed to send the marked ones as they are.
-    const rows = [...this.#data.tables.outbox.values()].filter(
-      (row) => isClear(row) && !row.mid && !isUnencrypted(row),
-    );
-    if (rows.length) void this.#data.commit(rows.map(({ sealed, ...row }) => ({ table: "outbox", key: row.cid, row })));
+    this.dispatcher.attach(this.#wire);
   }
 
   /** Follows the writes of all tabs. @param {Change[]} changes */
   changed(changes) {
+    this.dispatcher.changed(changes);
     if (changes.some(({ row }) => row?.mid && attachmentOf(row)) || this.#fileKeeper)
       this.#keepFiles((keeper) => keeper.changed(changes));
-    if (changes.some(({ table, row }) => row && (table === "purges" || table === "edits" || row.refusal)))
+    if (changes.some(({ table, row }) => row && (table === "purges" || table === "edits")))
       queueMicrotask(() => this.cleanUp());
     if (this.#chat.link.value.state === "live") this.#listCompletion.check(touchedBy(changes).keys());
+  }
+
+  /** All stored data was read again. */
+  reloaded() {
+    this.dispatcher.reloaded();
+    this.cleanUp();
   }
 
   /** @param {(keeper: import("./file-keeper.js").FileKeeper) => void} use */
@@ -156,19 +161,9 @@ export class Leader {
     void this.#fileKeeper.then((keeper) => keeper && use(keeper));
   }
 
-  /** Removes deleted and erased messages, and refused changes: the user sees no row from which to send these again. */
+  /** Removes deleted and erased messages. */
   cleanUp() {
     if (this.#isOver) return;
-    const refused = [...this.#data.tables.outbox.values()].filter((row) => row.refusal && isChange(row));
-    for (const { cid, conv, sealed, kind, reply_to: mid, body } of refused) {
-      if (sealed) this.#chat.emit("discarded", sealed.body);
-      // The text of an edit returns to the draft.
-      const draft =
-        kind === ".edit" && !this.#data.tables.edits.has(conv)
-          ? [{ table: "edits", key: conv, row: { mid, body } }]
-          : [];
-      void this.#data.commit([{ table: "outbox", key: cid, conv }, ...draft], this.#end.signal);
-    }
     dropOrphanedEdits(this.#chat.messages, this.#data, this.#end.signal).catch((error) =>
       console.warn("rookery: cannot remove the edits of deleted messages:", error),
     );
@@ -204,6 +199,7 @@ export class Leader {
   #hangUp() {
     const wire = this.#wire;
     this.#wire = undefined;
+    this.dispatcher.detach();
     this.#endCatchUp();
     clearTimeout(this.#startTimer);
     clearTimeout(this.#tokenTimer);
@@ -218,116 +214,40 @@ export class Leader {
 
   /** The cause for which a deletion could not be sent may be gone. */
   repeatDeletions() {
-    repeatDeletions(this.#chat);
+    retryDeletions(this.#chat);
   }
 
-  /** Handles a request of any tab. @param {string} op @param {any} d @param {boolean} [isRepeatable] */
+  /** Handles a request of any tab. @param {string} op @param {any} d @param {boolean} [isRepeatable] @returns {Promise<any>} */
   async request(op, d, isRepeatable) {
     const wire = this.#wire;
     // A timer that is late means that the browser has frozen this tab.
     if (op === "delay") return wire?.delay ?? 0;
-    // False if a node may have the message already.
-    if (op === "withdraw") return (wire?.rules.withdraw(d) ?? true) || this.#held.delete(d);
+    if (op === "withdrawn") return this.dispatcher.confirmWithdrawal(d.cid);
+    if (op === "withdraw") return this.dispatcher.withdrawUnsent(d);
     if (!wire) throw offline();
     return wire.request(op, d, isRepeatable);
   }
 
-  /** Sends a row of the outbox. @param {OutboxRow} row */
-  submit({ conv, cid, read, seq, refusal, at, from, key, mid, sealed, progress, bots, ...content }) {
-    const wire = this.#wire;
-    if (!wire || refusal || seq < UNSENT) return;
-    if (read !== undefined) return this.#report(wire, conv, cid, read);
-    const change = (/** @type {Partial<Row>} */ changes) => {
-      const row = this.#data.tables.outbox.get(cid);
-      // The event `sent` may have confirmed the message before.
-      if (row && !this.#isOver) this.#data.commit([{ table: "outbox", key: cid, row: { ...row, ...changes } }]);
-    };
-    if (isLatePress(content.kind, at)) {
-      if (sealed) this.#chat.emit("discarded", sealed.body);
-      return void this.#data.commit([{ table: "outbox", key: cid, conv }]);
-    }
-    // The cluster knows a `cid` for 30 days. An older message could arrive twice.
-    if (at < Date.now() - 29 * DAY)
-      return change({
-        refusal: { code: "unavailable", reasonCode: "unsent_too_long", message: "not sent for a month" },
-      });
-    if (progress !== undefined) return import("./media/send.js").then((part) => part.upload(this.#chat, cid));
-    if (this.#chat.link.value.state !== "live" && !this.catchUp?.released.has(cid)) return this.#hold(conv, cid);
-    if (this.#chat.options.seal && !sealed)
-      return import("./seal.js").then((part) => part.close(this.#chat, cid, this));
-    wire.send(/** @type {SendRequest} */ ({ to: conv, cid, ...withoutContentFields(content), ...sealed })).then(
-      (ok) => {
-        change({ mid: ok.mid, seq: ok.seq, at: ok.at, era: this.#data.era });
-        if (sealed?.kind === "mls" && canAddress(conv, content))
-          this.#passToBots({ ...content, conv, cid, from, seq, at, bots }, ok.mid);
-      },
-      ({ fault }) => change({ refusal: fault }),
-    );
+  /** A row of the outbox is stored. */
+  submit() {
+    this.dispatcher.plan();
   }
 
   /** Gives a command or a reply in a group to the bots that cannot read it there. @param {OutboxRow} row @param {string} mid */
   #passToBots(row, mid) {
+    if (row.sealed?.kind !== "mls" || !canAddress(row.conv, row)) return;
     this.#passing = this.#passing
       .then(async () => (await import("./addressed-messages.js")).passOn(this.#chat, row, mid))
       .catch((error) => console.warn("rookery: cannot pass a message on to a bot:", error));
   }
 
-  /** Marks messages as read, and tells the nodes. @param {Wire} wire @param {Conv} conv @param {string} cid @param {number} seq */
-  #report(wire, conv, cid, seq) {
-    const { messages, requests } = this.#chat;
-    // A request counts as read only on this device, until it is accepted.
-    const isWithheld = requests.has(conv);
-    const isDone = () => isWithheld && requests.has(conv) && this.#data.tables.outbox.get(cid)?.read === seq;
-    messages
-      .ingest([{ type: "read", conv, seq }], {
-        signal: this.#end.signal,
-        more: () => (isDone() ? [{ table: "outbox", key: cid }] : []),
-      })
-      .catch((error) => console.warn("rookery: cannot mark messages as read:", error));
-    if (!isWithheld) wire.run((rules) => rules.read(conv, seq));
-  }
-
-  /** Keeps a message back until the missed messages of its conversation are known. @param {Conv} conv @param {string} cid */
-  #hold(conv, cid) {
-    if (!this.#held.has(cid)) this.#held.set(cid, this.#chat.messages.summary(conv).timer?.ttl_s);
-    this.catchUp?.want(conv);
-  }
-
-  /** Sends messages that were held. A timer that was set meanwhile holds for them. @param {string[]} cids */
-  #release(cids) {
-    const { outbox } = this.#data.tables;
-    for (const cid of cids) {
-      const before = this.#held.get(cid);
-      let row = outbox.get(cid);
-      if (!this.#held.delete(cid) || !row) continue;
-      const ttl = this.#chat.messages.summary(row.conv).timer?.ttl_s;
-      if (ttl && ttl !== before && !isSilent(row) && ttl < (row.ttl_s ?? Infinity)) {
-        // The encrypted content has the timer, too.
-        const { sealed } = row;
-        const isEncrypted = sealed?.kind === "mls";
-        if (isEncrypted) this.#chat.emit("discarded", sealed.body);
-        row = { ...row, ttl_s: ttl, ...(isEncrypted && { sealed: undefined }) };
-        this.#data.commit([{ table: "outbox", key: cid, row }]);
-      }
-      this.submit(row);
-    }
-  }
-
-  /** Returns the held messages of a conversation, and earlier ones that are being encrypted: none may overtake these. @param {Conv} conv */
-  #heldIn(conv) {
-    const cids = [...this.#data.tables.outbox.values()]
-      .filter((row) => row.conv === conv && !row.mid && !row.refusal && row.progress === undefined)
-      .map(({ cid }) => cid);
-    return cids.slice(0, cids.findLastIndex((cid) => this.#held.has(cid)) + 1);
-  }
-
   /** @param {number} head Newest event of the log. */
   #beginCatchUp(head) {
-    const { position, tables } = this.#data;
+    const waiting = this.dispatcher.connected();
+    const { position } = this.#data;
     if (!position || head - position.n <= SHORT_BACKLOG) return;
-    const outbox = { heldIn: this.#heldIn.bind(this), release: this.#release.bind(this) };
-    this.catchUp = new CatchUp(this.#chat, head, outbox, this.#end.signal);
-    for (const { conv, cid } of tables.outbox.values()) if (this.#held.has(cid)) this.catchUp.want(conv);
+    this.catchUp = new CatchUp(this.#chat, head, this.dispatcher, this.#end.signal);
+    for (const conv of waiting) this.catchUp.want(conv);
   }
 
   #endCatchUp() {
@@ -355,7 +275,7 @@ export class Leader {
     if (orderIn(frame)) return void (this.#order = orderIn(frame));
     // Calls go on while the numbered events wait for space.
     if (this.#chat.storageState.isBlocked && !frame.n && frame.ev !== "caught_up") return this.#chat.share({ frame });
-    this.#queue.push(frame);
+    this.#queue.push(this.dispatcher.complete(frame));
     this.#drain();
   }
 
@@ -363,6 +283,7 @@ export class Leader {
   #disconnected({ why, retryIn }) {
     // This tab has hung up itself.
     if (why.is === "asked") return;
+    this.dispatcher.disconnected();
     this.#endCatchUp();
     const { fault, code, reason } = /** @type {{ fault?: Fault, code?: number, reason?: string }} */ (why);
     if (retryIn === undefined) {
@@ -384,7 +305,7 @@ export class Leader {
       if ((code === 4304 && reason === REMOVED) || fault?.code === "gone") return this.#removed(refusal);
       if (code === 4303 || code === 4304) return this.#chat.revoked();
       // 4101: the application has no newer token.
-      if (code === 4101 || fault?.code.startsWith("un")) return this.#chat.signedOut(false, refusal);
+      if (code === 4101 || fault?.code === "unauthenticated") return this.#chat.signedOut(false, refusal);
       this.#startTimer = setTimeout(() => this.#start(), LONG_PAUSE);
     }
     // The rules go on only if the next attempt can succeed, for example with a new token.
@@ -460,12 +381,10 @@ export class Leader {
   #changesWith(n, arrived) {
     const data = this.#data;
     const { head, epoch } = this.#welcome;
-    const isReported = (/** @type {OutboxRow} */ { conv, read }) =>
-      read !== undefined && this.#wire?.rules.isReported(conv, read);
     // A new device without the conversation list gets the whole log.
     const older = this.#isListed || data.position ? undefined : head;
     return [
-      ...[...data.tables.outbox.values()].filter(isReported).map(({ cid }) => ({ table: "outbox", key: cid })),
+      ...confirmedReports(this.#chat, this.#wire),
       ...(this.#chat.options.stream ? streamChanges(data, arrived, older) : []),
       ...(n && !this.#isLost ? [{ table: "self", key: "position", row: { n, epoch } }] : []),
     ];
@@ -480,7 +399,7 @@ export class Leader {
     this.#endCatchUp();
     chat.share({ link: { state: "live", node: chat.link.value.node } });
     if (!this.#isListed) this.#loadList();
-    this.#release([...this.#held.keys()]);
+    this.dispatcher.caughtUp();
     this.#timers.checkAll();
     this.#listCompletion.checkAll();
     if (chat.options.keepFiles) setTimeout(() => this.#keepFiles((keeper) => keeper.checkAll()), FILES_AFTER);

@@ -4,6 +4,7 @@ import { Session } from "./connection.js";
 import { Refusal, offline } from "./http.js";
 import { EMPTY_INDEX } from "./messages/kind-index.js";
 import { newCid } from "./model/draft.js";
+import { changesSince } from "./outbox/withdrawals.js";
 import { lastUserOf, userOf } from "./sign-in.js";
 import { Data } from "./storage/data.js";
 import { indexedDbStore } from "./storage/indexed-db.js";
@@ -133,8 +134,9 @@ export class Lifecycle {
 
   /** Gives the messages that were written without a token to the tab with the socket. @param {Set<string>} older */
   #shareOfflineMessages(older) {
-    const rows = [...this.#chat.tables.outbox.values()].filter(({ cid }) => !older.has(cid));
-    if (rows.length) this.#chat.post({ changes: rows.map((row) => ({ table: "outbox", key: row.cid, row })) });
+    const changes = changesSince(this.#chat.data, older);
+    // Without an announcement, the notice counts as late: that tab may have read and sent these rows already.
+    if (changes.length) this.#chat.post({ written: Math.random(), changes });
   }
 
   /** Makes the next attempt of a failed start now. */
@@ -283,12 +285,14 @@ export class Lifecycle {
     const chat = this.#chat;
     const { store } = chat.options;
     if (store) return { data: await loadOwn(new Data(store, chat)) };
-    /** @type {Data} */
-    const data = new Data(
-      indexedDbStore(name, () => this.#checkStore(data)),
-      chat,
-      { side: new SideStore(name), locks: globalThis.navigator?.locks && new Locks(name) },
+    const database = indexedDbStore(
+      name,
+      () => this.#checkStore(data),
+      (failure) => chat.storageState.report(database, failure),
     );
+    const locks = globalThis.navigator?.locks && new Locks(name);
+    /** @type {Data} */
+    const data = new Data(database, chat, { side: new SideStore(name), locks });
     const loading = data.load();
     const timeout = new Promise((_, reject) => {
       AbortSignal.timeout(STORE_WAIT).onabort = reject;

@@ -1,8 +1,8 @@
 // Message actions: reactions, edits, polls, stars, settings, and second attempts after a refusal.
 
-import { withoutContentFields } from "./model/content-fields.js";
-import { newCid } from "./model/draft.js";
 import { changedStars } from "./model/settings.js";
+import { findRow, retry } from "./outbox/rows.js";
+import * as withdrawals from "./outbox/withdrawals.js";
 
 /** @import { ContentFields, Conversation, Message } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -11,7 +11,7 @@ import { changedStars } from "./model/settings.js";
 /**
  * Part of the chat that this module uses.
  *
- * @typedef {Pick<Client, "data" | "emit" | "enqueue" | "messages" | "name" | "nodes" | "options"
+ * @typedef {Pick<Client, "data" | "emit" | "messages" | "name" | "nodes" | "options"
  *   | "requestFromLeader" | "requestWithRetry" | "signedIn" | "storageState" | "tables" | "talk" | "user">} Host
  */
 
@@ -88,39 +88,17 @@ export async function completeStates(chat) {
   }
 }
 
-/** @param {Talk} talk @param {Message} message */
-function unsent({ chat }, { key }) {
-  return [...chat.tables.outbox.values()].find((row) => (row.key ?? row.cid) === key);
-}
-
 /** @param {Talk} talk @param {Message} message @param {{ unencrypted?: boolean }} [options] */
-export async function sendAgain(talk, message, { unencrypted } = {}) {
-  const { chat } = talk;
-  const old = unsent(talk, message);
-  if (!old?.refusal) return;
-  // The message is encrypted again, for the devices of today.
-  const isClear = unencrypted && old.refusal.isDowngrade;
-  const { refusal, cid, sealed, ...row } = isClear ? withoutContentFields(old) : old;
-  const { kind = "", body = "", client } = old;
-  if (isClear) Object.assign(row, { sealed: { kind, body }, client: { ...client, unencrypted } });
-  else if (client?.unencrypted) row.client = { ...client, unencrypted: undefined };
-  // The cluster may remember that it has refused the old `cid`.
-  await chat.enqueue({ ...row, key: message.key, cid: newCid(), at: Date.now() }, [{ table: "outbox", key: cid }]);
+export async function sendAgain({ chat, conv }, { key }, { unencrypted } = {}) {
+  const row = findRow(chat.data, conv, key);
+  if (row) await retry(chat, row, unencrypted);
 }
 
-/** @param {Talk} talk @param {Message} message */
-export async function discard(talk, message) {
-  const { chat, conv } = talk;
-  const row = unsent(talk, message);
-  if (!row) return false;
-  if (!row.refusal && row.progress === undefined) {
-    // Without an answer of the tab with the socket, the message may be on its way.
-    const isDone = await chat.requestFromLeader(["withdraw", row.cid], 1_000).catch(() => false);
-    if (isDone === false) return false;
-  }
-  await chat.data.commit([{ table: "outbox", key: row.cid, conv }]);
-  // The encryption keeps a copy of the text.
-  if (row.sealed) chat.emit("discarded", row.sealed.body);
-  if (row.progress !== undefined) (await import("./media/send.js")).dropContent(chat, row.key ?? row.cid);
-  return true;
+/** @param {Talk} talk @param {Pick<Message, "key"> & Partial<Message>} message */
+export async function discard({ chat, conv }, message) {
+  if (message.mid || !message.key) return false;
+  const hasFile = findRow(chat.data, conv, message.key)?.progress !== undefined;
+  const isNowhere = await withdrawals.discard(chat, conv, message);
+  if (hasFile) (await import("./media/send.js")).dropContent(chat, message.key);
+  return isNowhere;
 }

@@ -2,10 +2,10 @@
 //
 // The nodes know the user's contacts, so all devices agree. A device asks them before a conversation enters its list, and
 // stores the requests in the table `requests`. It asks about those again when it connects, and when the contacts change.
-// `Leader.submit` withholds their read receipts. `web/chat/requests/` has the screen.
+// `outbox/read-reports.js` withholds their read receipts. `web/chat/requests/` has the screen.
 
 import { Refusal } from "./http.js";
-import { UNSENT } from "./model/row.js";
+import { reportRead, unreportedRead } from "./outbox/rows.js";
 
 /** @import { Conv } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -14,8 +14,8 @@ import { UNSENT } from "./model/row.js";
 /**
  * Part of the chat that this module uses.
  *
- * @typedef {Pick<Client, "call" | "data" | "enqueue" | "leader" | "link" | "messages" | "options" | "privacy"
- *   | "tables" | "user">} Host
+ * @typedef {Pick<Client, "call" | "data" | "leader" | "link" | "messages" | "options" | "privacy"
+ *   | "share" | "tables" | "user">} Host
  */
 
 /** Maximum number of users in one call. */
@@ -130,9 +130,8 @@ export class Requests {
     const chat = this.#chat;
     if (!this.has(conv)) return;
     const changes = [{ table: "requests", key: conv, conv }];
-    const cid = `read ${conv}`;
-    const read = Math.max(chat.messages.summary(conv).readUpTo, chat.tables.outbox.get(cid)?.read ?? 0);
-    if (read) await chat.enqueue({ conv, cid, read, seq: UNSENT, at: Date.now(), from: "" }, changes);
+    const { readUpTo } = chat.messages.summary(conv);
+    if (readUpTo || unreportedRead(chat.data, conv)) await reportRead(chat, conv, readUpTo, changes);
     else await chat.data.commit(changes);
   }
 }

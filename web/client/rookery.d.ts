@@ -65,9 +65,15 @@ export interface ChatOptions {
   /**
    * With this option, the browser keeps each file as long as its message: sent ones at once, and received ones as soon as they
    * are loaded. The library loads them in the background, if this function agrees. It asks again later for refused ones, and never
-   * for those of message requests and blocked users. Default: a cache of opened files.
+   * for those of message requests and blocked users. A failed write stops this for the life of the page. Default: a cache of opened files.
    */
   keepFiles?(file: MediaFile): boolean | Promise<boolean>;
+  /**
+   * Whether the messages of a conversation keep the order of writing: later ones then wait for the upload of a file. They overtake
+   * it if it is refused, has more than 5 MB after shrinking, or makes no progress for 30 seconds while the socket works. Silent
+   * kinds, calls and urgent messages never wait. Default: false.
+   */
+  keepOrder?: boolean;
   /** Compresses each video of `sendFile` before its upload. The library itself has no codecs. */
   compressVideo?: CompressVideo;
   /**
@@ -114,6 +120,7 @@ export type StorageState =
   | "ok"
   | "full" //    messages wait until there is space: none is lost or acknowledged
   | "failing" // the same, but the store refuses writes for another reason
+  | "blocked" // the same, because another tab has kept the store for five seconds
   | "evicted"; // the browser has deleted messages and keys, so a login is needed
 
 export interface Chat {
@@ -188,7 +195,8 @@ export interface Chat {
   on(event: "delayed", listener: (conv: Conv, refusal: Refusal) => void): () => void;
   /**
    * `undone`: an edit, a reaction, a vote, a pin or a setting was refused, and is undone. The tab that has made the change gets a
-   * rejected promise instead, unless it was reloaded since.
+   * rejected promise instead, unless it was reloaded since. With the `reasonCode` `already_sent`, all tabs learn that a discarded
+   * message had reached a node, and can no longer be erased. It then stands in the conversation again.
    */
   on(event: "undone", listener: (conv: Conv, refusal: Refusal) => void): () => void;
   /** `other`: an event unknown to this version, or the refusal of a request that expects no answer. */
@@ -299,7 +307,7 @@ export interface Talk {
   /**
    * Sends a file. The message appears at once, with its `progress`. The file is compressed and encrypted on this device,
    * and uploaded. An interrupted upload continues, also after a restart of the browser. `discard` cancels it. Later
-   * messages do not wait for the file. Given a message with a file, forwards the file without another upload.
+   * messages wait for the file only with `keepOrder`. Given a message with a file, forwards the file without another upload.
    */
   sendFile(file: Blob | Message, options?: FileOptions): Promise<Message>;
   /**
@@ -307,7 +315,10 @@ export interface Talk {
    * Ask the user first.
    */
   again(message: Message, options?: { unencrypted?: boolean }): void;
-  /** Deletes a message that was refused, or that was not yet sent to any node. False if it is too late. */
+  /**
+   * Deletes a waiting or refused message. Resolves with true if no node will ever have it. Otherwise the client erases it for
+   * everyone if it turns up. Does nothing, and resolves with false, for a message that has its `mid`.
+   */
   discard(message: Message): Promise<boolean>;
 
   /** Sets the user's reaction to a message; an empty text takes it back. */
@@ -691,6 +702,8 @@ export class Refusal extends Error {
   readonly reasonCode?: ReasonCode;
   /** Name of the limit that was reached, such as `stored_bytes`. */
   readonly limit?: string;
+  /** HTTP status of an answer that came from a proxy or a captive portal, and not from a node. */
+  readonly proxyStatus?: number;
   /** Whether a retry can help, and after how long. */
   readonly retry: boolean;
   readonly retryAfterMs?: number;
@@ -704,12 +717,14 @@ export class Refusal extends Error {
 export type ReasonCode =
   | "offline"
   | "unreachable" // a call has reached no node
+  | "proxy_refused" // a proxy refuses the request for its size, or has refused it for a minute: see `proxyStatus`
   | "closed" // by `Chat.close`
   | "session_ended"
   | "logged_out" // the token was revoked
   | "no_storage"
   | "unsent_messages" // `signOut` would lose messages
   | "unsent_too_long"
+  | "already_sent" // a discarded message has arrived, and can no longer be erased
   | "not_fetched" // the message has expired before any device has fetched it
   | "insecure_page"
   | "no_media_service"

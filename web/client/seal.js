@@ -4,16 +4,19 @@
 
 import { CONTENT_FIELDS, contentFieldsIn, withoutContentFields } from "./model/content-fields.js";
 import { DELETE } from "./model/deletion.js";
+import { move } from "./outbox/rows.js";
+import { stageOf } from "./outbox/stages.js";
 
-/** @import { Events } from "./rookery.js" */
+/** @import { Events, Seal } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
 /** @import { Row } from "./model/row.js" */
+/** @import { Event } from "./outbox/stages.js" */
 /** @import { Frame } from "./rules/effects.js" */
 /** @import { OutboxRow } from "./storage/data.js" */
 /**
  * Part of the chat that this module uses.
  *
- * @typedef {Pick<Client, "data" | "emit" | "leader" | "link" | "messages" | "options" | "user">} Host
+ * @typedef {Pick<Client, "data" | "emit" | "leader" | "link" | "messages" | "options" | "share" | "user">} Host
  */
 /** Event of the log with its data, or a message of the history without `ev`. @typedef {{ entry: Row | Frame, ev?: string, row: any }} Item */
 
@@ -29,77 +32,50 @@ const SEALED_FIELDS = [...CONTENT_FIELDS, "e", "unknown", "change"];
 /** Age from which an erased message that this device has never had can be a story: a day, less the difference of clocks. */
 const STORY_OVER = 23 * 3_600_000;
 
-/**
- * Last encryption of each conversation of a chat. Its messages are encrypted one after another.
- *
- * @type {WeakMap<Host, Map<string | undefined, Promise<unknown>>>}
- */
+/** Encrypts a message of the outbox. Undefined if the end of the chat has interrupted this. @param {Host} chat @param {OutboxRow} row @returns {Promise<Event | undefined>} */
+export async function encrypt(chat, row) {
+  const { data, options } = chat;
+  const { conv, cid, kind = "", body = "" } = row;
+  try {
+    const closed = await /** @type {Seal} */ (options.seal).close(conv, { kind, body, ...contentFieldsIn(row) }, cid);
+    // Also an unchanged content is stored: the retries of this connection must repeat it.
+    return {
+      is: "ready",
+      sealed: withoutContentFields(closed),
+      isClear: CONTENT_FIELDS.some((name) => name in closed),
+    };
+  } catch (error) {
+    if (!chat.leader || chat.data !== data) return;
+    const { message: reason = error, reasonCode = "not_encrypted", isDowngrade, limit, proxyStatus } = Object(error);
+    const message = `the message was not encrypted: ${reason}`;
+    return { is: "refused", fault: { code: "unavailable", reasonCode, message, isDowngrade, limit, proxyStatus } };
+  }
+}
+
+/** Last call of `close` for each conversation of a chat. @type {WeakMap<Host, Map<string | undefined, Promise<unknown>>>} */
 const turns = new WeakMap();
 
 /**
- * Encrypts a message of the outbox, stores the result, and submits it. The caller imports this file for each message, and
- * browsers finish these imports in any order. So each call takes the oldest message that is not encrypted.
+ * Encrypts and submits a message for an open page of 0.5.0 or before. That page imports this file for each message, and browsers
+ * finish these imports in any order. So each call takes the oldest message that is not encrypted.
  *
  * @param {Host} chat @param {string} cid @param {{ submit(row: OutboxRow): void }} leader
  */
 export function close(chat, cid, leader) {
-  const conv = chat.data.tables.outbox.get(cid)?.conv;
+  const { outbox } = chat.data.tables;
+  const conv = outbox.get(cid)?.conv;
+  const waits = (/** @type {OutboxRow} */ row) =>
+    row.conv === conv && !row.sealed && ["waiting", "maybe-sent"].includes(stageOf(row));
+  const next = async () => {
+    // An earlier turn can have encrypted this message, and given it to an earlier leader.
+    const own = outbox.get(cid);
+    if (own?.sealed) leader.submit(own);
+    const row = [...outbox.values()].find(waits);
+    const event = row && (await encrypt(chat, row));
+    if (event) await move(chat, row.cid, event);
+  };
   const previous = turns.get(chat) ?? new Map();
-  turns.set(chat, previous);
-  /** @type {Promise<unknown>} */
-  const last = previous.get(conv) ?? Promise.resolve();
-  previous.set(
-    conv,
-    last.then(async () => {
-      // An earlier turn can have encrypted this message, and given it to an earlier leader.
-      const own = chat.data.tables.outbox.get(cid);
-      if (own?.sealed) leader.submit(own);
-      const next = oldest(chat, conv) ?? (own?.sealed ? undefined : cid);
-      const row = next && (await encrypt(chat, next));
-      if (row) leader.submit(row);
-    }),
-  );
-}
-
-/** Returns the oldest message of a conversation that waits for its encryption. @param {Host} chat @param {string} [conv] */
-function oldest({ data }, conv) {
-  const waits = (/** @type {OutboxRow} */ { conv: other, sealed, refusal, read, progress, mid }) =>
-    other === conv && !sealed && !refusal && read === undefined && progress === undefined && !mid;
-  return [...data.tables.outbox.values()].find(waits)?.cid;
-}
-
-/** Returns the row to send, if the user has not withdrawn it. @param {Host} chat @param {string} cid */
-async function encrypt(chat, cid) {
-  const {
-    options: { seal },
-    data,
-  } = chat;
-  const { outbox } = data.tables;
-  const wanted = outbox.get(cid);
-  // After a new login, a message can be submitted again while it waits here.
-  if (!seal || !wanted || wanted.sealed) return wanted;
-  /** @type {Partial<OutboxRow>} */
-  let result;
-  let isClear = false;
-  try {
-    const { conv, kind = "", body = "" } = wanted;
-    const closed = await seal.close(conv, { kind, body, ...contentFieldsIn(wanted) }, cid);
-    isClear = CONTENT_FIELDS.some((name) => name in closed);
-    result = { sealed: withoutContentFields(closed) };
-  } catch (error) {
-    // The end of the chat has interrupted the encryption. The next start repeats it.
-    if (!chat.leader || chat.data !== data) return;
-    const { message: reason = error, reasonCode = "not_encrypted", isDowngrade, limit } = Object(error);
-    const message = `the message was not encrypted: ${reason}`;
-    result = { refusal: { code: "unavailable", reasonCode, message, isDowngrade, limit } };
-  }
-  const row = outbox.get(cid);
-  if (!row) return;
-  // A message that stays clear text goes without its content fields.
-  const next = { ...(isClear ? withoutContentFields(row) : row), ...result };
-  // Also an unchanged content: the retries of this connection must repeat it.
-  await data.commit([{ table: "outbox", key: cid, row: next }]);
-  return next;
+  turns.set(chat, previous.set(conv, Promise.resolve(previous.get(conv)).then(next)));
 }
 
 /**

@@ -2,6 +2,8 @@
 
 import { offline } from "./http.js";
 import { Answers } from "./live.js";
+import { whileFrozen } from "./storage/freeze.js";
+import { acquireLock } from "./storage/web-lock.js";
 
 /** @import { Client } from "./chat.js" */
 /** @import { Frame } from "./rules/effects.js" */
@@ -9,7 +11,7 @@ import { Answers } from "./live.js";
 /**
  * Part of the chat that this module uses.
  *
- * @typedef {Pick<Client, "handleNotice" | "lead" | "leader" | "reload" | "replaced">} Host
+ * @typedef {Pick<Client, "data" | "handleNotice" | "lead" | "leader" | "reload" | "replaced">} Host
  */
 
 /**
@@ -17,11 +19,12 @@ import { Answers } from "./live.js";
  * comes with its `changes`.
  *
  * @typedef {{ writing?: number, written?: number, changes?: Change[], frame?: Frame, link?: any, isNew?: boolean, isEnd?: boolean, isReload?: boolean, claim?: boolean,
- *   delayed?: { conv: string, fault: import("./http.js").Fault }, story?: object, nodes?: { urls: string[], silent: string[] },
- *   opened?: import("./rookery.js").Conv, storage?: { failure?: "full" | "failing" }, ask?: number,
+ *   delayed?: ConvFault, undone?: ConvFault, story?: object, nodes?: { urls: string[], silent: string[] },
+ *   opened?: import("./rookery.js").Conv, storage?: { failure?: import("./storage/write-queue.js").Failure }, ask?: number,
  *   request?: Request, answer?: number, ok?: unknown, err?: any }} Notice
  */
 
+/** @typedef {{ conv: string, fault: import("./http.js").Fault }} ConvFault */
 /** Request for the tab with the socket. @typedef {[op: string, d?: unknown, isRepeatable?: boolean]} Request */
 
 /** Interval in which a visible tab checks that the tab with the socket is not frozen. All times are in milliseconds. */
@@ -37,9 +40,11 @@ export class Tabs {
   #chat;
   #channel;
   #answers = new Answers();
-  #abort = new AbortController();
+  #isClosed = false;
+  /** Ends the wait for the socket's lock, or releases it. */
+  #endClaim = () => {};
   #timer;
-  /** Announced writes of other tabs. @type {Map<number, ReturnType<typeof setTimeout>>} */
+  /** Announced writes of other tabs, with `outboxLoads` at that time. @type {Map<number, { timer: ReturnType<typeof setTimeout>, loads: number }>} */
   #writes = new Map();
   isLeader = false;
 
@@ -61,14 +66,13 @@ export class Tabs {
         );
         this.post({ answer: notice.ask, ...result });
       } else if (notice.answer) this.#answers.settle(notice.answer, notice);
-      else if (notice.writing)
-        this.#writes.set(
-          notice.writing,
-          setTimeout(() => this.#missed(notice.writing), NOTICE_WAIT),
-        );
-      else {
+      else if (notice.writing) {
+        const timer = setTimeout(() => this.#missed(notice.writing), NOTICE_WAIT);
+        this.#writes.set(notice.writing, { timer, loads: chat.data.outboxLoads });
+      } else {
+        const isLate = !!notice.written && this.#writes.get(notice.written)?.loads !== chat.data.outboxLoads;
         this.#forget(notice.written);
-        chat.handleNotice(notice);
+        chat.handleNotice(notice, isLate);
       }
     };
     this.#timer = setInterval(() => this.#check(), CHECK_EVERY);
@@ -76,7 +80,7 @@ export class Tabs {
   }
 
   #forget(id = 0) {
-    clearTimeout(this.#writes.get(id));
+    clearTimeout(this.#writes.get(id)?.timer);
     this.#writes.delete(id);
   }
 
@@ -88,38 +92,40 @@ export class Tabs {
 
   /** @param {Notice} notice */
   post(notice) {
-    if (!this.#abort.signal.aborted) this.#channel.postMessage(notice);
+    if (!this.#isClosed) this.#channel.postMessage(notice);
   }
 
   /** Waits for the socket, or takes it from another tab. */
   async claim(steal = false) {
-    const { locks } = navigator;
-    if (!locks) {
+    if (this.isLeader || this.#isClosed) return;
+    if (!navigator.locks) {
       // The newest tab has the socket.
       this.post({ claim: true });
       return this.#lead();
     }
-    const options = steal ? { steal } : { signal: this.#abort.signal };
-    await locks
-      .request(this.#channel.name, options, () => {
-        this.#lead();
-        return new Promise((resolve) => {
-          this.#abort.signal.onabort = resolve;
-        });
-      })
-      .catch(() => {
-        // The request rejects when this tab closes or loses the lock. The next lines handle the loss.
-      });
-    // Another tab has taken the lock, because this one was frozen.
-    if (this.isLeader && !this.#abort.signal.aborted) {
-      this.isLeader = false;
-      this.#chat.lead(false);
-      this.claim();
-    }
+    this.#endClaim();
+    const waiting = new AbortController();
+    this.#endClaim = () => waiting.abort();
+    const lock = await acquireLock(this.#channel.name, { signal: waiting.signal, steal }).catch(() => {
+      // This tab has closed, or has made another claim.
+    });
+    if (!lock || waiting.signal.aborted) return lock?.release();
+    if (lock.lost.aborted) return this.#resign();
+    this.#endClaim = lock.release;
+    lock.lost.addEventListener("abort", () => this.#resign());
+    this.#lead();
+  }
+
+  /** The browser is freezing this tab, or another one has taken the lock. */
+  #resign() {
+    if (this.#isClosed) return;
+    this.isLeader = false;
+    this.#chat.lead(false);
+    if (whileFrozen()) this.#chat.handleNotice({ link: { state: "connecting" } });
+    void this.claim();
   }
 
   #lead() {
-    if (this.isLeader || this.#abort.signal.aborted) return;
     this.isLeader = true;
     this.#chat.lead(true);
   }
@@ -142,11 +148,12 @@ export class Tabs {
     if (this.isLeader || globalThis.document?.hidden || !navigator.locks) return;
     // A missing answer counts as a frozen tab.
     const delay = await this.request(["delay"], ANSWER_WAIT).catch(() => Infinity);
-    if (delay > FROZEN_AFTER && !this.isLeader && !this.#abort.signal.aborted) this.claim(true);
+    if (delay > FROZEN_AFTER) void this.claim(true);
   }
 
   close() {
-    this.#abort.abort();
+    this.#isClosed = true;
+    this.#endClaim();
     this.#channel.close();
     clearInterval(this.#timer);
     for (const id of this.#writes.keys()) this.#forget(id);

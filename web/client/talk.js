@@ -7,8 +7,11 @@ import { live } from "./live.js";
 import { canAddress } from "./model/addressees.js";
 import { contentFieldsIn } from "./model/content-fields.js";
 import { sendRequestOf } from "./model/draft.js";
-import { UNSENT, isSilent } from "./model/row.js";
+import { isSilent } from "./model/row.js";
 import { TIMER, isTtl, replaces, timerIn } from "./model/timer.js";
+import { isWithdrawalChange } from "./model/withdrawal.js";
+import { waitsForFiles } from "./outbox/order.js";
+import { remove, reportRead, unreportedRead } from "./outbox/rows.js";
 import { press } from "./presses.js";
 import { MessageList } from "./views/message-list.js";
 import { Pins } from "./views/pins.js";
@@ -25,9 +28,9 @@ import { PAGE } from "./views/timeline.js";
 /**
  * Part of the chat that this module uses.
  *
- * @typedef {Pick<Client, "call" | "data" | "emit" | "enqueue" | "failure" | "history" | "leader" | "link" | "list"
+ * @typedef {Pick<Client, "call" | "data" | "emit" | "failure" | "history" | "leader" | "link" | "list"
  *   | "messages" | "name" | "nodes" | "notify" | "on" | "options" | "ready" | "requestFromLeader" | "requestWithRetry"
- *   | "requests" | "send" | "share" | "signedIn" | "storageState" | "tables" | "talk" | "talks" | "user">} Host
+ *   | "requests" | "send" | "share" | "signedIn" | "storageState" | "tables" | "tabs" | "talk" | "talks" | "user">} Host
  */
 
 /** Time after which a typing user counts as stopped. All times are in milliseconds. */
@@ -46,6 +49,8 @@ export class Talk {
   #typingTimer;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #draftTimer;
+  /** With `keepOrder`: end of the last file that has not reached the outbox yet. @type {Promise<unknown> | undefined} */
+  #lateFile;
   #projector;
   /** @type {Pins} */
   #pins;
@@ -130,10 +135,9 @@ export class Talk {
     if (!touched && changes.every(({ table }) => table === "drafts" || table === "edits")) return;
     this.#pins.changed(touched, changes);
     if (this.timer.isWatched) this.#showTimer();
-    this.view.changed(
-      touched,
-      touched?.isWhole || changes.some(({ key }) => key === "clockAhead" || key === "blocked"),
-    );
+    const affectsAll = (/** @type {Change} */ change) =>
+      change.key === "clockAhead" || change.key === "blocked" || isWithdrawalChange(change);
+    this.view.changed(touched, touched?.isWhole || changes.some(affectsAll));
   }
 
   /** Another user is typing, or has stopped. @param {string} user @param {boolean} on */
@@ -166,19 +170,44 @@ export class Talk {
     return this.post(text);
   }
 
-  /** @param {string | Draft} draft @param {object} [more] Further fields of the stored row. */
+  /** @param {string | Draft} draft @param {{ cid?: string, key?: string, progress?: number }} [more] Further fields of the stored row. */
   post(draft, more) {
+    if (!this.#lateFile || !waitsForFiles(Object(draft))) return this.#post(draft, more);
+    const sent = this.#postInTurn(async () => [draft, more]);
+    // As for each message, a caller may ignore this promise.
+    void Promise.allSettled([sent]);
+    return sent;
+  }
+
+  /** @param {Parameters<Talk["post"]>} given @returns {Promise<Message>} */
+  #post(...[draft, more]) {
     const fields = this.chat.options.seal && contentFieldsIn(Object(draft));
     const request = sendRequestOf(this.conv, draft);
     // Only a bot that the author could see may get the message.
     const show = (/** @type {object} */ bots) => Object.assign(request, { bots });
     if (canAddress(this.conv, request)) this.chat.emit("writing-to-bots", this.conv, show);
-    return this.chat.send({ ...request, ...fields, ...more });
+    return this.chat.send({ ...request, ...fields, ...more }, !!more?.cid);
   }
 
-  /** @param {Blob | Message} file @param {FileOptions} [options] @returns {Promise<Message>} */
+  /** Posts a message whose draft takes some time. With `keepOrder`, later ones wait for it. @param {() => Promise<Parameters<Talk["post"]>>} compose */
+  async #postInTurn(compose) {
+    const posted = Promise.resolve(this.#lateFile).then(async () => [this.#post(...(await compose()))]);
+    const turn = Promise.allSettled([posted]).then(() => {
+      if (this.#lateFile === turn) this.#lateFile = undefined;
+    });
+    if (this.chat.options.keepOrder) this.#lateFile = turn;
+    return (await posted)[0];
+  }
+
+  /** @param {Blob | Message} file @param {FileOptions} [options] */
   sendFile(file, options) {
-    return this.#queued(async () => (await import("./media/send.js")).sendFile(this, file, options));
+    return this.sendLateFile(async () => [file, options]);
+  }
+
+  /** Gives a file its place before it is complete, such as a recording. @param {() => Promise<Parameters<Talk["sendFile"]>>} complete @returns {Promise<Message>} */
+  sendLateFile(complete) {
+    const compose = async () => (await import("./media/send.js")).draftOfFile(this.chat, ...(await complete()));
+    return this.#queued(() => this.#postInTurn(compose));
   }
 
   /** @param {string} question @param {readonly string[]} options @param {boolean} [many] */
@@ -276,7 +305,7 @@ export class Talk {
       await this.chat.send(request);
     } catch (error) {
       // The user sees no row from which to send it again. After the end of the chat, the next start sends it.
-      if (!this.chat.failure) await this.chat.data.commit([{ table: "outbox", key: request.cid, conv: this.conv }]);
+      if (!this.chat.failure) await remove(this.chat, { cid: request.cid, conv: this.conv });
       throw error;
     }
   }
@@ -289,11 +318,8 @@ export class Talk {
   read(upTo) {
     const { received, readUpTo, pastUnread } = this.summary;
     const seq = upTo ? this.view.seqReadAt(upTo) : received;
-    const cid = `read ${this.conv}`;
-    const reported = Math.max(readUpTo, this.chat.tables.outbox.get(cid)?.read ?? 0);
-    if (seq > reported || pastUnread) {
-      this.chat.enqueue({ conv: this.conv, cid, read: Math.max(seq, reported), seq: UNSENT, at: Date.now(), from: "" });
-    }
+    const reported = Math.max(readUpTo, unreportedRead(this.chat.data, this.conv));
+    if (seq > reported || pastUnread) void reportRead(this.chat, this.conv, Math.max(seq, reported));
   }
 
   /** @param {string} text */

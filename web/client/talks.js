@@ -15,10 +15,10 @@ import { isQuiet } from "./views/conversation-list.js";
 /**
  * Part of the chat that this module uses.
  *
- * @typedef {Pick<Client, "call" | "conversations" | "data" | "emit" | "enqueue" | "failure" | "history" | "leader"
+ * @typedef {Pick<Client, "call" | "conversations" | "data" | "emit" | "failure" | "history" | "leader"
  *   | "link" | "list" | "messages" | "name" | "nodes" | "notify" | "on" | "options" | "people" | "ready"
  *   | "requestFromLeader" | "requestWithRetry" | "requests" | "send" | "share" | "signedIn" | "storageState"
- *   | "tables" | "talk" | "talks" | "user">} Host
+ *   | "tables" | "tabs" | "talk" | "talks" | "user">} Host
  */
 
 /** Time in which any tab or device can mark a message as read, so that no notification is needed. In milliseconds. */

@@ -15,13 +15,16 @@ const NO_CHAT_STORE = "the stored keys belong to a device whose data is missing:
  * @param {ChatPort} chat @param {string} name Name of the browser's database. @param {Store} [given] Store of the application.
  * @returns {{ store: Store, sharedAs?: string }}
  */
-export function keyStoreOf({ data, options }, name, given) {
+export function keyStoreOf({ data, options, storageState }, name, given) {
   const isInMemory = "isTemporary" in (data.store ?? {});
   if (given) return { store: checked(given, isInMemory && !options.store) };
   if (!("indexedDB" in globalThis || "document" in globalThis)) return { store: checked(undefined, false) };
   // A chat in memory is another device, whose keys would replace the stored ones. The chat decides: a second test of the
   // database could have another result.
-  return isInMemory ? { store: memoryStore() } : { store: indexedDbStore(name), sharedAs: name };
+  if (isInMemory) return { store: memoryStore() };
+  /** @type {Store} */
+  const store = indexedDbStore(name, undefined, (failure) => storageState?.report(store, failure));
+  return { store, sharedAs: name };
 }
 
 /**

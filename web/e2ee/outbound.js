@@ -1,6 +1,6 @@
 // Outbound messages: encrypts them. The new state of the keys is stored before the message leaves.
 
-import { ENCRYPTED_ONLY } from "../client/encryption-port.js";
+import { ENCRYPTED_ONLY, ProxyWatch, Refusal } from "../client/encryption-port.js";
 import { accessOf, isWriter } from "./bot-chains.js";
 import { queue } from "./concurrency-limit.js";
 import { EARLIER, INVITATION, SHARED, contentRows, outboxRow } from "./content-copies.js";
@@ -27,7 +27,7 @@ import {
 } from "./streams.js";
 
 /** @import { Fault } from "../client/encryption-port.js" */
-/** @import { Conv, Refusal } from "../client/rookery.js" */
+/** @import { Conv } from "../client/rookery.js" */
 /** @import { Content } from "./content-copies.js" */
 /** @import { Directory } from "./device-directory.js" */
 /** @import { EncryptedConversations } from "./encrypted-conversations.js" */
@@ -62,6 +62,7 @@ export class Outbound {
   #packages;
   #delayed;
   #inviting;
+  #isLive;
   #neverClearText;
   /** Order of the work on the next generation, by stream. @type {Map<string, ReturnType<typeof queue>>} */
   #queues = new Map();
@@ -71,11 +72,20 @@ export class Outbound {
   /**
    * @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Readers} readers
    * @param {Invitations} invitations @param {EncryptedConversations} conversations
-   * @param {{ neverClearText?: boolean, delayed: (conv: Conv, fault: Fault) => void,
+   * @param {{ neverClearText?: boolean, isLive: () => boolean, delayed: (conv: Conv, fault: Fault) => void,
    *   inviting: (id: string, conv: Conv, stream: string) => Promise<void> }} options `delayed` is called when a limit makes the
    *   messages of a conversation wait, and `inviting` before the keys of a group leave.
    */
-  constructor(device, vault, directory, readers, invitations, conversations, { neverClearText, delayed, inviting }) {
+  constructor(
+    device,
+    vault,
+    directory,
+    readers,
+    invitations,
+    conversations,
+    { neverClearText, delayed, inviting, isLive },
+  ) {
+    this.#isLive = isLive;
     this.#device = device;
     this.#vault = vault;
     this.#directory = directory;
@@ -94,11 +104,15 @@ export class Outbound {
    * @param {Conv} conv @param {Content} content @param {string} [cid] Of a message in the outbox. @returns {Promise<Content>}
    */
   async close(conv, content, cid) {
+    const proxy = new ProxyWatch();
     for (;;) {
       try {
         return await this.#close(conv, content, cid);
       } catch (error) {
-        if (!(/** @type {Refusal} */ (error).retry) || this.#device.isOver) throw error;
+        const { retry, fault } = /** @type {Refusal} */ (error);
+        if (!retry || this.#device.isOver) throw error;
+        const lasting = proxy.failed(fault, this.#isLive());
+        if (lasting) throw new Refusal(lasting);
       }
     }
   }

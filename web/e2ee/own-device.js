@@ -98,20 +98,29 @@ export class OwnDevice {
       if (this.isUnsupported) throw new Error("the page needs an address with https");
       this.keys = await this.#loadKeys();
       await this.show();
-      this.#vault.alone("device", async () => {
-        // The turn of this tab can come after its end.
-        if (this.isOver) return;
-        this.#isKeeper = true;
-        this.look();
-        await new Promise((resolve) => {
-          this.#end = () => resolve(undefined);
-        });
-      });
+      this.#keepChain();
       if (this.state.peek().state === "starting") this.look();
     } catch (error) {
       const reason = `this browser cannot encrypt messages: ${/** @type {Error} */ (error).message}`;
       this.state.set({ state: "failed", reason, reasonCode: "seal_browser_unsupported" });
     }
+  }
+
+  /** Looks at the chain regularly, in one tab at a time. */
+  #keepChain() {
+    this.#vault.alone("device", async (lost) => {
+      // The turn of this tab can come after its end.
+      if (this.isOver) return;
+      this.#isKeeper = true;
+      this.look();
+      await new Promise((resolve) => {
+        this.#end = () => resolve(undefined);
+        lost.addEventListener("abort", this.#end);
+      });
+      this.#isKeeper = false;
+      clearTimeout(this.#timer);
+      if (!this.isOver) this.#keepChain();
+    });
   }
 
   stop() {

@@ -81,7 +81,7 @@ class Session {
       sharedAs,
       changed,
       // An application can use this file with an older library.
-      (failure) => chat.storageState?.report(this, failure),
+      (source, failure) => chat.storageState?.report(source, failure),
     );
     this.conversations = new EncryptedConversations(this.vault, globalThis.document && name);
     this.marks = new Marks(chat, this.vault, this.conversations);
@@ -115,6 +115,7 @@ class Session {
       {
         neverClearText,
         delayed: (conv, fault) => chat.share({ delayed: { conv, fault } }),
+        isLive: () => chat.link.value.state === "live",
         inviting: (...group) => this.watch.inviting(...group),
       },
     );

@@ -1,6 +1,9 @@
 // Vault: the stored keys of this device, which all tabs share.
+//
+// Promises: no tab changes keys by rows that it has read before another tab's change, because that could use a key twice. So the
+// lock is never stolen. A page that freezes gives it up, and then stores nothing more of its task.
 
-import { WriteQueue } from "../client/encryption-port.js";
+import { WaitWatch, WriteQueue, acquireLock, frozenError, withLock } from "../client/encryption-port.js";
 import { queue } from "./concurrency-limit.js";
 
 /** @import { Key, Store } from "../client/rookery.js" */
@@ -21,18 +24,26 @@ export class Vault {
   #isClosed = false;
   /** @type {BroadcastChannel | undefined} */
   #channel;
-  /** Order of the tasks, if there is only this tab. */
+  /** Order of the tasks of this tab. */
   #inOrder = queue();
+  #waits;
+  /** Set while a task of `locked` runs. Aborted when the page has given up its lock. @type {AbortSignal | undefined} */
+  #lost;
+  /** Whether the last write since the start of that task has succeeded. */
+  #hasStored = false;
 
   /**
    * @param {Store} store
    * @param {string} [name] Name for the other tabs. Missing if the store belongs to this tab alone.
    * @param {() => void} [changed] Called after each change by any tab, except those in `UNSHOWN`.
-   * @param {(failure?: Failure) => void} [blocked] Called when writes wait for the store, and when they go on.
+   * @param {(source: unknown, failure?: Failure) => void} [blocked] Called when the vault waits for the store or for another tab,
+   *   and when it goes on.
    */
-  constructor(store, name, changed = () => {}, blocked = undefined) {
+  constructor(store, name, changed = () => {}, blocked = () => {}) {
     this.#store = store;
-    this.#writes = new WriteQueue(store, blocked);
+    /** @type {WriteQueue} */
+    this.#writes = new WriteQueue(store, (failure) => blocked(this.#writes, failure));
+    this.#waits = new WaitWatch((failure) => blocked(this, failure));
     this.#name = name;
     this.#changed = changed;
     if (!name) return;
@@ -74,31 +85,54 @@ export class Vault {
 
   /** Writes all rows or none. Waits while the store is full. @param {Change[]} changes */
   async write(changes) {
-    if (this.#isClosed || !(await this.#writes.write(changes))) throw new Error(ENDED);
+    // The writes of an interrupted task cannot be told from others, so all fail until it has ended.
+    const signal = this.#lost;
+    const isStored = !this.#isClosed && !signal?.aborted && (await this.#writes.write(changes, { signal }));
+    this.#hasStored = isStored;
+    if (!isStored) throw this.#isClosed ? new Error(ENDED) : frozenError();
     if (changes.every(({ table }) => UNSHOWN.includes(table))) return;
     this.#channel?.postMessage(0);
     this.#changed();
   }
 
+  /** Whether other tabs use the same store. */
+  get #isShared() {
+    return !!this.#name && !!globalThis.navigator?.locks;
+  }
+
   /**
-   * Runs a task that reads rows and changes them, while no other tab runs one.
+   * Runs a task that reads rows and changes them, while no other tab runs one. A task that a freeze has interrupted before its last write
+   * runs again, as after a crash.
    *
    * @template T @param {() => Promise<T>} task @returns {Promise<T>}
    */
   locked(task) {
-    if (this.#name && globalThis.navigator?.locks)
-      return /** @type {Promise<any>} */ (navigator.locks.request(this.#name, task));
-    return this.#inOrder(task);
+    return this.#inOrder(async () => {
+      if (!this.#isShared) return task();
+      for (;;) {
+        const { lost, release } = await acquireLock(`${this.#name}`).finally(this.#waits.begin().end);
+        this.#lost = lost;
+        this.#hasStored = false;
+        try {
+          const result = await task();
+          if (!lost.aborted || this.#hasStored) return result;
+        } catch (error) {
+          if (!lost.aborted) throw error;
+        } finally {
+          this.#lost = undefined;
+          release();
+        }
+      }
+    });
   }
 
   /**
-   * Runs a long task in one tab only. Another tab runs it after the end of that tab.
+   * Runs a long task in one tab only. Another tab runs it after the end of that tab, or after its freeze.
    *
-   * @param {string} name @param {() => Promise<unknown>} task
+   * @param {string} name @param {(lost: AbortSignal) => Promise<unknown>} task Must stop soon after its signal aborts.
    */
   alone(name, task) {
-    if (this.#name && globalThis.navigator?.locks) navigator.locks.request(`${this.#name} ${name}`, task);
-    else task();
+    void (this.#isShared ? withLock(`${this.#name} ${name}`, task) : task(new AbortController().signal));
   }
 
   /**
@@ -107,15 +141,11 @@ export class Vault {
    * @template T @param {string} name @param {AbortSignal} signal @param {() => Promise<T>} task @returns {Promise<T>}
    */
   async aloneUntil(name, signal, task) {
-    if (!this.#name || !globalThis.navigator?.locks) return task();
-    /** @type {Promise<T> | undefined} */
-    let result;
-    await navigator.locks
-      .request(`${this.#name} ${name}`, { signal }, () => (result = task()))
-      .catch((error) => {
-        if (!signal.aborted) throw error;
-      });
-    return result ?? task();
+    if (!this.#isShared) return task();
+    const lock = await acquireLock(`${this.#name} ${name}`, { signal }).catch((error) => {
+      if (!signal.aborted) throw error;
+    });
+    return task().finally(lock?.release);
   }
 
   /** Deletes all keys. */

@@ -60,9 +60,8 @@ export class SignIn extends LiveElement {
     this.ways.append(...otherWays(this, this.options));
     emit(this, "shown");
     if (this.chat.link.value.refusal?.reasonCode === "no_storage") {
-      this.#error.textContent = t(
-        "Your browser does not open the messages that it has stored. You can sign in without them.",
-      );
+      const failure = t("Your browser does not open the messages that it has stored. You can sign in without them.");
+      this.#error.textContent = `${failure} ${t("If Rookery is open in another tab, open or close that tab first.")}`;
     }
   }
 

@@ -18,18 +18,16 @@ export const isForwardable = (message) => !message.erased && kindOf(message).for
  */
 export function forwardMessages(given, messages, convs) {
   const chat = /** @type {Client} */ (given);
-  // A file waits until the cluster has agreed to keep it longer. With `progress`, later texts wait behind it.
-  let isQueued = false;
   for (const pictures of albumsOf(messages)) {
     // With the old id, the copies would join the original album.
     const album = pictures.length > 1 && newCid();
     for (const [place, message] of pictures.entries()) {
-      isQueued ||= !!fileOf(message);
       const body = kindOf(message).forward(message);
       const client = { forwarded: true, ...(album && { album, place }) };
       // Buttons belong to the bot that has sent them.
       const draft = { kind: message.kind, body, client, preview: previewOf(message), spans: message.spans };
-      for (const conv of convs) void chat.talk(conv).post(draft, isQueued ? { progress: 0 } : {});
+      // A file waits until the cluster has agreed to keep it longer.
+      for (const conv of convs) void chat.talk(conv).post(draft, fileOf(message) ? { progress: 0 } : {});
     }
   }
 }

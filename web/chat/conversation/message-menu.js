@@ -11,7 +11,7 @@ import { TICKS } from "../messages/message-row.js";
 import { kindOf } from "../messages/kinds/table.js";
 import { isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
 import { ask } from "../ui/sheet.js";
-import { copy, toast, toastError } from "../ui/toast.js";
+import { copy, toastError } from "../ui/toast.js";
 import { isForwardable } from "./forwarded-messages.js";
 import { liftMessage } from "./lifted-message.js";
 import { SelectionBar } from "./selection-bar.js";
@@ -45,7 +45,7 @@ export function openMessageMenu(row, context, at) {
     openAtRow(row, at, [
       text !== "" && { label: t("Copy"), icon: "copy", run: () => void copy(text) },
       message.state === "refused" && { label: t("Try again"), icon: "refresh", run: () => talk.again(message) },
-      { label: t("Delete"), icon: "trash", danger: true, run: () => void discard(row, context) },
+      { label: t("Delete"), icon: "trash", danger: true, run: () => void talk.discard(message) },
     ]);
     return;
   }
@@ -204,14 +204,6 @@ async function erase({ message, album }, { talk }) {
   });
   if (answer)
     await Promise.all((answer === "all" ? album : [message]).map((each) => talk.erase(each))).catch(toastError);
-}
-
-/**
- * @param {MessageRow} row
- * @param {Context} context
- */
-async function discard({ message }, { talk }) {
-  if (!(await talk.discard(message))) toast(t("The message has already been sent."));
 }
 
 /** @param {import("../../client/rookery.js").Talk} talk */

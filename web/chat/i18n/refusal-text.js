@@ -41,6 +41,7 @@ export const limitText = (limit = "") => (Object.hasOwn(LIMITS, limit) ? LIMITS[
 
 /** Texts by the name of a limit or a reason code of the library, which say more than the code. @type {Record<string, string>} */
 const CAUSES = {
+  already_sent: t("A deleted message had already been sent, and can no longer be deleted for everyone."),
   backup_bytes: t("Your backup has reached its size limit."),
   blocked_users: t("You have blocked too many people. Unblock some first."),
   devices: t("You have too many devices. Remove one in the settings."),

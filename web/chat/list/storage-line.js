@@ -3,9 +3,10 @@
 
 import { t } from "../i18n/translation.js";
 import { isPublicAccount } from "../demo/demo.js";
-import { deviceFiles, freeSpace } from "../media/file-space.js";
+import { deviceFiles, freeSpace, hasSkippedFile } from "../media/file-space.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { isInstalled, isIos } from "../ui/platform.js";
+import { toast } from "../ui/toast.js";
 import { reloadAfterLostStorage } from "./storage-reload.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
@@ -20,6 +21,7 @@ const CHECK_EVERY = 30_000;
 const FAILURES = {
   full: t("The storage is full. Free some space on this device: your messages wait until then."),
   failing: t("The browser cannot store messages. They wait until it can. Restarting the browser may help."),
+  blocked: t("Another tab of Rookery is in the way. Your messages wait until you open or close that tab."),
 };
 
 export class StorageLine extends LiveElement {
@@ -27,6 +29,8 @@ export class StorageLine extends LiveElement {
   chat = /** @type {any} */ (undefined);
   #advice = "";
   #isShort = false;
+  /** Whether the browser has agreed to keep the data on a full disk. */
+  #isKept = false;
 
   connectedCallback() {
     const { chat } = this;
@@ -42,54 +46,64 @@ export class StorageLine extends LiveElement {
     deviceFiles(chat).then(({ lacksSpace }) => this.#watchSpace(lacksSpace), console.warn);
   }
 
-  /** @param {import("../../client/rookery.js").Live<boolean>} lacksSpace Whether a file has found no space. */
+  /** @param {import("../../client/rookery.js").Live<boolean>} lacksSpace Whether the write of a file has failed. */
   #watchSpace(lacksSpace) {
     if (!this.isConnected) return;
     const check = async () => {
-      const isShort = (await freeSpace()) < 0 || lacksSpace.value;
+      const isShort = (await freeSpace()) < 0 || lacksSpace.value || hasSkippedFile.value;
       if (isShort === this.#isShort) return;
       this.#isShort = isShort;
       this.#show();
     };
-    this.watch(lacksSpace, () => void check());
+    for (const sign of [lacksSpace, hasSkippedFile]) this.watch(sign, () => void check());
     this.repeat(CHECK_EVERY, () => void check());
   }
 
-  async #persist() {
+  /** @param {boolean} [isAsked] Whether the user has asked for it. */
+  async #persist(isAsked = false) {
     // A browser that cannot answer promises nothing.
-    const isKept = await navigator.storage?.persist?.().catch(() => false);
-    this.#advice = localStorage.getItem(ADVISED) ? "" : adviceFor(!!isKept);
+    this.#isKept = !!(await navigator.storage?.persist?.().catch(() => false));
+    this.#advice = localStorage.getItem(ADVISED) ? "" : adviceFor(this.#isKept);
+    const remedy = isAsked && (this.#isKept ? t("This browser keeps your chats.") : adviceFor(false));
+    if (remedy) toast(remedy, { label: t("Backup"), run: () => this.#openSettings("backup") });
     this.#show();
+  }
+
+  /** @param {string} page */
+  #openSettings(page) {
+    emit(this, "open-sheet", { name: "settings", page });
+  }
+
+  #shortageText() {
+    const text = t("This device is short of space, and cannot keep all files.");
+    return this.#isKept ? text : `${text} ${t("The browser may then delete your chats.")}`;
   }
 
   #show() {
     const failure = FAILURES[this.chat.storage.value];
-    const text =
-      failure ?? (this.#isShort ? t("This device is short of space, and cannot keep all files.") : this.#advice);
+    const text = failure ?? (this.#isShort ? this.#shortageText() : this.#advice);
     this.classList.toggle("shown", !!text);
     this.classList.toggle("advice", !failure && !this.#isShort);
     this.replaceChildren(...(text ? [el("span", { text })] : []));
-    const reload = () => location.reload();
-    if (failure === FAILURES.failing) this.append(el("button", { type: "button", text: t("Reload"), onclick: reload }));
-    if (failure || !text) return;
-    const link = (/** @type {string} */ label, /** @type {string} */ page) =>
-      el("button", {
-        type: "button",
-        text: label,
-        onclick: () => emit(this, "open-sheet", { name: "settings", page }),
-      });
-    if (this.#isShort) return this.append(link(t("Storage"), "storage"), link(t("Backup"), "backup"));
-    this.append(
-      el("button", {
-        type: "button",
-        text: t("Got it"),
-        onclick: () => {
-          this.#advice = "";
-          this.#show();
-          localStorage.setItem(ADVISED, "yes");
-        },
-      }),
-    );
+    const button = (/** @type {string} */ label, /** @type {() => unknown} */ onclick) =>
+      el("button", { type: "button", text: label, onclick });
+    const needsSpace = failure ? failure === FAILURES.full : this.#isShort;
+    this.classList.toggle("offering", needsSpace);
+    if (failure === FAILURES.failing) this.append(button(t("Reload"), () => location.reload()));
+    else if (needsSpace) {
+      const offers = [
+        button(t("Free up space"), () => this.#openSettings("storage")),
+        !this.#isKept && button(t("Protect chats"), () => this.#persist(true)),
+        button(t("Backup"), () => this.#openSettings("backup")),
+      ];
+      this.append(el("div", { class: "offers" }, ...offers));
+    } else if (text && !failure) this.append(button(t("Got it"), () => this.#dismissAdvice()));
+  }
+
+  #dismissAdvice() {
+    this.#advice = "";
+    this.#show();
+    localStorage.setItem(ADVISED, "yes");
   }
 }
 customElements.define("storage-line", StorageLine);

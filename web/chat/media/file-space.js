@@ -1,6 +1,6 @@
 // Space for files: which received files this device loads in the background, and whether its storage is short.
 
-import { loadFiles } from "../../client/internal.js";
+import { live, loadFiles } from "../../client/internal.js";
 
 /** @import { Chat, MediaFile } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/internal.js" */
@@ -13,6 +13,9 @@ const SETTING = "keepFiles";
 const RESERVE_SHARE = 0.1;
 const RESERVE_MAX = 300e6;
 
+/** Set when a received file is larger than the free space that the browser reports. Smaller ones are still loaded. */
+export const hasSkippedFile = live(false);
+
 /** @param {Chat} chat */
 export const sizeLimit = (chat) => Number(/** @type {Client} */ (chat).tables.self.get(SETTING) ?? SIZE_LIMITS[1]);
 
@@ -23,7 +26,10 @@ export const setSizeLimit = (chat, bytes) =>
 /** Returns the files of the user on this device. @param {Chat} chat */
 export const deviceFiles = async (chat) => (await loadFiles()).filesOf(chat);
 
-/** Returns the bytes that further files can take. Negative if space is short, and infinite if the browser does not tell. */
+/**
+ * Returns the bytes that further files can take. Negative if space is short, and infinite if the browser does not tell.
+ * Chromium reports free space even on a full disk, so only a failed write is certain.
+ */
 export async function freeSpace() {
   const { quota, usage = 0 } = (await navigator.storage?.estimate?.().catch(console.warn)) ?? {};
   return quota ? quota - usage - Math.min(RESERVE_MAX, quota * RESERVE_SHARE) : Infinity;
@@ -33,13 +39,14 @@ export async function freeSpace() {
 export async function isWanted(chat, { size }) {
   if (Object(navigator).connection?.saveData || size > sizeLimit(chat)) return false;
   const fits = size <= (await freeSpace());
-  if (!fits) (await deviceFiles(chat)).lacksSpace.set(true);
+  if (!fits) hasSkippedFile.set(true);
   return fits;
 }
 
 /** Deletes the files of a conversation from this device. @param {Chat} chat @param {import("../../client/rookery.js").Conv} conv */
 export async function freeFiles(chat, conv) {
-  const { copies, lacksSpace } = await deviceFiles(chat);
-  await copies.free(conv);
-  lacksSpace.set(false);
+  const files = await deviceFiles(chat);
+  await files.copies.free(conv);
+  hasSkippedFile.set(false);
+  files.spaceFreed();
 }

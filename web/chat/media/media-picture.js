@@ -4,6 +4,7 @@ import { el } from "../ui/element.js";
 import { preview } from "../messages/kinds/table.js";
 import { formOf, isSticker, lengthOf, mediaOf } from "../messages/message-text.js";
 import { icon } from "../ui/icon.js";
+import { planRetry } from "./download-retry.js";
 import {
   extensionOf,
   isUndecodable,
@@ -50,13 +51,24 @@ export class MediaPicture extends HTMLElement {
   #ring;
   /** Ends the loading. @type {AbortController | undefined} */
   #loading;
+  /** Number of attempts in a row that have found no connection. */
+  #failures = 0;
+  #cancelRetry = () => {};
 
   connectedCallback() {
+    if (this.#failures) this.#planRetry();
     if (!this.isSmall && !this.matches(".loaded, .failed, .stopped")) visible.observe(this);
   }
 
   disconnectedCallback() {
     visible.unobserve(this);
+    this.#cancelRetry();
+  }
+
+  #planRetry() {
+    this.#cancelRetry();
+    if (this.isConnected && this.matches(".failed"))
+      this.#cancelRetry = planRetry(this.#context.chat, this.#failures - 1, () => void this.load());
   }
 
   /**
@@ -122,6 +134,7 @@ export class MediaPicture extends HTMLElement {
 
   async load() {
     const loading = (this.#loading = new AbortController());
+    this.#cancelRetry();
     this.classList.remove("failed", "stopped");
     this.querySelector(".unshown")?.remove();
     let part = 0;
@@ -162,6 +175,8 @@ export class MediaPicture extends HTMLElement {
     const reason = reasonOf(error);
     if (error?.reasonCode === "file_expired") this.append(el("span", { class: "unshown", text: reason }));
     this.#offer("refresh", t("Try again. {reason}", { reason }), "failed");
+    this.#failures = error?.retry ? this.#failures + 1 : 0;
+    if (this.#failures) this.#planRetry();
   }
 
   #offerToSave() {

@@ -14,6 +14,7 @@ import { barsOf, boxOf, waveform } from "./waveform.js";
 import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
+/** @typedef {import("../../client/internal.js").Talk} Talk */
 /** @typedef {import("../messages/message-row.js").Context} Context */
 
 /** Shorter recordings are mistakes. */
@@ -193,12 +194,19 @@ export class VoiceRecorder extends HTMLElement {
     const replyTo = this.takeReply();
     this.#end();
     const finishing = finish(recording);
+    // A text that is written while the recording is being finished stays behind it.
+    const sent = /** @type {Talk} */ (talk).sendLateFile(async () => {
+      const { file, ms, levels } = await finishing;
+      const voice = { ms, wave: shorten(levels, WAVE_PARTS) };
+      const ttl = disappearing(talk);
+      return [file, { voice, ...(replyTo && { replyTo }), ...(ttl && { ttl }) }];
+    });
+    const queued = untilQueued(talk, sent);
+    // The task below reports a failure.
+    void Promise.allSettled([queued]);
     const sending = withDraft(this.context, async ({ write }) => {
       const draft = await finishing;
-      const voice = { ms: draft.ms, wave: shorten(draft.levels, WAVE_PARTS) };
-      const ttl = disappearing(talk);
-      const sent = talk.sendFile(draft.file, { voice, ...(replyTo && { replyTo }), ...(ttl && { ttl }) });
-      await untilQueued(talk, sent).catch(async (error) => {
+      await queued.catch(async (error) => {
         await write(draft);
         throw error;
       });

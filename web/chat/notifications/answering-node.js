@@ -1,6 +1,6 @@
 // Answering node: finds a node for the service worker, which has no socket that would tell it.
 
-import { Nodes, race } from "../../client/internal.js";
+import { Nodes, judgeAnswer, race } from "../../client/internal.js";
 
 /** @import { SessionRow } from "../../client/internal.js" */
 
@@ -33,7 +33,7 @@ export function reachNodes(session) {
 function checkHealth(url, end) {
   const request = new AbortController();
   fetch(`${url}/healthz`, { signal: request.signal }).then(
-    ({ ok }) => end(ok),
+    async (answer) => end(!(await judgeAnswer(answer))),
     () => end(),
   );
   return () => request.abort();

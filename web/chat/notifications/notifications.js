@@ -1,5 +1,6 @@
 // Sound and notification for a message that the user does not see, and the number of unread messages in the title.
 
+import { withLock } from "../../client/internal.js";
 import { languageSetting } from "../i18n/language.js";
 import { t } from "../i18n/translation.js";
 import { emit } from "../ui/element.js";
@@ -161,7 +162,7 @@ export async function unsubscribe() {
  */
 export async function subscribeToPush(chat) {
   // Without the lock, one attempt could end the new subscription of another.
-  return navigator.locks?.request(SUBSCRIBED, () => subscribe(chat));
+  return navigator.locks && withLock(SUBSCRIBED, () => subscribe(chat));
 }
 
 /** @param {Chat} chat */

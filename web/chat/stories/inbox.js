@@ -102,7 +102,7 @@ export function keepStories(given) {
     if (!me) return;
     // A story that could not be sent in its time is of no use any more.
     const late = [...chat.tables.outbox.values()].filter((row) => row.kind === ".story" && endOf(row) <= Date.now());
-    if (late.length) void chat.data.commit(late.map(({ cid }) => ({ table: "outbox", key: cid })));
+    for (const { conv, cid, key = cid, at } of late) void chat.talk(conv).discard({ key, at });
     loading = load();
   });
 

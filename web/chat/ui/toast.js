@@ -79,6 +79,11 @@ export const isMissingModule = (error) =>
 export function reasonOf(error) {
   const ofLimit = limitText(/** @type {{ limit?: string }} */ (error).limit);
   if (ofLimit) return ofLimit;
+  const { reasonCode, proxyStatus: status } = Object(error);
+  if (reasonCode === "proxy_refused")
+    return t("A proxy in front of the server refuses this (status {status}). Tell the operator.", {
+      status: `${status}`,
+    });
   const { code, message = String(error) } = /** @type {{ code?: string, message?: string }} */ (error);
   // The encryption gives a reason of its own.
   const text = message.replace(/^the message was not encrypted: /, "");

@@ -18,7 +18,9 @@ export function openSocket({ trace, WebSocket = globalThis.WebSocket }, url, end
   /** @type {any} */
   let socket;
   try {
-    socket = new WebSocket(address, "rookery.v1.json");
+    // Some proxies refuse a request without this header.
+    // @ts-expect-error Browsers send their own, and ignore the third argument.
+    socket = new WebSocket(address, "rookery.v1.json", { headers: { "user-agent": "rookery-js" } });
   } catch (error) {
     // Some browsers refuse an address at once that the policy of the page lacks.
     trace?.("closed", { code: 1006, reason: `${error}` });

@@ -2,6 +2,7 @@
 // recordings, and a cache of opened files. With the option `keepFiles`, the files of messages go to `copies.js` instead.
 
 import { live } from "../live.js";
+import { FROZEN, whileFrozen } from "../storage/freeze.js";
 import { indexedDbStore } from "../storage/indexed-db.js";
 import { isFull } from "../storage/quota.js";
 import { Copies } from "./copies.js";
@@ -43,7 +44,7 @@ export function filesOf(chat) {
 }
 
 class Files {
-  /** Set when a copy has found no space. The application resets it. */
+  /** Set in all tabs when the write of a file has failed, until `spaceFreed`. Browsers do not tell a full disk from other causes. */
   lacksSpace = live(false);
   /** Recordings that the storage has refused. @type {Map<Conv, object>} */
   #unstored = new Map();
@@ -57,8 +58,6 @@ class Files {
   #store;
   /** @type {BroadcastChannel | undefined} */
   #channel;
-  /** Messages whose files are being uploaded here. @type {Set<string>} */
-  running = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #expiryTimer;
 
@@ -69,16 +68,48 @@ class Files {
     // Other stores than this one cannot hold files.
     if (globalThis.indexedDB && !chat.options.store) {
       // The library deletes the database of this name when the user signs out.
-      this.#store = indexedDbStore(name);
+      this.#store = this.#openStore(name);
       this.#channel = new BroadcastChannel(name);
-      this.#channel.addEventListener("message", ({ data: { wanted } }) => {
+      this.#channel.addEventListener("message", ({ data: { wanted, lacksSpace, isNew } }) => {
         const content = this.#written.get(wanted);
         if (content) this.#channel?.postMessage({ key: wanted, content });
+        if (lacksSpace !== undefined) this.lacksSpace.set(lacksSpace);
+        if (isNew && this.lacksSpace.value) this.#shareSpace(true);
       });
+      this.#channel.postMessage({ isNew: true });
     }
     this.copies = new Copies(this.#store, chat);
     if (this.#store) void this.#findErased();
     this.ready = this.#load();
+  }
+
+  /** Returns the database. Each write passes here, so that no failure goes unnoticed. @param {string} name @returns {Store} */
+  #openStore(name) {
+    /** @type {Store} */
+    const store = indexedDbStore(name, undefined, (failure) => this.#chat.storageState?.report(store, failure));
+    /** @type {Store["write"]} */
+    const write = (changes) =>
+      store.write(changes).catch(async (error) => {
+        if (error?.name === FROZEN) {
+          await whileFrozen();
+          return write(changes);
+        }
+        if (changes.some(({ row }) => Object.values(row ?? {}).some((value) => value instanceof Blob)))
+          this.#shareSpace(true);
+        throw error;
+      });
+    return { ...store, write };
+  }
+
+  /** @param {boolean} lacksSpace */
+  #shareSpace(lacksSpace) {
+    this.lacksSpace.set(lacksSpace);
+    this.#channel?.postMessage({ lacksSpace });
+  }
+
+  /** The user has made room, so background downloads resume. */
+  spaceFreed() {
+    this.#shareSpace(false);
   }
 
   async #load() {
@@ -221,11 +252,8 @@ class Files {
   /** Makes a content last as long as its message. Returns whether it does. @param {string} id @param {Blob} content @param {Message} [message] Missing before it is sent. */
   async keepCopy(id, content, message) {
     if (!this.#chat.options.keepFiles) return false;
-    const isKept = await this.copies.add(id, content, message).catch((error) => {
-      // The file is loaded again the next time.
-      if (isFull(error)) this.lacksSpace.set(true);
-      return false;
-    });
+    // After a failure, the file is loaded again the next time.
+    const isKept = await this.copies.add(id, content, message).catch(() => false);
     if (isKept && message?.expiresAt) await this.#clean();
     return isKept;
   }

@@ -1,5 +1,6 @@
 // Nodes: requests to the media service of a node, and the change to another node after a failure.
 
+import { ProxyWatch, judgeAnswer } from "../answers.js";
 import { Nodes, Refusal, offline } from "../http.js";
 
 /** @import { Calls } from "../rookery.js" */
@@ -31,9 +32,11 @@ async function pause({ link }, time, signal) {
 
 /** Media service of one node. */
 export class Node {
+  /** Whether the node has taken a part of a file. */
+  hasStored = false;
   #token;
 
-  /** @param {Service} service @param {string} [token] @param {AbortSignal} [left] Aborts when the client leaves the node. */
+  /** @param {Service} service @param {string} [token] @param {AbortSignal} [left] Aborts when the client leaves the node, or has a new socket. */
   constructor(service, token, left) {
     this.service = service;
     this.left = left;
@@ -60,8 +63,10 @@ export class Node {
         body: /** @type {Uint8Array<ArrayBuffer>} */ (body),
         signal: AbortSignal.any([late.signal, signal ?? [], this.left ?? []].flat()),
       });
-      if (response.ok) return response;
-      throw await refusalOf(response);
+      const fault = await judgeAnswer(response);
+      if (fault) throw Object.assign(new Refusal(fault), { status: fault.status });
+      this.hasStored ||= method === "PATCH";
+      return response;
     } catch (error) {
       if (error instanceof Refusal || signal?.aborted) throw error;
       throw offline();
@@ -71,21 +76,27 @@ export class Node {
   }
 }
 
-/** @param {Response} response */
-async function refusalOf(response) {
-  const { status, headers } = response;
-  // A proxy between can answer in its own way. The status then stands for the reason.
-  const fault = await response.json().catch(() => ({}));
-  const retry = status === 429 || status >= 500;
-  const after = Number(headers.get("retry-after")) * 1_000 || undefined;
-  return Object.assign(
-    new Refusal({ code: "unavailable", detail: `status ${status}`, retry, retry_after_ms: after, ...fault }),
-    { status },
-  );
-}
-
-/** Nodes that were asked, with their media services. @type {WeakMap<Host, { turn: number, services: Map<string, Service> }>} */
+/** Nodes that were asked, with their media services. `socket` aborts when the chat has a new one. @typedef {{ turn: number, services: Map<string, Service>, socket: AbortController }} Known */
+/** @type {WeakMap<Host, Known>} */
 const known = new WeakMap();
+
+/** @param {Host} chat */
+function knownTo(chat) {
+  let nodes = known.get(chat);
+  if (nodes) return nodes;
+  const own = (nodes = { turn: 0, services: new Map(), socket: new AbortController() });
+  known.set(chat, nodes);
+  let before = chat.link.value.state;
+  chat.link.subscribe(({ state }) => {
+    // Running requests have probably lost their connections with the old socket, and would wait for their timeouts.
+    if (state === "catching-up" && state !== before) {
+      own.socket.abort();
+      own.socket = new AbortController();
+    }
+    before = state;
+  });
+  return nodes;
+}
 
 /**
  * Acts at a node. After a failure that may pass, acts again at the next one.
@@ -99,34 +110,44 @@ const known = new WeakMap();
  */
 export async function atNode(chat, act, { signal, isEndless } = {}) {
   await chat.signedIn;
-  const nodes = known.get(chat) ?? { turn: 0, services: new Map() };
-  known.set(chat, nodes);
+  const nodes = knownTo(chat);
   let left = isEndless ? Infinity : chat.nodes.urls.length + 1;
   /** Nodes in turn that run without a media service. */
   let missing = 0;
+  const proxy = new ProxyWatch();
   for (let wait = FIRST_PAUSE; ; wait = Math.min(wait * 2, LONGEST_PAUSE)) {
     signal?.throwIfAborted();
     const { urls } = chat.nodes;
     const url = urls[nodes.turn % urls.length];
     // An open page from before 0.4.0 lacks this method.
     const silence = chat.nodes.signalOf?.(url);
-    let hasService = false;
+    const { signal: socket } = nodes.socket;
+    const ended = AbortSignal.any([socket, silence ?? []].flat());
+    /** @type {Node | undefined} */
+    let node;
     const attempt = async (/** @type {string | undefined} */ token) => {
       const service =
-        nodes.services.get(url) ?? (await new Nodes(url).call("GET /v1/media", {}, token, { signal: silence }));
+        nodes.services.get(url) ?? (await new Nodes(url).call("GET /v1/media", {}, token, { signal: ended }));
       nodes.services.set(url, service);
-      hasService = true;
-      return act(new Node(service, token, silence));
+      node = new Node(service, token, ended);
+      return act(node);
     };
     try {
       const { session } = chat;
       return await (session?.withToken ? session.withToken(attempt) : attempt(await session?.get("start")));
     } catch (error) {
       if (signal?.aborted || !(error instanceof Refusal)) throw error;
+      if (socket.aborted && error.retry && !error.retryAfterMs) {
+        wait = FIRST_PAUSE;
+        continue;
+      }
       left--;
+      if (node?.hasStored) proxy.advanced();
+      const lasting = proxy.failed(error.fault, chat.link.value.state === "live");
+      if (lasting) throw new Refusal(lasting);
       // The address of the service may have changed.
       nodes.services.delete(url);
-      missing = !hasService && error.code === "not_found" ? missing + 1 : 0;
+      missing = !node && error.code === "not_found" ? missing + 1 : 0;
       if (missing >= urls.length)
         throw new Refusal({
           code: "not_found",

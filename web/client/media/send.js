@@ -3,6 +3,8 @@
 import { Refusal } from "../http.js";
 import { newCid } from "../model/draft.js";
 import { fileOf, toBase64url } from "../model/file.js";
+import { canProveUnsent, move, showProgress } from "../outbox/rows.js";
+import { stageOf } from "../outbox/stages.js";
 import { pack } from "./compression.js";
 import { filesOf } from "./files.js";
 import { SealedFile, importKey, storedLength } from "./format.js";
@@ -12,7 +14,8 @@ import { inTurn } from "./upload-queue.js";
 import { uploadFile } from "./upload.js";
 import { renamed } from "./visual-type.js";
 
-/** @import { Chat, Conv, FileOptions, MediaFile, Message } from "../rookery.js" */
+/** @import { Chat, Conv, Draft, FileOptions, MediaFile, Message } from "../rookery.js" */
+/** @import { Event } from "../outbox/stages.js" */
 /** @import { OutboxRow } from "../storage/data.js" */
 /** @import { Host, Sender } from "./host.js" */
 
@@ -58,9 +61,16 @@ function describe(content, { caption, type, name, voice, quality = "standard", w
   };
 }
 
-/** @param {Sender} talk @param {Blob | Message} file @param {FileOptions} [options] @returns {Promise<Message>} */
-export async function sendFile(talk, file, options = {}) {
-  const { chat } = talk;
+/** For an open page of 0.5.0 or before. @param {Sender} talk @param {Blob | Message} file @param {FileOptions} [options] @returns {Promise<Message>} */
+export const sendFile = async (talk, file, options) => talk.post(...(await draftOfFile(talk.chat, file, options)));
+
+/**
+ * Keeps the content of a file. Returns its message, and the fields of its row in the outbox.
+ *
+ * @param {Host} chat @param {Blob | Message} file @param {FileOptions} [options]
+ * @returns {Promise<[Draft, { cid: string, progress: number }]>}
+ */
+export async function draftOfFile(chat, file, options = {}) {
   const { caption, type, name, voice, quality, w, h, thumb, ms, sticker, mayHaveLocation, hasCutPart, ...draft } =
     options;
   await chat.signedIn;
@@ -73,7 +83,10 @@ export async function sendFile(talk, file, options = {}) {
   const body = JSON.stringify(isNew ? info : { ...info, text: caption ?? info.text });
   const cid = newCid();
   if (isNew) filesOf(chat).put(cid, file);
-  return talk.post({ ...draft, kind: "media", body }, { cid, progress: 0 });
+  return [
+    { ...draft, kind: "media", body },
+    { cid, progress: 0 },
+  ];
 }
 
 /**
@@ -91,82 +104,72 @@ export async function sendToAll(given, file, { kind, ttl, client, ...options }, 
   for (const [conv, cid] of cids) chat.talk(conv).post({ kind, ttl, client, body }, { cid, key, progress: 0 });
 }
 
-/** Whether a row is a forwarded message that waits for its file, or for earlier files. @param {OutboxRow} [row] */
-const isQueued = (row) => !!row?.client?.forwarded && row.progress !== undefined && !row.refusal;
+/** End of the last upload of each message. @type {Map<string, Promise<unknown>>} */
+const turns = new Map();
 
 /**
- * Uploads the file of an unsent message, and then sends the message. Forwarded messages go one after another.
+ * Uploads the file of an unsent message, and stores the result in its row. An earlier call for it ends first.
  *
  * @param {Host} chat @param {string} cid
+ * @param {{ signal?: AbortSignal, onAdvance?: () => void }} [options] `signal` pauses the upload for another tab.
  */
-export async function upload(chat, cid) {
-  if (!isQueued(chat.tables.outbox.get(cid))) return uploadOne(chat, cid);
-  const first = () => [...chat.tables.outbox.values()].find(isQueued)?.cid;
-  // A message stays the first one while another call works on it, and without a session.
-  for (let next = first(), last; next && next !== last && chat.leader; last = next, next = first())
-    await uploadOne(chat, next);
+export async function upload(chat, cid, options = {}) {
+  const turn = Promise.allSettled([turns.get(cid)]).then(() => uploadRow(chat, cid, options));
+  turns.set(cid, turn);
+  await turn.finally(() => turns.get(cid) === turn && turns.delete(cid));
 }
 
-/** @param {Host} chat @param {string} cid */
-async function uploadOne(chat, cid) {
-  const files = filesOf(chat);
-  if (files.running.has(cid)) return;
-  files.running.add(cid);
+/** @param {Host} chat @param {string} cid @param {NonNullable<Parameters<typeof upload>[2]>} options */
+async function uploadRow(chat, cid, { signal, onAdvance }) {
   const { data } = chat;
+  const written = data.tables.outbox.get(cid);
+  if (!written || stageOf(written) !== "uploading" || signal?.aborted) return;
   const stop = new AbortController();
+  const pause = () => stop.abort("pause");
+  signal?.addEventListener("abort", pause);
   let part = 0;
-  const row = () => /** @type {OutboxRow | undefined} */ (data.tables.outbox.get(cid));
   const timer = setInterval(() => {
-    const shown = row();
-    if (data !== chat.data || chat.link.value.state === "closed") stop.abort("pause");
-    else if (!shown) stop.abort();
-    else if (shown.progress !== undefined && shown.progress !== part)
-      chat.share({ changes: [{ table: "outbox", key: cid, row: { ...shown, progress: part } }] });
+    const row = data.tables.outbox.get(cid);
+    if (data !== chat.data || chat.link.value.state === "closed") pause();
+    else if (!row) stop.abort();
+    else if (!stop.signal.aborted) showProgress(chat, row, part);
   }, SHOW_EVERY);
-  /** @param {Partial<OutboxRow>} changes */
-  const change = async (changes) => {
-    const old = row();
-    if (old) await data.commit([{ table: "outbox", key: cid, row: { ...old, ...changes } }]);
-  };
+  const record = (/** @type {Event} */ event) => move(chat, cid, event, stop.signal);
   try {
-    const written = row();
-    // A notice about the progress can arrive after the end of the upload.
-    if (written?.progress === undefined) return;
-    const key = written.key ?? cid;
-    /** @type {Written | undefined} */
-    let info = isQueued(written) && written.kind !== "media" ? undefined : JSON.parse(written.body ?? "");
-    if (info?.id) await keepFile(chat, info, { signal: stop.signal, isEndless: true });
-    else if (info) {
-      info = await storeWritten(chat, key, info, {
-        signal: stop.signal,
-        onChange: (changed) => change({ body: JSON.stringify(changed) }),
-        onProgress: (now) => {
-          part = now;
-        },
-      });
-    }
-    if (!row()) return;
-    // The progress must not appear again.
-    clearInterval(timer);
-    await change({ ...(info && { body: JSON.stringify(info) }), progress: undefined });
+    const info = await complete(chat, written, {
+      signal: stop.signal,
+      onChange: (changed) => record({ is: "described", body: JSON.stringify(changed) }),
+      onProgress(now) {
+        // Each attempt reports the part that the nodes have.
+        if (now > part) onAdvance?.();
+        part = now;
+      },
+    });
+    await record({ is: "uploaded", body: info && JSON.stringify(info), isProven: canProveUnsent(chat) });
     // Messages to several conversations share the content.
-    if (![...data.tables.outbox.values()].some((other) => other.key === key && other.progress !== undefined))
-      files.drop(key);
-    // The tab with the socket may be another one by this time.
-    const sent = row();
-    if (sent) chat.leader?.submit(sent);
+    const key = written.key ?? cid;
+    const needs = (/** @type {OutboxRow} */ row) => (row.key ?? row.cid) === key && row.progress !== undefined;
+    if (!stop.signal.aborted && ![...data.tables.outbox.values()].some(needs)) filesOf(chat).drop(key);
   } catch (error) {
     // Without a session, the upload continues after the next login.
-    if (stop.signal.aborted || /** @type {Refusal} */ (error).code === "unauthenticated") return;
-    const fault =
-      error instanceof Refusal
-        ? error.fault
-        : { code: "gone", reasonCode: "file_unreadable", message: `the file cannot be read: ${error}` };
-    await change({ refusal: fault });
+    if (Object(error).code === "unauthenticated") return;
+    const unreadable = { code: "gone", reasonCode: "file_unreadable", message: `the file cannot be read: ${error}` };
+    await record({ is: "refused", fault: error instanceof Refusal ? error.fault : unreadable });
   } finally {
     clearInterval(timer);
-    files.running.delete(cid);
+    signal?.removeEventListener("abort", pause);
   }
+}
+
+/** Returns the description of a new file, once the nodes have it. @param {Host} chat @param {OutboxRow} row @param {Parameters<typeof storeWritten>[3]} options */
+async function complete(chat, { kind, body = "", client, key, cid }, options) {
+  // A tab of 0.5.0 gives this stage to forwarded texts, too.
+  if (client?.forwarded && kind !== "media") return;
+  /** @type {Written} */
+  const info = JSON.parse(body);
+  if (!info.id) return storeWritten(chat, key ?? cid, info, options);
+  await inTurn(0, () => keepFile(chat, info, { signal: options.signal, isEndless: true }));
+  options.onProgress(1);
 }
 
 /**

@@ -12,7 +12,6 @@ import { atNode } from "./nodes.js";
 const TUS = { "tus-resumable": "1.0.0" };
 /** Size of a request in bytes. Adapted, so that the user sees the progress and a slow line needs no long request. */
 const STEP_MIN = 2 ** 16;
-const STEP_FIRST = 2 ** 18;
 const STEP_MAX = 2 ** 23;
 /** Duration of a request, in milliseconds, below which the next one is larger, and above which it is smaller. */
 const SHORT = 2_000;
@@ -32,7 +31,8 @@ export async function uploadFile(chat, file, hash, { signal, onProgress = () => 
   const { length } = file;
   let path = "";
   let offset = 0;
-  let step = STEP_FIRST;
+  // On a slow link, a larger first request would look like a stall.
+  let step = STEP_MIN;
   let isInterrupted = false;
 
   /** Returns the id if the file is complete. @param {Response} response */
@@ -69,7 +69,7 @@ export async function uploadFile(chat, file, hash, { signal, onProgress = () => 
         return readOffset();
       });
       const time = performance.now() - start;
-      if (time < SHORT) step = Math.min(step * 2, STEP_MAX);
+      if (time < SHORT) step = Math.min(step * (time < SHORT / 2 ? 4 : 2), STEP_MAX);
       else if (time > LONG) step = Math.max(step / 2, STEP_MIN);
       if (!id && offset >= length)
         throw new Refusal({ code: "unavailable", message: `${toHex(hash)} has no id`, retry: true });

@@ -18,6 +18,7 @@ import {
 } from "../model/row.js";
 import { unreadOf } from "../model/summary.js";
 import { timerIn } from "../model/timer.js";
+import { confirmationOf } from "../outbox/rows.js";
 import { Deletions } from "./deletions.js";
 import { RowChanges, isEqual } from "./row-changes.js";
 import { compareWithTimer, takeSaved, takeState, takeTimer } from "./settings.js";
@@ -169,7 +170,7 @@ export class Update {
     else if (ev === "sent") {
       const sent = sentRow(frame, this.#data, this.#me);
       // This event can overtake the reply to `send`, and a silent message may leave no other row.
-      if (d.cid) this.#rows.put({ table: "outbox", key: d.cid, sent, isLocal: this.#data.tables.outbox.has(d.cid) });
+      if (d.cid) this.#rows.put(confirmationOf(this.#data, d.cid, sent));
       this.#row(sent, "log");
     } else if (ev === "receipt") {
       const { summary } = this.#conversation(conv);

@@ -19,17 +19,19 @@ import {
   sharedBy,
 } from "./row.js";
 import { timerIn } from "./timer.js";
+import { covers } from "./withdrawal.js";
 
 /** @import { Message } from "../rookery.js" */
 /** @import { Row } from "./row.js" */
 /** @import { Past } from "./summary.js" */
+/** @import { Withdrawal } from "./withdrawal.js" */
 
 /**
  * Positions in a conversation that decide about check marks, and the messages that the user has starred. `past` has the
  * positions of the eras before `era`. `clockAhead`: time by which this device's clock is ahead of the cluster's.
  *
  * @typedef {{ me: string, delivered: number, read: number, starred: readonly string[], era?: number, past?: Past,
- *   clockAhead?: number, blocked?: readonly string[] }} Context
+ *   clockAhead?: number, blocked?: readonly string[], withdrawals?: readonly Withdrawal[] }} Context
  */
 
 /** @param {unknown} value @returns {string[]} */
@@ -119,7 +121,9 @@ export function project(row, relations, context) {
   // The time of an unsent message has not begun.
   const start = row.seq === UNSENT ? Math.max(at, Date.now()) : at + (context.clockAhead ?? 0);
   const expiresAt = ttl_s && !change ? start + ttl_s * 1_000 : undefined;
-  const erased = !!row.erased || (expiresAt ?? Infinity) <= Date.now();
+  // A message that has turned up after its deletion is about to be erased.
+  const isWithdrawn = from === context.me && !!context.withdrawals?.some((withdrawal) => covers(withdrawal, row));
+  const erased = !!row.erased || isWithdrawn || (expiresAt ?? Infinity) <= Date.now();
   /** @type {Partial<Row>} */
   const content = erased ? { kind: row.kind } : latestVersion(row, relations);
   const { kind = "", body = "", client, reply_to: replyTo, edited } = content;

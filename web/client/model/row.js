@@ -28,7 +28,7 @@ import { TIMER } from "./timer.js";
  * @property {string} [kind]
  * @property {string} [body]
  * @property {string} [reply_to]
- * @property {{ kind: string, body: string }} [sealed] Encrypted content of an unsent message.
+ * @property {{ kind: string, body: string } | null} [sealed] Encrypted content of an unsent message. `null`: no socket has had it.
  * @property {number} [progress] Uploaded part of a file, 0 to 1. The message is sent after the upload.
  * @property {Record<string, any>} [client]
  * @property {number} [ttl_s]

@@ -133,6 +133,11 @@ export class Outbox {
     return true;
   }
 
+  /** Removes a message, even if it has been sent. @param {Pending} pending */
+  abandon(pending) {
+    this.#remove(pending);
+  }
+
   /** Removes an accepted message. @param {Pending} pending */
   accepted(pending) {
     const conversation = this.#of(pending);

@@ -200,9 +200,18 @@ export class Rules {
     this.#sendNext(to);
   }
 
-  /** Removes a message that has never been sent, without an effect. Returns false if it is too late. */
+  /** Removes a message that has never been sent, without an effect. Returns false if it is too late. Mirrors the Rust client. */
   withdraw(/** @type {string} */ cid) {
     return this.#outbox.withdraw(cid);
+  }
+
+  /** Sends a message no more. A node may have it already. Its effect `answer` has neither a result nor an error. */
+  abandon(/** @type {string} */ cid) {
+    const pending = this.#outbox.get(cid);
+    if (!pending) return;
+    this.#outbox.abandon(pending);
+    this.effects.push({ do: "answer", cid });
+    this.#sendNext(pending.params.to);
   }
 
   /** Reports that the user has read a conversation up to `seq`. */

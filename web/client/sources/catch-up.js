@@ -53,8 +53,6 @@ export class CatchUp {
   #open;
   /** Conversation of each recent event of the log. @type {(string | undefined)[]} */
   #recent = [];
-  /** `cid` of the messages that need not wait for the log. @type {Set<string>} */
-  released = new Set();
 
   /**
    * @param {Host & { history: History }} chat @param {number} head Newest event at the login. @param {Outbox} outbox
@@ -118,7 +116,7 @@ export class CatchUp {
     const progress = this.#progress.get(conv) ?? { stored: 0, scanned: 0, setting: 0, clear: 0 };
     this.#progress.set(conv, progress);
     // A message that is written during the request needs a later answer.
-    const held = this.#outbox.heldIn(conv).filter((cid) => !this.released.has(cid));
+    const held = this.#outbox.heldIn(conv);
     // The log delivers a conversation with most of its events as fast as the history would.
     const isLeftToLog = this.#recent.filter((other) => other === conv).length > RECENT / 2;
     if (isLeftToLog && !held.length) return void this.#postponed.add(conv);
@@ -138,10 +136,7 @@ export class CatchUp {
     }
     if (page.more) this.#wanted.add(conv);
     else if (await this.#mustWait(conv, progress)) this.#postponed.add(conv);
-    else if (!this.#isOver) {
-      for (const cid of held) this.released.add(cid);
-      this.#outbox.release(held);
-    }
+    else if (!this.#isOver) this.#outbox.release(held);
   }
 
   /** Whether an unsent message must wait for scanned messages that are not stored. @param {Conv} conv @param {Progress} progress */

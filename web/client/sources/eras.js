@@ -5,6 +5,7 @@
 // and times between eras. A repeated message moves to the new era. A lost one stays in its own.
 
 import { isSameEra, sharedBy, timeOf } from "../model/row.js";
+import { removalOf } from "../outbox/rows.js";
 
 /** @import { Conv, Position } from "../rookery.js" */
 /** @import { Input } from "../messages/inputs.js" */
@@ -49,7 +50,7 @@ export async function beginEra(host, { n, epoch, head }, signal) {
   /** @type {Input[]} */
   const ends = convs.map((conv, i) => ({ type: "era", conv, at: newest[i][0]?.at ?? 0, stateAt }));
   const more = () => [
-    ...numbered.flatMap(({ cid, mid }) => (mid ? [] : { table: "outbox", key: cid })),
+    ...numbered.filter(({ mid }) => !mid).map(removalOf),
     {
       table: "self",
       key: "expiring",

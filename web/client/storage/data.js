@@ -26,9 +26,10 @@ import { WriteQueue } from "./write-queue.js";
 
 /**
  * Row to write, or to delete without `row`. `conv` names the conversation of a deleted row, if it is to be shown without it.
- * `sent` is the confirmed form of an own message, and `isLocal` says that this device wrote it.
+ * `sent` is the confirmed form of an own message, and `isLocal` says that this device wrote it. `isNew` says that no node
+ * can know the `cid` of an unsent message.
  *
- * @typedef {{ table: string, key: Key, row?: any, conv?: Conv, sent?: Row, isLocal?: boolean }} Change
+ * @typedef {{ table: string, key: Key, row?: any, conv?: Conv, sent?: Row, isLocal?: boolean, isNew?: boolean }} Change
  */
 
 /**
@@ -48,7 +49,8 @@ export class Data {
    * - `drafts`: unsent text of each conversation.
    * - `replies`: `mid` of the message that the draft of a conversation answers.
    * - `edits`: begun edit of each conversation.
-   * - `self`: `session`, `position`, `log`, `expiring`, `settings`, `blocked`, `clockAhead`, `streamAfter`, `deletionHints`, and the marks of migrations.
+   * - `self`: `session`, `position`, `log`, `expiring`, `settings`, `blocked`, `clockAhead`, `streamAfter`, `deletionHints`, the marks of migrations,
+   *   and the records of `model/withdrawal.js`.
    * - `talks`, `floors`, `revisions`, `deleted`, `cuts`, `purges`: see `messages/tables.js`.
    *
    * @type {{ talks: Map<string, Summary>, outbox: Map<string, OutboxRow>,
@@ -78,6 +80,8 @@ export class Data {
   indexChanges = () => [];
   /** After a logout, any access would create the erased database again. */
   isClosed = false;
+  /** Number of times that the outbox was read. */
+  outboxLoads = 0;
   #observer;
   /** Tables that have changed during each running `load`. @type {Set<Set<string>>} */
   #loads = new Set();
@@ -159,6 +163,7 @@ export class Data {
     if (names.some((table) => changed.has(table))) return this.load(names);
     // All tables change at once, so that no action misses an unsent message in between.
     for (const [i, table] of names.entries()) this.#fill(table, /** @type {[string, any][]} */ (loaded[i]));
+    if (names.includes("outbox")) this.outboxLoads++;
     const kept = [this.side?.changes ?? [], ...unstored].flat();
     this.#set(kept.filter(({ table }) => names.includes(table)));
     // Ids begin with their time. A message that has waited for space can be older than a stored one.

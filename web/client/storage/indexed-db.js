@@ -1,6 +1,10 @@
 // IndexedDB store: the rows of all tables in one object store, under keys that begin with their table.
+//
+// A frozen page keeps no transaction open. Its reads are repeated when it wakes. Its writes fail, because their locks are gone.
 
+import { FROZEN, frozenError, onFreeze, watchFreezes, whileFrozen } from "./freeze.js";
 import { SideStore } from "./side-store.js";
+import { WaitWatch } from "./wait-watch.js";
 
 /** @import { Key, Store } from "../rookery.js" */
 
@@ -11,12 +15,23 @@ const result = (request) =>
     request.onerror = () => reject(request.error);
   });
 
+/** @param {IDBTransaction} transaction */
+function abort(transaction) {
+  try {
+    transaction.abort();
+  } catch {
+    // The transaction is ending by itself.
+  }
+}
+
 /**
  * @param {string} name
  * @param {() => void} [onClosed] Called when the browser has ended the connection, for example to delete the database.
+ * @param {(failure?: "blocked") => void} [onBlocked] Called when another tab keeps the database, and when that ends.
  * @returns {Store}
  */
-export function indexedDbStore(name, onClosed) {
+export function indexedDbStore(name, onClosed, onBlocked) {
+  const waits = new WaitWatch(onBlocked);
   /** @type {Promise<IDBDatabase> | undefined} */
   let opening;
   /** Transaction that further reads can still join. @type {Promise<IDBTransaction> | undefined} */
@@ -36,9 +51,15 @@ export function indexedDbStore(name, onClosed) {
   };
 
   /** @param {IDBTransactionMode} mode */
-  const begin = (mode) => {
-    const attempt = async () => (await (opening ??= open())).transaction("rows", mode);
-    return attempt().catch(() => {
+  const begin = async (mode) => {
+    const hasFrozen = watchFreezes();
+    const attempt = async () => {
+      const db = await (opening ??= open());
+      if (hasFrozen()) throw frozenError();
+      return db.transaction("rows", mode);
+    };
+    return attempt().catch((error) => {
+      if (hasFrozen()) throw error;
       opening = undefined;
       return attempt();
     });
@@ -50,6 +71,7 @@ export function indexedDbStore(name, onClosed) {
       .then((transaction) => {
         // A failed request would otherwise abort the others.
         transaction.onerror = (event) => event.preventDefault();
+        transaction.oncomplete = transaction.onabort = onFreeze(() => abort(transaction));
         return transaction;
       })
       .finally(() => (reading = undefined)));
@@ -57,40 +79,62 @@ export function indexedDbStore(name, onClosed) {
   /** @param {string} table @param {Key} key */
   const full = (table, key) => [table].concat(/** @type {any} */ (key));
 
+  /** @type {Store["read"]} */
+  const read = async (table, { from, to, newestFirst, limit }) => {
+    const rows = (await beginRead()).objectStore("rows");
+    let range = IDBKeyRange.bound(full(table, from), full(table, to));
+    if (!newestFirst) return result(rows.getAll(range, limit));
+    // A cursor reads one row at a time. It only finds the last key that is not wanted.
+    const request = rows.openKeyCursor(range, "prev");
+    if (limit && (await result(request))) {
+      request.result?.advance(limit);
+      const cursor = await result(request);
+      if (cursor) range = IDBKeyRange.bound(cursor.key, full(table, to), true);
+    }
+    return (await result(rows.getAll(range))).reverse();
+  };
+
+  /** @param {Parameters<Store["write"]>[0]} changes @param {() => void} onStart */
+  const write = async (changes, onStart) => {
+    // Later reads must see these rows.
+    reading = undefined;
+    const transaction = await begin("readwrite");
+    const rows = transaction.objectStore("rows");
+    try {
+      const [first] = changes.map(({ table, key, row }) =>
+        row === undefined ? rows.delete(full(table, key)) : rows.put(row, full(table, key)),
+      );
+      if (first) first.onsuccess = onStart;
+    } catch (error) {
+      transaction.abort();
+      throw error;
+    }
+    // The rows are then stored even if the page closes or freezes at once.
+    transaction.commit();
+    await new Promise((resolve, reject) => {
+      transaction.oncomplete = resolve;
+      transaction.onabort = () => reject(transaction.error);
+    });
+  };
+
   return {
-    async read(table, { from, to, newestFirst, limit }) {
-      const rows = (await beginRead()).objectStore("rows");
-      let range = IDBKeyRange.bound(full(table, from), full(table, to));
-      if (!newestFirst) return result(rows.getAll(range, limit));
-      // A cursor reads one row at a time. It only finds the last key that is not wanted.
-      const request = rows.openKeyCursor(range, "prev");
-      if (limit && (await result(request))) {
-        request.result?.advance(limit);
-        const cursor = await result(request);
-        if (cursor) range = IDBKeyRange.bound(cursor.key, full(table, to), true);
-      }
-      return (await result(rows.getAll(range))).reverse();
-    },
-    async write(changes) {
-      // Later reads must see these rows.
-      reading = undefined;
-      const transaction = await begin("readwrite");
-      const rows = transaction.objectStore("rows");
-      try {
-        for (const { table, key, row } of changes) {
-          if (row === undefined) rows.delete(full(table, key));
-          else rows.put(row, full(table, key));
+    async read(table, range) {
+      for (;;) {
+        while (whileFrozen()) await whileFrozen();
+        const [hasFrozen, wait] = [watchFreezes(), waits.begin()];
+        try {
+          return await read(table, range);
+        } catch (error) {
+          // The read can have joined one from before the freeze.
+          if (!hasFrozen() && Object(error).name !== FROZEN) throw error;
+        } finally {
+          wait.end();
         }
-      } catch (error) {
-        transaction.abort();
-        throw error;
       }
-      // The rows are then stored even if the page closes at once.
-      transaction.commit();
-      await new Promise((resolve, reject) => {
-        transaction.oncomplete = resolve;
-        transaction.onabort = () => reject(transaction.error);
-      });
+    },
+    write(changes) {
+      const { granted, end } = waits.begin();
+      return write(changes, granted).finally(end);
     },
     async erase() {
       new SideStore(name).erase();

@@ -1,6 +1,8 @@
 // Locks: Web Locks by key, for the tabs that share a database. A tab holds a lock as long as any of its tasks needs it.
 
-/** Wait after which a tab takes a lock from another one, which the browser may have frozen. In milliseconds. */
+import { acquireLock } from "./web-lock.js";
+
+/** Wait after which a tab takes a lock from another one, which the browser may have stopped. In milliseconds. */
 const STEAL_AFTER = 5_000;
 
 /** Lock of this tab, with the tasks that need it. @typedef {{ tasks: Set<AbortController>, granted: Promise<void>, release(): void }} Hold */
@@ -18,7 +20,7 @@ export class Locks {
   /**
    * Runs a task while no other tab has any of its keys.
    *
-   * @template T @param {Iterable<string>} keys @param {AbortController} end Aborted when another tab takes a key.
+   * @template T @param {Iterable<string>} keys @param {AbortController} end Aborted when this tab loses a key.
    * @param {() => Promise<T>} task
    */
   async hold(keys, end, task) {
@@ -41,35 +43,32 @@ export class Locks {
   /** @param {string} key */
   #request(key) {
     const name = `${this.#name} ${key}`;
-    let [grant, unlock] = [() => {}, () => {}];
-    let isHeld = false;
-    const unlocked = new Promise((resolve) => (unlock = () => resolve(undefined)));
+    let unlock = () => {};
+    const lose = () => {
+      hold.release();
+      for (const end of hold.tasks) end.abort();
+    };
+    const waiting = new AbortController();
+    const timer = setTimeout(() => waiting.abort(), STEAL_AFTER);
+    const acquire = async () => {
+      const lock = await acquireLock(name, { signal: waiting.signal }).catch(() => acquireLock(name, { steal: true }));
+      unlock = lock.release;
+      if (lock.lost.aborted) lose();
+      else lock.lost.addEventListener("abort", lose);
+    };
     /** @type {Hold} */
     const hold = {
       tasks: new Set(),
-      granted: new Promise((resolve) => (grant = resolve)),
+      granted: acquire()
+        .catch(() => {
+          // A page that gets no locks at all cannot share its database either.
+        })
+        .finally(() => clearTimeout(timer)),
       release: () => {
         if (this.#holds.get(key) === hold) this.#holds.delete(key);
         unlock();
       },
     };
-    const waiting = new AbortController();
-    const timer = setTimeout(() => waiting.abort(), STEAL_AFTER);
-    const keep = () => {
-      clearTimeout(timer);
-      isHeld = true;
-      grant();
-      return unlocked;
-    };
-    navigator.locks
-      .request(name, { signal: waiting.signal }, keep)
-      .catch((error) => (isHeld ? Promise.reject(error) : navigator.locks.request(name, { steal: true }, keep)))
-      .catch(() => {
-        // A page that gets no locks at all cannot share its database either.
-        if (!isHeld) return grant();
-        hold.release();
-        for (const end of hold.tasks) end.abort();
-      });
     this.#holds.set(key, hold);
     return hold;
   }

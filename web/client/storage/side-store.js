@@ -1,11 +1,16 @@
 // Side store: a few values in `localStorage` that belong to a database. Browsers count this space apart from IndexedDB, and
 // Chromium keeps it when it evicts the database. It has the name of the device, and what the user wrote while the database was full.
 
+import { isWithdrawalChange } from "../model/withdrawal.js";
+
 /** @import { Change } from "./data.js" */
 
 /** Whether a change has something that the user has written. Reports of read messages can wait. @param {Change} change */
-export const isWritten = ({ table, row }) =>
-  ["drafts", "replies", "edits"].includes(table) || (table === "outbox" && row?.read === undefined);
+export function isWritten(change) {
+  const { table, row } = change;
+  if (table === "outbox") return row?.read === undefined;
+  return ["drafts", "replies", "edits"].includes(table) || isWithdrawalChange(change);
+}
 
 export class SideStore {
   #name;

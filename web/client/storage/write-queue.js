@@ -1,11 +1,12 @@
 // Write queue: repeats failed writes of a store, in their order, until they succeed. A caller that waits for its write
 // therefore neither acknowledges a message nor uses a key that is not stored.
 
+import { FROZEN, whileFrozen } from "./freeze.js";
 import { isFull } from "./quota.js";
 
 /** @import { Store } from "../rookery.js" */
 /** @typedef {Parameters<Store["write"]>[0]} Rows */
-/** @typedef {"full" | "failing"} Failure */
+/** @typedef {"full" | "failing" | "blocked"} Failure */
 
 /** Pause before a failed write is repeated, in milliseconds. */
 const REPEAT_AFTER = 1_000;
@@ -58,7 +59,7 @@ export class WriteQueue {
       await turn;
       // The repetition of an earlier write may have replaced these rows.
       if (waited === this.#waited) return true;
-    } else if (!this.#isClosed && divert()) return false;
+    } else if (!this.#isClosed && !signal?.aborted && divert()) return false;
     this.#waiting++;
     this.#waited++;
     try {
@@ -74,19 +75,20 @@ export class WriteQueue {
     while (!this.#isClosed && !signal?.aborted) {
       const failure = await this.#attempt(rows);
       if (!failure) return true;
-      if (!this.#isClosed) this.#report(failure);
-      await new Promise((resolve) => setTimeout(resolve, REPEAT_AFTER));
+      if (failure !== "frozen" && !this.#isClosed) this.#report(failure);
+      await (failure === "frozen" ? whileFrozen() : new Promise((resolve) => setTimeout(resolve, REPEAT_AFTER)));
     }
     return false;
   }
 
-  /** Returns the failure, if any. Rejects if the rows can never be stored. @param {Rows} rows @returns {Promise<Failure | undefined>} */
+  /** Returns the failure, if any. Rejects if the rows can never be stored. @param {Rows} rows @returns {Promise<Failure | "frozen" | undefined>} */
   async #attempt(rows) {
     try {
       await this.#store.write(rows);
     } catch (error) {
       const { name } = Object(error);
-      if (name === "DataError" || name === "DataCloneError") throw error;
+      if (name === FROZEN) return "frozen";
+      if ((name === "DataError" && !isFull(error)) || name === "DataCloneError") throw error;
       if (!this.#waiting) console.warn("rookery: cannot write to the store:", error);
       return isFull(error) ? "full" : "failing";
     }

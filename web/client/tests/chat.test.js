@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
 import WebSocket from "ws";
-import { UNSENT } from "../model/row.js";
 import { memoryStore } from "../rookery.js";
 import { isLive, open, skip, start, until } from "./cluster.js";
 
@@ -480,54 +479,4 @@ test("with a seal, the nodes have only the encrypted content", { skip }, async (
   const stored = await until(plain.talk(`u:${ann}`).messages, ({ length }) => length);
   assert.ok(stored.every(({ kind, body }) => kind === "sealed" && !/one|two|three/.test(body)));
   await outside.close();
-});
-
-test("messages are encrypted in their order, whatever the order of the calls", async () => {
-  const { close } = await import("../seal.js");
-  const rows = ["a", "b", "c"].map((cid) => ({ cid, conv: "u:bob", kind: "text", body: cid }));
-  const read = { cid: "r", conv: "u:bob", read: 5 };
-  const outbox = new Map([read, ...rows].map((row) => [row.cid, row]));
-  const commit = async (/** @type {any[]} */ [{ key, row }]) => outbox.set(key, row);
-  // The second message is not encrypted.
-  const seal = {
-    close: async (/** @type {string} */ _, /** @type {any} */ { body }) => ({
-      kind: "text",
-      body: body === "b" ? body : `${body}!`,
-    }),
-  };
-  /** @type {string[]} */
-  const submitted = [];
-  const leader = { submit: (/** @type {any} */ row) => submitted.push(row.sealed.body) };
-  const chat = /** @type {any} */ ({ options: { seal }, data: { tables: { outbox }, commit } });
-  for (const cid of ["c", "a", "b"]) close(chat, cid, leader);
-  await eventually(() => submitted.includes("c!"));
-  // A call also submits its own message if an earlier call has encrypted it. The `cid` makes the repetition harmless.
-  assert.deepEqual([...new Set(submitted)], ["a!", "b", "c!"]);
-});
-
-test("a message names the limit that has stopped its encryption", async () => {
-  const { close } = await import("../seal.js");
-  const outbox = new Map([["a", { cid: "a", conv: "u:bob" }]]);
-  const seal = { close: () => Promise.reject(Object.assign(new Error("full"), { limit: "stored_bytes" })) };
-  const chat = /** @type {any} */ ({ leader: {}, options: { seal }, data: { tables: { outbox }, commit() {} } });
-  const { refusal } = await new Promise((submit) => close(chat, "a", { submit }));
-  assert.equal(refusal.limit, "stored_bytes");
-});
-
-test("a press that an earlier start has left in the outbox is not sent late", { skip }, async () => {
-  const {
-    users: [ann, bob],
-    chats: [a],
-  } = await people("ann", "bob");
-  const conv = `u:${bob}`;
-  const left = { conv, from: ann, at: Date.now() - 61_000, seq: UNSENT, body: "{}" };
-  await a.enqueue({ ...left, cid: "press", kind: ".press" });
-  await a.enqueue({ ...left, cid: "text", kind: "text" });
-  await a.talk(conv).send("last");
-  const { messages } = await a.call("GET /v1/conversations/{conv}/messages", { conv });
-  assert.deepEqual(
-    messages.map(({ kind }) => kind),
-    ["text", "text"],
-  );
-  await eventually(() => !a.tables.outbox.has("press"));
 });

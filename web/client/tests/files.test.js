@@ -4,8 +4,6 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { after, before, test } from "node:test";
-import { eventually } from "../../tests/support/eventually.js";
-import { filesOf } from "../media/files.js";
 import { fileOf, keepFile, memoryStore, storeFile } from "../rookery.js";
 import { isLive, open, skip, start, until } from "./cluster.js";
 
@@ -97,10 +95,7 @@ test("a video goes as it is after three pages have ended during its compression"
     const talk = dan.talk("u:bob");
     if (!page) void Promise.allSettled([talk.sendFile(file)]);
     await until(talk.messages, (all) => all.some(({ progress }) => progress === 0.25));
-    // Unlike pages, the clients of one process share their running uploads.
-    const { running } = filesOf(dan);
     await dan.close();
-    await eventually(() => !running.size);
   }
   const [received] = await until(bob.talk("u:dan").messages, named("heavy.mov"));
   assert.equal(await sha(await bob.openFile(received)), await sha(file));

@@ -10,6 +10,8 @@ import { live } from "../live.js";
 /** Bytes that the owner of a stored file has to send again. */
 const PROOF = 65_536;
 
+const NOT_FOUND = { code: "not_found", retry: false };
+
 /** Files and uploads that all nodes share. @typedef {{ files: Map<string, Buffer>, uploads: Map<string, { length: number, hash: string, data: Buffer }> }} Disk */
 
 /** @returns {Disk} */
@@ -36,7 +38,8 @@ export async function startNode({ files, uploads }, disturb = () => {}) {
     /** @param {number} status @param {Record<string, string | number>} [fields] @param {Buffer | object} [body] */
     const answer = (status, fields = {}, body = Buffer.alloc(0)) => {
       const isFile = Buffer.isBuffer(body);
-      response.writeHead(status, { ...fields, ...(!isFile && { "content-type": "application/json" }) });
+      const type = isFile ? "octet-stream" : status < 400 ? "json" : "problem+json";
+      response.writeHead(status, { ...fields, "content-type": `application/${type}` });
       response.end(isFile ? body : JSON.stringify(body));
     };
     if (disturb(request, response)) return;
@@ -71,7 +74,7 @@ export async function startNode({ files, uploads }, disturb = () => {}) {
     }
     if (path.startsWith("/v1/uploads/")) {
       const upload = uploads.get(name);
-      if (!upload) return answer(404, {}, { code: "not_found" });
+      if (!upload) return answer(404, {}, NOT_FOUND);
       if (method === "DELETE") return answer(uploads.delete(name) ? 204 : 404);
       if (method === "HEAD") return answer(200, state(name));
       if (Number(headers["upload-offset"]) !== upload.data.length)
@@ -80,7 +83,7 @@ export async function startNode({ files, uploads }, disturb = () => {}) {
       return answer(204, state(name));
     }
     const file = files.get(name);
-    if (!file) return answer(404, {}, { code: "not_found" });
+    if (!file) return answer(404, {}, NOT_FOUND);
     if (method === "POST") return answer(200, {}, { until_ms: 1 });
     const [, from = 0, to = file.length - 1] = /^bytes=(\d+)-(\d+)$/.exec(headers.range ?? "") ?? [];
     answer(headers.range ? 206 : 200, {}, file.subarray(Number(from), Number(to) + 1));

@@ -147,33 +147,25 @@ test("a message disappears when its time is over", () => {
   assert.deepEqual([message.erased, message.body], [true, ""]);
 });
 
-test("a message that is submitted twice is encrypted once, and an error stops no other message", async () => {
+test("for a page of 0.5.0, messages are encrypted once and in their order, whatever the order of the calls", async () => {
   const data = new Data(memoryStore());
-  await data.commit(["a", "broken", "b"].map((cid) => ({ table: "outbox", key: cid, row: row({ cid, body: cid }) })));
-  /** @type {string[]} */
+  await data.commit(
+    ["a", "broken", "b"].map((cid) => ({ table: "outbox", key: cid, row: row({ cid, body: cid, mid: undefined }) })),
+  );
   const closed = [];
   const seal = {
-    close(/** @type {Conv} */ conv, /** @type {{ body: string }} */ { body }) {
+    async close(_, { body }) {
       if (body === "broken") throw new Error("no key");
-      closed.push(body);
-      return Promise.resolve({ kind: "sealed", body: `${closed.length}` });
+      return { kind: "sealed", body: `${closed.push(body)}` };
     },
   };
-  /** @type {(string | undefined)[]} */
-  const submitted = [];
-  const leader = {
-    submit: (/** @type {Row} */ { sealed, refusal }) => void submitted.push(sealed?.body ?? refusal?.code),
-  };
-  const chat = /** @type {any} */ ({ options: { seal }, data, leader });
-  for (const cid of ["a", "a", "broken", "b"]) close(chat, cid, leader);
-  await eventually(() => submitted.length >= 4);
-  assert.deepEqual(
-    [closed, submitted],
-    [
-      ["a", "b"],
-      ["1", "1", "unavailable", "2"],
-    ],
-  );
+  const submitted = new Set();
+  const leader = { submit: ({ sealed, refusal }) => void submitted.add(sealed?.body ?? refusal?.code) };
+  const chat = { options: { seal }, data, leader };
+  for (const cid of ["b", "a", "a", "broken"]) close(chat, cid, leader);
+  await eventually(() => submitted.size === 3);
+  assert.deepEqual(closed, ["a", "b"]);
+  assert.deepEqual([...submitted], ["1", "unavailable", "2"]);
 });
 
 test("a story leaves no trace in the conversation, and other erased messages do", async () => {

@@ -86,6 +86,19 @@ test("a message can be withdrawn until it is sent", () => {
   );
 });
 
+test("an abandoned message is not repeated, and no later one waits for it", () => {
+  const { rules, frames } = connected();
+  for (const cid of ["abandoned", "kept"]) rules.send(letter(cid));
+  rules.abandon("abandoned");
+  rules.closed(1006, "");
+  rules.due();
+  rules.dialed("token");
+  rules.arrived({ ev: "hello", d: { node: "a", heartbeat_ms: 5_000 } });
+  rules.arrived({ re: "4", ok: { epoch: "e", n: 0, head: 0, resumed: true } });
+  const { d } = frames().findLast(({ op }) => op === "send");
+  assert.deepEqual([d.cid, d.after], ["kept", undefined]);
+});
+
 test("a message is sent once, although the application adds it twice", () => {
   const { rules, frames } = connected();
   rules.send(letter("c1"));

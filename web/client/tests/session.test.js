@@ -55,7 +55,7 @@ test("a request to the media service is repeated with a new token", async (t) =>
   t.mock.method(globalThis, "fetch", async (/** @type {string} */ _url, /** @type {RequestInit} */ { headers }) =>
     new Headers(headers).get("authorization") === "Bearer new"
       ? Response.json({ url: "http://127.0.0.1" })
-      : Response.json({ code: "unauthenticated" }, { status: 401 }),
+      : Response.json({ code: "unauthenticated", retry: false }, { status: 401 }),
   );
   const chat = Object.assign(chatOf("http://127.0.0.1"), { session });
   assert.equal((await atNode(chat, (node) => node.ask("GET", "/file"))).status, 200);

@@ -170,6 +170,7 @@ export class MessageList {
     const { unsent, context } = this.#projector;
     if (!timeline?.isReading) this.#unsent.clear();
     for (const row of unsent) this.#unsent.set(row.cid, row);
+    for (const { cid } of context.withdrawals ?? []) this.#unsent.delete(cid);
     if (entries.length < this.#awaited) return;
     const waiting = [...this.#unsent.values()];
     const { deletions } = this.#host.messages;

@@ -3,6 +3,7 @@
 import { project } from "../model/projection.js";
 import { isSilent } from "../model/row.js";
 import { mergedState } from "../model/settings.js";
+import { withdrawalsIn } from "../model/withdrawal.js";
 
 /** @import { Conv, Message } from "../rookery.js" */
 /** @import { MessageStore } from "../messages/store.js" */
@@ -46,7 +47,8 @@ export class Projector {
     const { data, user: me } = this.#local;
     const { delivered, read, past } = this.summary;
     const { era, clockAhead, blocked } = data;
-    return { me, delivered, read, era, past, clockAhead, blocked, starred: this.state.starred ?? [] };
+    const { starred = [] } = this.state;
+    return { me, delivered, read, era, past, clockAhead, blocked, starred, withdrawals: withdrawalsIn(data) };
   }
 
   /** @param {Row} row @param {readonly Row[]} [relations] Stored ones. @returns {Message} */

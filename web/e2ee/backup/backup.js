@@ -194,43 +194,56 @@ export class Backup {
     await Promise.race([this.#run({}, true).catch((error) => this.#log(error)), late]);
   }
 
-  /** Runs a task while no tab runs another one of its kind. @param {"sync" | "files" | "history"} kind @param {() => Promise<void>} task */
+  /**
+   * Runs a task while no tab runs another one of its kind. Its signal aborts at the end of the session, and at a freeze. The task
+   * then runs again when the page wakes.
+   *
+   * @param {"sync" | "files" | "history"} kind @param {(signal: AbortSignal) => Promise<void>} task
+   */
   #exclusive(kind, task) {
-    const { vault } = this.#parts;
     return this.#queues[kind](
-      () => new Promise((resolve, reject) => vault.alone(`backup ${kind}`, () => task().then(resolve, reject))),
+      () =>
+        new Promise((resolve, reject) => {
+          /** @returns {void} */
+          const run = () =>
+            this.#parts.vault.alone(`backup ${kind}`, (lost) =>
+              task(AbortSignal.any([this.#end.signal, lost])).then(resolve, (error) =>
+                lost.aborted && !this.#end.signal.aborted ? run() : reject(error),
+              ),
+            );
+          run();
+        }),
     );
   }
 
   /** @param {Options} options @param {boolean} [isAutomatic] Whether to compare only the changed conversations. */
   async #run(options, isAutomatic) {
-    const { signal } = this.#end;
     this.#isQueued = true;
     try {
-      await this.#exclusive("sync", async () => {
+      await this.#exclusive("sync", async (signal) => {
         this.#isQueued = false;
         const convs = isAutomatic ? this.#changed : undefined;
         this.#changed = new Set();
-        await this.#synchronise({ ...options, convs }).catch((error) => this.#fail(reasonFor(error)));
+        await this.#synchronise({ ...options, convs }, signal).catch((error) => this.#fail(reasonFor(error), signal));
         const cleared = { progress: undefined, reasonCode: undefined, failingSince: undefined };
         // A notice would be about the replaced backup.
         await this.#status.show({ state: "saved", ...cleared, ...(options.replace && { notice: undefined }) });
         await this.show();
       });
-      await this.#exclusive("files", () =>
-        uploadMissing(this.#parts, this.#status, signal).catch((error) => this.#fail(reasonFor(error))),
+      await this.#exclusive("files", (signal) =>
+        uploadMissing(this.#parts, this.#status, signal).catch((error) => this.#fail(reasonFor(error), signal)),
       );
       this.#failures = 0;
     } finally {
       this.#schedule(this.#failures ? Math.min(RETRY_AFTER * 2 ** (this.#failures - 1), RETRY_MAX) : RUN_EVERY);
-      this.#exclusive("history", () => compareWithHistory(this.#parts, this.#status, signal)).catch((error) =>
+      this.#exclusive("history", (signal) => compareWithHistory(this.#parts, this.#status, signal)).catch((error) =>
         this.#log(error),
       );
     }
   }
 
-  /** @param {Options} options */
-  async #synchronise(options) {
+  /** @param {Options} options @param {AbortSignal} signal */
+  async #synchronise(options, signal) {
     const { device, directory } = this.#parts;
     const names = [...((await directory.known(device.user))?.all.values() ?? [])];
     // An account that never had a spare key makes no request.
@@ -238,7 +251,7 @@ export class Backup {
       throw new SealError("backup_no_spare", "a backup needs a passkey or a recovery code");
     for (let attempt = 1; ; options.convs = undefined) {
       try {
-        if (await new Sync(this.#parts, this.#status, this.#keys, this.#end.signal).run(options)) return;
+        if (await new Sync(this.#parts, this.#status, this.#keys, signal).run(options)) return;
       } catch (error) {
         const { code, reasonCode, fault } = Object(error);
         const isDamage = reasonCode === "backup_damaged" || fault?.reason === "missing";
@@ -248,12 +261,13 @@ export class Backup {
     }
   }
 
-  /** Shows the reason why the backup is not up to date, and throws it. @param {SealError} error @returns {Promise<never>} */
-  async #fail(error) {
+  /** Shows the reason why the backup is not up to date, and throws it. @param {SealError} error @param {AbortSignal} signal @returns {Promise<never>} */
+  async #fail(error, signal) {
     const { reasonCode } = error;
     const idle = IDLE_STATES[reasonCode ?? ""];
     const state = idle ?? (reasonCode === "backup_locked" ? "locked" : "failed");
     this.#changed = undefined;
+    if (signal.aborted) throw error;
     this.#failures = idle ? 0 : this.#failures + 1;
     const failingSince = idle ? undefined : ((await this.#status.read()).shown.failingSince ?? Date.now());
     await this.#status.show({ state, reasonCode, failingSince, progress: undefined });

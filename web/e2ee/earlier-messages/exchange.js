@@ -133,7 +133,7 @@ export class EarlierMessages {
     this.#timer = setTimeout(() => {
       this.#dueAt = Infinity;
       // One tab at a time does this.
-      this.#vault.alone("earlier", () => this.#work());
+      this.#vault.alone("earlier", (lost) => this.#work(lost));
     }, at - performance.now());
   }
 
@@ -142,15 +142,21 @@ export class EarlierMessages {
     this.#dueAt = -Infinity;
   }
 
-  async #work() {
+  /** @param {AbortSignal} lost Aborted when another tab may take over. */
+  async #work(lost) {
     if (this.#isWorking) return this.schedule(COLLECT);
     // The log may still have answers of other devices. With the connection, this is called again.
     if (this.#device.state.peek().state !== "active" || this.#chat.link.value.state !== "live") return;
     this.#isWorking = true;
-    let next = 0;
+    let next = Infinity;
+    const steps = [
+      () => this.#handleTasks(lost),
+      () => this.#requestAll(),
+      () => this.#requestMissing(),
+      () => this.history.work(),
+    ];
     try {
-      next = Math.min(await this.#handleTasks(), await this.#requestAll(), await this.#requestMissing());
-      next = Math.min(next, await this.history.work());
+      for (const step of steps) next = lost.aborted ? 0 : Math.min(next, await step());
     } catch (error) {
       if (this.#device.isOver) return;
       next = Date.now() + RETRY_AFTER;
@@ -161,13 +167,14 @@ export class EarlierMessages {
     this.schedule(next - Date.now());
   }
 
-  /** Handles the questions and answers of other devices. Returns the time of the next run. */
-  async #handleTasks() {
+  /** Handles the questions and answers of other devices. Returns the time of the next run. @param {AbortSignal} lost */
+  async #handleTasks(lost) {
     let next = Infinity;
     /** @type {Task[]} */
     const tasks = await this.#vault.all("tasks");
     // An answer of another device can make an own one unnecessary.
     for (const task of tasks.sort((a, b) => Number(b.kind === EARLIER) - Number(a.kind === EARLIER))) {
+      if (lost.aborted) break;
       /** @type {number | undefined | void} */
       let again;
       try {

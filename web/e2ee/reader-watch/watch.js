@@ -46,7 +46,7 @@ export class ReaderWatch {
     const { device, vault } = this.#parts;
     clearTimeout(this.#timer);
     if (device.isOver) return;
-    const checkAll = () => (this.#work = this.#work.then(() => this.#checkAll()));
+    const checkAll = (/** @type {AbortSignal} */ lost) => (this.#work = this.#work.then(() => this.#checkAll(lost)));
     this.#timer = setTimeout(() => vault.alone("readers", checkAll), wait);
   }
 
@@ -129,7 +129,8 @@ export class ReaderWatch {
     });
   }
 
-  async #checkAll() {
+  /** @param {AbortSignal} lost Aborted when another tab may take over. */
+  async #checkAll(lost) {
     const { chat, device, vault } = this.#parts;
     let next = Infinity;
     const retry = (/** @type {unknown} */ error) => {
@@ -140,7 +141,7 @@ export class ReaderWatch {
     const all = (await vault.all("unchecked").catch(retry)) ?? [];
     for (const row of all.sort((a, b) => a.seen - b.seen)) {
       const due = dueAt(row, { isLive: chat.link.value.state === "live", since: this.#liveSince }, Date.now());
-      if (due > Date.now()) next = Math.min(next, due);
+      if (due > Date.now() || lost.aborted) next = Math.min(next, due);
       else await this.#check(row).catch(retry);
     }
     if (next < Infinity) this.schedule(next - Date.now());
@@ -165,8 +166,11 @@ export class ReaderWatch {
       await memberships.removals(conv),
       { era: chat.data.era, log: await unbrokenLog(chat.data) },
     ];
-    /** @type {KnownReaders} */
-    const { announced = [conv.slice(2)], reported = [] } = (await vault.get("readers", conv)) ?? {};
+    /** @type {KnownReaders | undefined} */
+    const known = await vault.get("readers", conv);
+    // This user has left the group meanwhile.
+    if (conv[0] === "g" && !known?.announced) return;
+    const { announced = [conv.slice(2)], reported = [] } = known ?? {};
     // A bot that only writes has the keys of its own stream.
     const named = new Set([...announced, device.user, stream.slice(commonStreamOf(stream).length + 1)]);
     const isExplained = (/** @type {string} */ user, removal = removals.get(user)) =>

@@ -261,15 +261,15 @@ test("clear text in the outbox is encrypted at the next start, if the contact ha
   await isLive(bob.chat).finally(() => bob.chat.close());
 
   // The connection loses the message after the encryption has left it as it is.
-  const { leader } = ann.chat;
-  const submit = leader.submit.bind(leader);
-  const lost = new Promise((resolve) => (leader.submit = (row) => (row.sealed ? resolve(row) : submit(row))));
+  const lost = new Promise((resolve) =>
+    ann.chat.leader.dispatcher.attach({ send: (request) => new Promise(() => resolve(request)) }),
+  );
   talkOf(ann, bob)
     .send("Still here")
     .catch(() => {
       // The end of the chat rejects the call.
     });
-  assert.deepEqual((await lost).sealed, { kind: "text", body: "Still here" });
+  assert.deepEqual(ann.chat.tables.outbox.get((await lost).cid).sealed, { kind: "text", body: "Still here" });
   await ann.stop();
 
   await bob.start();

@@ -1,0 +1,110 @@
+// Eraser: erases withdrawn messages for everyone when they turn up, and then forgets them. Runs in the tab with the socket.
+
+import { timeOf } from "../model/row.js";
+import { covers, isWithdrawalChange, withdrawalsIn } from "../model/withdrawal.js";
+import { endOf, recordOf, withdrawalOf } from "./withdrawals.js";
+
+/** @import { Change } from "../storage/data.js" */
+/** @import { TabHost } from "./host.js" */
+
+/** Time for which a settled record stays, for a frame that is still on its way. All times are in milliseconds. */
+const KEPT_FOR = 3_600_000;
+/** Largest error in the time of writing that the search allows for. */
+const CLOCK_ERROR = 86_400_000;
+/** Pause after a failure that may pass. */
+const RETRY_AFTER = 10_000;
+/** Number of stored messages that are read at once. */
+const PAGE = 200;
+
+const TOO_LATE = {
+  reasonCode: "already_sent",
+  message: "a deleted message had already been sent, and can no longer be deleted for everyone",
+};
+
+export class Eraser {
+  #chat;
+  #data;
+  #signal;
+  #isLive;
+  /** Messages that were looked for among the stored ones, and whether these were complete. From then on, only an event can bring them. @type {Map<string, boolean>} */
+  #searched = new Map();
+  #isPlanned = false;
+  #turn = Promise.resolve();
+
+  /** @param {TabHost} chat @param {() => boolean} isLive Whether all events are stored. @param {AbortSignal} signal */
+  constructor(chat, isLive, signal) {
+    this.#chat = chat;
+    this.#data = chat.data;
+    this.#isLive = () => isLive() && !signal.aborted;
+    this.#signal = signal;
+  }
+
+  /** Follows the writes of all tabs. @param {Change[]} changes */
+  changed(changes) {
+    for (const { key, sent } of changes) if (sent?.mid) this.#turnedUp(`${key}`, sent.mid);
+    if (changes.some(isWithdrawalChange)) this.run();
+  }
+
+  run() {
+    if (this.#isPlanned) return;
+    this.#isPlanned = true;
+    this.#turn = this.#turn.then(async () => {
+      this.#isPlanned = false;
+      try {
+        for (const { cid } of withdrawalsIn(this.#data)) await this.#search(cid);
+        for (const { cid } of withdrawalsIn(this.#data)) if (this.#isLive()) await this.#settle(cid);
+      } catch (error) {
+        if (!this.#isLive()) return;
+        if (!Object(error).retry) console.warn("rookery: cannot erase a deleted message:", error);
+        const timer = setTimeout(() => this.run(), RETRY_AFTER);
+        this.#signal.addEventListener("abort", () => clearTimeout(timer));
+      }
+    });
+  }
+
+  /** @param {string} cid @param {string} mid */
+  #turnedUp(cid, mid) {
+    const withdrawal = withdrawalOf(this.#data, cid);
+    if (withdrawal && withdrawal.mid !== mid) this.#write(recordOf({ ...withdrawal, mid, settledAt: undefined }));
+  }
+
+  /** @param {string} cid */
+  async #settle(cid) {
+    const withdrawal = withdrawalOf(this.#data, cid);
+    if (!withdrawal || !(withdrawal.mid || withdrawal.settledAt || this.#searched.get(cid))) return;
+    const { conv, mid, settledAt } = withdrawal;
+    if (settledAt) return void (Date.now() > settledAt + KEPT_FOR && this.#write(endOf(withdrawal)));
+    try {
+      if (mid) await this.#chat.requestWithRetry("erase", { conv, mid });
+    } catch (error) {
+      const { code, retry } = Object(error);
+      if (retry || !this.#isLive()) throw error;
+      if (code !== "not_found") {
+        this.#write(endOf(withdrawal));
+        return this.#chat.share({ undone: { conv, fault: { code, ...TOO_LATE } } });
+      }
+    }
+    this.#write(recordOf({ ...withdrawal, settledAt: Date.now() }));
+  }
+
+  /** A tab can have stored the message before it knew of the withdrawal. @param {string} cid */
+  async #search(cid) {
+    const withdrawal = withdrawalOf(this.#data, cid);
+    const [{ messages }, isComplete] = [this.#chat, this.#isLive()];
+    if (!withdrawal || withdrawal.mid || withdrawal.settledAt) return;
+    if (isComplete ? this.#searched.get(cid) : this.#searched.has(cid)) return;
+    const { conv, at } = withdrawal;
+    const since = at - this.#data.clockAhead - CLOCK_ERROR;
+    let page = await messages.before(conv, PAGE);
+    for (; page[0]?.at >= since; page = await messages.before(conv, PAGE, timeOf(page.at(-1)?.mid))) {
+      const found = page.find((row) => row.from === this.#data.session?.user && covers(withdrawal, row));
+      if (found?.mid) return this.#turnedUp(cid, found.mid);
+    }
+    this.#searched.set(cid, isComplete);
+  }
+
+  /** @param {Change[]} changes */
+  #write(changes) {
+    if (!this.#signal.aborted) void this.#data.commit(changes, this.#signal);
+  }
+}
