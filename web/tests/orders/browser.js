@@ -2,13 +2,22 @@
 
 import { IDBKeyRange, withChanges, within } from "../walk/disk.js";
 import { Locks } from "../walk/locks.js";
+import { Content, cryptoOf } from "./files.js";
 
 export class Browser {
   /** Sorted rows of the chat's database. */
   rows = [];
+  /** Database of the files. */
+  files = { rows: [] };
   tabs = [];
+  /** The node's ends of all sockets. */
+  sockets = [];
   locks = new Locks();
   isOffline = false;
+  /** Set while the connections stay open, but lose `answers` or `all`. */
+  loses;
+  /** Called with each row that is written to the chat's database. */
+  onStored = () => {};
   /** Whether the database refuses new rows. It still deletes. */
   isFull = false;
 
@@ -60,15 +69,20 @@ export class Tab {
   }
 
   /** The node answers at one moment, and the answer arrives at a later one. */
-  fetch(url) {
+  fetch(url, options) {
     const { browser } = this;
     return new Promise((resolve, reject) => {
+      options.signal.throwIfAborted();
+      options.signal.addEventListener("abort", () => reject(options.signal.reason));
       this.post({ isNetwork: true }, () => {
         if (browser.isOffline) return reject(new TypeError("no network"));
-        const answer = browser.node.answer(url);
-        const json = () => JSON.parse(JSON.stringify(answer ?? { code: "not_found" }));
+        const answer = browser.loses !== "all" && browser.node.answer(url, options);
+        if (!answer || browser.loses) return;
+        const { status = 200, headers = { "content-type": "application/json" } } = answer;
+        const text = JSON.stringify(answer.json);
+        const response = { ok: status < 300, status, headers: { get: (name) => headers[name] ?? null } };
         this.post({ isNetwork: true }, () =>
-          resolve({ ok: !!answer, headers: { get: () => "application/json" }, json }),
+          resolve({ ...response, text: async () => text, json: async () => JSON.parse(text) }),
         );
       });
     });
@@ -76,11 +90,12 @@ export class Tab {
 
   connect(socket) {
     const { browser } = this;
-    if (browser.isOffline) throw new Error("no network");
+    if (browser.isOffline || browser.loses) throw new Error("no network");
     const [up, down] = [{ isSocket: true }, { isSocket: true }];
     const peer = {
       deliver: (frame) => {
         const data = JSON.stringify(frame);
+        if (browser.loses) return;
         this.post(down, () => socket.readyState === 1 && socket.onmessage?.({ data }));
       },
       end: (code) =>
@@ -88,24 +103,28 @@ export class Tab {
     };
     socket.readyState = 1;
     socket.send = (text) =>
-      this.post(up, () => (browser.isOffline ? peer.end(1006) : browser.node.handle(peer, JSON.parse(text))));
+      this.post(up, () => {
+        if (browser.isOffline) peer.end(1006);
+        else if (browser.loses !== "all") browser.node.handle(peer, JSON.parse(text));
+      });
+    browser.sockets.push(peer);
     socket.close = () => (socket.readyState = 3);
     this.post(down, () => socket.onopen?.());
     peer.deliver({ ev: "hello", d: { node: "a", heartbeat_ms: 3_600_000, server_time_ms: browser.scheduler.now } });
   }
 
   /** Transactions take effect in the order of their creation, each as a whole. Their results arrive later. */
-  transaction() {
+  transaction(database) {
     const { browser } = this;
     const changes = [];
     const transaction = { commit() {}, abort() {} };
     let [rows, waiting] = [[], []];
     const whenDone = (task) => (waiting ? waiting.push(task) : this.post({}, task));
-    this.post(browser, () => {
+    this.post(database, () => {
       if (browser.isFull && changes.some(({ value }) => value !== undefined))
         transaction.error = { name: "QuotaExceededError" };
-      else if (changes.length) this.#write(changes);
-      ({ rows } = browser);
+      else if (changes.length) this.#write(database, changes);
+      ({ rows } = database);
       this.post(this, () => {
         const tasks = waiting;
         waiting = undefined;
@@ -118,8 +137,8 @@ export class Tab {
       return request;
     };
     const store = {
-      put: (value, key) => changes.push({ key, text: key.join("\0"), value }),
-      delete: (key) => changes.push({ text: key.join("\0") }),
+      put: (value, key) => changes.push({ key, text: key.join("\0"), value }) && {},
+      delete: (key) => changes.push({ text: key.join("\0") }) && {},
       getAll: (range, limit) =>
         answer({}, () =>
           within(rows, range)
@@ -138,9 +157,12 @@ export class Tab {
     return Object.assign(transaction, { objectStore: () => store });
   }
 
-  #write(changes) {
+  #write(database, changes) {
     const isLast = this.crash && this.crash.writes-- <= 0;
-    if (!isLast || this.crash.isStored) this.browser.rows = withChanges(this.browser.rows, changes);
+    if (!isLast || this.crash.isStored) {
+      database.rows = withChanges(database.rows, changes);
+      if (database === this.browser) for (const { key, value } of changes) if (value) database.onStored(key[0], value);
+    }
     if (isLast) this.close();
   }
 }
@@ -157,8 +179,18 @@ class Aborter {
     },
   };
 
-  abort() {
-    Object.assign(this.signal, { aborted: true, reason: "aborted" });
+  static any(signals) {
+    const any = new Aborter();
+    for (const signal of signals) {
+      if (signal.aborted) any.abort(signal.reason);
+      else signal.addEventListener("abort", () => any.abort(signal.reason));
+    }
+    return any.signal;
+  }
+
+  abort(reason = "aborted") {
+    if (this.signal.aborted) return;
+    Object.assign(this.signal, { aborted: true, reason });
     for (const listener of [...this.#listeners, this.signal.onabort]) listener?.();
   }
 }
@@ -176,18 +208,19 @@ export function globalsOf(slot) {
   return {
     setTimeout: (call, ms) => tab().startTimer(call, ms),
     clearTimeout: (timer) => scheduler().cancelTimer(timer),
-    // Only the search for frozen tabs repeats, and no tab freezes here.
+    // Only the search for frozen tabs and the display of progress repeat. No tab freezes here.
     setInterval() {},
     clearInterval() {},
     AbortController: Aborter,
-    AbortSignal: { timeout: () => ({}) },
+    AbortSignal: { timeout: () => ({}), any: Aborter.any },
+    Blob: Content,
     Date: { now: () => scheduler().now },
     Math: Object.create(Math, { random: { value: () => scheduler().random() } }),
     performance: { now: () => scheduler().now },
     console: { warn: log, error: log, debug() {} },
     reportError: log,
-    crypto,
-    fetch: (url) => tab().fetch(url),
+    crypto: cryptoOf(() => scheduler().random()),
+    fetch: (url, options) => tab().fetch(url, options),
     WebSocket: class {
       constructor() {
         tab().connect(this);
@@ -208,9 +241,10 @@ export function globalsOf(slot) {
     navigator: { locks: { request: (...given) => tab().locks.request(...given) } },
     indexedDB: {
       open(name) {
-        if (name.endsWith(" files")) throw new Error("an order has no files");
         const own = tab();
-        return opened({ close() {}, transaction: () => own.transaction() });
+        if (name.endsWith(" files") && !slot.hasFiles) throw new Error("this order has no files");
+        const database = name.endsWith(" files") ? own.browser.files : own.browser;
+        return opened({ close() {}, transaction: () => own.transaction(database) });
       },
     },
     IDBKeyRange,

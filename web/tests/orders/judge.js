@@ -7,6 +7,8 @@ import { DIRECT, GROUP, inOrder, isSilent } from "./node.js";
 const CONVS = [DIRECT, GROUP];
 /** Longer than each pause of the library before a new connection, in milliseconds. */
 const REST = 40_000;
+/** The same for a request that gets no answer, and the pause after it. */
+const UPLOAD_REST = 100_000;
 /** Faults that a half-done deletion can leave. `docs/guarantees.md` states this limit. */
 const HALF_DELETED = ["wrong messages", "list and chat differ"];
 
@@ -86,12 +88,18 @@ export async function judge(order) {
   const { scheduler, browser } = order;
   const rest = () => scheduler.pass(REST);
   order.setOffline(false);
+  order.setLoss(undefined);
+  order.node.media.state = "works";
   browser.isFull = false;
   await scheduler.pass(0);
   for (const tab of browser.tabs) tab.crash = undefined;
   if (!browser.tabs.length) order.openTab();
-  await rest();
+  if (order.writer.hasDiscarded) order.openPresentTab();
+  await scheduler.pass(REST + UPLOAD_REST);
+  order.writer.giveUpRefused();
+  await scheduler.pass(REST);
   const model = new Model(order);
+  order.faults.push(...order.writer.faults(model));
   const check = (kind, tab, conv, isRight, text) =>
     isRight ||
     (order.isHalfDeleted(conv) && HALF_DELETED.includes(kind)) ||

@@ -9,10 +9,11 @@ import { stepsOf } from "./steps.js";
 const old = await released("3df33584");
 const skip = !old && "the clone lacks version 0.4.0";
 
-/** Returns the steps of the first seed with a kind of fault. */
-async function find(libraries, kind) {
+/** Returns the steps of the first seed with a kind of fault. Orders with files take longer, so only faults of the outbox get them. */
+async function find(libraries, kind, hasFiles = false) {
   for (const seed of CHECKED_SEEDS) {
     const steps = stepsOf(seed);
+    if (steps.some(({ action }) => action === "sendFile") !== hasFiles) continue;
     if ((await run(libraries, steps)).faults.some((fault) => fault.kind === kind)) return steps;
   }
   assert.fail(`no order has the fault "${kind}"`);
@@ -40,12 +41,26 @@ const BUGS = {
     "undefined",
   ],
   "a deleted message stays unread": ["wrong badge", "messages/update.js", "!this.deletions.has(row) && !this", "!this"],
-  "a late edit outlasts its message": ["removed text stored", "client/leader-tab.js", 'table === "edits" || ', ""],
+  "a late edit outlasts its message": ["removed text stored", "client/leader-tab.js", ' || table === "edits"', ""],
 };
 
-for (const [name, [kind, file, from, to]] of Object.entries(BUGS))
+const OUTBOX_BUGS = {
+  "a text does not wait for a file": ["overtaken", "outbox/dispatcher.js", "behindFile.add(conv);", ""],
+  "an upload stalls at once": ["overtaken", "outbox/stall-watch.js", "STALLED_AFTER = 30_000", "STALLED_AFTER = 30"],
+  "a sent message counts as unsent": ["discarded but sent", "outbox/dispatcher.js", "this.#unsent.has(cid);", "true;"],
+  "a waiting message counts as sent": [
+    "unsent but doubted",
+    "outbox/dispatcher.js",
+    "!!withdrawal && this",
+    "false && this",
+  ],
+  "a message that turns up stays": ["discarded but kept", "outbox/eraser.js", "if (mid) await", "if (false) await"],
+  "a refused erasure is hushed up": ["kept without a word", "client/chat.js", "if (notice.undone)", "if (false)"],
+};
+
+for (const [name, [kind, file, from, to]] of Object.entries({ ...BUGS, ...OUTBOX_BUGS }))
   test(`the judge finds a planted bug: ${name}`, async () =>
-    void (await find([await present({ file, from, to })], kind)));
+    void (await find([await present({ file, from, to })], kind, name in OUTBOX_BUGS)));
 
 test("a seed repeats exactly, and shrinks to the steps that its fault needs", async () => {
   const [kind, file, from, to] = BUGS["the list lacks edits"];

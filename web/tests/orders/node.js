@@ -1,5 +1,7 @@
 // Node of an order: the log of the user Ann, with the frames and calls that her devices use. It is also the judge's model.
 
+import { MediaService } from "./files.js";
+
 export const [DIRECT, GROUP, SELF] = ["u:bob", "g:lake", "u:ann"];
 
 const DIGITS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
@@ -27,6 +29,13 @@ export class Node {
   lost = [];
   /** Bodies of the messages that the node refuses for good. */
   refusedBodies = new Set();
+  /** Texts whose first `cid` the node refuses, with that `cid` once it is known. */
+  refusedOnce = new Map();
+  /** Whether messages are too old to be erased. */
+  forbidsErasure = false;
+  /** Ids of the messages whose erasure was refused. */
+  unerased = new Set();
+  media = new MediaService();
   #count = 0;
   #scheduler;
   #socket;
@@ -120,15 +129,22 @@ export class Node {
   /** Handles a frame of a device. */
   handle(socket, { id, op, d }) {
     const reply = (ok) => id && socket.deliver({ re: id, ok });
+    const refuse = () => socket.deliver({ re: id, err: { code: "forbidden", retry: false } });
     if (op === "auth") return this.#login(socket, d.resume, reply);
     if (socket !== this.#socket) return;
     if (op === "send") {
-      if (this.refusedBodies.has(d.body)) return socket.deliver({ re: id, err: { code: "forbidden", retry: false } });
+      if (this.refusedOnce.has(d.body)) this.refusedOnce.set(d.body, this.refusedOnce.get(d.body) ?? d.cid);
+      if (this.refusedBodies.has(d.body) || this.refusedOnce.get(d.body) === d.cid) return refuse();
       const { to: conv, after, ...fields } = d;
       const { mid, seq, at } = this.accept({ ...fields, conv, from: "ann" });
       reply({ mid, seq, at });
-    } else if (op === "ping") socket.deliver({ ev: "pong", d: { head: this.log.length } });
-    else {
+    } else if (op === "erase" && this.forbidsErasure) {
+      this.unerased.add(d.mid);
+      refuse();
+    } else {
+      const erased = op === "erase" && this.messages.find(({ mid }) => mid === d.mid);
+      if (erased) this.erase(erased);
+      if (op === "ping") socket.deliver({ ev: "pong", d: { head: this.log.length } });
       if (op === "read") this.read(d.conv, d.seq);
       reply({ users: [], members: [] });
     }
@@ -146,10 +162,16 @@ export class Node {
     socket.deliver({ ev: "caught_up", d: { n: log.length } });
   }
 
-  /** Answers a call of the HTTP API. */
-  answer(url) {
-    const [path, query] = url.split("?");
-    const [, name, id] = path.split("/v1")[1].split("/");
+  /** Answers a request with `{ status, headers, json }`, or not at all. */
+  answer(url, options) {
+    const [path, query] = url.slice(url.indexOf("/v1")).split("?");
+    const [, , name, id] = path.split("/");
+    if (name === "media" || name === "uploads") return this.media.answer(path, options);
+    const json = this.#call(name, id, query);
+    return json ? { json } : { status: 404, json: { code: "not_found", retry: false } };
+  }
+
+  #call(name, id, query) {
     const n = this.log.length;
     if (name === "login") return { token: "header.e30.signature" };
     if (name === "messages") return this.#rowOf(this.messages.find(({ mid }) => mid === id));

@@ -7,6 +7,7 @@ import { judge } from "./judge.js";
 import { Node, SELF, isSilent } from "./node.js";
 import { Scheduler, randomOf } from "./scheduler.js";
 import { ACTIONS } from "./steps.js";
+import { Writer } from "./writer.js";
 
 const ENTRY = `
   export { openChat } from "./client/rookery.js";
@@ -17,37 +18,38 @@ const ENTRY = `
 const SLOTS = 3;
 
 /** The device has no key for messages of the kind `mls`. Only the backup and other devices have their texts. */
-const SEAL = {
-  close: async (_, content) => content,
-  open: async ({ kind, body }) => ({ kind, body: kind === "mls" ? "" : body }),
-};
+const openSealed = async ({ kind, body }) => ({ kind, body: kind === "mls" ? "" : body });
 const VAULT = { locked: (task) => task(), get: async () => {}, all: async () => [], write: async () => {} };
 
-/** Returns copies of a library, one for each tab that can be open. */
-function slotsOf(load) {
-  return Array.from({ length: SLOTS }, () => {
-    const slot = {};
-    return Object.assign(slot, { exports: load(globalsOf(slot)) });
-  });
+/** Returns a copy of a library for the life of a tab. */
+function slotOf(load, hasFiles) {
+  const slot = { hasFiles };
+  return Object.assign(slot, { exports: load(globalsOf(slot)) });
 }
 
+/** Returns a library with a copy for each tab that can be open. */
+const withSlots = (load, isPresent) => ({ load, isPresent, slots: Array.from({ length: SLOTS }, () => slotOf(load)) });
+
 /** Returns the library of this tree, with a planted `bug` if given. */
-export const present = async (bug) => slotsOf(await libraryOf(undefined, bug, ENTRY));
+export const present = async (bug) => withSlots(await libraryOf(undefined, bug, ENTRY), true);
 
 /** Returns the library of a release, by default of the last one. Undefined in a clone without that commit. */
 export async function released(commit) {
   const load = await releasedLibrary(commit, ENTRY);
-  return load && slotsOf(load);
+  return load && withSlots(load, false);
 }
 
 class ChatTab extends Tab {
   watched = new Set();
 
-  constructor(browser, name, slot, warn) {
+  constructor({ browser, writer }, name, slot, warn) {
     super(browser);
     Object.assign(slot, { tab: this, warn });
     Object.assign(this, { name, exports: slot.exports });
-    this.chat = slot.exports.openChat({ url: "http://node", login: { user: "ann", password: "p" }, seal: SEAL });
+    const seal = { close: (_, content) => writer.encrypt(this, content), open: openSealed };
+    const login = { user: "ann", password: "p" };
+    this.chat = slot.exports.openChat({ url: "http://node", login, seal, keepOrder: true });
+    this.chat.on("undone", (conv, { reasonCode }) => reasonCode === "already_sent" && writer.warnedIn.add(conv));
   }
 
   watch(conv) {
@@ -71,6 +73,7 @@ export class Order {
   scheduler = new Scheduler();
   node = new Node(this.scheduler);
   browser = new Browser(this.scheduler, this.node);
+  writer = new Writer(this);
   story = [];
   faults = [];
   hasReleasedTabs = false;
@@ -84,21 +87,33 @@ export class Order {
   #deletions = new Set();
   #backup;
   #libraries;
+  #hasFiles;
   #opened = 0;
 
   /** `libraries`: the tabs take them in turns. */
-  constructor(libraries) {
+  constructor(libraries, hasFiles) {
     this.#libraries = libraries;
+    this.#hasFiles = hasFiles;
   }
 
-  openTab(slots = this.#libraries[this.#opened % this.#libraries.length]) {
-    const slot = slots.find(({ tab }) => tab?.browser !== this.browser || !tab.isOpen);
+  openTab({ load, slots, isPresent } = this.#libraries[this.#opened % this.#libraries.length]) {
+    // The modules for files remember their chat, so their copy serves only one tab.
+    const slot = this.#hasFiles
+      ? slotOf(load, true)
+      : slots.find(({ tab }) => tab?.browser !== this.browser || !tab.isOpen);
     const warn = (text) =>
       /cannot be reached|no connection|cannot write to the store/.test(text) ||
       this.faults.push({ kind: "warning", text });
-    const tab = new ChatTab(this.browser, ++this.#opened, slot, warn);
+    const tab = Object.assign(new ChatTab(this, ++this.#opened, slot, warn), { isPresent });
     this.hasReleasedTabs ||= !tab.chat.messages;
+    this.writer.hasOlderTabs ||= !isPresent;
     return tab;
+  }
+
+  /** Makes sure that a tab of this tree is open, if the order has that library. */
+  openPresentTab() {
+    const library = this.#libraries.find(({ isPresent }) => isPresent);
+    if (library && !this.browser.tabs.some(({ isPresent }) => isPresent)) this.openTab(library);
   }
 
   /** Opens a tab with the first library. */
@@ -127,6 +142,14 @@ export class Order {
     this.browser.isOffline = isOffline;
     if (isOffline) this.node.disconnect();
     return isOffline;
+  }
+
+  /** Begins to lose `answers` or `all` on open connections. Without `loses`, ends that and these connections. */
+  setLoss(loses) {
+    const { browser } = this;
+    if (browser.loses && !loses) for (const socket of browser.sockets.splice(0)) socket.end(1006);
+    browser.loses = loses;
+    return loses;
   }
 
   /** Returns what another device has at this moment. */
@@ -197,7 +220,10 @@ export class Order {
 
 /** Runs steps. Returns their `story`, and the `faults` at their end. */
 export async function run(libraries, steps) {
-  const order = new Order(libraries);
+  const order = new Order(
+    libraries,
+    steps.some(({ action }) => action === "sendFile"),
+  );
   try {
     for (const step of steps) await order.take(step);
     await judge(order);

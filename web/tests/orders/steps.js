@@ -5,6 +5,8 @@ import { randomOf } from "./scheduler.js";
 
 /** Number of steps before the device signs in, and after. */
 const [BEFORE, AFTER] = [8, 18];
+/** Number of additional steps in an order in which the user writes much. */
+const WRITING = 16;
 
 const choose = (items, random) => items[Math.floor(random() * items.length)];
 const convOf = (random) => (random() < 0.65 ? DIRECT : GROUP);
@@ -190,8 +192,59 @@ const HERE = {
   ],
 };
 
+/** Returns a step about an unsent message of a tab. */
+const withUnsent = (method, verb) =>
+  inTab((tab, random, { writer }) => {
+    // A tab of a release gives wrong answers.
+    const word = (tab.isPresent || method === "again") && writer[method](tab, (all) => choose(all, random));
+    return word && `${verb} ${word}`;
+  });
+
+/** What happens to the messages that the user writes. */
+const UNSENT = {
+  write: [
+    5,
+    inTab((tab, random, { writer, node }, id) => {
+      const [conv, isRefused] = [convOf(random), random() < 0.2];
+      const word = writer.write(tab, conv, id);
+      if (isRefused) node.refusedOnce.set(word);
+      return `writes ${word} to ${conv}${isRefused ? ", which the node will refuse" : ""}`;
+    }),
+  ],
+  sendFile: [
+    3,
+    inTab((tab, random, { writer }, id) => {
+      const [conv, size] = [convOf(random), choose([...Array(18).fill(20), 100_000, 5_000_001], random)];
+      return `sends the file ${writer.write(tab, conv, id, size)} of ${size} bytes to ${conv}`;
+    }),
+  ],
+  discard: [3.5, withUnsent("discard", "deletes")],
+  again: [1.5, withUnsent("again", "sends again")],
+  slowEncryption: [
+    1,
+    ({ writer }, random) => `encrypting takes ${(writer.encryptionTime = choose([0, 50, 3_000], random))} ms`,
+  ],
+  loss: [
+    2,
+    (order, random) => {
+      const loses = order.setLoss(order.browser.loses ? undefined : choose(["answers", "answers", "all"], random));
+      return loses ? `the link loses ${loses}` : "the link recovers";
+    },
+  ],
+  uploads: [
+    1,
+    ({ node, writer }, random) => {
+      const state = (node.media.state = choose(["works", "works", "stalls", "refuses", "fails"], random));
+      writer.hasStalled ||= state === "stalls" || state === "fails";
+      return `the media service ${state}`;
+    },
+  ],
+  longPause: [1, (order) => ((order.pause = 35_000), "half a minute passes")],
+  tooOld: [0.3, ({ node }) => ((node.forbidsErasure = true), "messages become too old to be erased")],
+};
+
 export const ACTIONS = Object.fromEntries(
-  Object.entries({ ...ELSEWHERE, ...HERE }).map(([name, [, act]]) => [name, act]),
+  Object.entries({ ...ELSEWHERE, ...HERE, ...UNSENT }).map(([name, [, act]]) => [name, act]),
 );
 
 function pick(table, random) {
@@ -207,5 +260,9 @@ export function stepsOf(seed) {
     "openTab",
     ...Array.from({ length: AFTER }, () => pick(random() < 0.5 ? ELSEWHERE : HERE, random)),
   ];
-  return actions.map((action, id) => ({ id, action, seed: Math.floor(random() * 2 ** 30) }));
+  const stepOf = (action, id) => ({ id, action, seed: Math.floor(random() * 2 ** 30) });
+  const steps = actions.map(stepOf);
+  for (let id = 100; seed % 5 < 2 && id < 100 + WRITING; id++)
+    steps.splice(steps.length - Math.floor(random() * (AFTER + id - 100)), 0, stepOf(pick(UNSENT, random), id));
+  return steps;
 }

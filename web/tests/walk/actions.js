@@ -3,6 +3,7 @@
 // `needs` is the least that an action requires: an open `tab`, one with `keys`, or a `repaired` device with keys and a connection.
 // `run` gets the chosen user, device, tab and conversation, and returns a sentence if it has done anything.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../support/eventually.js";
 import { Device } from "./device.js";
 import { wordIn } from "./model.js";
@@ -38,7 +39,7 @@ async function write({ world, device, tab, conv, word, pauses }, sending) {
   start(sending);
   if (!pauses) return;
   await world.clock.calm();
-  if (tab.isOpen && !device.disk.isFull) world.model.written.push({ device, conv, word });
+  if (tab.isOpen && !tab.isFrozen && !device.disk.isFull) world.model.written.push({ device, conv, word });
 }
 
 /** Signs in on another device, which may crash on its way. */
@@ -80,9 +81,26 @@ export const ACTIONS = {
     async run(step) {
       const { world, tab, conv, word } = step;
       // A message and its file have separate stores, and a crash can come between both writes.
-      void world.clock.calm().then(() => tab.isOpen || world.model.interrupted.add(word));
+      void world.clock.calm().then(() => (tab.isOpen && !tab.isFrozen) || world.model.interrupted.add(word));
       await write(step, tab.chat.talk(conv).sendFile(new Blob([word]), { caption: word, quality: "original" }));
       return `sends the file ${word} to ${conv}`;
+    },
+  },
+  discard: {
+    weight: 8,
+    needs: "keys",
+    async run(step) {
+      const { world, device, tab, conv, word, pick } = step;
+      const talk = tab.chat.talk(conv);
+      const find = () => tab.screen(conv).find(({ body, mid }) => !mid && wordIn(body) === word);
+      start(pick % 4 ? talk.send(word) : talk.sendFile(new Blob([word]), { caption: word, quality: "original" }));
+      world.model.interrupted.add(word);
+      await sleep(pick % 30);
+      const message = tab.isOpen && !tab.isFrozen && find();
+      if (!message) return `sends ${word} to ${conv}`;
+      const record = (isNowhere) => device.disk.isFull || world.model.discarded.push({ device, conv, word, isNowhere });
+      start(talk.discard(message).then(record));
+      return `writes ${word} to ${conv}, and deletes it`;
     },
   },
   edit: {
@@ -146,7 +164,7 @@ export const ACTIONS = {
       for (const file of tab.screen(conv).filter(({ kind, mid }) => kind === "media" && mid))
         start(tab.chat.openFile(file));
       await step.world.clock.calm();
-      if (tab.isOpen && !device.disk.isFull) keep(device, "it was on the screen", step, [conv]);
+      if (tab.isOpen && !tab.isFrozen && !device.disk.isFull) keep(device, "it was on the screen", step, [conv]);
       return `reads ${conv}`;
     },
   },
@@ -267,6 +285,17 @@ export const ACTIONS = {
     needs: "tab",
     run: ({ tab, pick }) => `will crash after ${(tab.writesLeft = pick % 12)} writes`,
   },
+  freeze: {
+    weight: 8,
+    needs: "tab",
+    async run({ device, tab, pick }) {
+      if (device.tabs.length < 2 && pick % 3) await device.open();
+      if (pick % 2) return `will freeze a tab after ${(tab.writesUntilFreeze = pick % 11)} writes`;
+      return tab.freeze() ?? "freezes a tab";
+    },
+  },
+  resume: { weight: 3, run: ({ tab }) => tab?.isFrozen && (tab.resume() ?? "wakes a tab") },
+  breakProxy: { weight: 12, run: ({ device, pick }) => device.proxy.break(pick) ?? "has a failing proxy" },
   goOffline: { weight: 5, run: ({ device }) => device.setOffline(true) ?? "goes offline" },
   slowDown: {
     weight: 3,

@@ -46,7 +46,7 @@ export class Clock {
   #fire() {
     const now = this.now();
     for (const timer of [...this.#timers].filter(({ due }) => due <= now).sort((a, b) => a.due - b.due)) {
-      if (!this.#timers.has(timer)) continue;
+      if (!this.#timers.has(timer) || timer.owner.isFrozen) continue;
       if (timer.repeats) timer.due = now + timer.ms;
       else this.#timers.delete(timer);
       timer.call();

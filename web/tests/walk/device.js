@@ -3,6 +3,7 @@
 import { Disk } from "./disk.js";
 import { Locks } from "./locks.js";
 import { globalsOf } from "./page.js";
+import { Proxy } from "./proxy.js";
 
 export const PASSWORD = "correct horse";
 
@@ -11,6 +12,7 @@ const never = () => new Promise(() => {});
 export class Device {
   disk = new Disk();
   locks = new Locks();
+  proxy = new Proxy();
   channels = new Set();
   tabs = [];
   isOffline = false;
@@ -42,16 +44,20 @@ export class Device {
 
   setOffline(isOffline) {
     this.isOffline = isOffline;
-    for (const { sockets, chat } of this.tabs) {
-      if (isOffline) for (const socket of sockets) socket.terminate();
-      else chat.reconnect();
+    for (const tab of this.tabs) {
+      if (isOffline) for (const socket of tab.sockets) socket.terminate();
+      else tab.deliver(() => tab.chat.reconnect());
     }
   }
 
   /** Ends all troubles of this device, and returns a tab that has had time to connect. */
   async repair() {
     Object.assign(this.disk, { delay: 0, isFull: false });
-    for (const tab of this.tabs) tab.writesLeft = Infinity;
+    this.proxy.repair();
+    for (const tab of this.tabs) {
+      tab.writesLeft = tab.writesUntilFreeze = Infinity;
+      tab.resume();
+    }
     this.setOffline(false);
     const tab = this.tabs[0] ?? (await this.open());
     await this.world.clock.until(() => tab.isLive && tab.chat.storage.value === "ok");
@@ -63,7 +69,12 @@ export class Tab {
   isOpen = true;
   /** Number of writes after which this tab crashes. */
   writesLeft = Infinity;
+  /** Number of writes after which the browser freezes this tab. */
+  writesUntilFreeze = Infinity;
   sockets = new Set();
+  events = new EventTarget();
+  /** Tasks that wait for the end of a freeze. Undefined while the tab is awake. */
+  #postponed;
   #watched = new Set();
 
   constructor(device) {
@@ -78,7 +89,10 @@ export class Tab {
       },
       open: (message) => this.seal.open(message).catch(() => ({ kind: message.kind, body: "" })),
     };
-    this.chat = this.modules.openChat({ url: world.url, login: { user, password: PASSWORD }, seal });
+    this.chat = this.modules.openChat({ url: world.url, login: { user, password: PASSWORD }, seal, keepOrder: true });
+    this.chat.storage.subscribe((state) => {
+      if (state === "blocked") world.errors.push(new Error(`another tab blocks ${device.name}`));
+    });
     this.seal = this.modules.openSeal(this.chat);
     this.seal.device.subscribe(({ state }) => {
       if (state !== "active" || device.isAnnounced) return;
@@ -99,17 +113,48 @@ export class Tab {
     return this.isOpen && this.keys === "active";
   }
 
+  get isFrozen() {
+    return !!this.#postponed;
+  }
+
+  freeze() {
+    if (!this.isOpen || this.isFrozen) return;
+    this.world.log(`${this.device.name} has a frozen tab`);
+    this.events.dispatchEvent(new Event("freeze"));
+    this.#postponed = new Set();
+  }
+
+  resume() {
+    const tasks = this.#postponed;
+    if (!tasks || !this.isOpen) return;
+    this.#postponed = undefined;
+    this.events.dispatchEvent(new Event("resume"));
+    for (const task of tasks) this.deliver(task);
+  }
+
+  /** Runs a task of the page now, or after its freeze. */
+  deliver(task) {
+    if (this.#postponed) this.#postponed.add(task);
+    else if (this.isOpen) task();
+  }
+
+  startTimer(call, ms, repeats) {
+    return this.isOpen ? this.world.clock.start(this, call, ms, repeats) : undefined;
+  }
+
   /** Returns a promise that counts as running work, and never ends in a closed tab. */
   async work(promise) {
     const end = this.isOpen && this.world.clock.begin(this);
     const [{ value, reason, status }] = await Promise.allSettled([promise]);
     if (!this.isOpen) return never();
     end();
+    while (this.isFrozen) await new Promise((resolve) => this.deliver(resolve));
     if (status === "rejected") throw reason;
     return value;
   }
 
   mayWrite() {
+    if (this.writesUntilFreeze-- === 0) setImmediate(() => this.freeze());
     if (this.isOpen && this.writesLeft-- <= 0) {
       this.world.log(`${this.device.name} crashes`);
       this.close();

@@ -83,8 +83,8 @@ export class Disk {
       return request;
     };
     const store = {
-      put: (value, key) => changes.push({ key, text: textOf(key), value: structuredClone(value) }),
-      delete: (key) => changes.push({ text: textOf(key) }),
+      put: (value, key) => changes.push({ key, text: textOf(key), value: structuredClone(value) }) && {},
+      delete: (key) => changes.push({ text: textOf(key) }) && {},
       getAll: (range, limit) =>
         answer({}, (rows) =>
           structuredClone(

@@ -48,6 +48,7 @@ export class Judge {
       for (const conv of world.convsOf(device.user)) this.#compare(device, conv);
       this.#checkState(device);
     }
+    this.#checkDiscarded();
     this.#checkOtherClients();
     for (const device of devices) await this.#search(device);
     // These checks take longer, and say little while others fail.
@@ -190,6 +191,17 @@ export class Judge {
       this.#fault("not ready", device, "all", `${tab.chat.link.value.state}, ${tab.keys}`);
     else if (this.#world.codes[device.user] && state !== "saved")
       this.#fault("no backup", device, "all", `${state}, ${reasonCode}`);
+  }
+
+  #checkDiscarded() {
+    const model = this.#model;
+    for (const { device, conv, word, isNowhere } of model.discarded) {
+      const row = model.rowsOf(device.user, conv).find(({ mid }) => mid === model.owners.get(word));
+      if (isNowhere && model.owners.has(word)) this.#fault("discarded message sent", device, conv, word);
+      // A user who has left a group can no longer erase in it.
+      const isDue = !device.isLost && !model.isRestored && (conv[0] === "u" || device.user === "ann");
+      if (isDue && row && !row.erased) this.#fault("discarded message not erased", device, conv, word);
+    }
   }
 
   #checkOtherClients() {

@@ -12,7 +12,7 @@ const ENTRY = `
   export { createCode, openSeal } from "./e2ee/seal.js";
   export { announce } from "./chat/encryption/new-device-announcement.js";`;
 
-const GLOBALS = `AbortController, AbortSignal, BroadcastChannel, Date, IDBKeyRange, Math, WebSocket, clearInterval, clearTimeout, console, crypto, fetch, indexedDB,
+const GLOBALS = `AbortController, AbortSignal, Blob, BroadcastChannel, Date, IDBKeyRange, Math, WebSocket, clearInterval, clearTimeout, console, crypto, fetch, indexedDB,
   localStorage, navigator, performance, sessionStorage, setInterval, setTimeout`;
 
 /** Bundles the sources of a folder. A `bug` replaces one text in one file. */

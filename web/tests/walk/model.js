@@ -19,6 +19,8 @@ export class Model {
   attempts = [];
   /** Texts that a device has stored for sending: `device`, `conv` and `word`. */
   written = [];
+  /** Messages that were deleted while they waited: `device`, `conv`, `word`, and `isNowhere` as the library has said. */
+  discarded = [];
   /** Words of the files whose tab has ended while it was storing them. */
   interrupted = new Set();
   /** Readable messages that a device, or any device of a user, must keep: `holder`, `conv`, `mid` and `why`. */

@@ -1,4 +1,4 @@
-// Globals of a tab in a walk. All that a tab waits for passes `Tab.work`, so a closed tab does nothing more.
+// Globals of a tab in a walk. All that a tab waits for passes `Tab.work` or `Tab.deliver`, so a closed or frozen tab does nothing.
 
 import { once } from "node:events";
 import { request } from "node:http";
@@ -6,6 +6,7 @@ import { finished } from "node:stream/promises";
 import { setImmediate as turn } from "node:timers/promises";
 import Socket from "ws";
 import { IDBKeyRange, webStorage } from "./disk.js";
+import { silence } from "./proxy.js";
 
 export function globalsOf(tab) {
   const { device, world } = tab;
@@ -13,12 +14,14 @@ export function globalsOf(tab) {
   const timer =
     (repeats) =>
     (call, ms = 0, ...given) =>
-      tab.isOpen ? clock.start(tab, () => call(...given), ms, repeats) : undefined;
+      tab.startTimer(() => call(...given), ms, repeats);
   const log = (...parts) => world.log(`${device.name}: ${parts.map((part) => part?.stack ?? part).join(" ")}`);
   return {
     AbortController,
     AbortSignal,
+    Blob,
     Math,
+    addEventListener: (type, listener) => tab.events.addEventListener(type, listener),
     setTimeout: timer(false),
     setInterval: timer(true),
     clearTimeout: clock.cancel,
@@ -33,7 +36,7 @@ export function globalsOf(tab) {
     console: { warn: log, error: log, debug() {} },
     reportError: (error) => world.errors.push(error),
     crypto: cryptoOf(tab),
-    fetch: (url, options) => tab.work(fetchFor(device, url, options)),
+    fetch: (url, options) => fetchThroughProxy(tab, url, options),
     WebSocket: socketOf(tab),
     BroadcastChannel: channelOf(tab),
     navigator: { locks: device.locks.for(tab), storage: { estimate: async () => ({ quota: 2 ** 30 }) } },
@@ -49,8 +52,15 @@ function cryptoOf(tab) {
   return { subtle: Object.fromEntries(methods), getRandomValues: (bytes) => crypto.getRandomValues(bytes) };
 }
 
+async function fetchThroughProxy(tab, url, options = {}) {
+  const { page, isForwarded, isSilent } = (!tab.device.isOffline && tab.device.proxy.next()) || {};
+  if (isSilent) return silence(tab, options.signal);
+  const answer = await tab.work(page && !isForwarded ? turn() : fetchFor(tab.device, url, options));
+  return responseOf(page ?? answer);
+}
+
 /** `fetch` of Node.js would take a tenth of a walk's time. */
-async function fetchFor(device, url, { method, headers, body, signal } = {}) {
+async function fetchFor(device, url, { method, headers, body, signal }) {
   const sent = body instanceof Blob ? Buffer.from(await body.arrayBuffer()) : body;
   if (device.isOffline) throw new TypeError("no network");
   const asked = request(url, { method, headers, agent: device.world.agent, signal });
@@ -58,11 +68,14 @@ async function fetchFor(device, url, { method, headers, body, signal } = {}) {
   const parts = [];
   await finished(response.on("data", (part) => parts.push(part)));
   if (device.isOffline) throw new TypeError("no network");
-  const bytes = Buffer.concat(parts);
+  return { status: response.statusCode, headers: response.headers, bytes: Buffer.concat(parts) };
+}
+
+function responseOf({ status, headers, bytes }) {
   return {
-    status: response.statusCode,
-    ok: response.statusCode < 300,
-    headers: { get: (name) => response.headers[name.toLowerCase()] ?? null },
+    status,
+    ok: status < 300,
+    headers: { get: (name) => headers[name.toLowerCase()] ?? null },
     json: async () => JSON.parse(bytes),
     text: async () => `${bytes}`,
     arrayBuffer: async () => new Uint8Array(bytes).buffer,
@@ -81,17 +94,30 @@ function socketOf(tab) {
 
     constructor(url, protocol) {
       if (device.isOffline) throw new Error("no network");
+      const trouble = device.proxy.next();
+      if (trouble) return this.#failWith(trouble);
       const socket = (this.#socket = new Socket(url, protocol));
       this.#asked.set("hello", { end: world.clock.begin(tab) });
       tab.sockets.add(socket);
-      socket.onopen = (event) => tab.isOpen && this.onopen?.(event);
-      socket.onerror = (event) => tab.isOpen && this.onerror?.(event);
+      socket.onopen = (event) => tab.deliver(() => this.onopen?.(event));
+      socket.onerror = (event) => tab.deliver(() => this.onerror?.(event));
       socket.onmessage = (event) => this.#receive(event);
       socket.onclose = (event) => {
         for (const { end } of this.#asked.values()) end();
         tab.sockets.delete(socket);
-        if (tab.isOpen) this.onclose?.(event);
+        tab.deliver(() => this.onclose?.(event));
       };
+    }
+
+    /** A page cannot see the answer to a handshake. */
+    #failWith({ isSilent }) {
+      this.#socket = { readyState: Socket.CONNECTING, close() {} };
+      const end = () => {
+        this.#socket.readyState = Socket.CLOSED;
+        this.onerror?.({});
+        this.onclose?.({ code: 1006, reason: "" });
+      };
+      void (isSilent ? silence(tab) : tab.work(turn())).then(end, end);
     }
 
     get readyState() {
@@ -105,7 +131,7 @@ function socketOf(tab) {
       if (ok?.mid) world.model.accepted(d?.body, ok.mid);
       this.#asked.delete(re ?? ev);
       end();
-      if (tab.isOpen) this.onmessage?.(event);
+      tab.deliver(() => this.onmessage?.(event));
     }
 
     send(text) {

@@ -27,6 +27,8 @@ export async function walk(clients, steps) {
     await world.start(clients);
     for (const step of steps) await take(world, step);
     const { faults, compared } = await settle(world);
+    const failed = world.devices.reduce((sum, { proxy }) => sum + proxy.failed, 0);
+    world.story.push(`the proxies have failed ${failed} requests`);
     return { faults, compared, story: world.story };
   } catch (error) {
     return { faults: [{ kind: "broken walk", text: error.stack }], compared: 0, story: world.story };
@@ -46,6 +48,8 @@ async function take(world, step) {
   const conv = convs[[0, 0, 1, 1, 2, 3, 4][step.conv] % convs.length];
   const line = world.story.push(`${step.id} ${device.name} skips ${step.action}`) - 1;
   let tab = device.tabs[step.tab % device.tabs.length];
+  // The user prefers a tab that is awake, and otherwise wakes this one.
+  if (needs && tab?.isFrozen) (tab = device.tabs.find((each) => !each.isFrozen) ?? tab).resume();
   if (needs === "repaired") tab = await device.repair();
   else if (needs) tab ??= await device.open();
   const isPossible = !needs || (needs === "tab" ? tab.isOpen && tab.chat.me.value : tab.isActive);
