@@ -186,7 +186,8 @@ export class Nodes {
       try {
         left.throwIfAborted();
         const response = await fetch(url + path, { ...options, method, headers, body, signal: end.signal });
-        const found = await judgeAnswer(response);
+        // Only these two calls answer with a page or a text.
+        const found = !(response.ok && /^\/v1\/(docs|export)/.test(path)) && (await judgeAnswer(response));
         const isJson = /json(;|$)/.test(response.headers.get("content-type") ?? "");
         if (!found) return await (isJson ? response.json() : response.text());
         fault = found;
