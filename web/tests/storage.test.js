@@ -84,6 +84,33 @@ browserTest("a full storage loses no message, and an eviction is explained", asy
   await reachesBob("With new keys");
 });
 
+browserTest("a failed write of a file stops the downloads, and the chat offers remedies", async (visit) => {
+  const [ann, bob] = await Promise.all([visit.join("Ann"), visit.encryptedClient("Bob")]);
+  await makeContacts(ann, bob);
+  await ann.evaluate(() => {
+    const { put } = IDBObjectStore.prototype;
+    IDBObjectStore.prototype.put = function (row, key) {
+      // Chromium reports a full disk like this, while its estimate still has space.
+      if (row?.content instanceof Blob) throw new DOMException("Failed to write blobs (IOError)", "DataError");
+      return put.call(this, row, key);
+    };
+  });
+  const downloads = new Set();
+  ann.on("request", (request) => /\/v1\/media\/\w+$/.test(request.url()) && downloads.add(request.url()));
+  const toAnn = bob.talk(`u:${visit.user("ann")}`);
+  await toAnn.sendFile(new File(["first"], "first.bin"));
+  const line = ann.getByRole("status").filter({ hasText: "short of space" });
+  await line.waitFor();
+  assert.deepEqual(await line.getByRole("button").allInnerTexts(), ["Free up space", "Protect chats", "Backup"]);
+
+  await toAnn.sendFile(new File(["second"], "second.bin"));
+  await toAnn.send("Both sent");
+  await ann.getByRole("link", { name: /Both sent/ }).waitFor();
+  await line.getByRole("button", { name: "Protect chats" }).click();
+  await ann.getByText("To keep them, install Rookery").waitFor();
+  assert.equal(downloads.size, 1);
+});
+
 browserTest(
   "a storage that keeps failing leads to one reload, which keeps the draft, and then to a button",
   async (visit) => {

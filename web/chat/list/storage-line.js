@@ -24,6 +24,8 @@ const FAILURES = {
   blocked: t("Another tab of Rookery is in the way. Your messages wait until you open or close that tab."),
 };
 
+const RISK = t("The browser may delete your chats to make room.");
+
 export class StorageLine extends LiveElement {
   /** Set before the element is connected. @type {Chat} */
   chat = /** @type {any} */ (undefined);
@@ -64,8 +66,7 @@ export class StorageLine extends LiveElement {
     // A browser that cannot answer promises nothing.
     this.#isKept = !!(await navigator.storage?.persist?.().catch(() => false));
     this.#advice = localStorage.getItem(ADVISED) ? "" : adviceFor(this.#isKept);
-    const remedy = isAsked && (this.#isKept ? t("This browser keeps your chats.") : adviceFor(false));
-    if (remedy) toast(remedy, { label: t("Backup"), run: () => this.#openSettings("backup") });
+    if (isAsked) toast(this.#isKept ? t("This browser keeps your chats.") : adviceFor(false) || RISK);
     this.#show();
   }
 
@@ -76,7 +77,7 @@ export class StorageLine extends LiveElement {
 
   #shortageText() {
     const text = t("This device is short of space, and cannot keep all files.");
-    return this.#isKept ? text : `${text} ${t("The browser may then delete your chats.")}`;
+    return this.#isKept ? text : `${text} ${RISK}`;
   }
 
   #show() {
