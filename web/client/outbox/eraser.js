@@ -4,6 +4,7 @@ import { timeOf } from "../model/row.js";
 import { covers, isWithdrawalChange, withdrawalsIn } from "../model/withdrawal.js";
 import { endOf, recordOf, withdrawalOf } from "./withdrawals.js";
 
+/** @import { Withdrawal } from "../model/withdrawal.js" */
 /** @import { Change } from "../storage/data.js" */
 /** @import { TabHost } from "./host.js" */
 
@@ -73,14 +74,14 @@ export class Eraser {
     const withdrawal = withdrawalOf(this.#data, cid);
     if (!withdrawal || !(withdrawal.mid || withdrawal.settledAt || this.#searched.get(cid))) return;
     const { conv, mid, settledAt } = withdrawal;
-    if (settledAt) return void (Date.now() > settledAt + KEPT_FOR && this.#write(endOf(withdrawal)));
+    if (settledAt) return void (Date.now() > settledAt + KEPT_FOR && this.#end(withdrawal));
     try {
       if (mid) await this.#chat.requestWithRetry("erase", { conv, mid });
     } catch (error) {
       const { code, retry } = Object(error);
       if (retry || !this.#isLive()) throw error;
       if (code !== "not_found") {
-        this.#write(endOf(withdrawal));
+        this.#end(withdrawal);
         return this.#chat.share({ undone: { conv, fault: { code, ...TOO_LATE } } });
       }
     }
@@ -101,6 +102,12 @@ export class Eraser {
       if (found?.mid) return this.#turnedUp(cid, found.mid);
     }
     this.#searched.set(cid, isComplete);
+  }
+
+  /** The user can delete the same message again. @param {Withdrawal} withdrawal */
+  #end(withdrawal) {
+    this.#searched.delete(withdrawal.cid);
+    this.#write(endOf(withdrawal));
   }
 
   /** @param {Change[]} changes */

@@ -26,9 +26,7 @@ export async function storeEvents(host, received, { signal, pass, more }) {
   const repeated = await Promise.all(received.map((frame) => repeatedRow(messages, data, frame)));
   if (signal.aborted) return;
   await host.unseal([...received.filter((_, i) => !repeated[i]), ...overdue.frames], true);
-  const frames = received.map((frame, i) =>
-    repeated[i] ? { ...frame, d: { ...repeated[i], seq: frame.d.seq, ...erasureOf(frame.d, repeated[i]) } } : frame,
-  );
+  const frames = received.map((frame, i) => (repeated[i] ? withStoredContent(frame, repeated[i]) : frame));
   const written = frames.flatMap(({ ev, d }) => (ev === "message" && isContent(d) ? d.conv : []));
   const requests = await host.requests.find(written);
   if (signal.aborted) return;
@@ -40,8 +38,13 @@ export async function storeEvents(host, received, { signal, pass, more }) {
   );
 }
 
-/** @param {Row} repetition @param {Row} stored */
-const erasureOf = ({ erased }, stored) => erased && !isSilent(stored) && { erased };
+/** @param {Frame} frame Event that repeats a message. @param {Row} stored @returns {Frame} */
+function withStoredContent(frame, stored) {
+  const { seq, cid, erased } = frame.d;
+  // A copy from another device lacks the `cid`, without which the message would stay in the outbox.
+  const own = frame.ev === "sent" && { cid: stored.cid ?? cid };
+  return { ...frame, d: { ...stored, seq, ...own, ...(erased && !isSilent(stored) && { erased }) } };
+}
 
 /**
  * Returns the rows that add new messages to the table `stream`, in the order of their arrival.
