@@ -32,9 +32,11 @@ pub(super) fn judge(status: StatusCode, headers: &HeaderMap, body: &[u8]) -> Ver
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let foreign = || Verdict::Foreign(format!("a proxy or a portal answers with status {status}"));
     if status.is_success() {
-        let is_blank =
-            status == StatusCode::OK && kind.is_empty() && !headers.contains_key("upload-offset");
-        return if is_blank || kind.starts_with("text/") { foreign() } else { Verdict::Accepted };
+        // A portal answers with 200. Some proxies give a type to responses without a body.
+        let is_page = status == StatusCode::OK
+            && (kind.is_empty() || kind.starts_with("text/"))
+            && !headers.contains_key("upload-offset");
+        return if is_page { foreign() } else { Verdict::Accepted };
     }
     match problem_in(status, kind, body) {
         Some(Problem { code, detail, title, retry_after_ms, .. }) => Verdict::Refused(Fault {
@@ -119,6 +121,11 @@ mod tests {
         for body in ["", r#"{"code":"unauthenticated"}"#, r#"{"code":16}"#, "null"] {
             assert!(matches!(verdict(401, "application/json", body), Verdict::Foreign(_)));
         }
+    }
+
+    #[test]
+    fn a_success_without_a_body_may_have_any_type() {
+        assert_eq!(verdict(204, "text/plain", ""), Verdict::Accepted);
     }
 
     #[test]
