@@ -98,7 +98,7 @@ browserTest(
       const real = fetch;
       globalThis.fetch = async (url, options) =>
         String(url).includes("/v1/strangers")
-          ? Response.json({ code: "not_found" }, { status: 404 })
+          ? Response.json({ code: "not_found", retry: false }, { status: 404 })
           : real(url, options);
     });
     assert.equal(await push(toEve), "Eve | My new number");
