@@ -75,9 +75,9 @@ export class Node {
       `${method} ${path}`,
       this.#answer(`${method} ${path}`, isJson ? JSON.parse(`${bytes}`) : bytes, me),
     );
-    if (answer.headers) response.writeHead(200, answer.headers).end(answer.file);
-    else
-      response.writeHead(answer.code ? 400 : 200, { "content-type": "application/json" }).end(JSON.stringify(answer));
+    const type = answer.headers ? "application/octet-stream" : "application/json";
+    response.writeHead(answer.code ? 400 : 200, { "content-type": type, ...answer.headers });
+    response.end(answer.headers ? answer.file : JSON.stringify(answer.code ? { retry: false, ...answer } : answer));
   });
 
   async start() {
