@@ -101,7 +101,7 @@ browserTest("a failed write of a file stops the downloads, and the chat offers r
   await toAnn.sendFile(new File(["first"], "first.bin"));
   const line = ann.getByRole("status").filter({ hasText: "short of space" });
   await line.waitFor();
-  assert.deepEqual(await line.getByRole("button").allInnerTexts(), ["Free up space", "Protect chats", "Backup"]);
+  await becomes(async () => `${await line.getByRole("button").allInnerTexts()}`, "Free up space,Protect chats,Backup");
 
   await toAnn.sendFile(new File(["second"], "second.bin"));
   await toAnn.send("Both sent");
