@@ -25,8 +25,11 @@ export const withdrawalKey = (cid) => PREFIX + cid;
 export const isWithdrawalChange = ({ table, key }) => table === "self" && `${key}`.startsWith(PREFIX);
 
 /** @param {{ tables: { self: Map<string, any> } }} data @returns {Withdrawal[]} */
-export const withdrawalsIn = ({ tables }) =>
-  [...tables.self].flatMap(([key, withdrawal]) => (key.startsWith(PREFIX) ? withdrawal : []));
+export function withdrawalsIn({ tables: { self } }) {
+  const withdrawals = [];
+  for (const key of self.keys()) if (key.startsWith(PREFIX)) withdrawals.push(self.get(key));
+  return withdrawals;
+}
 
 /** Whether an own message is the withdrawn one. @param {Withdrawal} withdrawal @param {Row} row */
 export const covers = ({ conv, cid, key }, row) => row.conv === conv && (row.cid === cid || keyOf(row) === key);

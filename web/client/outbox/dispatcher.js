@@ -2,13 +2,14 @@
 //
 // Promises: a message is stored as "maybe sent" before its first frame. The messages of a conversation are encrypted and sent in
 // the order of their rows. Only a file and the messages behind it are overtaken, as `order.js` and `stall-watch.js` permit.
-// After each change, one pass over all rows decides the next steps. No step calls the one after it.
+// After each change, one pass over the rows decides the next steps. No step calls the one after it.
 
 import { withoutContentFields } from "../model/content-fields.js";
 import { isChange } from "../model/row.js";
 import { covers, isWithdrawalChange, withdrawalsIn } from "../model/withdrawal.js";
 import { Eraser } from "./eraser.js";
 import { keepsItsPlace, waitsForFiles } from "./order.js";
+import { Queues } from "./queues.js";
 import { sendReport } from "./read-reports.js";
 import { move, moveAll, removalOf } from "./rows.js";
 import { isUnsent, stageOf } from "./stages.js";
@@ -53,8 +54,8 @@ export class Dispatcher {
   #awaitedReads = 0;
   /** Messages that have changed since the last pass. Undefined if any can have. @type {Set<string> | undefined} */
   #changed;
-  /** Rows that wait for no earlier message: uploads and read reports. @type {Set<string>} */
-  #aside = new Set();
+  /** Rows that have steps left. Undefined if the next pass must find them in the table. @type {Queues | undefined} */
+  #queues;
   /** Messages that have surely reached no node. @type {Set<string>} */
   #unsent = new Set();
   /** Messages that wait for the missed events, with the timer of their conversation before these. @type {Map<string, number | undefined>} */
@@ -135,6 +136,7 @@ export class Dispatcher {
   /** The connection is lost. Its rules resend the messages that they have. */
   disconnected() {
     this.#isLive = false;
+    this.#queues = undefined;
     this.#released.clear();
     this.#stalls.watch([]);
     this.plan();
@@ -162,6 +164,7 @@ export class Dispatcher {
     for (const { table, key, row, sent, isNew } of changes) {
       if (table !== "outbox") continue;
       this.#changed?.add(`${key}`);
+      if (!row) this.#queues?.delete(`${key}`);
       if (isNew) this.#unsent.add(row.cid);
       // The tab that has had the socket before can still be sending.
       else if (sent || (row && !isUnsent(row))) this.#unsent.delete(`${key}`);
@@ -183,7 +186,7 @@ export class Dispatcher {
     this.#awaitedReads++;
     await reading;
     this.#awaitedReads--;
-    this.reloaded();
+    this.plan();
   }
 
   /** Returns whether no node will ever have a message that a tab has withdrawn. @param {string} cid */
@@ -224,14 +227,13 @@ export class Dispatcher {
     /** Conversations with an earlier message that has not been sent, and those with an earlier file. @type {Set<Conv>[]} */
     const [behindMessage, behindFile] = [new Set(), new Set()];
     const awaited = [];
-    for (const cid of [...this.#rows.keys()]) {
-      // Most rows of a long queue need no further look.
-      const row = !this.#isInFlight(cid) && this.#rows.get(cid);
-      if (!row || row.mid) continue;
-      const { conv } = row;
-      if (this.#isLive && behindMessage.has(conv) && !this.#aside.has(cid)) continue;
-      const stage = stageOf(row);
-      if (stage === "refused") continue;
+    for (const cid of this.#cidsToVisit(behindMessage)) {
+      const row = this.#rows.get(cid);
+      if (!row || !this.#hasSteps(row)) {
+        this.#queues?.delete(cid);
+        continue;
+      }
+      const [{ conv }, stage] = [row, stageOf(row)];
       const isStored = !unstored.has(cid);
       if (stage === "report") {
         if (isStored) this.#report(wire, row);
@@ -252,24 +254,35 @@ export class Dispatcher {
     this.#stalls.watch(this.#isLive ? awaited : []);
   }
 
+  /** @param {ReadonlySet<Conv>} behindMessage Grows during the pass. */
+  #cidsToVisit(behindMessage) {
+    // Each message is held, even one that waits behind another.
+    if (!this.#isLive) return [...this.#rows.keys()];
+    this.#queues ??= new Queues([...this.#rows.values()].filter((row) => this.#hasSteps(row)));
+    return this.#queues.inOrder(behindMessage);
+  }
+
   /** Stops withdrawn messages, takes the proofs of unsent ones, and forgets those that are gone. */
   #reviewChanged() {
-    const records = [this.#aside, this.#unsent, this.#held, this.#released, this.#sends];
+    const records = [this.#unsent, this.#held, this.#released, this.#uploads, this.#stalls.stalled, this.#sends];
     const cids = this.#changed ?? new Set([this.#rows, ...records].flatMap((each) => [...each.keys()]));
+    if (!this.#changed) this.#queues = undefined;
     this.#changed = new Set();
     const withdrawals = withdrawalsIn(this.#data);
+    const withdrawn = new Set(withdrawals.map(({ cid }) => cid));
     for (const cid of cids) {
       const row = this.#rows.get(cid);
-      if (row && ["uploading", "report"].includes(stageOf(row))) this.#aside.add(cid);
+      if (row && this.#hasSteps(row) && !this.#queues?.has(row)) this.#queues = undefined;
       if (row && isUnsent(row) && !this.#isInFlight(cid)) this.#unsent.add(cid);
-      if (row && withdrawals.some((each) => covers(each, row)))
+      if (row && withdrawals.some((each) => covers(each, row))) {
+        withdrawn.add(cid);
         void withdraw(this.#data, row, { signal: this.#signal });
+      }
       // The user sees no row from which to send a change again.
       else if (row?.refusal && isChange(row)) this.#drop(row);
-      else if (!row && !withdrawalOf(this.#data, cid)) for (const each of records) each.delete(cid);
+      else if (!row && !withdrawn.has(cid)) for (const each of records) each.delete(cid);
     }
-    for (const { cid } of withdrawalsIn(this.#data))
-      if (this.#isInFlight(cid)) this.#wire?.run((rules) => rules.abandon(cid));
+    for (const cid of withdrawn) if (this.#isInFlight(cid)) this.#wire?.run((rules) => rules.abandon(cid));
   }
 
   /** Removes a row that nobody can use any more. The text of an edit returns to the draft. @param {OutboxRow} row */
@@ -279,6 +292,11 @@ export class Dispatcher {
     const isDraft = kind === ".edit" && !this.#data.tables.edits.has(conv);
     const draft = isDraft ? [{ table: "edits", key: conv, row: { mid, body } }] : [];
     void this.#data.commit([removalOf(row), ...draft], this.#signal);
+  }
+
+  /** @param {OutboxRow} row */
+  #hasSteps({ cid, mid, refusal }) {
+    return !mid && !refusal && !this.#isInFlight(cid);
   }
 
   /** @param {string} cid */
@@ -362,6 +380,7 @@ export class Dispatcher {
       ({ fault }) => ({ ok: undefined, fault }),
     );
     send.isAnswered = true;
+    this.#changed?.add(cid);
     if (fault) return this.#move(cid, { is: "refused", fault });
     // A withdrawn message gets no result.
     if (!ok) return;

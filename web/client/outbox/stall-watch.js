@@ -8,12 +8,12 @@ const STALLED_AFTER = 30_000;
 const PING_MAX = 5_000;
 
 export class StallWatch {
+  /** Stalled uploads. The owner deletes those whose rows are gone. @type {Set<string>} */
+  stalled = new Set();
   #ping;
   #onStall;
   /** @type {Map<string, ReturnType<typeof setTimeout>>} */
   #timers = new Map();
-  /** @type {Set<string>} */
-  #stalled = new Set();
 
   /** @param {() => Promise<unknown> | undefined} ping @param {() => void} onStall */
   constructor(ping, onStall) {
@@ -23,7 +23,7 @@ export class StallWatch {
 
   /** @param {string} cid */
   isStalled(cid) {
-    return this.#stalled.has(cid);
+    return this.stalled.has(cid);
   }
 
   /** Watches exactly these uploads. @param {readonly string[]} cids */
@@ -34,7 +34,7 @@ export class StallWatch {
 
   /** An upload has made progress, or has ended. @param {string} cid */
   advanced(cid) {
-    this.#stalled.delete(cid);
+    this.stalled.delete(cid);
     for (const watched of [...this.#timers.keys()]) this.#restart(watched);
   }
 
@@ -53,7 +53,7 @@ export class StallWatch {
       const [{ status }] = await Promise.allSettled([this.#ping()]);
       if (this.#timers.get(cid) !== timer) return;
       if (status === "rejected" || Date.now() > asked + PING_MAX) return this.#restart(cid);
-      this.#stalled.add(cid);
+      this.stalled.add(cid);
       this.#onStall();
     }, STALLED_AFTER);
     this.#timers.set(cid, timer);

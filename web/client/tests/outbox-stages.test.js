@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { keepsItsPlace, waitsForFiles } from "../outbox/order.js";
+import { Queues } from "../outbox/queues.js";
 import { advance, isUnsent, stageOf } from "../outbox/stages.js";
 import { StallWatch } from "../outbox/stall-watch.js";
 
@@ -88,4 +89,22 @@ test("an upload is stalled after 30 seconds without progress, but only beside a 
   assert.equal(watch.isStalled("a"), false);
   await pass(1_000);
   assert.equal(watch.isStalled("a"), true);
+});
+
+test("a pass keeps the order of writing, and leaves out only the messages behind a waiting one", () => {
+  const rows = [TEXT, TEXT, { ...TEXT, conv: "u:ann" }, TEXT, ROWS.uploading, { ...TEXT, conv: "u:ann" }, ROWS.report];
+  const queues = new Queues(rows.map((row, i) => ({ ...row, cid: `${i}` })));
+  const pass = (waiting) => {
+    const blocked = new Set();
+    let visited = "";
+    for (const cid of queues.inOrder(blocked)) {
+      visited += cid;
+      if (cid === waiting) blocked.add(TEXT.conv);
+    }
+    return visited;
+  };
+  assert.deepEqual([pass(), pass("0"), pass("1")], ["0123456", "02456", "012456"]);
+  queues.delete("0");
+  assert.equal(pass("1"), "12456");
+  assert.ok(!queues.has({ ...TEXT, cid: "4" }), "an uploaded file belongs in the queue of its conversation");
 });
