@@ -15,6 +15,7 @@ export { mediaEvent } from "./media/media-event.js";
 export { editListsOf, hasCutPart, hidesPart } from "./media/metadata/edit-lists.js";
 export { withoutMetadata } from "./media/metadata/removal.js";
 export { prepareFile, thumbOf } from "./media/prepare.js";
+export { startRetryTimer } from "./media/retry-timer.js";
 export { keepFile } from "./media/send.js";
 export { renamed, visualTypeOf } from "./media/visual-type.js";
 export { startWorker } from "./media/workers.js";

@@ -1,5 +1,7 @@
 // Download retry: the next attempt after a download that has found no connection.
 
+import { startRetryTimer } from "../../client/internal.js";
+
 /** @import { Chat } from "../../client/rookery.js" */
 
 /** First and longest pause, in milliseconds. */
@@ -11,18 +13,11 @@ const LONGEST_PAUSE = 60_000;
  *
  * @param {Chat} chat @param {number} failures Number of earlier attempts in a row that have failed. @param {() => void} retry
  */
-export function planRetry({ link }, failures, retry) {
-  const before = link.value;
-  const run = () => {
-    if (link.value.state !== "live") return;
+export function planRetry(chat, failures, retry) {
+  const cancel = startRetryTimer(chat, Math.min(FIRST_PAUSE * 2 ** failures, LONGEST_PAUSE), () => {
+    if (chat.link.value.state !== "live") return;
     cancel();
     retry();
-  };
-  const timer = setTimeout(run, Math.min(FIRST_PAUSE * 2 ** failures, LONGEST_PAUSE));
-  const end = link.subscribe((present) => present !== before && run());
-  const cancel = () => {
-    clearTimeout(timer);
-    end();
-  };
+  });
   return cancel;
 }

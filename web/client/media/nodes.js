@@ -2,6 +2,7 @@
 
 import { ProxyWatch, judgeAnswer } from "../answers.js";
 import { Nodes, Refusal, offline } from "../http.js";
+import { startRetryTimer } from "./retry-timer.js";
 
 /** @import { Calls } from "../rookery.js" */
 /** @import { Host } from "./host.js" */
@@ -16,18 +17,13 @@ const LONGEST_PAUSE = 30_000;
 const LONGEST_WAIT = 300_000;
 
 /** Pauses until the time is over, the connection is back, or the signal ends. @param {Host} chat @param {number} time @param {AbortSignal} [signal] */
-async function pause({ link }, time, signal) {
-  const old = link.value;
-  let end = () => {};
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  let timer;
+async function pause(chat, time, signal) {
+  let stop = () => {};
   await new Promise((resolve) => {
-    timer = setTimeout(resolve, time);
+    stop = startRetryTimer(chat, time, () => resolve(undefined));
     signal?.addEventListener("abort", resolve);
-    end = link.subscribe((next) => next !== old && next.state === "live" && resolve(undefined));
   });
-  clearTimeout(timer);
-  end();
+  stop();
 }
 
 /** Media service of one node. */
