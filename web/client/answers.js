@@ -4,6 +4,8 @@
 
 /** @import { Fault } from "./http.js" */
 
+/** Media types of the API's answers with a body: JSON or bytes. */
+const DATA = /json|octet-stream/;
 /** Statuses about the size of a request. The same request would get them again. */
 const TOO_LARGE = [413, 414, 431];
 /** Longest wait that a proxy can ask for, in milliseconds. */
@@ -14,14 +16,14 @@ const LASTING_AFTER = 60_000;
 /**
  * Returns the fault in an answer, or nothing for a node's success. Reads the body of an error.
  *
- * @param {Response} response @returns {Promise<Fault | undefined>}
+ * @param {Response} response @param {RegExp} [expected] Media types with which a node answers this request.
+ * @returns {Promise<Fault | undefined>}
  */
-export async function judgeAnswer(response) {
+export async function judgeAnswer(response, expected = DATA) {
   const { ok, status, headers } = response;
   const type = headers.get("content-type") ?? "";
-  // The API sends JSON, bytes, or nothing.
-  if (ok && (/json|octet-stream/.test(type) || [201, 204, 206].includes(status) || headers.get("upload-offset")))
-    return;
+  // Some proxies give a type to answers without a body.
+  if (ok && (expected.test(type) || [201, 204, 206].includes(status) || headers.get("upload-offset"))) return;
   const wait = Number(headers.get("retry-after")) * 1_000 || undefined;
   const problem = !ok && /json/.test(type) && (await problemIn(response, type));
   if (problem) return { retry_after_ms: wait, ...problem, status };

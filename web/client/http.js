@@ -172,6 +172,7 @@ export class Nodes {
       body = JSON.stringify(rest);
     } else path += `?${new URLSearchParams(rest)}`;
     const isSafe = method !== "POST" || rest.cid || /r$|n$|chains$/.test(template);
+    const expected = template.startsWith("/v1/docs") ? /^text\// : undefined;
     for (let attempt = 0, turn = 0, present = ""; ; attempt++) {
       // A node that the client has just reached is the best next choice.
       if (present !== this.urls[0]) [present, turn] = [this.urls[0], 0];
@@ -186,8 +187,7 @@ export class Nodes {
       try {
         left.throwIfAborted();
         const response = await fetch(url + path, { ...options, method, headers, body, signal: end.signal });
-        // Only these two calls answer with a page or a text.
-        const found = !(response.ok && /^\/v1\/(docs|export)/.test(path)) && (await judgeAnswer(response));
+        const found = await judgeAnswer(response, expected);
         const isJson = /json(;|$)/.test(response.headers.get("content-type") ?? "");
         if (!found) return await (isJson ? response.json() : response.text());
         fault = found;

@@ -145,7 +145,9 @@ browserTest(
     await page.getByRole("checkbox", { name: "List me" }).waitFor();
     await page.reload();
 
-    await page.route("**/v1/directory?*", (route) => route.fulfill({ status: 403, json: { code: "forbidden" } }));
+    await page.route("**/v1/directory?*", (route) =>
+      route.fulfill({ status: 403, json: { code: "forbidden", retry: false } }),
+    );
     await page.getByRole("searchbox").fill("a1");
     await button(page, "Find people called").click();
     await page.getByText("The search is not available").waitFor();

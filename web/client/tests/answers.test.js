@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ProxyWatch, judgeAnswer } from "../answers.js";
+import { Nodes } from "../http.js";
 
 const judge = (status, type, body, headers) =>
   judgeAnswer(new Response(body, { status, headers: { "content-type": type, ...headers } }));
@@ -25,6 +26,25 @@ test("each other answer means no connection, and keeps its status", async () => 
     const { code, retry, proxyStatus } = await judge(status, type, body);
     assert.deepEqual([code, retry, proxyStatus], ["unavailable", true, status]);
   }
+});
+
+test("a success with a status or a type that no node uses means no connection", async () => {
+  for (const [status, type] of [
+    [200, "application/xhtml+xml"],
+    [202, "text/html"],
+    [203, "text/html"],
+  ])
+    assert.equal((await judge(status, type, "<h1>Are you a robot?</h1>")).proxyStatus, status);
+});
+
+test("a call takes a page for an answer only if it asks for the documentation", async (t) => {
+  let type = "text/html";
+  t.mock.method(globalThis, "fetch", async () => new Response("text", { headers: { "content-type": type } }));
+  const nodes = new Nodes("http://node.test");
+  assert.equal(await nodes.call("GET /v1/docs", {}), "text");
+  await assert.rejects(nodes.call("GET /v1/export", {}), { proxyStatus: 200 });
+  type = "application/jsonl";
+  assert.equal(await nodes.call("GET /v1/export", {}), "text");
 });
 
 test("a proxy's limit of size is final, and its wait is bounded", async () => {

@@ -30,7 +30,7 @@ after(() => cluster?.stop());
 const join = () => new Device(cluster.urls[0], `user${++users}`).start();
 const withBackup = async () => (await join()).protect();
 const addOld = (device, ...contents) => device.chat.data.commit(oldMessages(OLD.conv, contents));
-const refusal = (status, code) => Response.json({ code }, { status });
+const refusal = (status, code) => Response.json({ code, retry: false }, { status });
 
 /** Lets a function answer requests in the place of the node. It gets method and path, the body, and the real request. */
 function intercept(answer) {
