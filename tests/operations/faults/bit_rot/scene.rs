@@ -23,6 +23,9 @@ pub(super) const MESSAGES: u64 = 260;
 pub(super) const ABOUT: &str = "about-bob";
 const SETTINGS: &str = "cluster.shards = 1\nlimits.window = 512\nprocess.drain_timeout_s = 0\n\
                         raft.election_ticks = 15";
+/// A stop skips its checkpoint while a periodic one is being written, which can lack the newest
+/// entries. The next start would apply those again, and need their mailboxes.
+const CHECKPOINTS_ONLY_AT_STOP: &str = "storage.checkpoint_seconds = 3600";
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Damage {
@@ -64,9 +67,21 @@ pub(super) fn prepared(nodes: u16) -> Cluster {
     cluster
 }
 
+/// Waits until the sender's mailbox has its copy of a message. The copy follows the answer to the
+/// sender in a log entry of its own, which a stop can postpone until the next start.
+pub(super) async fn await_senders_copy(cluster: &Cluster, from: &User, to: &User, body: &str) {
+    let (url, path) = (cluster.first_url(), format!("/v1/conversations/{}/messages", to.conv()));
+    eventually("the sender should have a copy of the message", || async {
+        call(&url, Method::GET, &path, from, None).await.text.contains(body).then_some(())
+    })
+    .await;
+}
+
 impl Scene {
     pub(super) async fn start(nodes: u16) -> Self {
         let cluster = prepared(nodes);
+        let with_periodic_checkpoints = fs::read(cluster.config_file()).unwrap();
+        fs::write(cluster.config_file(), edited(&cluster, CHECKPOINTS_ONLY_AT_STOP)).unwrap();
         cluster.start_all();
         cluster.ready().await;
         let (bob, carol) = (cluster.user("bob").await, cluster.user("carol").await);
@@ -84,6 +99,11 @@ impl Scene {
         let mut socket = Socket::login(&cluster.first_url(), &alice.token, "phone").await;
         socket.send_all((1..=MESSAGES).map(send), 32).await;
         socket.leave().await;
+        await_senders_copy(&cluster, &alice, &bob, &body(MESSAGES)).await;
+        if nodes > 1 {
+            // Repairs must also work beside periodic checkpoints.
+            fs::write(cluster.config_file(), with_periodic_checkpoints).unwrap();
+        }
         // A stop writes a checkpoint, and empties the memory.
         for node in cluster.names() {
             cluster.terminate(&node).await;
