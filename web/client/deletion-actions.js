@@ -3,8 +3,10 @@
 import { Refusal, offline } from "./http.js";
 import { loadFiles } from "./media/loaders.js";
 import { discard, setState } from "./message-actions.js";
+import { contentFieldsIn } from "./model/content-fields.js";
 import { DELETE } from "./model/deletion.js";
 import { newCid } from "./model/draft.js";
+import { fileOf } from "./model/file.js";
 import { UNSENT, isSameEra, isSilent } from "./model/row.js";
 import { changeOf } from "./outbox/rows.js";
 
@@ -33,6 +35,30 @@ export async function deleteMessage(talk, { mid, conv, change }) {
   const { starred = [] } = talk.state;
   if (starred.includes(mid)) changeState(talk, { starred: starred.filter((other) => other !== mid) });
   await publish(talk.chat, { conv, mid });
+}
+
+/** Whether the nodes have dropped an own message before its recipient fetched it. @param {Partial<Message>} message */
+export const isExpired = ({ mid, refusal }) => !!mid && refusal?.reasonCode === "not_fetched";
+
+/** Messages that are being sent again, so that a second tap sends no second copy. @type {Set<string | undefined>} */
+const resending = new Set();
+
+/** Replaces an expired message by a new one with its latest content. @param {Talk} talk @param {Message} message */
+export async function sendExpiredAgain(talk, message) {
+  const { mid = "", kind, body, replyTo, client, erased } = message;
+  if (erased || resending.has(mid) || talk.chat.messages.deletions.hasId(mid)) return;
+  resending.add(mid);
+  try {
+    // The encryption decides anew about the mark for clear text.
+    const { unencrypted, ...rest } = Object(client);
+    const draft = { ...contentFieldsIn(message), kind, body, replyTo, ...(client && { client: rest }) };
+    // A file that the nodes have deleted is uploaded from the copy of the old message.
+    if (fileOf(message)) await talk.post(draft, { progress: 0 });
+    else void talk.post(draft);
+    await deleteMessage(talk, message);
+  } finally {
+    resending.delete(mid);
+  }
 }
 
 /** Deletes all messages that this device has received. @param {Talk} talk @param {boolean} remove Whether the conversation leaves the list. */

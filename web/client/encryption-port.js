@@ -12,6 +12,7 @@ export { atNode } from "./media/nodes.js";
 export { contentOf } from "./media/open.js";
 export { uploadFile } from "./media/upload.js";
 export { fetchPage, messagesOf } from "./message-port.js";
+export { gapsOf } from "./messages/gaps.js";
 export { changedConversation, messageIn } from "./messages/notices.js";
 export { CONTENT_FIELDS, contentFieldsIn, editedFields, withoutContentFields } from "./model/content-fields.js";
 export { DELETE, readDeletion } from "./model/deletion.js";
@@ -34,6 +35,7 @@ export {
 export { TIMER, readTimer } from "./model/timer.js";
 export { ProxyWatch } from "./answers.js";
 export { ENCRYPTED_ONLY } from "./presses.js";
+export { applyCoverage, coverageOf, holesOf, isNewGap } from "./sources/holes.js";
 export { frozenError } from "./storage/freeze.js";
 export { indexedDbStore } from "./storage/indexed-db.js";
 export { memoryStore } from "./storage/memory-store.js";
@@ -49,6 +51,7 @@ export { WriteQueue } from "./storage/write-queue.js";
  *   | "nodes" | "on" | "openFile" | "options" | "remembered" | "requestWithRetry" | "requests" | "share" | "signedIn"
  *   | "storageState" | "tables" | "talk" | "user">} ChatPort
  */
+/** @typedef {import("./sources/holes.js").Coverage} Coverage */
 /** @typedef {import("./storage/data.js").Data} Data */
 /** @typedef {import("./model/deletion.js").Deletion} Deletion */
 /** @typedef {import("./messages/deletions.js").Deletions} Deletions */

@@ -19,6 +19,7 @@ import { isLatePress } from "./presses.js";
 import { CatchUp, SHORT_BACKLOG } from "./sources/catch-up.js";
 import { beginEra } from "./sources/eras.js";
 import { storeEvents, streamChanges } from "./sources/event-log.js";
+import { holeChanges, holesOf, locateHoles } from "./sources/holes.js";
 import { ListCompletion } from "./sources/list-completion.js";
 import { loadConversations } from "./sources/node-list.js";
 import { TimerKeeper } from "./timer-keeper.js";
@@ -83,6 +84,8 @@ export class Leader {
   #startTimer;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #tokenTimer;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #listTimer;
 
   /** Tells the other tabs which node answers, and stores the addresses for the next start. @param {string[]} silent */
   #shareNodes = (silent) => {
@@ -203,6 +206,7 @@ export class Leader {
     this.#endCatchUp();
     clearTimeout(this.#startTimer);
     clearTimeout(this.#tokenTimer);
+    clearTimeout(this.#listTimer);
     wire?.run((rules) => rules.shut());
   }
 
@@ -260,12 +264,13 @@ export class Leader {
     if (this.#isOver) return;
     if (effect.do === "connected") {
       this.#welcome = effect;
+      if (!this.#data.position) this.#storeHole(effect.n, true);
       this.#beginCatchUp(effect.head);
       this.#chat.share({ link: { state: "catching-up", node: effect.node } });
       this.#storeClock();
       this.#renewToken();
     } else if (effect.do === "disconnected") this.#disconnected(effect);
-    else if (effect.do === "fresh") this.#restart(effect.reason);
+    else if (effect.do === "fresh") this.#restart(effect);
     else if (effect.do === "tell") this.#receive(effect.frame);
     else if (effect.do === "delayed") this.#chat.share({ delayed: effect });
   }
@@ -398,7 +403,7 @@ export class Leader {
     if (this.#isOver) return;
     this.#endCatchUp();
     chat.share({ link: { state: "live", node: chat.link.value.node } });
-    if (!this.#isListed) this.#loadList();
+    void this.#completeList();
     this.dispatcher.caughtUp();
     this.#timers.checkAll();
     this.#listCompletion.checkAll();
@@ -436,17 +441,34 @@ export class Leader {
     this.#tokenTimer = setTimeout(() => this.#renewToken(), RENEW_EVERY);
   }
 
-  /** The cluster cannot continue at the stored position. @param {string} reason */
-  #restart(reason) {
-    // The oldest events were deleted. The others follow, and then the list has the positions of all conversations.
-    if (reason !== "unknown_epoch") {
-      this.#isListed = false;
-      return void this.#data.commit([{ table: "self", key: UNBROKEN_LOG }]);
-    }
+  /** The cluster cannot continue at the stored position. @param {{ n: number, reason: string }} start */
+  #restart({ n, reason }) {
+    // The oldest events were deleted. The others follow.
+    if (reason !== "unknown_epoch") return this.#storeHole(n);
     this.#hangUp();
     // The queue can have the only copy of the last messages of the old log, so they are stored first.
     this.#isLost = true;
     this.#drain();
+  }
+
+  /** The log continues after `upTo`. @param {number} upTo @param {boolean} [isStart] Whether the device has had no events. */
+  #storeHole(upTo, isStart) {
+    const data = this.#data;
+    const after = Math.max(data.position?.n ?? 0, this.#queue.findLast(({ n }) => n)?.n ?? 0);
+    const changes = holeChanges(data, { after, upTo, era: data.era, isStart });
+    if (!isStart) changes.push({ table: "self", key: UNBROKEN_LOG });
+    if (changes.length) void data.commit(changes);
+  }
+
+  /** Loads what the log has not told: the positions of all conversations, and their gaps. */
+  async #completeList() {
+    clearTimeout(this.#listTimer);
+    const hasMissed = holesOf(this.#data).open.some(({ isStart }) => !isStart);
+    if (hasMissed || !this.#isListed) await this.#loadList();
+    if (this.#isListed && !this.#isOver) await Promise.allSettled([locateHoles(this.#chat, this.#end.signal)]);
+    // Holes stay open after a failure.
+    if (this.#wire && holesOf(this.#data).open.length)
+      this.#listTimer = setTimeout(() => this.#completeList(), LONG_PAUSE);
   }
 
   /** Loads the conversation list. The socket works without it, and then sends the whole log. */

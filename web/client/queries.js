@@ -1,5 +1,7 @@
 // Queries: starred messages and calls of all conversations, and the readers of a message.
 
+import { progressOf } from "./model/projection.js";
+import { expiredRanges } from "./model/ranges.js";
 import { isSameEra } from "./model/row.js";
 
 /** @import { Chat, Message } from "./rookery.js" */
@@ -60,8 +62,8 @@ export async function recipientsOf(chat, { conv, mid = "", from, state }) {
   }
   return receipts
     .filter(({ user }) => !others.has(user))
-    .map(({ user, read, delivered }) => ({
+    .map(({ user, read, delivered, expired }) => ({
       user,
-      state: read >= row.seq ? "read" : delivered >= row.seq ? "delivered" : "sent",
+      state: progressOf(row.seq, { read, delivered, expired: expiredRanges(expired) }),
     }));
 }

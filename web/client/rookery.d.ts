@@ -312,12 +312,13 @@ export interface Talk {
   sendFile(file: Blob | Message, options?: FileOptions): Promise<Message>;
   /**
    * Sends a refused message again. With `unencrypted`, a message whose refusal has `isDowngrade` is sent as clear text.
-   * Ask the user first.
+   * Ask the user first. A message that has expired is sent as a new one, and the old one is deleted for the user.
    */
   again(message: Message, options?: { unencrypted?: boolean }): void;
   /**
    * Deletes a waiting or refused message. Resolves with true if no node will ever have it. Otherwise the client erases it for
-   * everyone if it turns up. Does nothing, and resolves with false, for a message that has its `mid`.
+   * everyone if it turns up. Resolves with false for a message that has its `mid`, and deletes it for the user only if it has
+   * expired.
    */
   discard(message: Message): Promise<boolean>;
 
@@ -417,8 +418,8 @@ export interface Message extends Readonly<ContentFields> {
   readonly progress?: number;
   /** Reason, if refused. */
   readonly refusal?: Refusal;
-  /** Change of the group or of the timer, to be shown as a line. Set when this is not a message. */
-  readonly change?: Events["group"] | TimerChange | HistoryChange | ReaderChange;
+  /** Change of the group or of the timer, or a gap, to be shown as a line. Set when this is not a message. */
+  readonly change?: Events["group"] | TimerChange | HistoryChange | ReaderChange | Gap;
   /** Admin who has passed on this message from before the user joined. Show it: only this admin vouches for author and text. */
   readonly sharedBy?: string;
 
@@ -437,6 +438,8 @@ export interface Message extends Readonly<ContentFields> {
   readonly mentions: readonly string[];
   /** Set if this device cannot decrypt the message yet. Show a placeholder, not `body`. The message changes when its content arrives. */
   readonly unreadable?: boolean;
+  /** Set if the sender has started over, or has deleted the account, before this device got the message. A compared safety number does not cover it. */
+  readonly formerKeys?: boolean;
   /** Question, and the options with the users who chose them. Set if `kind` is `poll`. */
   readonly poll?: {
     readonly question: string;
@@ -474,6 +477,14 @@ export interface HistoryChange extends Pick<Events["group"], "conv" | "seq" | "a
 export interface ReaderChange extends Pick<Events["group"], "conv" | "seq" | "at" | "by"> {
   readonly change: "reader" | "keys";
   readonly users: readonly string[];
+}
+
+/**
+ * Place at which messages are missing: the nodes have deleted them before this device could load them. The line has no `mid`, and
+ * goes when another device of the user or the backup has brought them. `at` is the time of a neighbouring message.
+ */
+export interface Gap extends Pick<Events["group"], "conv" | "seq" | "at" | "by"> {
+  readonly change: "gap";
 }
 
 /** Optional parts of a content. Only encrypted messages carry them. Invalid parts are left out. */

@@ -27,7 +27,7 @@ const BATCH_MAX = 256;
 const HIDDEN = { kind: ".sealed", body: "" };
 
 /** Only the encryption can give a message these fields, not a node. */
-const SEALED_FIELDS = [...CONTENT_FIELDS, "e", "unknown", "change"];
+const SEALED_FIELDS = [...CONTENT_FIELDS, "e", "unknown", "change", "audience", "formerKeys"];
 
 /** Age from which an erased message that this device has never had can be a story: a day, less the difference of clocks. */
 const STORY_OVER = 23 * 3_600_000;
@@ -134,7 +134,8 @@ async function openMessages(chat, batch) {
     // The outbox has the content. A node must not get any other message past the encryption by naming a `cid`.
     const written = ev === "sent" && data.tables.outbox.get(row.cid ?? "");
     if (written) {
-      await notify(chat, "confirmed", { ...row, ...written.sealed, from: user });
+      const [opened] = (await notify(chat, "confirmed", { ...row, ...written.sealed, from: user })) ?? [];
+      row.audience = Object(opened).audience;
       continue;
     }
     for (const name of SEALED_FIELDS) delete row[name];
@@ -199,13 +200,13 @@ export function notify(chat, event, value) {
   );
 }
 
-/** Like `notify`, but rejects if the encryption fails. @param {Host} chat @param {string} event @param {unknown} value */
+/** Like `notify`, but rejects if the encryption fails. Both return its results. @param {Host} chat @param {string} event @param {unknown} value */
 export async function deliver(chat, event, value) {
   await chat.options.seal?.ready;
   /** @type {Promise<unknown>[]} */
   const tasks = [];
   chat.emit(event, value, (/** @type {Promise<unknown>} */ task) => tasks.push(task));
-  await Promise.all(tasks);
+  return Promise.all(tasks);
 }
 
 /**

@@ -1,7 +1,7 @@
 // Talk: one conversation for an application, with its views and the user's actions in it.
 
 import * as actions from "./message-actions.js";
-import { clear, deleteMessage } from "./deletion-actions.js";
+import { clear, deleteMessage, isExpired, sendExpiredAgain } from "./deletion-actions.js";
 import { Refusal } from "./http.js";
 import { live } from "./live.js";
 import { canAddress } from "./model/addressees.js";
@@ -255,11 +255,14 @@ export class Talk {
 
   /** @param {Message} message @param {{ unencrypted?: boolean }} [options] */
   again(message, options) {
-    return this.#queued(() => actions.sendAgain(this, message, options));
+    return this.#queued(() =>
+      isExpired(message) ? sendExpiredAgain(this, message) : actions.sendAgain(this, message, options),
+    );
   }
 
   /** @param {Message} message */
   discard(message) {
+    if (isExpired(message)) return this.deleteForMe(message).then(() => false);
     return actions.discard(this, message);
   }
 

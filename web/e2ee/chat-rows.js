@@ -2,7 +2,7 @@
 
 import { fetchPage, isUnencrypted, messagesOf, sharedBy } from "../client/encryption-port.js";
 import { forgetContent } from "./content-copies.js";
-import { fieldsIn, writtenFields } from "./content-form.js";
+import { audienceIn, fieldsIn, writtenFields } from "./content-form.js";
 import { withRetry } from "./device-directory.js";
 import { isInternal } from "./earlier-messages/rules.js";
 import { envelopeOf } from "./envelope.js";
@@ -39,7 +39,7 @@ export const unmarked = (row, own) =>
  * @param {Row} row @param {number} now @param {number} [present] Era of the present log.
  */
 export function earlierOf(row, now, present = 0) {
-  const { mid, kind, body, conv, from, at, seq, n, era = 0, reply_to, client, ttl_s, erased, change, refusal } = row;
+  const { mid, kind, body, conv, from, at, seq, n, era = 0, reply_to, client, ttl_s, erased, change } = row;
   const isOver = at + (ttl_s ?? Infinity) * 1_000 <= now;
   // Settings of conversations are not encrypted, so each device has them.
   if (
@@ -49,7 +49,6 @@ export function earlierOf(row, now, present = 0) {
     n === undefined ||
     erased ||
     change ||
-    refusal ||
     isOver ||
     kind === ".state" ||
     isInternal(kind)
@@ -79,16 +78,20 @@ export function rowOf({ restores = 0, ...row }, present = 0) {
 }
 
 /**
- * Returns all readable messages of this device, page by page. Relations come after all messages.
+ * Returns all readable messages of this device for the user's other ones, page by page. Relations come after all messages.
  *
  * @param {ChatPort} chat @param {number} now
  * @param {(row: Row) => Earlier | undefined} [otherwise] Gives a form to rows that are no readable messages.
+ * @param {(row: Row) => boolean} [isWanted]
  * @returns {AsyncGenerator<Earlier[]>}
  */
-export async function* readable(chat, now, otherwise) {
+export async function* readable(chat, now, otherwise, isWanted = () => true) {
   const { era } = chat.data;
-  for await (const rows of messagesOf(chat).all())
-    yield rows.flatMap((row) => earlierOf(row, now, era) ?? otherwise?.(row) ?? []);
+  const formOf = (/** @type {Row} */ row) => {
+    const message = earlierOf(row, now, era);
+    return message ? { ...message, ...audienceIn(row) } : (otherwise?.(row) ?? []);
+  };
+  for await (const rows of messagesOf(chat).all()) yield rows.filter(isWanted).flatMap(formOf);
 }
 
 /** Stores all that the nodes have of a conversation. @param {ChatPort} chat @param {Conv} conv */
@@ -107,7 +110,7 @@ export async function readableContent(chat, place) {
   // A shared row, or one without encryption, could be a forged one.
   const isProved = row?.from === place.from && !isUnencrypted(row) && !sharedBy(row);
   return isProved && !row.erased && !row.change && kind && !isInternal(kind)
-    ? { kind, body, ...fieldsIn(row), e: envelopeOf(row) }
+    ? { kind, body, ...fieldsIn(row), ...audienceIn(row), e: envelopeOf(row) }
     : undefined;
 }
 

@@ -5,10 +5,14 @@ import { accept, chainRows } from "./device-directory.js";
 import { withRemovals } from "./removed-devices.js";
 
 /** @import { ClusterClock } from "./cluster-clock.js" */
-/** @import { ChainRow } from "./device-directory.js" */
+/** @import { ChainRow, Directory } from "./device-directory.js" */
 /** @import { Vault } from "./vault.js" */
 /** `docs/clients/backup-format.md` has the fields. @typedef {Record<string, any>} ContactRecord */
 /** Value of this device at its last comparison with the backup. @typedef {{ compared?: boolean }} Base */
+
+/** Returns the records of all other users. An ended chain would be a present one for their readers. @param {Directory} directory @param {string} me */
+export const contactRecords = async (directory, me) =>
+  [...(await directory.rows()).values()].filter(({ user, isEnded }) => user !== me && !isEnded).map(contactRecord);
 
 /** @param {ChainRow} row */
 export const contactRecord = ({ user, chain, compared, isNew, isHeld, withheldUpTo, followsWriter }) => ({
@@ -37,7 +41,12 @@ export async function takeContacts({ vault, clock, me }, records, base) {
     /** @type {ChainRow | undefined} */
     const known = await vault.get("chains", record.contact);
     const [, withheld] = [known?.withheldUpTo ?? "", `${record.withheldUpTo ?? ""}`].sort();
-    const row = { ...merged(known, record, base), leaving: known?.leaving, withheldUpTo: withheld || undefined };
+    const row = {
+      ...merged(known, record, base),
+      leaving: known?.leaving,
+      ended: known?.ended,
+      withheldUpTo: withheld || undefined,
+    };
     return withRemovals(row, known, clock.now());
   };
   if (valid.length) await vault.locked(async () => vault.write(chainRows(await Promise.all(valid.map(rowOf)))));
@@ -54,7 +63,7 @@ function merged(known, { contact: user, chain, compared, isNew, isHeld, followsW
     isHeld: !!isHeld,
     ...(followsWriter && { followsWriter: true }),
   };
-  if (!known) return saved;
+  if (!known || known.isEnded) return saved;
   // This device has taken the chain from the nodes on first use. The record knows better whether the keys are new.
   if (!base && known.compared === undefined && !known.isNew) return accept(saved, user, known.chain, known.at) ?? known;
   const isSameChain = continues(chain, known.chain) || continues(known.chain, chain);

@@ -1,14 +1,14 @@
 // Content copies: readable copies of encrypted messages. Each message can be decrypted once, but arrive several times.
 
-import { fieldsIn } from "./content-form.js";
+import { audienceIn, fieldsIn } from "./content-form.js";
 import { hashOf } from "./encoding.js";
 import { endOf } from "./envelope.js";
 import { KEEP_FOR } from "./streams.js";
 
 /** @import { Events, Key } from "../client/rookery.js" */
-/** @import { Fields } from "./content-form.js" */
+/** @import { Fields, Recorded } from "./content-form.js" */
 /** @import { Change, Vault } from "./vault.js" */
-/** @typedef {{ kind: string, body: string } & Fields} Content */
+/** @typedef {{ kind: string, body: string } & Fields & Recorded} Content */
 /**
  * Stored content. An own message has no `mid` until it arrives from a node. `until`: time at which the message disappears.
  * `stream` is never that of a writer, but the common one of its group. Own messages to a group have its members at that time, as `users`, and `awaitsPlace` until their event `sent`.
@@ -122,7 +122,7 @@ export async function storedContent(vault, stream, message) {
       ...(until ? [endRow(key, until)] : []),
     ]);
   }
-  return { kind: row.kind, body: row.body, ...fieldsIn(row) };
+  return { kind: row.kind, body: row.body, ...fieldsIn(row), ...audienceIn(row) };
 }
 
 /** Returns the id of the newest message with a stored content. Ids begin with their time. @param {Vault} vault */

@@ -5,6 +5,7 @@ import { ClusterClock } from "./cluster-clock.js";
 import { limiter } from "./concurrency-limit.js";
 import { continues, devicesOf, readEntry } from "./device-chain.js";
 import { hashOf, random, toHex } from "./encoding.js";
+import { ENDED_MAX, firstContactOf, hasPredecessor, withEnd, withServed } from "./ended-chains.js";
 import { SealError } from "./error.js";
 import { step } from "./event-loop-yield.js";
 import { withRemovals } from "./removed-devices.js";
@@ -13,6 +14,7 @@ import { askInBatches } from "./user-batches.js";
 
 /** @import { Refusal } from "../client/rookery.js" */
 /** @import { ChatPort } from "../client/encryption-port.js" */
+/** @import { Ended } from "./ended-chains.js" */
 /** @import { Member } from "./mls.js" */
 /** @import { Change, Vault } from "./vault.js" */
 /**
@@ -30,6 +32,8 @@ import { askInBatches } from "./user-batches.js";
  * @property {boolean} [isHeld] Whether nothing is sent before the user has agreed with the new keys.
  * @property {boolean} [followsWriter] Whether an earlier chain of this user was that of a bot that only writes.
  * @property {Record<string, number>} [leaving] Removed keys whose messages can still arrive, with the time at which the removal was seen.
+ * @property {Ended} [ended] Earlier chains, while their messages can still arrive.
+ * @property {boolean} [isEnded] Whether this device has got the chain only after the deletion of its account. It has no active device.
  * @property {number} [restartSeen] Time at which this device has first seen the chain, if it can follow another one.
  * @property {string} [withheldUpTo] Id of the newest message that the user of this device does not send again for these keys.
  */
@@ -67,6 +71,21 @@ export async function withRetry(request, attempts = ATTEMPTS) {
       const { retry, retryAfterMs = 0 } = /** @type {Refusal} */ (error);
       if (!retry || attempt >= attempts) throw error;
       await new Promise((resolve) => setTimeout(resolve, Math.max(retryAfterMs, PAUSE * 2 ** attempt)));
+    }
+  }
+}
+
+/**
+ * Repeats a request until a node answers it, or the vault is closed.
+ *
+ * @template T @param {() => Promise<T>} request @param {Pick<Vault, "isClosed">} vault @returns {Promise<T>}
+ */
+export async function untilReached(request, vault) {
+  for (;;) {
+    try {
+      return await withRetry(request, 4);
+    } catch (error) {
+      if (!Object(error).retry || vault.isClosed) throw error;
     }
   }
 }
@@ -277,6 +296,27 @@ export class Directory {
     }
   }
 
+  /** Loads the chains that a user has ended, and stores those that count. Waits for a connection. @param {string} user */
+  async loadEnded(user) {
+    const ask = () => this.#paced(() => this.call("GET /v1/users/{user}/devices", { user, ended: true }));
+    const { entries, ended = [] } = await untilReached(ask, this.#vault);
+    const checked = await Promise.allSettled(ended.slice(-ENDED_MAX).map((chain) => devicesOf(user, chain)));
+    const valid = ended.slice(-ENDED_MAX).filter((chain, i) => chain.length && checked[i].status === "fulfilled");
+    const newest = valid.at(-1);
+    if (!newest) return;
+    await this.#vault.locked(async () => {
+      /** @type {ChainRow | undefined} */
+      const before = await this.#vault.get("chains", user);
+      const now = this.clock.now();
+      let row = before ?? (entries.length ? undefined : firstContactOf(user, newest, { at: Date.now(), now }));
+      if (!row) return;
+      // The account was deleted after its chain had grown.
+      if (before && !before.isEnded && continues(newest, before.chain))
+        row = withRemovals({ ...before, chain: newest }, before, now);
+      await this.#vault.write(chainRows([await withServed(row, valid)]));
+    });
+  }
+
   /** Returns the entries that the nodes have. @param {string} user @param {number} [attempts] @returns {Promise<string[]>} */
   async served(user, attempts) {
     const ask = () => this.call("GET /v1/users/{user}/devices", { user });
@@ -334,7 +374,7 @@ export class Directory {
         if (before && row?.isNew) row = judgeOwn(before, row, (await this.#vault.get("self", "keys"))?.publicKey);
         if (row && row.chain[0] !== before?.chain[0] && (await this.#mayFollow(row, before)))
           row = { ...row, restartSeen: at };
-        if (row) changed.push(withRemovals(row, before, this.clock.now()));
+        if (row) changed.push(withRemovals(withEnd(row, before, this.clock.now()), before, this.clock.now()));
         else this.#without.set(user, at);
       }
       if (changed.length) await this.#vault.write(chainRows(changed));
@@ -345,21 +385,22 @@ export class Directory {
 
   /** Whether other devices can have used another chain of this user. @param {ChainRow} row @param {ChainRow} [before] */
   async #mayFollow({ chain }, before) {
-    return !!before || /[^0]/.test(readEntry(chain[0]).before) || !!(await this.#vault.get("self", "restore"));
+    return !!before || hasPredecessor(chain) || !!(await this.#vault.get("self", "restore"));
   }
 
-  /** Ends the keys of all devices whose removal is known. The log has no more messages from before it. */
+  /** Ends the keys of all devices whose removal is known, and those of ended chains. The log has no more messages from before it. */
   endRemovedKeys() {
     return this.#vault.locked(async () => {
-      const rows = [...(await this.rows()).values()].filter(({ leaving }) => leaving);
-      if (rows.length) await this.#vault.write(chainRows(rows.map(({ leaving: _, ...row }) => row)));
+      const rows = [...(await this.rows()).values()].filter(({ leaving, ended }) => leaving || ended);
+      if (rows.length) await this.#vault.write(chainRows(rows.map(({ leaving, ended, ...row }) => row)));
     });
   }
 
   /** @param {ChainRow} row @returns {Promise<Devices>} */
   async #check(row) {
     // Only checked chains are stored.
-    return { ...row, ...(await this.#checkedOnce(row.user, row.chain, row.chain)) };
+    const devices = await this.#checkedOnce(row.user, row.chain, row.chain);
+    return { ...row, ...devices, ...(row.isEnded && { active: new Map() }) };
   }
 
   /** @param {string} user @param {string[]} chain @param {string[]} [stored] */
@@ -414,7 +455,8 @@ export const chainRows = (rows) => [
  */
 export function accept(known, user, chain, at) {
   if (!known) return chain.length ? { user, chain, at } : undefined;
-  if (continues(chain, known.chain)) return { ...known, chain, at, served: undefined };
+  const { isEnded, ...present } = known;
+  if (continues(chain, known.chain)) return { ...present, chain, at, served: undefined };
   // An older state, for example after the loss of a node's disk. Removed devices stay removed.
   if (continues(known.chain, chain)) return { ...known, at, served: chain.length };
   const isHeld = known.compared || known.isHeld;

@@ -74,8 +74,6 @@ function expireContents(vault, now) {
     const own = Date.now();
     for (const { user, mid, at } of await vault.all("given"))
       if (at < own - HOUR) changes.push({ table: "given", key: [user, mid] });
-    for (const { mid, since } of await vault.all("wanted"))
-      if (since < own - KEEP_FOR) changes.push({ table: "wanted", key: mid });
     for (const { id, at } of await vault.all("invitations"))
       if (at < own - KEEP_FOR) changes.push({ table: "invitations", key: id });
     if (changes.length) await vault.write(changes);

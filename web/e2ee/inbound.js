@@ -7,10 +7,13 @@
 import { isWriter } from "./bot-chains.js";
 import { SHARED, contentRows, storedContent } from "./content-copies.js";
 import { isSpare } from "./device-chain.js";
+import { Audiences } from "./earlier-messages/audiences.js";
 import { taskRows } from "./earlier-messages/exchange.js";
-import { isInternal } from "./earlier-messages/rules.js";
+import { isInternal, isRepairable } from "./earlier-messages/rules.js";
 import { hashOf } from "./encoding.js";
+import { endedChainOf } from "./ended-chains.js";
 import { endOf } from "./envelope.js";
+import { findKept } from "./kept-invitations.js";
 import { decrypt, hasKey, joinGroup, readBody, readSenderData, refsOf } from "./mls.js";
 import { uncheckedRow } from "./reader-watch/rules.js";
 import { isBeforeRemoval } from "./removed-devices.js";
@@ -41,7 +44,7 @@ import { VaultBatch } from "./vault-batch.js";
 /** Parts of the own device that decryption needs. @typedef {Pick<OwnDevice, "user" | "keys" | "isIn" | "used">} Receiver */
 /** @typedef {Events["message"]} Message */
 /** @typedef {{ content: Content } | { error: unknown }} Outcome */
-/** Answer of the nodes that a message waits for. @typedef {"invitation" | "chain"} Need */
+/** Answer of the nodes that a message waits for. @typedef {"invitation" | "kept invitation" | "chain" | "ended chains"} Need */
 /**
  * Message that waits for its decryption.
  *
@@ -64,13 +67,20 @@ export class Inbound {
   #directory;
   #invitations;
   #session;
+  #audiences;
+  /** MLS groups whose invitations this page has looked for among the kept ones. @type {Set<string>} */
+  #searched = new Set();
   /** Results of `prepare`, until `open` takes them. @type {WeakMap<Message, Outcome>} */
   #prepared = new WeakMap();
 
   /**
    * @param {Receiver} device @param {Vault} vault @param {Directory} directory @param {Invitations} invitations
-   * @param {{ asked?: () => void, joined?: () => void, isLive?: () => boolean }} [session] `asked` is called after a question or
-   *   an answer about missing messages, and `joined` after an invitation. `isLive`: whether the log is read to its end.
+   * @param {object} [session]
+   * @param {() => void} [session.asked] Called after a question or an answer about missing messages.
+   * @param {() => void} [session.joined] Called after an invitation.
+   * @param {(device: string) => void} [session.heard] Called with the `USER/DEVICE` of each decrypted message.
+   * @param {() => boolean} [session.isLive] Whether the log is read to its end.
+   * @param {() => boolean} [session.hasMissed] Whether the log has dropped events before this device read them.
    */
   constructor(device, vault, directory, invitations, session = {}) {
     this.#device = device;
@@ -78,6 +88,7 @@ export class Inbound {
     this.#directory = directory;
     this.#invitations = invitations;
     this.#session = session;
+    this.#audiences = new Audiences(device, directory);
   }
 
   /** Decrypts and stores messages together, for the following calls of `open`. @param {readonly Message[]} messages */
@@ -116,7 +127,9 @@ export class Inbound {
       outcomes.push(...done);
       waiting.splice(0, done.length);
       if (need === "invitation") await this.#loadInvitation(waiting[0]);
+      if (need === "kept invitation") await this.#openKept(waiting[0]);
       if (need === "chain") await this.#loadChains(waiting);
+      if (need === "ended chains") await this.#loadEnded(waiting);
     }
     return outcomes;
   }
@@ -159,6 +172,27 @@ export class Inbound {
     }
   }
 
+  /** Opens the invitation for a message as if the log had brought it. @param {Entry} entry */
+  async #openKept({ message, parts }) {
+    const id = parts?.groupId ?? "";
+    const conv = /** @type {Conv} */ (message.conv);
+    const kept = await findKept(this.#directory.call, this.#vault, conv, id).catch((error) => {
+      // Older nodes keep none.
+      if (error.code !== "not_found") console.warn("rookery: cannot load an earlier invitation:", error);
+    });
+    if (kept && canBeSender(this.#device.user, kept)) await this.#decryptAll([kept]);
+    this.#searched.add(id);
+  }
+
+  /** Loads the ended chains of the first sender. One answer serves all waiting messages. @param {readonly Entry[]} entries */
+  async #loadEnded(entries) {
+    const { from } = entries[0].message;
+    for (const { message, met } of entries) if (message.from === from) met.push("ended chains");
+    await this.#directory.loadEnded(from).catch((error) => {
+      if (error.code !== "not_found") console.warn("rookery: cannot load the earlier keys of a sender:", error);
+    });
+  }
+
   /** Loads the chain of the first sender, and those of all unknown ones. One answer serves all waiting messages. @param {readonly Entry[]} entries */
   async #loadChains(entries) {
     const unasked = entries.filter(({ met }) => !met.includes("chain"));
@@ -187,6 +221,8 @@ export class Inbound {
     const held = await groupOf(batch, entry);
     const mayHaveFile = !held && !parts.welcome && !met.includes("invitation");
     if (mayHaveFile && (parts.file || (await batch.get("invitations", parts.groupId)))) return "invitation";
+    const isUninvited = !held && !parts.welcome && !parts.file && !this.#searched.has(parts.groupId);
+    if (isUninvited && this.#session.hasMissed?.()) return "kept invitation";
     if (!chain && !met.includes("chain")) return "chain";
     /** @type {Change[]} */
     const changes = [];
@@ -196,33 +232,57 @@ export class Inbound {
     const find = async (/** @type {number} */ leaf) =>
       senders ? senders.find((each) => each.leaf === leaf) : batch.get("senders", senderKey(group.id, leaf));
     const { sender: device, content: plain } = await decrypt(group, parts.message, find, entry.senderData);
-    const signers = inviter ? [device, inviter] : [device];
-    if (!chain || !signers.every((signer) => this.#isApproved(signer, message.from, chain))) {
-      // The sender may have added the device after the chain was loaded.
-      if (!met.includes("chain")) return "chain";
-      throw entry.chainError ?? new Error(`a device that ${message.from} has not approved sent this message`);
-    }
-    if (signers.some((signer) => this.#hasEnded(signer, message, chain)))
-      throw new Error(`a removed device of ${message.from} sent this message`);
-    // In the common stream, members would reuse a group whose keys the writer has.
-    if (message.conv[0] === "g" && isWriter(chain) === (stream === message.conv))
-      throw new Error(`${message.from} must not write in the stream ${stream}`);
-    const content = unpack(plain);
+    const signed = this.#checkSigners(inviter ? [device, inviter] : [device], entry, chain);
+    if (typeof signed === "string") return signed;
+    const content = { ...unpack(plain), ...signed };
     if (senders) changes.push(...(await this.#rowsOfGroup(batch, entry, group, senders)));
-    const isOwn = message.from === this.#device.user && message.conv[0] === "g";
-    const members = isOwn ? (senders ?? (await batch.get("members", group.id))) : undefined;
+    const { conv, from, at } = message;
+    const isOwn = from === this.#device.user;
+    const members = isOwn && conv[0] === "g" ? (senders ?? (await batch.get("members", group.id))) : undefined;
+    if (isOwn && isRepairable(content.kind, conv, from)) {
+      const record = await this.#audiences.record(batch, { conv, group: group.id, members: senders });
+      content.audience = [record.id, Math.min(at, this.#directory.clock.now())];
+      changes.push(...record.changes);
+    }
     changes.push(...senderRows(group.id, [device]), ...(await this.#rowsOfContent(entry, content, device, members)));
     await batch.write(changes);
+    if (!signed.formerKeys) this.#session.heard?.(device.id);
     return { content };
   }
 
-  /** @param {Member} device @param {string} from @param {Devices} [chain] */
+  /**
+   * Throws unless devices of the sender have signed a message. Returns the mark for its content, or what the check needs.
+   *
+   * @param {readonly Member[]} signers @param {Entry} entry @param {Devices} [chain] @returns {{ formerKeys?: true } | Need}
+   */
+  #checkSigners(signers, { message, stream, met, chainError }, chain) {
+    const { conv, from } = message;
+    const isOwn = from === this.#device.user;
+    // After a theft, the user's own ended chain could write in the name of all contacts.
+    const chainOf = (/** @type {Member} */ signer) =>
+      chain && (this.#isApproved(signer, from, chain) ? chain.chain : isOwn ? undefined : endedChainOf(chain, signer));
+    const [signing, ...others] = signers.map(chainOf);
+    if (!chain || !signing || others.includes(undefined)) {
+      // The sender may have added the device after the chain was loaded.
+      if (!met.includes("chain")) return "chain";
+      const mayHaveEnded = !isOwn && !chainError && (!chain || !!chain.ended || chain.served === 0);
+      if (mayHaveEnded && !met.includes("ended chains")) return "ended chains";
+      throw chainError ?? new Error(`a device that ${from} has not approved sent this message`);
+    }
+    if (signers.some((signer) => this.#hasEnded(signer, message, chain)))
+      throw new Error(`a removed device of ${from} sent this message`);
+    // In the common stream, members would reuse a group whose keys the writer has.
+    if (conv[0] === "g" && isWriter({ chain: signing }) === (stream === conv))
+      throw new Error(`${from} must not write in the stream ${stream}`);
+    return signing === chain.chain && !chain.isEnded ? {} : { formerKeys: true };
+  }
+
+  /** @param {Member} device @param {string} from @param {Devices} chain */
   #isApproved({ id, key }, from, chain) {
     // A node can invent a chain of this user with a device of its own, but not with this one.
     if (from === this.#device.user && !this.#device.isIn(chain)) return false;
-    if (id !== `${from}/${chain?.all.get(key)}`) return false;
     // The holder of a spare key must add a device, which the user sees.
-    return !isSpare(id.slice(from.length + 1));
+    return id === `${from}/${chain.all.get(key)}` && !isSpare(id.slice(from.length + 1));
   }
 
   /** @param {Member} device @param {Message} message @param {Devices} chain */
@@ -269,6 +329,8 @@ export class Inbound {
     const now = this.#directory.clock.now();
     const end = endOf({ ...message, at: Math.min(at, now) }, content.e);
     const rows = await contentRows(body, { ...content, stream: commonStreamOf(stream), from, mid, users }, now, end);
+    // Other messages would come from these without the mark.
+    if (content.formerKeys) return rows;
     if (content.kind === SHARED)
       rows.push({ table: "history-parts", key: mid, row: { mid, conv, from, at, seq, body: content.body } });
     return [...rows, ...taskRows({ mid, conv, from }, device, content)];

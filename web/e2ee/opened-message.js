@@ -1,6 +1,6 @@
 // Opened message: a stored message with its decrypted content.
 
-import { fieldsIn } from "./content-form.js";
+import { audienceIn, fieldsIn } from "./content-form.js";
 import { corrections, envelopeOf } from "./envelope.js";
 
 /** @import { Row } from "../client/encryption-port.js" */
@@ -15,7 +15,14 @@ export const clusterTime = ({ data }) => Date.now() - (data.clockAhead ?? 0);
 /** Returns what another device says about a message, in the form to store. @param {Handed} handed @returns {Handed} */
 export function handedContent(handed) {
   const { kind, body, n, conv, from, origin = { conv, from } } = handed;
-  return { kind, body, ...fieldsIn(handed), ...(n !== undefined && { e: envelopeOf(handed) }), origin };
+  return {
+    kind,
+    body,
+    ...fieldsIn(handed),
+    ...audienceIn(handed),
+    ...(n !== undefined && { e: envelopeOf(handed) }),
+    origin,
+  };
 }
 
 /** Whether a node has delivered a message in the place that another device names. @param {Origin} message @param {Handed} handed */
@@ -27,7 +34,7 @@ export function isFrom(message, handed) {
 /** Returns the fields that replace those of an encrypted message. @param {Header & { at: number }} message @param {Content} content @param {number} [now] */
 export function openedFields(message, content, now) {
   const { e, ...fields } = fieldsIn(content);
-  return { kind: content.kind, body: content.body, ...fields, ...corrections(message, e, now) };
+  return { kind: content.kind, body: content.body, ...fields, ...audienceIn(content), ...corrections(message, e, now) };
 }
 
 /**

@@ -4,7 +4,10 @@ import { ENCRYPTED_ONLY, ProxyWatch, Refusal } from "../client/encryption-port.j
 import { accessOf, isWriter } from "./bot-chains.js";
 import { queue } from "./concurrency-limit.js";
 import { EARLIER, INVITATION, SHARED, contentRows, outboxRow } from "./content-copies.js";
+import { audienceIn } from "./content-form.js";
 import { withRetry } from "./device-directory.js";
+import { Audiences } from "./earlier-messages/audiences.js";
+import { isRepairable } from "./earlier-messages/rules.js";
 import { random, toHex } from "./encoding.js";
 import { SealError } from "./error.js";
 import { Packages } from "./foreign-key-packages.js";
@@ -60,6 +63,7 @@ export class Outbound {
   #invitations;
   #conversations;
   #packages;
+  #audiences;
   #delayed;
   #inviting;
   #isLive;
@@ -96,6 +100,7 @@ export class Outbound {
     this.#inviting = inviting;
     this.#neverClearText = neverClearText;
     this.#packages = new Packages(device, vault, directory);
+    this.#audiences = new Audiences(device, directory);
   }
 
   /**
@@ -210,15 +215,18 @@ export class Outbound {
     const users = conv[0] === "g" ? audience?.users : undefined;
     const packed = pack(content);
     return this.#vault.locked(async () => {
-      const own = await this.#vault.get("senders", senderKey(group.id, group.leaf));
-      const { sender, message } = await encrypt(group, own, this.#device.keys, packed);
-      const copy = await contentRows(
-        message,
-        { ...content, stream, from: this.#device.user, users },
-        this.#directory.clock.now(),
-      );
+      const { user, keys } = this.#device;
+      const [own, record] = await Promise.all([
+        this.#vault.get("senders", senderKey(group.id, group.leaf)),
+        isRepairable(content.kind, conv, user) &&
+          this.#audiences.record(this.#vault, { conv, group: group.id, users: audience?.users }),
+      ]);
+      const { sender, message } = await encrypt(group, own, keys, packed);
+      const now = this.#directory.clock.now();
+      const recorded = audienceIn({ audience: record && [record.id, now] });
+      const copy = await contentRows(message, { ...content, ...recorded, stream, from: user, users }, now);
       if (cid) copy.push(await outboxRow(cid, message));
-      await this.#vault.write([...senderRows(group.id, [sender]), ...copy]);
+      await this.#vault.write([...senderRows(group.id, [sender]), ...copy, ...(record ? record.changes : [])]);
       return { kind: content.kind[0] === "." ? ".mls" : "mls", body: message };
     });
   }

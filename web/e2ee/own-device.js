@@ -9,6 +9,7 @@ import { SealError } from "./error.js";
 import { Supply } from "./own-key-packages.js";
 import { admitsVisitors, isShared, visitorEntry } from "./public-account.js";
 import { awaitedDevices, oncePerRestore } from "./restores.js";
+import { KEEP_FOR } from "./streams.js";
 
 /** @import { Events, Refusal } from "../client/rookery.js" */
 /** @import { Keys } from "./device-chain.js" */
@@ -34,6 +35,8 @@ const ALONE_AFTER = 1_500;
 const REPEAT_WAIT = 30_000;
 /** Entries that a visitor of a public account tries to append in one look. */
 const VISITOR_ATTEMPTS = 6;
+/** Time for which a device of the chain can be missing in the list of the cluster. A new one is listed later. */
+const UNLISTED_FOR = 600_000;
 /** Age from which a request for approval is ignored. */
 const REQUEST_FOR = 7 * DAY;
 
@@ -62,8 +65,6 @@ export class OwnDevice {
   #waitingSince = 0;
   /** Time from which no device that could approve this one is in the list of the cluster. */
   #aloneSince = 0;
-  /** Devices that the cluster did not list at the last look. @type {Set<string>} */
-  #unlisted = new Set();
   #wake = () => {};
 
   /**
@@ -141,8 +142,13 @@ export class OwnDevice {
         throw error;
       });
       const row = { ...keys, device: this.device };
-      // Key packages contain the key of the device.
-      const packages = (await this.#vault.all("packages")).map(({ ref }) => ({ table: "packages", key: ref }));
+      // Key packages contain the key of the device, so none is offered again. Waiting messages can need those of this device.
+      const until = this.#directory.clock.now() + KEEP_FOR;
+      const packages = (await this.#vault.all("packages")).map((old) => ({
+        table: "packages",
+        key: old.ref,
+        ...(stored?.device === this.device && { row: { ...old, since: 0, until: Math.min(old.until, until) } }),
+      }));
       await this.#vault.write([{ table: "self", key: "keys", row }, ...packages]);
       return row;
     });
@@ -421,9 +427,12 @@ export class OwnDevice {
       .filter(([device, key]) => !listed.has(device) && device !== this.device && !isShared(key))
       .map(([device]) => device)
       .filter((device) => !awaited.includes(device) && !isSpare(device));
-    // A new device can be in the chain before it is in the list, but not for an hour.
-    for (const device of unlisted) if (this.#unlisted.has(device)) await this.remove(device);
-    this.#unlisted = new Set(unlisted);
+    /** Time of the first look that has missed each device. It is stored, because a page may live for seconds. @type {Map<string, number>} */
+    const before = new Map(await this.#vault.get("self", "unlisted"));
+    const now = this.#directory.clock.now();
+    const row = unlisted.map((device) => /** @type {const} */ ([device, Math.min(before.get(device) ?? now, now)]));
+    if (`${row}` !== `${[...before]}`) await this.#vault.write([{ table: "self", key: "unlisted", row }]);
+    for (const [device, since] of row) if (since <= now - UNLISTED_FOR) await this.remove(device);
   }
 
   /** Begins a new device chain with this device alone. */

@@ -1,6 +1,7 @@
 // Own key packages: the keys with which others invite this device while it is away.
 
 import { withRetry } from "./device-directory.js";
+import { fromBase64, hash, toHex } from "./encoding.js";
 import { createPackage } from "./mls.js";
 import { KEEP_FOR } from "./streams.js";
 
@@ -36,26 +37,29 @@ export class Supply {
     this.#directory = directory;
   }
 
-  /** Returns which packages the nodes have, and sets the cluster clock. */
-  async read() {
+  /** Returns which packages the nodes have, and sets the cluster clock. @param {{ digests?: boolean }} [more] */
+  async read(more) {
     const left = await this.#directory.call("GET /v1/devices/{device}/keys", {
       device: this.#device.device,
       time: true,
+      ...more,
     });
     await this.#directory.clock.set(left);
     return left;
   }
 
-  /** Uploads key packages if the cluster has few, or if the last one is old. */
+  /** Uploads key packages if the cluster has few, if the last one is old, or if this device lacks the keys of one. */
   async refill() {
-    const { single, last, long, format } = await withRetry(() => this.read());
+    const { single, last, long, format, digests = [] } = await withRetry(() => this.read({ digests: true }));
     const now = this.#directory.clock.now();
-    const reusable = /** @type {PackageRow[]} */ (await this.#vault.all("packages")).filter(({ isLast }) => isLast);
+    /** @type {PackageRow[]} */
+    const stored = await this.#vault.all("packages");
+    const reusable = stored.filter(({ isLast }) => isLast);
     const present = reusable.filter((row) => isFresh(row, now)).sort((a, b) => b.since - a.since);
     let [nextLast, nextLong] = [present.find((row) => !row.isLong), present.find((row) => row.isLong)];
     // Without the field `long`, the cluster cannot store such a package yet.
     const takesLong = long !== undefined;
-    const isKept = last && !!nextLast && (!takesLong || (long && !!nextLong));
+    const isKept = last && !!nextLast && (!takesLong || (long && !!nextLong)) && (await hasAll(stored, digests));
     if (isKept && single >= PACKAGES_MIN && (format ?? FORMAT) >= FORMAT) return;
     const added = await Promise.all(Array.from({ length: PACKAGES }, () => this.#create(now, { isLast: false })));
     const rows = [...added];
@@ -89,3 +93,9 @@ export class Supply {
 
 /** Whether a package needs no renewal. One from the future was made by a wrong clock. @param {PackageRow} row @param {number} now */
 const isFresh = ({ since }, now) => since > now - RENEW_AFTER && since < now + HOUR;
+
+/** Whether a device has the keys of its published packages. An old copy of its storage lacks the later ones. @param {PackageRow[]} stored @param {string[]} digests */
+async function hasAll(stored, digests) {
+  const own = new Set(await Promise.all(stored.map(async ({ value }) => toHex(await hash(fromBase64(value))))));
+  return digests.every((digest) => own.has(digest));
+}

@@ -9,13 +9,15 @@
 // `inbound.js` joins such a group with `own-key-packages.js`, decrypts, and checks the sender. A key works once, so
 // `content-copies.js` keeps the result until `expiry.js` deletes it. `earlier-messages/` gets unreadable messages again.
 // `envelope.js` binds the outer fields to the content, and `removed-devices.js` ends removed keys.
+// After a long absence, `kept-invitations.js` finds invitations that have left the log, and `ended-chains.js` the keys of senders
+// who have started over.
 // `reader-watch/` reports members of an MLS group whom no event or chain explains.
 // `backup/` keeps all messages on the nodes, encrypted for the spare keys.
 // `group-history/` gives new members of a group its earlier messages. `bot-chains.js` tells which members only write.
 //
 // `encrypted-conversations.js` forbids a return to clear text, and `clear-text-marks.js` marks clear text that arrives anyway.
 
-import { DELETE, ENCRYPTED_ONLY, conversationId, live } from "../client/encryption-port.js";
+import { DELETE, ENCRYPTED_ONLY, conversationId, holesOf, live, messagesOf } from "../client/encryption-port.js";
 import { Backup } from "./backup/backup.js";
 import { BACKUP } from "./backup/keys.js";
 import { accessOf } from "./bot-chains.js";
@@ -120,10 +122,14 @@ class Session {
       },
     );
     /** @type {EarlierMessages} */
-    this.earlier = new EarlierMessages(chat, this.device, this.vault, this.directory, this.outbound);
+    this.earlier = new EarlierMessages(chat, this.device, this.vault, this.directory, this.outbound, () =>
+      this.backup.isRestoring(),
+    );
     this.inbound = new Inbound(this.device, this.vault, this.directory, this.invitations, {
       asked: () => this.earlier.schedule(),
       joined: () => this.watch.schedule(),
+      heard: (id) => this.earlier.heard(id),
+      hasMissed: () => !!holesOf(chat.data).missed,
       isLive: () => chat.link.value.state === "live",
     });
     this.proofs = new LinkProofs(this.device, this.vault, this.directory);
@@ -134,6 +140,7 @@ class Session {
     /** @type {ReaderWatch} */
     this.watch = new ReaderWatch({ chat, device: this.device, vault, directory, readers, memberships });
     const post = this.earlier.post.bind(this.earlier);
+    /** @type {Backup} */
     this.backup = new Backup({ chat, device: this.device, vault, directory, conversations, spares, settings, post });
   }
 
@@ -307,7 +314,7 @@ class Encryption {
     session.device.state.subscribe(this.device.set);
     session.spares.state.subscribe(this.spares.set);
     session.device.requests.subscribe(this.requests.set);
-    session.earlier.state.subscribe(this.earlier.set);
+    session.earlier.transfer.state.subscribe(this.earlier.set);
     session.backup.state.subscribe(this.backup.set);
     this.#last = session;
     this.#session.set(session);
@@ -577,7 +584,7 @@ class Encryption {
       const { backup, device, earlier, spares } = this.#session.peek() ?? {};
       device
         ?.show()
-        .then(() => earlier?.show())
+        .then(() => earlier?.transfer.show())
         .then(() => spares?.show())
         .then(() => backup?.show())
         .catch((error) => {
@@ -593,7 +600,7 @@ class Encryption {
   async contact(user) {
     const { device, directory } = await this.#ready();
     const [own, other] = await Promise.all([directory.devices(device.user), directory.devices(user, OPENED)]);
-    if (!own || !other) return;
+    if (!own || !other || other.isEnded) return;
     const number = await safetyNumber([own, other].map(({ user: name, chain }) => ({ user: name, first: chain[0] })));
     const devices = [...other.active.keys()].filter((name) => !isSpare(name));
     const bot = accessOf(other);
@@ -603,8 +610,14 @@ class Encryption {
   /** @param {string} user @param {boolean} [on] @param {{ resend?: boolean }} [options] */
   async verify(user, on = true, { resend = true } = {}) {
     const { directory, earlier, vault, watch } = await this.#ready();
-    const withheld = resend ? {} : { withheldUpTo: await newestMid(vault) };
-    await directory.change(user, () => ({ compared: on, isNew: false, isHeld: false, ...withheld }));
+    const stored = messagesOf(this.#chat).summaries.map(({ last }) => last?.mid ?? "");
+    const withheld = resend ? {} : { withheldUpTo: [await newestMid(vault), ...stored].sort().at(-1) };
+    await directory.change(user, ({ isEnded }) => ({
+      compared: on && !isEnded,
+      isNew: false,
+      isHeld: false,
+      ...withheld,
+    }));
     await watch.dismiss(user);
     // A question of this user may have waited for the agreement.
     earlier.schedule();

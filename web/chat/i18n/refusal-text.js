@@ -52,6 +52,7 @@ const CAUSES = {
   file_expired: t("This file has expired on the server, and this device has no copy."),
   file_lost: t("This file is no longer on this device."),
   file_too_large: t("This file is larger than the server allows."),
+  not_fetched: t("Nobody fetched this message in time."),
 };
 
 /** Returns the text for a refusal. Undefined in English, where its own reason is more exact. @param {unknown} refusal */

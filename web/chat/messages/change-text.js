@@ -75,6 +75,11 @@ export function changeNodes(change, nameOf, me) {
       return tNodes("An unknown device can read this chat in the name of {members}. Compare safety numbers.", {
         members: listNodes(change.users.map(nameOf), "conjunction"),
       });
+    case "gap":
+      return tNodes(
+        "Some messages are missing here. They appear if your backup or another device of yours has them.",
+        {},
+      );
     case "updated":
       return updateNodes(author, change);
     default:

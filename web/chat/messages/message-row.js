@@ -56,8 +56,6 @@ export const TICKS = /** @type {const} */ ({
 /** The progress of a message, from its beginning to its end. */
 const ORDER = ["refused", "waiting", "sent", "delivered", "read", "received"];
 
-/** Time in which senders send an unreadable message again, in milliseconds. */
-const SENT_AGAIN_FOR = 30 * 86_400_000;
 /** Senders that the line about unreadable messages names. */
 const NAMES_MAX = 3;
 
@@ -401,7 +399,7 @@ function sharedNode(name) {
 /** Text in place of messages that this device cannot decrypt. @param {readonly Message[]} messages @param {Context} context */
 function unreadableText(messages, { me, nameOf }) {
   const count = messages.length;
-  const awaited = messages.filter(({ from, at }) => from !== me && at > Date.now() - SENT_AGAIN_FOR);
+  const awaited = messages.filter(({ from }) => from !== me);
   const names = formatList([...new Set(awaited.map(({ from }) => from))].slice(0, NAMES_MAX).map(nameOf));
   if (names)
     return t(
@@ -436,9 +434,10 @@ function isForwarded({ client }) {
  * @param {boolean} [unencrypted] Whether the row has clear text, although its conversation is encrypted.
  */
 function metaNode(message, timed, unencrypted = isUnencrypted(message)) {
-  const hasMark = unencrypted || message.starred || message.edited;
+  const hasMark = unencrypted || message.formerKeys || message.starred || message.edited;
   const meta = el("span", { class: timed || hasMark ? "meta" : "meta aside unseen" });
   if (unencrypted) meta.append(labelled("lock-open", t("Not encrypted")));
+  if (message.formerKeys) meta.append(labelled("key", t("Sent with earlier keys, which no safety number confirms")));
   if (message.starred) meta.append(labelled("star", t("Starred")));
   if (message.expiresAt && !message.erased) meta.append(labelled("timer", t("Disappears")));
   if (message.edited && !message.erased) meta.append(t("edited"), " ");

@@ -2,6 +2,7 @@
 
 import type { Conv } from "../rookery.js";
 import type { Deletion } from "../model/deletion.js";
+import type { Range } from "../model/ranges.js";
 import type { Row } from "../model/row.js";
 import type { Summary } from "../model/summary.js";
 import type { Frame } from "../rules/effects.js";
@@ -21,6 +22,10 @@ export type Input =
   /** The user has read a conversation on this device. */
   | { type: "read"; conv: Conv; seq: number }
   | SavedSettings
+  /** The nodes have dropped messages in this part of the log, which this device has not followed. */
+  | { type: "gap"; conv: Conv; range: Range; title?: string }
+  /** Copies have brought all messages in these parts of the log. */
+  | { type: "covered"; conv: Conv; ranges: Range[] }
   /** Notes of the tab with the socket about messages that it has to send. */
   | { type: "duties"; conv: Conv; duties: Pick<Summary, "owedBy" | "isStateOwed"> }
   /** The log ends. `at`: time of the newest row. `stateAt`: time for settings that have none. */
@@ -37,6 +42,8 @@ export interface Page {
   to?: number;
   /** Whether the user has deleted all older messages. */
   isCleared?: boolean;
+  /** Number of the newest message that the nodes have dropped. */
+  trimmed?: number;
 }
 
 /** Entry of the nodes' list of conversations. */
@@ -45,6 +52,7 @@ export interface Listed {
   conv: Conv;
   title?: string;
   marks: Pick<Summary, "received" | "readUpTo" | "delivered" | "read">;
+  expired?: Range[];
   /** For a conversation of which this device has no events. */
   start?: Pick<Summary, "at" | "unread" | "last" | "deletedLast" | "isEstimate"> & { completeFrom?: number };
 }

@@ -1,6 +1,7 @@
 // Update: the changes of the stored rows that follow from some inputs. It reads only through its lookups, and has no effects.
 
 import { DELETE, deletionsIn, withCut } from "../model/deletion.js";
+import { expiredRanges, includes, union } from "../model/ranges.js";
 import {
   hasReceivedSeq,
   isBefore,
@@ -20,6 +21,7 @@ import { unreadOf } from "../model/summary.js";
 import { timerIn } from "../model/timer.js";
 import { confirmationOf } from "../outbox/rows.js";
 import { Deletions } from "./deletions.js";
+import { addGaps, fillGaps, followHistory, gapsOf } from "./gaps.js";
 import { RowChanges, isEqual } from "./row-changes.js";
 import { compareWithTimer, takeSaved, takeState, takeTimer } from "./settings.js";
 import { purgeChange } from "./tables.js";
@@ -27,6 +29,7 @@ import { countUnread, countedUpToOf, markRead, uncountPage, weightOf } from "./u
 
 /** @import { Conv, Events } from "../rookery.js" */
 /** @import { Deletion } from "../model/deletion.js" */
+/** @import { Range } from "../model/ranges.js" */
 /** @import { Row } from "../model/row.js" */
 /** @import { Summary } from "../model/summary.js" */
 /** @import { Frame } from "../rules/effects.js" */
@@ -60,10 +63,15 @@ function roleOf(row, me) {
 
 /** Returns the row in the event `sent`. The outbox has the content of a message that this device wrote. @param {Frame} frame @param {Storage} data @param {string} me @returns {Row} */
 function sentRow({ n, d }, { tables, era }, me) {
-  const { mid, seq, at, cid, erased } = d;
+  const { mid, seq, at, cid, erased, audience } = d;
   const { sealed, refusal, ...content } = tables.outbox.get(cid) ?? d;
-  const row = { ...content, mid, seq, at, n, era, from: me };
+  const row = { ...content, mid, seq, at, n, era, from: me, ...(audience && { audience }) };
   return erased ? stripped(row) : row;
+}
+
+/** @param {Summary} summary @param {readonly Range[]} [ranges] */
+function addExpired(summary, ranges = []) {
+  if (ranges.length) summary.expired = union([...(summary.expired ?? []), ...ranges]);
 }
 
 /** Whether an event is for the stored messages alone. The application gets all others. @param {Frame} frame @param {Storage} data @param {string} me */
@@ -130,6 +138,8 @@ export class Update {
     else if (input.type === "deletion") this.#delete(input.deletion);
     else if (input.type === "read") this.#read(input.conv, input.seq, true);
     else if (input.type === "settings") takeSaved(this.#conversation(input.conv).summary, input);
+    else if (input.type === "gap") this.#gap(input.conv, input.range, input.title);
+    else if (input.type === "covered") this.#covered(input.conv, input.ranges);
     else if (input.type === "duties") Object.assign(this.#conversation(input.conv).summary, input.duties);
     else if (input.type === "era") this.#endEra(input.conv, input.at, input.stateAt);
     else this.#refresh(input.conv, input.mid, input.isCut);
@@ -176,20 +186,22 @@ export class Update {
       const { summary } = this.#conversation(conv);
       summary.delivered = Math.max(summary.delivered, d.delivered);
       summary.read = Math.max(summary.read, d.read);
+      addExpired(summary, expiredRanges(d.expired));
     } else if (ev === "read") this.#read(conv, seq, n > this.#data.log.head);
     else if (ev === "group") this.#groupChange(d, n);
     else if (ev === "erased") this.#erase(conv, mid);
     else if (ev === "expired") {
-      this.#changing(conv);
+      addExpired(this.#changing(conv).summary, [[seq - 1, seq]]);
       const row = this.#rows.find(conv, mid);
       if (row && isErasable(row)) this.#rows.mergeMessage({ ...row, refusal: NOT_FETCHED });
     }
   }
 
   /** @param {Page} page */
-  #page({ conv, rows, from = Infinity, to = Infinity, isCleared }) {
+  #page({ conv, rows, from = Infinity, to = Infinity, isCleared, trimmed }) {
     const conversation = this.#conversation(conv);
     if (to >= conversation.completeFrom) conversation.completeFrom = Math.min(from, conversation.completeFrom);
+    followHistory(conversation.summary, this.#data.era, conversation.completeFrom, trimmed);
     const present = rows.filter((row) => isSameEra(row, this.#data));
     uncountPage(conversation.summary, { rows: present, from, to }, this.#me);
     // Newer pages can have had edits of the cleared messages.
@@ -198,12 +210,13 @@ export class Update {
   }
 
   /** @param {Listed} listed */
-  #listed({ conv, title, marks, start }) {
+  #listed({ conv, title, marks, expired, start }) {
     const conversation = this.#conversation(conv);
     const { summary } = conversation;
     summary.title = title ?? summary.title;
     for (const mark of /** @type {const} */ (["received", "readUpTo", "delivered", "read"]))
       summary[mark] = Math.max(summary[mark], marks[mark]);
+    addExpired(summary, expired);
     if (!start) return;
     const { at, last, completeFrom, ...count } = start;
     Object.assign(summary, count, {
@@ -213,6 +226,7 @@ export class Update {
     });
     // The log begins here, whatever an interrupted start has stored.
     conversation.completeFrom = completeFrom ?? conversation.completeFrom;
+    if (completeFrom) summary.unloaded = [[0, completeFrom - 1]];
     if (last) this.#row(last, "history");
   }
 
@@ -228,6 +242,30 @@ export class Update {
       this.#copiedChanges.add(key);
     }
     this.#row(row, "copy");
+  }
+
+  // Gaps
+
+  /** @param {Conv} conv @param {Range} range @param {string} [title] */
+  #gap(conv, range, title) {
+    const { summary } = this.#conversation(conv);
+    summary.title ??= title;
+    addGaps(summary, this.#data.era, [range]);
+    this.#listForGap(summary);
+  }
+
+  /** @param {Conv} conv @param {Range[]} ranges */
+  #covered(conv, ranges) {
+    const { summary } = this.#conversation(conv);
+    fillGaps(summary, this.#data.era, ranges);
+    this.#listForGap(summary);
+  }
+
+  /** Lists a conversation of which the user has missed all, at the end. One from before this device stays out. @param {Summary} summary */
+  #listForGap(summary) {
+    if (summary.at || !summary.gaps) return;
+    const cleared = this.deletions.presentCut(summary.conv)?.n ?? 0;
+    if (gapsOf(summary, this.#data.era).some(([after, upTo]) => after && upTo > cleared)) summary.at = 1;
   }
 
   // Messages
@@ -430,6 +468,7 @@ export class Update {
     const past = summary.past?.[era];
     /** @type {("delivered" | "read" | "readUpTo")[]} */
     const marks = from === this.#me ? ["delivered", "read"] : ["readUpTo"];
+    if (from === this.#me && includes(past?.expired, oldSeq)) addExpired(summary, [[seq - 1, seq]]);
     for (const mark of marks) if (past && oldSeq <= past[mark]) summary[mark] = Math.max(summary[mark], seq);
   }
 
@@ -439,14 +478,15 @@ export class Update {
     const { summary, weights } = conversation;
     countUnread(summary, weights);
     weights.clear();
-    const { readUpTo, delivered, read, past, state } = summary;
+    const { readUpTo, delivered, read, expired, past, state } = summary;
     Object.assign(
       summary,
       {
-        past: { ...past, [this.#data.era]: { at: Math.max(at, summary.at), readUpTo, delivered, read } },
+        past: { ...past, [this.#data.era]: { at: Math.max(at, summary.at), readUpTo, delivered, read, expired } },
         pastUnread: unreadOf(summary),
       },
       { unread: 0, countedUpTo: 0, recent: [], received: 0, readUpTo: 0, delivered: 0, read: 0 },
+      { expired: undefined, unloaded: undefined },
       state && { state: { ...state, seq: 0 }, stateAt: summary.stateAt ?? stateAt },
     );
     // The socket delivers all that the cluster has, so the store alone has the whole history.

@@ -3,6 +3,7 @@
 import { Refusal } from "../http.js";
 import { contentFieldsIn, editedFields, withoutContentFields } from "./content-fields.js";
 import { fileOf } from "./file.js";
+import { includes } from "./ranges.js";
 import {
   LATE_FILE,
   UNSENT,
@@ -22,6 +23,7 @@ import { timerIn } from "./timer.js";
 import { covers } from "./withdrawal.js";
 
 /** @import { Message } from "../rookery.js" */
+/** @import { Range } from "./ranges.js" */
 /** @import { Row } from "./row.js" */
 /** @import { Past } from "./summary.js" */
 /** @import { Withdrawal } from "./withdrawal.js" */
@@ -30,8 +32,8 @@ import { covers } from "./withdrawal.js";
  * Positions in a conversation that decide about check marks, and the messages that the user has starred. `past` has the
  * positions of the eras before `era`. `clockAhead`: time by which this device's clock is ahead of the cluster's.
  *
- * @typedef {{ me: string, delivered: number, read: number, starred: readonly string[], era?: number, past?: Past,
- *   clockAhead?: number, blocked?: readonly string[], withdrawals?: readonly Withdrawal[] }} Context
+ * @typedef {{ me: string, delivered: number, read: number, expired?: Range[], starred: readonly string[], era?: number,
+ *   past?: Past, clockAhead?: number, blocked?: readonly string[], withdrawals?: readonly Withdrawal[] }} Context
  */
 
 /** @param {unknown} value @returns {string[]} */
@@ -73,12 +75,16 @@ function pollOf(body, votes) {
 export function stateOf(row, context) {
   const { conv, from, seq, era = 0, refusal } = row;
   const { me, past } = context;
-  const { delivered = 0, read = 0 } = (isSameEra(row, context) ? context : past?.[era]) ?? {};
+  const { delivered = 0, read = 0, expired } = (isSameEra(row, context) ? context : past?.[era]) ?? {};
   if (from !== me) return "received";
   if (refusal) return "refused";
   if (seq === UNSENT) return "waiting";
-  return seq <= read || conv === `u:${me}` ? "read" : seq <= delivered ? "delivered" : "sent";
+  return conv === `u:${me}` ? "read" : progressOf(seq, { delivered, read, expired });
 }
+
+/** Returns the check marks of a message that a node has. @param {number} seq @param {Pick<Context, "delivered" | "read" | "expired">} marks */
+export const progressOf = (seq, { delivered, read, expired }) =>
+  includes(expired, seq) ? "sent" : seq <= read ? "read" : seq <= delivered ? "delivered" : "sent";
 
 /** @param {Row} row @param {Context} context */
 export const isStarred = ({ mid = "" }, { starred }) => starred.includes(mid);
@@ -104,6 +110,7 @@ export function latestVersion(row, relations) {
     ...editedFields(row, edit),
     body: edit.body ?? row.body,
     ...(isMarked && { edited: true }),
+    ...(edit.formerKeys && { formerKeys: true }),
   };
 }
 
@@ -158,6 +165,7 @@ export function project(row, relations, context) {
     mentions: texts(client?.mentions),
     ...contentFieldsIn(content),
     ...(!erased && isUnreadable(row) && { unreadable: true }),
+    ...(content.formerKeys && { formerKeys: true }),
     starred: isStarred(row, context),
     blocked: !change && isBlocked(row, context),
     gapAfter: false,

@@ -35,6 +35,8 @@ import { TIMER } from "./timer.js";
  * @property {boolean} [urgent]
  * @property {boolean} [erased]
  * @property {boolean} [edited]
+ * @property {boolean} [formerKeys] Whether a device chain that has ended has signed the message.
+ * @property {[id: string, at: number]} [audience] Record of the readers of an own message, and the time of its encryption.
  * @property {Events["group"]} [change]
  * @property {Fault} [refusal]
  */

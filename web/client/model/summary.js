@@ -1,6 +1,7 @@
 // Summary: the state of a conversation on this device.
 
 /** @import { Conv, Conversation } from "../rookery.js" */
+/** @import { Range } from "./ranges.js" */
 /** @import { Row } from "./row.js" */
 /** @import { Timer } from "./timer.js" */
 
@@ -25,6 +26,9 @@
  * @property {number} readUpTo Newest `seq` that the user has read.
  * @property {number} delivered Newest own `seq` that reached the others.
  * @property {number} read Newest own `seq` that the others have read.
+ * @property {Range[]} [expired] Own `seq` that somebody has never received, whatever these two positions say.
+ * @property {Record<number, Range[]>} [gaps] Numbers `n` of messages that neither this device nor the nodes have, by era.
+ * @property {Range[]} [unloaded] On a new device: numbers `n` of the history that it has not loaded.
  * @property {{ seq: number, muted_until?: number, pinned?: boolean, archived?: boolean, unread?: boolean, starred?: string[], timer?: Timer }} [state]
  * @property {Timer} [timer] Setting for disappearing messages.
  * @property {string} [owedBy] Set while a participant lacks the timer: the user who repeats it first.
@@ -39,7 +43,7 @@
 /**
  * Last positions of a conversation in each earlier era. `at`: time of its newest message or change then.
  *
- * @typedef {Record<number, { at: number, readUpTo: number, delivered: number, read: number } | undefined>} Past
+ * @typedef {Record<number, { at: number, readUpTo: number, delivered: number, read: number, expired?: Range[] } | undefined>} Past
  */
 
 /** @param {Conv} conv @returns {Summary} */

@@ -6,6 +6,7 @@
 
 import { isSameEra, sharedBy, timeOf } from "../model/row.js";
 import { removalOf } from "../outbox/rows.js";
+import { holeChanges } from "./holes.js";
 
 /** @import { Conv, Position } from "../rookery.js" */
 /** @import { Input } from "../messages/inputs.js" */
@@ -56,6 +57,8 @@ export async function beginEra(host, { n, epoch, head }, signal) {
       key: "expiring",
       row: [...new Map([...expiringOf(data), ...expiring].map((each) => [each.mid, each])).values()],
     },
+    // A restored log keeps its numbers, and can have dropped entries that this device has never seen.
+    ...holeChanges(data, { after: data.position?.n ?? n, upTo: n, era: data.era + 1 }),
     { table: "self", key: "log", row: { era: data.era + 1, head } },
     { table: "self", key: "position", row: { n, epoch } },
   ];

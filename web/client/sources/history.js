@@ -3,6 +3,7 @@
 import { END, isContent, isSameEra, isSilent, timeOf } from "../model/row.js";
 
 /** @import { Calls, Conv } from "../rookery.js" */
+/** @import { Page } from "../messages/inputs.js" */
 /** @import { Row } from "../model/row.js" */
 /** @import { Host } from "./host.js" */
 /** @typedef {Omit<Calls["GET /v1/conversations/{conv}/messages"]["given"], "conv">} PageRange */
@@ -64,14 +65,18 @@ export class History {
       after === undefined
         ? { from: more ? next : 0, to: before }
         : { from: after && after + 1, to: more ? (next ?? 0) + 1 : before };
-    const rows = await this.add(conv, /** @type {Row[]} */ (page.messages), { ...covered, isCleared });
+    const rows = await this.add(conv, /** @type {Row[]} */ (page.messages), {
+      ...covered,
+      isCleared,
+      trimmed: page.trimmed,
+    });
     return { rows, more, next };
   }
 
   /**
    * Decrypts and stores messages of the nodes. Returns those that are not deleted.
    *
-   * @param {Conv} conv @param {Row[]} given @param {{ from?: number, to?: number, isCleared?: boolean }} [page]
+   * @param {Conv} conv @param {Row[]} given @param {Omit<Page, "type" | "conv" | "rows">} [page]
    * @param {AbortSignal} [signal]
    */
   async add(conv, given, page, signal) {

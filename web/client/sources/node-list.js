@@ -2,8 +2,10 @@
 
 import { HINTS } from "../messages/deletions.js";
 import { readDeletion } from "../model/deletion.js";
+import { expiredRanges } from "../model/ranges.js";
 import { isSilent, stripped } from "../model/row.js";
 import { PAGE_MAX } from "./history.js";
+import { holeChanges } from "./holes.js";
 
 /** @import { Calls, Conv } from "../rookery.js" */
 /** @import { Deletions } from "../messages/deletions.js" */
@@ -58,15 +60,16 @@ export async function loadConversations(host) {
     );
     if (!(await messages.ingest(inputs, { more: () => [...people, ...requests] }))) return;
   } while (cursor);
-  if (start.epoch && !data.position)
-    await data.commit([{ table: "self", key: "position", row: { n: start.n, epoch: start.epoch } }]);
+  if (!start.epoch || data.position) return;
+  const hole = holeChanges(data, { after: 0, upTo: start.n, era: data.era, isStart: true });
+  await data.commit([...hole, { table: "self", key: "position", row: { n: start.n, epoch: start.epoch } }]);
 }
 
 /** Senders get no read receipt for cleared messages. @param {NodeEntry} entry @param {Deletions} deletions @returns {Listed} */
-function listedOf({ conv, title, received, read_up_to: readUpTo, delivered, read }, deletions) {
+function listedOf({ conv, title, received, read_up_to: readUpTo, delivered, read, expired }, deletions) {
   const cleared = Math.min(deletions.presentCut(conv)?.seq ?? 0, received);
   const marks = { received, readUpTo: Math.max(readUpTo, cleared), delivered, read };
-  return { type: "listed", conv: /** @type {Conv} */ (conv), title, marks };
+  return { type: "listed", conv: /** @type {Conv} */ (conv), title, marks, expired: expiredRanges(expired) };
 }
 
 /** @param {NodeEntry} entry @param {number} at @param {number} era @param {Deletions} deletions @returns {NonNullable<Listed["start"]>} */

@@ -49,7 +49,7 @@ export class Data {
    * - `drafts`: unsent text of each conversation.
    * - `replies`: `mid` of the message that the draft of a conversation answers.
    * - `edits`: begun edit of each conversation.
-   * - `self`: `session`, `position`, `log`, `expiring`, `settings`, `blocked`, `clockAhead`, `streamAfter`, `deletionHints`, the marks of migrations,
+   * - `self`: `session`, `position`, `log`, `holes`, `expiring`, `settings`, `blocked`, `clockAhead`, `streamAfter`, `deletionHints`, the marks of migrations,
    *   and the records of `model/withdrawal.js`.
    * - `talks`, `floors`, `revisions`, `deleted`, `cuts`, `purges`: see `messages/tables.js`.
    *

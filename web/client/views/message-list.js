@@ -5,6 +5,7 @@ import { live } from "../live.js";
 import { isStarred, project, stateOf } from "../model/projection.js";
 import { hasReceivedSeq, isContent, isSameEra, isSilent, sharedBy } from "../model/row.js";
 import { unreadOf } from "../model/summary.js";
+import { GapLines } from "./gap-lines.js";
 import { unsentRelations } from "./projector.js";
 import { PAGE, Timeline } from "./timeline.js";
 
@@ -46,6 +47,7 @@ export class MessageList {
   #unsent = new Map();
   /** @type {WeakMap<Loaded, Item>} */
   #items = new WeakMap();
+  #gapLines = new GapLines();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #expiryTimer;
   #conv;
@@ -187,8 +189,10 @@ export class MessageList {
     const isShown = (/** @type {Row} */ row) =>
       !isSilent(row) && !timeline?.get(row.mid) && !deletions.hasId(row.mid ?? "");
     const written = waiting.filter(isShown).map((row) => project(row, unsentRelations(relations, row), context));
+    const { summary } = this.#projector;
+    const cleared = summary.gaps && deletions.presentCut(this.#conv)?.n;
     const all = [
-      ...stored,
+      ...(timeline ? this.#gapLines.addTo(stored, timeline, summary, context, cleared) : stored),
       ...new Map(written.flatMap((each) => (keys.has(each.key) ? [] : [[each.key, each]]))).values(),
     ];
     const old = this.messages.peek();

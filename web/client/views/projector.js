@@ -45,10 +45,10 @@ export class Projector {
   /** @returns {Context} */
   get context() {
     const { data, user: me } = this.#local;
-    const { delivered, read, past } = this.summary;
+    const { delivered, read, expired, past } = this.summary;
     const { era, clockAhead, blocked } = data;
     const { starred = [] } = this.state;
-    return { me, delivered, read, era, past, clockAhead, blocked, starred, withdrawals: withdrawalsIn(data) };
+    return { me, delivered, read, expired, era, past, clockAhead, blocked, starred, withdrawals: withdrawalsIn(data) };
   }
 
   /** @param {Row} row @param {readonly Row[]} [relations] Stored ones. @returns {Message} */

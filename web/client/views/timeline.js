@@ -61,6 +61,11 @@ export class Timeline {
     return this.#running > 0;
   }
 
+  /** Whether no older messages are left to load. */
+  get isAtStart() {
+    return this.#isAtStart;
+  }
+
   get hasGaps() {
     return this.#ranges.length > 1;
   }

@@ -5,10 +5,11 @@
 // them, and `keys.js` has its key. This file decides when `sync.js` runs. There, `reader.js` stores unknown segments and notes
 // them in `inventory.js`. Then `writer.js` adds the lines that `local-rows.js` and `records.js` miss in the inventory.
 
-import { DELETE, changedConversation, isSilent, live, messageIn } from "../../client/encryption-port.js";
+import { DELETE, changedConversation, isNewGap, isSilent, live, messageIn } from "../../client/encryption-port.js";
 import { queue } from "../concurrency-limit.js";
 import { isSpare } from "../device-chain.js";
 import { SealError } from "../error.js";
+import { presentCoverage } from "./coverages.js";
 import { compareWithHistory, uploadMissing } from "./follow-up.js";
 import { BackupKeys } from "./keys.js";
 import { Status } from "./status.js";
@@ -63,7 +64,8 @@ function waitAfter(change, user) {
   const { table, row, sent, isLocal } = change;
   // A backup has no disappearing message.
   const isOwnErasure = messageIn(change)?.erased && row.from === user && !row.ttl_s;
-  if (isOwnErasure || (table === "outbox" && row?.kind === DELETE && !row.sealed && !row.refusal)) return 0;
+  if (isOwnErasure || isNewGap(change) || (table === "outbox" && row?.kind === DELETE && !row.sealed && !row.refusal))
+    return 0;
   if (isLocal && sent && !sent.ttl_s && (!isSilent(sent) || sent.reply_to)) return OWN_AFTER;
   return changedConversation(change) ? WRITE_AFTER : Infinity;
 }
@@ -135,6 +137,12 @@ export class Backup {
   async takeOver(message) {
     await this.#keys.takeOver(message);
     this.#schedule();
+  }
+
+  /** Whether the backup still brings messages, or these wait for the erasures in the nodes' history. */
+  async isRestoring() {
+    const { shown, isHistoryDue } = await this.#status.read();
+    return shown.state === "loading" || !!isHistoryDue;
   }
 
   /** Shows the stored state. A changed device chain can need another head. */
@@ -224,7 +232,9 @@ export class Backup {
         this.#isQueued = false;
         const convs = isAutomatic ? this.#changed : undefined;
         this.#changed = new Set();
-        await this.#synchronise({ ...options, convs }, signal).catch((error) => this.#fail(reasonFor(error), signal));
+        await this.#synchronise({ ...options, convs, coverage: presentCoverage(this.#parts) }, signal).catch((error) =>
+          this.#fail(reasonFor(error), signal),
+        );
         const cleared = { progress: undefined, reasonCode: undefined, failingSince: undefined };
         // A notice would be about the replaced backup.
         await this.#status.show({ state: "saved", ...cleared, ...(options.replace && { notice: undefined }) });

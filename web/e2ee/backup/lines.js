@@ -1,7 +1,7 @@
 // Lines of a backup: their form for the stored rows of a chat, and the reverse. Pure rules: no storage and no network.
 
 import { TIMER, attachmentOf, isSilent, readDeletion, storedLength } from "../../client/encryption-port.js";
-import { writtenFields } from "../content-form.js";
+import { audienceIn, writtenFields } from "../content-form.js";
 import { isInternal, readEarlier } from "../earlier-messages/rules.js";
 import { isReaderLine } from "../reader-watch/rules.js";
 
@@ -26,9 +26,9 @@ import { isReaderLine } from "../reader-watch/rules.js";
 
 /** Number of lines that are stored at once. */
 const BATCH = 100;
-const RECORD_KINDS = ["contact", "talk", "setting"];
+const RECORD_KINDS = ["contact", "talk", "setting", "audience", "coverage"];
 
-export const isRecord = (/** @type {Line} */ line) => RECORD_KINDS.some((name) => name in line);
+export const isRecord = (/** @type {Line} */ line) => RECORD_KINDS.some((name) => typeof line[name] === "string");
 
 export const erasureKey = (/** @type {string} */ mid) => `erased ${mid}`;
 
@@ -40,7 +40,7 @@ export function lineOf(row, log) {
   if (row.erased) return isSilent(row) ? undefined : { erased: mid, ...place };
   if (change) return { change, id: mid, ...place };
   if (kind && body !== undefined && !isInternal(kind))
-    return { mid, kind, body, ...writtenFields(row), ...place, reply_to, client };
+    return { mid, kind, body, ...writtenFields(row), ...audienceIn(row), ...place, reply_to, client };
 }
 
 /** Returns the row for a line. Undefined for other and damaged lines. @param {Line} line @param {Log} log @returns {Row | undefined} */

@@ -1,14 +1,17 @@
-// Records: the keys of contacts, the settings of conversations and those of the application, as lines of a backup.
+// Records: the lines of a backup that are no messages, such as the keys of contacts and the settings of conversations.
 //
 // Devices can differ for good, for example in their colours. So a device writes a record only if the backup lacks it, or if its
 // value differs from its *base*: the value that this device had after its last comparison with the backup.
 
 import { messagesOf, readTimer } from "../../client/encryption-port.js";
-import { contactRecord, takeContacts } from "../contact-records.js";
+import { contactRecords, takeContacts } from "../contact-records.js";
+import { allAudiences, takeAudiences } from "../earlier-messages/audiences.js";
+import { coverageLine, keepCoverage } from "./coverages.js";
 import { hashOfRecord } from "./inventory.js";
 import { keyOf } from "./lines.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
+/** @import { Coverage } from "../../client/encryption-port.js" */
 /** @import { Parts } from "./backup.js" */
 /** @import { Inventory } from "./inventory.js" */
 /** @import { Line } from "./lines.js" */
@@ -31,7 +34,6 @@ export class Records {
   /** @returns {Promise<Line[]>} */
   async #present() {
     const { chat, device, directory, vault, settings = {} } = this.#parts;
-    const chains = [...(await directory.rows()).values()].filter(({ user }) => user !== device.user);
     const encrypted = new Set((await vault.all("conversations")).map(({ conv }) => conv));
     const talks = messagesOf(chat).summaries.map(({ conv, title, state, stateAt, timer }) => ({
       talk: conv,
@@ -42,7 +44,7 @@ export class Records {
       encrypted: encrypted.has(conv),
     }));
     const values = Object.entries(settings).map(([setting, { get }]) => ({ setting, value: get() }));
-    return [...chains.map(contactRecord), ...talks, ...values];
+    return [...(await contactRecords(directory, device.user)), ...talks, ...values];
   }
 
   /** Returns the records to write. @returns {Promise<Line[]>} */
@@ -61,7 +63,16 @@ export class Records {
       if (!saved || (isChanged && hash !== saved.hash))
         lines.push({ ...line, at: Math.max(directory.clock.now(), (saved?.at ?? 0) + 1) });
     }
-    return lines;
+    // These never change.
+    const audiences = (await allAudiences(vault)).filter((line) => !this.#inventory.entries.has(keyOf(line) ?? ""));
+    return [...lines, ...audiences.map((line) => ({ ...line, at: directory.clock.now() }))];
+  }
+
+  /** Returns the record for the coverage of this device. @param {Coverage} coverage */
+  async ofCoverage(coverage) {
+    const line = await coverageLine(this.#parts, coverage);
+    const saved = this.#inventory.entries.get(keyOf(line) ?? "");
+    return { ...line, at: Math.max(this.#parts.directory.clock.now(), (saved?.at ?? 0) + 1) };
   }
 
   /** The backup has the result of `unsaved`. */
@@ -73,13 +84,18 @@ export class Records {
   /** Takes the records of a segment. @param {readonly Line[]} lines @param {boolean} isTrusted Whether the keys of contacts count. */
   async restore(lines, isTrusted) {
     const { device, directory, vault } = this.#parts;
-    const records = lines.filter((line) => line.talk || line.setting || (line.contact && isTrusted));
+    await takeAudiences(
+      vault,
+      lines.filter((line) => line.audience),
+    );
+    const records = lines.filter((line) => line.talk || line.setting || line.coverage || (line.contact && isTrusted));
     for (const [key = "", line] of new Map(records.sort((a, b) => a.at - b.at).map((each) => [keyOf(each), each]))) {
       if (!key || line.at <= (this.#inventory.entries.get(key)?.at ?? 0)) continue;
       /** @type {Base | undefined} */
       const base = await vault.get(TABLE, key);
       if (line.contact) await takeContacts({ vault, clock: directory.clock, me: device.user }, [line], base);
       else if (line.talk) await this.#restoreTalk(line);
+      else if (line.coverage) await keepCoverage(this.#parts, line);
       else if (!base) await this.#restoreSetting(line);
     }
   }

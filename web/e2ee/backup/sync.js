@@ -6,6 +6,7 @@
 import { hashOf } from "../encoding.js";
 import { SealError } from "../error.js";
 import { removedKeys } from "../removed-devices.js";
+import { applyCoverages } from "./coverages.js";
 import { checkHead, writeHead } from "./head.js";
 import { listOf } from "./layout.js";
 import { Inventory } from "./inventory.js";
@@ -16,6 +17,7 @@ import { RemoteFiles } from "./remote-files.js";
 import { Writer } from "./writer.js";
 
 /** @import { Calls, Conv } from "../../client/rookery.js" */
+/** @import { Coverage } from "../../client/encryption-port.js" */
 /** @import { Devices } from "../device-directory.js" */
 /** @import { Parts } from "./backup.js" */
 /** @import { Head } from "./head.js" */
@@ -31,9 +33,9 @@ import { Writer } from "./writer.js";
  */
 /**
  * `convs`: changed conversations, if all others are known to be saved. `isRepair`: checks all files. `replace`: gives up a backup
- * that this device cannot read.
+ * that this device cannot read. `coverage`: that of this device before the run.
  *
- * @typedef {{ convs?: Set<Conv>, isRepair?: boolean, replace?: boolean }} Options
+ * @typedef {{ convs?: Set<Conv>, isRepair?: boolean, replace?: boolean, coverage?: Coverage }} Options
  */
 
 /** Time between two checks of a segment, in milliseconds. */
@@ -89,7 +91,7 @@ export class Sync {
     if (!spares.length) throw new SealError("backup_no_spare", "a backup needs a passkey or a recovery code");
 
     const lost = await inventory.retain(writer.segments);
-    await writer.addUnsaved(options.convs && new Set([...options.convs, ...lost]));
+    await writer.addUnsaved(options.convs && new Set([...options.convs, ...lost]), options.coverage);
     await writer.compact();
     const root = await writer.finish(served, !!options.isRepair);
     const { head } = base;
@@ -168,6 +170,7 @@ export class Sync {
         [...each.root.recent, ...((await reader.loadIndex(each.root))?.segments ?? [])],
         each.isTrusted,
       );
+    await applyCoverages(this.#parts, !problem && !writer.damaged.length);
     await this.#status.update((row) => ({
       earlier: row.earlier?.slice(earlier.length),
       ...(head && !problem && { n: head.n, index: root.index?.id ?? row.index }),

@@ -6,6 +6,7 @@ import { SEGMENT_LENGTH, countToMerge, isIndexDue, listOf, selectAttachments, sm
 import { entryOf, parseLines } from "./lines.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
+/** @import { Coverage } from "../../client/encryption-port.js" */
 /** @import { Attachment, Index, Part, Root } from "./layout.js" */
 /** @import { Line } from "./lines.js" */
 /** @import { Workspace } from "./sync.js" */
@@ -50,8 +51,12 @@ export class Writer {
     this.damaged = [...[...new Set(parts)].map((part) => ({ ...part, at: now })), ...earlier];
   }
 
-  /** Uploads the lines that the backup lacks. @param {Iterable<Conv>} [convs] Default: all. */
-  async addUnsaved(convs) {
+  /**
+   * Uploads the lines that the backup lacks.
+   *
+   * @param {Iterable<Conv>} [convs] Default: all. @param {Coverage} [coverage] Of this device, when these were all changed ones.
+   */
+  async addUnsaved(convs, coverage) {
     const { records, rows } = this.#workspace;
     const added = await this.#append(await records.unsaved());
     for await (const lines of rows.unsaved(convs)) {
@@ -59,6 +64,9 @@ export class Writer {
       this.hasMore = added.length >= SEGMENTS_PER_HEAD;
       if (this.hasMore) break;
     }
+    // Without new lines, the last coverage is as good as this one.
+    if (coverage && !this.hasMore && (added.length || this.#buffer))
+      added.push(...(await this.#append([await records.ofCoverage(coverage)])));
     const { length } = this.#buffer;
     const count = length && countToMerge(length, this.#recent.map(this.#lengthOf));
     this.#recent = [...added, ...(await this.#rewrite(this.#recent.slice(0, count))), ...this.#recent.slice(count)];

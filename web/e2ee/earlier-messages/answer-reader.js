@@ -1,16 +1,17 @@
 // Answer reader: stores messages that other devices have sent again.
 
-import { TIMER, isSilent, isUnreadable, messagesOf } from "../../client/encryption-port.js";
+import { TIMER, applyCoverage, isSilent, isUnreadable, messagesOf } from "../../client/encryption-port.js";
 import { erase, loadAll, rowOf, storeCopies, unmarked } from "../chat-rows.js";
 import { takeContacts } from "../contact-records.js";
 import { endRow, forgetContent } from "../content-copies.js";
-import { fieldsIn } from "../content-form.js";
+import { audienceIn, fieldsIn } from "../content-form.js";
 import { endOf } from "../envelope.js";
 import { clusterTime, handedContent, isFrom, opened } from "../opened-message.js";
 import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 import { linesOf } from "./answer-files.js";
-import { reportStory, storeGroupChange } from "./extras.js";
-import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier } from "./rules.js";
+import { takeAudiences } from "./audiences.js";
+import { reportStory, storeGroupChange, storePlaceholder } from "./extras.js";
+import { EARLIER_FOR, IDS, isAccepted, readAnswer, readEarlier, wantedRow } from "./rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { ChatPort, Row } from "../../client/encryption-port.js" */
@@ -59,15 +60,27 @@ export class AnswerReader {
       const contacts = isNew ? part.flatMap(({ extra }) => extra?.contact ?? []) : [];
       await takeContacts({ vault: this.#vault, clock: this.#clock, me: this.#me }, contacts);
       await this.#take(part.slice(0, left), from, wanted, wantsAll);
-      if (from === this.#me) for (const { extra } of part) if (extra) await this.#takeExtra(extra);
+      if (from === this.#me) await this.#takeExtras(part.flatMap(({ extra }) => extra ?? []));
       yield part.map(({ mid }) => mid);
       left -= part.length;
       if (left <= 0) return;
     }
   }
 
+  /** @param {readonly NonNullable<Earlier["extra"]>[]} extras */
+  async #takeExtras(extras) {
+    await takeAudiences(
+      this.#vault,
+      extras.flatMap(({ audience }) => audience ?? []),
+    );
+    for (const extra of extras) await this.#takeExtra(extra);
+  }
+
   /** @param {NonNullable<Earlier["extra"]>} extra */
-  async #takeExtra({ group, story, erased }) {
+  async #takeExtra({ group, story, erased, unreadable, coverage }) {
+    if (coverage) await applyCoverage(messagesOf(this.#chat), this.#chat.data, coverage);
+    const placeholder = unreadable && (await storePlaceholder(this.#chat, unreadable));
+    if (placeholder) await this.#vault.write([wantedRow(placeholder, Date.now())]);
     const stored = erased && (await messagesOf(this.#chat).findAny({ conv: erased.conv, mid: `${erased.mid}` }));
     if (stored && !stored.erased) await erase(this.#chat, this.#vault, stored);
     if (story) await reportStory(this.#chat, story);
@@ -147,7 +160,7 @@ export class AnswerReader {
     // Only the message itself tells when its time begins.
     const end = endOf(message, answer.e);
     if (end < Infinity) await this.#vault.write([endRow([mid, answer.by], end)]);
-    return { kind: answer.kind, body: answer.body, ...fieldsIn(answer) };
+    return { kind: answer.kind, body: answer.body, ...fieldsIn(answer), ...audienceIn(answer) };
   }
 
   /**
@@ -168,6 +181,8 @@ export class AnswerReader {
       await forgetContent(this.#vault, mid);
       return "done";
     }
+    // A story never has a row.
+    if (!stored && wanted.since < Date.now() - KEEP_FOR) return "done";
     if (!stored) return content ? "answered" : "missing";
     const row = content && opened(stored, content, clusterTime(this.#chat));
     if (row) await storeCopies(this.#chat, [row]);

@@ -1,26 +1,44 @@
 // Answer writer: sends messages to devices that cannot read them.
 
-import { DELETE, messagesOf } from "../../client/encryption-port.js";
+import { DELETE, coverageOf, isUnencrypted, messagesOf, sharedBy } from "../../client/encryption-port.js";
 import { hasBeenWriter } from "../bot-chains.js";
-import { readable } from "../chat-rows.js";
-import { writtenFields } from "../content-form.js";
+import { earlierOf, readable } from "../chat-rows.js";
+import { audienceIn, writtenFields } from "../content-form.js";
 import { isSpare } from "../device-chain.js";
+import { envelopeOf } from "../envelope.js";
 import { CONTENT_MAX, expiredGroupRows, streamOf, streamsFor } from "../streams.js";
 import { storeText } from "./answer-files.js";
-import { contactEntries, readableWithExtras } from "./extras.js";
-import { AGAIN, EARLIER, isFor, isShort, originOf, readQuestion, shortAnswers, turnOf } from "./rules.js";
+import { findAudience, isRecordedChain } from "./audiences.js";
+import { audienceEntries, contactEntries, coverageEntry, readableWithExtras } from "./extras.js";
+import {
+  AGAIN,
+  EARLIER,
+  PARTS,
+  isFor,
+  isRecent,
+  isRecordedFor,
+  isShort,
+  originOf,
+  readQuestion,
+  shortAnswers,
+  turnOf,
+} from "./rules.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { ChatPort } from "../../client/encryption-port.js" */
 /** @import { Content, ContentRow } from "../content-copies.js" */
-/** @import { Directory } from "../device-directory.js" */
+/** @import { Devices, Directory } from "../device-directory.js" */
 /** @import { OwnDevice } from "../own-device.js" */
 /** @import { Change, Vault } from "../vault.js" */
 /** @import { Task } from "./exchange.js" */
-/** @import { Earlier } from "./rules.js" */
+/** @import { Earlier, Place } from "./rules.js" */
 
 /** Time between two answers with all messages to one device, in milliseconds. */
 const ALL_EVERY = 600_000;
+/** Time until a device that waits for its own messages looks at a question again. */
+const BEHIND_FOR = 30_000;
+/** Longest line with a coverage, in characters. Readers refuse lines of more than 256 KiB. */
+const COVERAGE_MAX = 200_000;
 /** Number of deletions that fit into one message. */
 const DELETIONS = 80;
 
@@ -56,15 +74,25 @@ export class AnswerWriter {
   /**
    * Answers a question. Returns the time at which it must be looked at again, if it is not finished.
    *
-   * @param {Task} task @returns {Promise<number | undefined>}
+   * @param {Task} task
+   * @param {boolean} isBehind Whether the backup or another device may still bring messages, and erasures of stored ones.
+   * @returns {Promise<number | undefined>}
    */
-  async answer({ from, conv, device, body, at }) {
+  async answer(task, isBehind) {
+    const { from, device, body, at } = task;
     const { user: me, device: own } = this.#device;
     const question = readQuestion(body);
     const devices = [...((await this.#directory.known(me))?.active.keys() ?? [])].filter((name) => !isSpare(name));
     const due = at + turnOf(devices, own, from === me ? device : undefined);
     if (due > Date.now()) return due;
-    if (question.all) return from === me ? this.#answerAll(device, at) : undefined;
+    if (!question.all) return this.#answerSome(task, question, isBehind);
+    if (from === me && !question.except?.includes(own)) return this.#answerAll(device, at, question.after);
+  }
+
+  /** @param {Task} task @param {{ mids: string[], places?: Record<string, Place> }} question @param {boolean} isBehind */
+  async #answerSome(task, { mids: asked, places }, isBehind) {
+    const { from, conv, at } = task;
+    const { user: me } = this.#device;
     // Somebody else may have begun anew in the name of this user. The user of this device decides first.
     const chain = from === me ? undefined : await this.#directory.devices(from);
     const { isNew, withheldUpTo = "" } = chain ?? {};
@@ -73,20 +101,28 @@ export class AnswerWriter {
     const recent = new Set(
       (await this.#vault.all("given", from)).filter((row) => row.at > now - AGAIN).map(({ mid }) => mid),
     );
-    const mids = question.mids.filter(
+    const mids = asked.filter(
       (mid) => mid > withheldUpTo && !recent.has(mid) && !(from === me && this.#isSent(mid, at)),
     );
     const streams = new Set([streamOf(me, `u:${from}`, me)]);
     const asker = { from, conv, isWriter: hasBeenWriter(chain) };
-    const messages = (await Promise.all(mids.map((mid) => this.#find(asker, mid, streams)))).flatMap(
-      (found) => found ?? [],
-    );
+    const find = async (/** @type {string} */ mid) =>
+      (await this.#findCopy(asker, mid, streams)) ??
+      (chain && !isBehind ? this.#findRecorded(chain, { conv, mid, ...places?.[mid] }, streams) : undefined);
+    const found = await Promise.all(mids.map(find));
+    const messages = found.flatMap((message) => message ?? []);
     if (from === me) await this.#addStored(messages, mids);
-    if (!messages.length) return;
-    await this.#renewSoon(streams);
-    // A group can have newer members, so the answer is for the asking user alone.
-    await this.#send(`u:${from}`, [new Blob(messages.map(lineOf))]);
-    await this.#vault.write(messages.map(({ mid }) => given(from, mid, now)));
+    if (messages.length) {
+      await this.#renewSoon(streams);
+      // A group can have newer members, so the answer is for the asking user alone.
+      await this.#send(`u:${from}`, [new Blob(messages.map(lineOf))]);
+      await this.#vault.write(messages.map(({ mid }) => given(from, mid, now)));
+    }
+    const rest = mids.filter((_, i) => !found[i]);
+    if (!chain || !isBehind || !rest.length) return;
+    const row = { ...task, body: JSON.stringify({ mids: rest, places }) };
+    if (rest.length < asked.length) await this.#vault.write([{ table: "tasks", key: task.mid, row }]);
+    return now + BEHIND_FOR;
   }
 
   /**
@@ -103,18 +139,60 @@ export class AnswerWriter {
   }
 
   /**
-   * Returns a message that the user may have, and adds its stream.
+   * Returns the copy of a recent message that the user may have, and adds its stream.
    *
    * @param {Parameters<typeof isFor>[0]} question @param {string} mid @param {Set<string>} streams
    * @returns {Promise<Earlier | undefined>}
    */
-  async #find(question, mid, streams) {
+  async #findCopy(question, mid, streams) {
     const { key } = (await this.#vault.get("mids", mid)) ?? {};
     /** @type {ContentRow | undefined} */
     const row = key && (await this.#vault.get("contents", key));
-    if (!row || !isFor(question, this.#device.user, row, this.#directory.clock.now())) return;
-    for (const stream of streamsFor(row.stream, this.#device.user)) streams.add(stream);
-    return { mid, kind: row.kind, body: row.body, ...writtenFields(row), ...originOf(row, question.from) };
+    const { user: me } = this.#device;
+    const now = this.#directory.clock.now();
+    const isOwn = question.from === me;
+    if (!row || !isFor(question, me, row, now) || !(isOwn || isRecent(row, now))) return;
+    for (const stream of streamsFor(row.stream, me)) streams.add(stream);
+    const { kind, body } = row;
+    return { mid, kind, body, ...writtenFields(row), ...originOf(row, question.from), ...(isOwn && audienceIn(row)) };
+  }
+
+  /**
+   * Returns an own message of any age that the chat has stored, if it was encrypted for another user. Adds its stream.
+   *
+   * @param {Devices} chain Of that user. @param {{ conv: Conv, mid: string, target?: string }} place @param {Set<string>} streams
+   * @returns {Promise<Earlier | undefined>}
+   */
+  async #findRecorded(chain, { conv, mid, target }, streams) {
+    const { user: me } = this.#device;
+    const messages = messagesOf(this.#chat);
+    const row = await messages.findAny({ conv, mid, reply_to: target });
+    const record = row?.audience && (await findAudience(this.#vault, row.audience[0]));
+    // A node can report an earlier time, which would make old messages recent.
+    const now = Math.max(this.#directory.clock.now(), Date.now());
+    if (!row || !record || row.from !== me || isUnencrypted(row) || sharedBy(row) || !earlierOf(row, now)) return;
+    const { user: from, isNew, withheldUpTo = "" } = chain;
+    const isSameChain = await isRecordedChain(record.readers[from], chain);
+    const asker = { from, isWriter: hasBeenWriter(chain), isSameChain, isAgreed: isNew === false };
+    if (!isRecordedFor(asker, row, record, now)) return;
+    const { kind = "", body = "", reply_to: about } = row;
+    // An edit has the text of its message.
+    if (kind[0] === "." && about && (about <= withheldUpTo || (await this.#isOver(conv, about, now)))) return;
+    const stream = streamOf(me, conv, me);
+    for (const each of streamsFor(stream, me)) streams.add(each);
+    return {
+      mid,
+      kind,
+      body,
+      ...writtenFields({ ...row, e: envelopeOf(row) }),
+      ...originOf({ stream, from: me }, from),
+    };
+  }
+
+  /** Whether a message is erased, is deleted or has disappeared. @param {Conv} conv @param {string} mid @param {number} now */
+  async #isOver(conv, mid, now) {
+    const { erased, at = 0, ttl_s: ttl = Infinity } = (await messagesOf(this.#chat).find(conv, mid)) ?? {};
+    return erased || at + ttl * 1_000 <= now || messagesOf(this.#chat).deletions.mayHave(mid, conv);
   }
 
   /** Adds messages that only the chat has stored. @param {Earlier[]} messages @param {readonly string[]} mids */
@@ -133,8 +211,8 @@ export class AnswerWriter {
     return (this.#sent.get(mid) ?? 0) >= since;
   }
 
-  /** @param {string} device @param {number} asked */
-  async #answerAll(device, asked) {
+  /** @param {string} device @param {number} asked @param {number} [after] Number of the log up to which the device has all messages. */
+  async #answerAll(device, asked, after) {
     const { user: me } = this.#device;
     const { at = -Infinity } = (await this.#vault.get("given", [me, `all ${device}`])) ?? {};
     if (at + ALL_EVERY > Date.now()) return at + ALL_EVERY;
@@ -144,23 +222,25 @@ export class AnswerWriter {
     const deletions = messagesOf(this.#chat).deletions.all;
     while (deletions.length)
       await this.#post(`u:${me}`, { kind: DELETE, body: JSON.stringify(deletions.splice(0, DELETIONS)) });
+    // Later messages can be missing in the pages.
+    const coverage = coverageOf(messagesOf(this.#chat), this.#chat.data, after);
     // The keys of the contacts come first, because the new device may be about to write to them.
-    const contacts = await contactEntries(this.#directory, me);
-    const pages = [new Blob(contacts.filter(({ mid }) => !this.#isSent(mid, asked)).map(lineOf))];
-    let isAnswered = false;
-    for await (const page of readableWithExtras(this.#chat, this.#directory.clock.now())) {
-      const rest = page.filter(({ mid }) => !this.#isSent(mid, asked));
-      isAnswered ||= rest.length < page.length;
-      pages.push(new Blob(rest.map(lineOf)));
-    }
-    // An empty answer tells the new device that there is nothing, unless another one has answered.
-    if (!isAnswered || pages.some(({ size }) => size)) await this.#send(`u:${me}`, pages);
+    const records = [...(await contactEntries(this.#directory, me)), ...(await audienceEntries(this.#vault))];
+    const pages = [new Blob(records.filter(({ mid }) => !this.#isSent(mid, asked)).map(lineOf))];
+    for await (const page of readableWithExtras(this.#chat, this.#directory.clock.now(), after))
+      pages.push(new Blob(page.filter(({ mid }) => !this.#isSent(mid, asked)).map(lineOf)));
+    const last = coverage && lineOf(coverageEntry(this.#device.device, coverage));
+    await this.#send(`u:${me}`, pages, last && last.length <= COVERAGE_MAX ? last : "");
     await this.#vault.write([given(me, `all ${device}`, Date.now())]);
   }
 
-  /** Sends messages, as a file if they are too long. @param {Conv} conv @param {Blob[]} pages Messages as lines. */
-  async #send(conv, pages) {
-    const lines = new Blob(pages);
+  /**
+   * Sends messages, as a file if they are too long.
+   *
+   * @param {Conv} conv @param {Blob[]} pages Messages as lines. @param {string} [last] Line that is sent only after all others.
+   */
+  async #send(conv, pages, last = "") {
+    const lines = new Blob([...pages, last]);
     if (lines.size < CONTENT_MAX) {
       const body = `{"messages":[${(await lines.text()).trimEnd().replaceAll("\n", ",")}]}`;
       if (isShort(body)) return this.#post(conv, { kind: EARLIER, body });
@@ -170,7 +250,9 @@ export class AnswerWriter {
     });
     if (file) return this.#post(conv, { kind: EARLIER, body: JSON.stringify({ file }) });
     // This cluster stores no files, or none of this size.
-    for (const body of shortAnswers(await lines.text())) await this.#post(conv, { kind: EARLIER, body });
+    const bodies = shortAnswers(await new Blob(pages).text());
+    if (last && bodies.length < PARTS) bodies.push(...shortAnswers(last));
+    for (const body of bodies) await this.#post(conv, { kind: EARLIER, body });
   }
 }
 

@@ -2,11 +2,11 @@
 //
 // `rules.js` decides who asks and who may get an answer, with the help of `memberships.js` in groups. `answer-writer.js`
 // sends messages again, `answer-reader.js` stores them, and `answer-files.js` carries long answers as files.
+// `audiences.js` records for whom a message was encrypted, and `transfer.js` asks the user's other devices for all messages.
 
-import { DELETE, live } from "../../client/encryption-port.js";
+import { DELETE, holesOf, isNewGap } from "../../client/encryption-port.js";
 import { isWriter } from "../bot-chains.js";
 import { readableContent } from "../chat-rows.js";
-import { isSpare, readEntry } from "../device-chain.js";
 import { withRetry } from "../device-directory.js";
 import { random, toHex } from "../encoding.js";
 import { GroupHistory } from "../group-history/history.js";
@@ -15,30 +15,36 @@ import { countDevices } from "../public-account.js";
 import { canBeSender, KEEP_FOR } from "../streams.js";
 import { AnswerReader } from "./answer-reader.js";
 import { AnswerWriter } from "./answer-writer.js";
+import { coverageId } from "./extras.js";
 import { Memberships } from "./memberships.js";
-import { EARLIER, HOUR, MISSING, isWanted, questionsOf, readAnswer, readQuestion } from "./rules.js";
+import {
+  EARLIER,
+  HOUR,
+  MISSING,
+  dueAt,
+  isDormant,
+  isWanted,
+  questionBody,
+  questionsOf,
+  readAnswer,
+  readQuestion,
+  wantedRow,
+} from "./rules.js";
+import { Transfer } from "./transfer.js";
 
 /** @import { Conv, Events, Refusal } from "../../client/rookery.js" */
-/** @import { ChatPort } from "../../client/encryption-port.js" */
+/** @import { Change as ChatChange, ChatPort } from "../../client/encryption-port.js" */
 /** @import { Content } from "../content-copies.js" */
 /** @import { Directory } from "../device-directory.js" */
 /** @import { Member } from "../mls.js" */
 /** @import { Outbound } from "../outbound.js" */
 /** @import { OwnDevice } from "../own-device.js" */
-/** @import { EarlierState } from "../seal.js" */
 /** @import { Change, Vault } from "../vault.js" */
 /** @import { Wanted } from "./rules.js" */
 /**
  * Question or answer of another device, until it is handled. `key`: signature key of this device. `at`: time of the arrival.
  *
  * @typedef {{ mid: string, kind: string, body: string, conv: Conv, from: string, device: string, key: string, at: number }} Task
- */
-
-/**
- * Question of a new device for all messages, with the device's key. `isRecovered`: a spare key has approved the device, so the
- * others may be lost.
- *
- * @typedef {{ key: string, state: "asked" | "loading" | "done", at: number, count?: number, isRecovered?: boolean }} Question
  */
 
 /** Time in which unreadable messages are collected for one question. All times are in milliseconds. */
@@ -69,7 +75,6 @@ export const taskRows = ({ mid, conv, from }, { id, key }, { kind, body }) =>
 const COUNT_EVERY = 1_000;
 
 export class EarlierMessages {
-  state = live(/** @type {EarlierState} */ ({ state: "none" }));
   #chat;
   #device;
   #vault;
@@ -77,13 +82,22 @@ export class EarlierMessages {
   #outbound;
   #answerReader;
   #answerWriter;
+  #isRestoring;
+  #end;
+  /** Time of the last message of each user, and of each `USER/DEVICE`, in this page. @type {Map<string, number>} */
+  #heard = new Map();
+  /** Authors whose next message causes another question. @type {Set<string>} */
+  #awaited = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   #dueAt = Infinity;
   #isWorking = false;
 
-  /** @param {ChatPort} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Outbound} outbound */
-  constructor(chat, device, vault, directory, outbound) {
+  /**
+   * @param {ChatPort} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Outbound} outbound
+   * @param {() => Promise<boolean>} isRestoring Whether the backup still brings messages.
+   */
+  constructor(chat, device, vault, directory, outbound, isRestoring) {
     this.#chat = chat;
     this.#device = device;
     this.#vault = vault;
@@ -93,6 +107,10 @@ export class EarlierMessages {
     this.history = new GroupHistory(chat, device, vault, directory, outbound, () => this.schedule());
     this.memberships = new Memberships(chat, vault, device.user);
     this.#answerWriter = new AnswerWriter(chat, device, vault, directory, (conv, content) => this.post(conv, content));
+    this.#isRestoring = isRestoring;
+    const ask = (/** @type {string} */ body) => this.post(`u:${device.user}`, { kind: MISSING, body });
+    this.transfer = new Transfer(chat, device, vault, directory, ask);
+    this.#end = chat.on("changed", (/** @type {ChatChange[]} */ changes) => changes.some(isNewGap) && this.schedule());
     device.state.subscribe(({ state }) => {
       if (state === "active") this.schedule();
     });
@@ -115,12 +133,18 @@ export class EarlierMessages {
     // Only its own encryption proves who has sent a deletion or a setting.
     if (content && content.kind !== DELETE && content.kind !== SETTING) return content;
     if (isWanted(message) && !(await this.#vault.get("wanted", mid))) {
-      /** @type {Wanted} */
-      const row = { mid, conv, from, target, since: Date.now(), tries: 0, at: 0 };
-      await this.#vault.write([{ table: "wanted", key: mid, row }]);
+      await this.#vault.write([wantedRow(message, Date.now())]);
       this.schedule(COLLECT);
     }
     throw error;
+  }
+
+  /** A message of a device has arrived, so a question can reach its user. @param {string} id `USER/DEVICE`. */
+  heard(id) {
+    const [user] = id.split("/");
+    const isBack = user === this.#device.user && (this.#heard.get(id) ?? 0) < Date.now() - HOUR;
+    for (const name of [user, id]) this.#heard.set(name, Date.now());
+    if (this.#awaited.delete(user) || isBack) this.schedule(COLLECT);
   }
 
   /** Plans a run that handles questions and answers, and asks for missing messages. @param {number} [wait] */
@@ -140,6 +164,7 @@ export class EarlierMessages {
   stop() {
     clearTimeout(this.#timer);
     this.#dueAt = -Infinity;
+    this.#end();
   }
 
   /** @param {AbortSignal} lost Aborted when another tab may take over. */
@@ -151,7 +176,7 @@ export class EarlierMessages {
     let next = Infinity;
     const steps = [
       () => this.#handleTasks(lost),
-      () => this.#requestAll(),
+      () => this.transfer.request((device) => this.#heard.get(`${this.#device.user}/${device}`) ?? 0),
       () => this.#requestMissing(),
       () => this.history.work(),
     ];
@@ -178,7 +203,7 @@ export class EarlierMessages {
       /** @type {number | undefined | void} */
       let again;
       try {
-        again = await (task.kind === EARLIER ? this.#accept(task, tasks) : this.#answerWriter.answer(task));
+        again = await (task.kind === EARLIER ? this.#accept(task, tasks) : this.#answer(task));
       } catch (error) {
         if (this.#device.isOver) throw error;
         const { retry, reasonCode } = /** @type {Refusal} */ (error);
@@ -193,9 +218,18 @@ export class EarlierMessages {
     return next;
   }
 
+  /** @param {Task} question */
+  async #answer(question) {
+    const hasHole = holesOf(this.#chat.data).open.length > 0;
+    // The coverage of an answer to the own user needs the gaps.
+    if (hasHole && question.from === this.#device.user) return Infinity;
+    const isBehind = hasHole || !!(await this.transfer.awaited()) || (await this.#isRestoring());
+    return this.#answerWriter.answer(question, isBehind);
+  }
+
   /** @param {Task} answer @param {readonly Task[]} tasks */
   async #accept(answer, tasks) {
-    const { from, conv, body, key } = answer;
+    const { from, conv, body, device, key } = answer;
     const { user: me } = this.#device;
     const asking = conv.slice(2);
     if (from === me && !(await this.#isOwn(key)))
@@ -210,24 +244,27 @@ export class EarlierMessages {
       ];
       return this.#answerWriter.answered(asking, mids);
     }
-    const question = from === me ? await this.#question() : undefined;
+    const question = from === me ? await this.transfer.question() : undefined;
     const isAwaited = question && question.state !== "done";
-    if (isAwaited) await this.#setQuestion({ ...question, state: "loading" });
-    const isNew = question && question.at > Date.now() - KEEP_FOR;
+    if (isAwaited) await this.transfer.store({ ...question, state: "loading" });
+    const isNew = question && !question.isReturn && question.at > Date.now() - KEEP_FOR;
     let count = 0;
+    let isWhole = false;
     let shownAt = performance.now();
     for await (const mids of this.#answerReader.accept(answer, { wantsAll: isAwaited, isNew })) {
       if (from === me) await this.#answerWriter.answered(me, mids);
       count += mids.length;
+      isWhole ||= mids.includes(coverageId(device));
       if (!isAwaited || performance.now() < shownAt + COUNT_EVERY) continue;
       shownAt = performance.now();
-      await this.#setQuestion({ ...question, state: "loading", count });
+      await this.transfer.store({ ...question, state: "loading", count });
     }
-    if (!isAwaited) return;
+    if (!question || !(isAwaited || isWhole)) return;
     await this.#answerReader
       .complete()
       .catch((error) => console.warn("rookery: cannot load all older messages:", error));
-    await this.#setQuestion({ ...question, state: "done" });
+    const answered = [...new Set([...(question.answered ?? []), ...(isWhole ? [device] : [])])];
+    await this.transfer.store({ ...question, state: "done", answered });
   }
 
   /**
@@ -243,40 +280,17 @@ export class EarlierMessages {
 
   // Asking
 
-  /** The question of this device for all messages, if it has asked. @returns {Promise<Question | undefined>} */
-  async #question() {
-    const question = await this.#vault.get("self", "earlier");
-    // Keys are missing while the device starts.
-    return question?.key === this.#device.keys?.publicKey ? question : undefined;
-  }
-
-  /** @param {Question} row */
-  #setQuestion(row) {
-    return this.#vault.write([{ table: "self", key: "earlier", row }]);
-  }
-
-  /** Shows in all tabs whether earlier messages are on their way. */
-  async show() {
-    const { state = "none", at: since, count } = (await this.#question()) ?? {};
-    const old = this.state.peek();
-    if (state !== old.state || count !== old.count) this.state.set({ state, since, ...(count && { count }) });
-  }
-
-  /** Asks once for all messages, if another device has approved this one. */
-  async #requestAll() {
-    if (await this.#question()) return Infinity;
-    const {
-      user,
-      keys: { publicKey: key },
-    } = this.#device;
-    const own = await this.#directory.known(user);
-    const entry = own?.chain.map(readEntry).find((each) => each.key === key);
-    if (entry?.signatures.length === 2 && countDevices(own) > 1) {
-      await this.post(`u:${user}`, { kind: MISSING, body: JSON.stringify({ all: true }) });
-      const isRecovered = isSpare(entry.signatures[1].device);
-      await this.#setQuestion({ key, state: "asked", at: Date.now(), isRecovered });
-    }
-    return Infinity;
+  /** Returns the messages to ask for, and notes which of their authors have been heard from. */
+  async #wanted() {
+    /** @type {Wanted[]} */
+    const stored = await this.#vault.all("wanted");
+    const isNews = (/** @type {Wanted} */ row) =>
+      isDormant(row) && !row.isHeard && (this.#heard.get(row.from) ?? 0) > row.at;
+    const rows = stored.map((row) => (isNews(row) ? { ...row, isHeard: true } : row));
+    const changed = rows.filter((row, i) => row !== stored[i]);
+    if (changed.length) await this.#vault.write(changed.map((row) => ({ table: "wanted", key: row.mid, row })));
+    this.#awaited = new Set(rows.filter((row) => isDormant(row) && !row.isHeard).map(({ from }) => from));
+    return rows;
   }
 
   /**
@@ -306,20 +320,15 @@ export class EarlierMessages {
   /** Asks for messages that are missing. Returns the time of the next question. */
   async #requestMissing() {
     const { user } = this.#device;
-    const question = await this.#question();
     const hasOthers = countDevices(await this.#directory.known(user)) > 1;
-    const isAwaited =
-      hasOthers && (question?.state === "loading" || (question?.state === "asked" && !question.isRecovered));
-    const given = {
-      now: Date.now(),
-      hasOthers,
-      allSince: isAwaited ? question.at : undefined,
-    };
+    const given = { now: Date.now(), hasOthers, allSince: (await this.transfer.awaited())?.at };
     /** @type {Wanted[]} */
     const rows = [];
     let nextLook = Infinity;
-    for (const row of /** @type {Wanted[]} */ (await this.#vault.all("wanted"))) {
-      const state = await this.#answerReader.showLate(row);
+    for (const row of await this.#wanted()) {
+      // Thousands of messages can stay unreadable for good, so each is read only before its next question.
+      const isResting = isDormant(row) && dueAt(row, given.now) > given.now;
+      const state = isResting ? "missing" : await this.#answerReader.showLate(row);
       if (state === "done") await this.#vault.write([{ table: "wanted", key: row.mid }]);
       else if (state === "missing") rows.push(row);
       // The pauses double.
@@ -333,20 +342,25 @@ export class EarlierMessages {
       rows.map(({ from }) => from),
     );
     const { questions } = questionsOf(rows, user, { ...given, isApart });
+    const byId = new Map(rows.map((row) => [row.mid, row]));
     const asked = new Set();
     for (const { conv, mids } of questions) {
       // The attempts must last until the user accepts a message request.
       if (!(await this.#chat.requests.allowsAutomaticMessage(conv))) continue;
       for (const mid of mids) asked.add(mid);
       // For example, the keys of a contact are new, and the user has not agreed.
-      await this.post(conv, { kind: MISSING, body: JSON.stringify({ mids }) }).catch((error) =>
+      const body = questionBody(
+        conv,
+        mids.flatMap((mid) => byId.get(mid) ?? []),
+      );
+      await this.post(conv, { kind: MISSING, body }).catch((error) =>
         console.warn("rookery: cannot ask for missing messages:", error),
       );
     }
     // A question counts only now, because the page can close before it has left.
     const changed = rows
       .filter(({ mid }) => asked.has(mid))
-      .map((row) => ({ ...row, tries: row.tries + 1, at: given.now }));
+      .map((row) => ({ ...row, tries: row.tries + 1, at: given.now, isHeard: undefined }));
     await this.#vault.write(changed.map((row) => ({ table: "wanted", key: row.mid, row })));
     return Math.min(next, given.now + RETRY_AFTER);
   }

@@ -2,19 +2,21 @@
 // rules: no storage and no network.
 
 import { EARLIER, INVITATION, SHARED } from "../content-copies.js";
-import { readFields } from "../content-form.js";
+import { audienceIn, readFields } from "../content-form.js";
 import { utf8 } from "../encoding.js";
-import { CONTENT_MAX } from "../streams.js";
+import { CONTENT_MAX, KEEP_FOR } from "../streams.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
-/** @import { Fields } from "../content-form.js" */
+/** @import { Fields, Recorded } from "../content-form.js" */
 /** @import { Origin } from "../opened-message.js" */
 /** @import { ContentRow } from "../content-copies.js" */
 /**
  * Message that this device cannot read. `target` is the message that it is about. `at`: time of the last question.
+ * `isHeard`: a message of its author has arrived since then.
  *
- * @typedef {{ mid: string, conv: Conv, from: string, target?: string, since: number, tries: number, at: number }} Wanted
+ * @typedef {{ mid: string, conv: Conv, from: string, target?: string, since: number, tries: number, at: number, isHeard?: boolean }} Wanted
  */
+/** Place of an asked message, as far as the conversation of the question does not tell it. @typedef {{ conv?: Conv, target?: string }} Place */
 /**
  * Readable message in an answer. Devices of one user also tell each other where it belongs, because the nodes delete old
  * messages. `restores`: number of restores of the cluster since the message got `seq` and `n`. `origin`: conversation and sender
@@ -22,7 +24,7 @@ import { CONTENT_MAX } from "../streams.js";
  *
  * @typedef {{ mid: string, kind: string, body: string, conv?: Conv, from?: string, at?: number, seq?: number, n?: number,
  *   reply_to?: string, client?: Record<string, any>, ttl_s?: number, restores?: number, extra?: Record<string, any> }
- *   & Fields & { origin?: Origin }} Earlier
+ *   & Fields & Recorded & { origin?: Origin }} Earlier
  */
 
 /** Kind of a question for messages. */
@@ -37,10 +39,12 @@ export const EARLIER_FOR = 90 * 86_400_000;
 /** Number of messages in a question. */
 export const IDS = 100;
 /** Number of messages for an answer without a file. */
-const PARTS = 20;
+export const PARTS = 20;
 export const HOUR = 3_600_000;
-/** Pauses after the questions for one message, in milliseconds. The last one ends the attempts. */
-const ASK_AGAIN = [60_000, 600_000, HOUR, HOUR];
+/** Pauses after the first questions for one message, in milliseconds. */
+const ASK_AGAIN = [60_000, 600_000, HOUR];
+/** Longest pause before a question to an author who has been heard from. */
+const PAUSE_MAX = 24 * HOUR;
 /** Time in which a user gets a message at most once, in milliseconds. Less than the shortest pause between questions. */
 export const AGAIN = 30_000;
 /** Time in which a new device can get its messages from another device of the user, before it asks the senders. */
@@ -52,6 +56,9 @@ const TURN = 3_000;
 export const isInternal = (/** @type {string} */ kind) =>
   [INVITATION.kind, MISSING, EARLIER, SHARED, "mls", ".mls", ".sealed", ".device"].includes(kind);
 
+/** Whether another user can ask for an own message. @param {string} kind @param {string} conv @param {string} me */
+export const isRepairable = (kind, conv, me) => !isInternal(kind) && conv !== `u:${me}`;
+
 /**
  * Whether a device asks for a message that it cannot read. Silent messages about no other one, and without an end, are
  * those of the encryption itself. An invitation is for other devices.
@@ -60,6 +67,36 @@ export const isInternal = (/** @type {string} */ kind) =>
  */
 export const isWanted = ({ kind, body = "", reply_to: target, ttl_s: ttl }) =>
   !body.includes(" ") && (kind === "mls" || (kind === ".mls" && !!(target || ttl)));
+
+/** Returns the row for a message to ask for. @param {{ mid: string, conv: string, from: string, reply_to?: string }} message @param {number} since */
+export const wantedRow = ({ mid, conv, from, reply_to: target }, since) => ({
+  table: "wanted",
+  key: mid,
+  row: { mid, conv, from, target, since, tries: 0, at: 0 },
+});
+
+/** Whether the first questions for a message are over, so that the next one waits for its author. @param {Wanted} wanted */
+export const isDormant = ({ tries }) => tries > ASK_AGAIN.length;
+
+/** Returns the time of the next question. One that nobody has fetched expires, so it is repeated in any case. @param {Wanted} wanted @param {number} now */
+export function dueAt(wanted, now) {
+  const { tries, at, isHeard } = wanted;
+  // The clock of this device was set back.
+  if (!tries || at > now + HOUR) return 0;
+  if (!isDormant(wanted)) return at + ASK_AGAIN[tries - 1];
+  return at + (isHeard ? Math.min(HOUR * 2 ** (tries - ASK_AGAIN.length - 1), PAUSE_MAX) : KEEP_FOR);
+}
+
+/** Returns the body of a question. @param {Conv} to @param {readonly Wanted[]} rows */
+export function questionBody(to, rows) {
+  const places = rows.flatMap(({ mid, conv, target }) =>
+    target || conv !== to ? [[mid, { conv: conv === to ? undefined : conv, target }]] : [],
+  );
+  return JSON.stringify({
+    mids: rows.map(({ mid }) => mid),
+    ...(places.length && { places: Object.fromEntries(places) }),
+  });
+}
 
 /**
  * Returns the questions that are due, and the time of the next one.
@@ -74,10 +111,11 @@ export function questionsOf(rows, me, { now, hasOthers, allSince = -Infinity, is
   /** @type {Map<Conv, string[][]>} */
   const convs = new Map();
   let next = Infinity;
-  for (const { mid, conv, from, tries, at } of rows) {
+  for (const row of rows) {
+    const { mid, conv, from } = row;
     const isOwn = from === me;
-    if (tries >= ASK_AGAIN.length || (isOwn && !hasOthers)) continue;
-    const due = Math.max(tries && at + ASK_AGAIN[tries - 1], allSince + ALL_WAIT);
+    if (isOwn && !hasOthers) continue;
+    const due = Math.max(dueAt(row, now), allSince + ALL_WAIT);
     if (due > now) {
       next = Math.min(next, due);
       continue;
@@ -91,14 +129,28 @@ export function questionsOf(rows, me, { now, hasOthers, allSince = -Infinity, is
   return { questions: [...convs].flatMap(([conv, parts]) => parts.map((mids) => ({ conv, mids }))), next };
 }
 
-/** @param {string} body @returns {{ all: true, mids?: undefined } | { all?: undefined, mids: string[] }} */
+/**
+ * Reads a question. With `after`, one for all messages is only about the later part of the log. The devices in `except` have
+ * answered it before.
+ *
+ * @param {string} body
+ * @returns {{ all: true, after?: number, except?: unknown[], mids?: undefined } | { all?: undefined, mids: string[], places?: Record<string, Place> }}
+ */
 export function readQuestion(body) {
-  const { all, mids } = Object(JSON.parse(body));
-  if (all === true) return { all };
+  const { all, after, except, mids, places } = Object(JSON.parse(body));
+  if (all === true)
+    return { all, ...(Number.isSafeInteger(after) && { after }), ...(Array.isArray(except) && { except }) };
   const isList =
     Array.isArray(mids) && mids.length > 0 && mids.length <= IDS && mids.every((mid) => typeof mid === "string");
   if (!isList) throw new Error("a question for missing messages is damaged");
-  return { mids };
+  return { mids, ...(places && { places: Object.fromEntries(mids.map((mid) => [mid, readPlace(places[mid])])) }) };
+}
+
+/** @param {unknown} value @returns {Place} */
+function readPlace(value) {
+  const { conv, target } = Object(value);
+  const isGroup = typeof conv === "string" && conv.startsWith("g:");
+  return { ...(isGroup && { conv: /** @type {Conv} */ (conv) }), ...(typeof target === "string" && { target }) };
 }
 
 /** Returns the messages of an answer, or the description of the file that has them. @param {string} body */
@@ -115,7 +167,7 @@ export function readEarlier(value) {
   if (kind === EXTRA) return { mid, kind, body, extra: Object(Object(value).extra) };
   const isPlaced = /^[ug]:[\w.-]+$/.test(conv) && typeof from === "string" && [at, seq, n].every(Number.isSafeInteger);
   const { e, ...fields } = readFields(Object(value));
-  const content = { mid, kind, body, ...fields };
+  const content = { mid, kind, body, ...fields, ...audienceIn(Object(value)) };
   const origin = { ...(typeof conv === "string" && { conv }), ...(typeof from === "string" && { from }) };
   // The fields of a stored message agree with its envelope.
   if (!isPlaced) return { ...content, ...(e && { e }), ...((origin.conv || origin.from) && { origin }) };
@@ -190,7 +242,23 @@ export function isFor({ from, conv, isWriter }, me, { kind, stream, users, until
   return isDirect && stream === `${me}>${from}`;
 }
 
-/** Returns the conversation and the sender of a message, as the asking user names them. @param {ContentRow} row @param {string} asking */
+/** Whether a message is young enough for a chain that it was not encrypted for. @param {Recorded} message @param {number} now */
+export const isRecent = ({ audience }, now) => !audience || audience[1] > now - KEEP_FOR;
+
+/**
+ * Whether a device hands out a stored message of its user, by the record of its encryption.
+ *
+ * @param {{ from: string, isWriter?: boolean, isSameChain: boolean, isAgreed: boolean }} asker `isSameChain`: the record names the
+ *   present chain of this user. `isAgreed`: the user of this device has accepted it as a new one.
+ * @param {Recorded & { conv: string }} message @param {{ conv: string, readers: Record<string, string> }} record @param {number} now
+ */
+export function isRecordedFor({ from, isWriter, isSameChain, isAgreed }, message, { conv, readers }, now) {
+  if (conv !== message.conv || !Object.hasOwn(readers, from) || (isWriter && conv[0] === "g")) return false;
+  // A member without keys had no chain from which the present one could differ.
+  return isSameChain || (isRecent(message, now) && (isAgreed || !readers[from]));
+}
+
+/** Returns the conversation and the sender of a message, as the asking user names them. @param {Pick<ContentRow, "stream" | "from">} row @param {string} asking */
 export function originOf({ stream, from: sender }, asking) {
   const [from, to] = stream.split(">");
   return to

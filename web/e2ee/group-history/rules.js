@@ -91,7 +91,7 @@ export function lineOf(row, notes, era) {
  */
 export function rowsOf(value, { conv, admin, start, era }) {
   const read = (/** @type {unknown} */ given) => {
-    const message = readEarlier({ ...Object(given), conv, n: 0 });
+    const message = readEarlier({ ...Object(given), conv, n: 0, audience: undefined });
     if (!message?.conv || !message.kind || message.ttl_s) return;
     const row = rowOf({ ...message, client: { ...message.client, shared_by: admin } }, era);
     const isValid = isMid(message.mid) && /^[\w.-]+$/.test(row.from) && row.at > 0 && row.seq > 0;

@@ -3,9 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  dueAt,
   isAccepted,
   isFor,
+  isRecordedFor,
   isWanted,
+  questionBody,
   questionsOf,
   readAnswer,
   readQuestion,
@@ -61,13 +64,13 @@ test("a device asks for messages and reactions, but not for what the encryption 
   assert.ok(!isWanted({ kind: "text", body: "hi" }));
 });
 
-test("a device asks four times, with longer and longer pauses, and the sender of each message", () => {
+test("a device asks with longer and longer pauses, and the sender of each message", () => {
   const given = { now: NOW, hasOthers: true };
   const rows = [
     wanted("a"),
     wanted("b", { conv: "g:club" }),
     wanted("c", { from: "ann" }),
-    wanted("d", { tries: 4, at: 1 }),
+    wanted("d", { tries: 4, at: NOW - 2 * HOUR }),
     wanted("e", { tries: 3, at: NOW - HOUR / 2 }),
     wanted("f", { tries: 2, at: NOW - HOUR / 6 }),
     wanted("g", { tries: 1, at: NOW - 60_000 }),
@@ -91,6 +94,38 @@ test("a device asks four times, with longer and longer pauses, and the sender of
     questionsOf(many, "ann", given).questions.map(({ mids }) => mids.length),
     [100, 100, 50],
   );
+});
+
+test("after its first questions, a device asks when it has heard from the author, and once a month", () => {
+  const pause = (tries, isHeard) => (dueAt(wanted("a", { tries, at: NOW, isHeard }), NOW) - NOW) / HOUR;
+  assert.deepEqual(
+    [4, 5, 6, 9, 5_000].map((tries) => pause(tries, true)),
+    [1, 2, 4, 24, 24],
+  );
+  assert.equal(pause(4, false), 30 * 24);
+  assert.equal(dueAt(wanted("a", { tries: 4, at: NOW + 9 * HOUR }), NOW), 0, "the clock was set back");
+});
+
+test("a question names the places that its conversation does not tell", () => {
+  const rows = [wanted("a"), wanted("b", { conv: "g:club" }), wanted("c", { target: "a" })];
+  const places = { a: {}, b: { conv: "g:club" }, c: { target: "a" } };
+  assert.deepEqual(readQuestion(questionBody("u:bob", rows)), { mids: ["a", "b", "c"], places });
+  assert.equal(questionBody("u:bob", rows.slice(0, 1)), '{"mids":["a"]}');
+  assert.deepEqual(readQuestion('{"mids":["a"],"places":{"a":{"conv":"u:eve","target":1}}}').places, { a: {} });
+});
+
+test("the recorded chain gets a message of any age, and an accepted one those of 30 days", () => {
+  const record = { conv: "g:club", readers: { bob: "4c0e", cy: "" } };
+  const gets = (from, days, asker, conv = "g:club") =>
+    isRecordedFor({ from, ...asker }, { conv, audience: ["9f31", NOW - days * 24 * HOUR] }, record, NOW);
+  assert.ok(gets("bob", 700, { isSameChain: true }));
+  assert.ok(gets("bob", 29, { isAgreed: true }));
+  assert.ok(!gets("bob", 31, { isAgreed: true }));
+  assert.ok(!gets("bob", 1, {}));
+  assert.deepEqual([gets("cy", 29, {}), gets("cy", 31, {})], [true, false]);
+  for (const stranger of ["eve", "constructor"]) assert.ok(!gets(stranger, 1, { isAgreed: true }));
+  assert.ok(!gets("bob", 1, { isSameChain: true }, "g:other"));
+  assert.ok(!gets("bob", 1, { isSameChain: true, isWriter: true }));
 });
 
 test("strangers get nothing, and others only what the user has sent to them", () => {

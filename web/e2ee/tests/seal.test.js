@@ -85,7 +85,8 @@ test("a message that arrives again is answered from the store, but not as anothe
   await assert.rejects(bob.seal.open({ ...message, mid: "another" }), /repeats/);
   // Ann's own message, from the history.
   const own = /** @type {any} */ (ann.messages.at(-1));
-  assert.deepEqual(await ann.seal.open(own), { kind: "text", body: "once" });
+  const { audience, ...content } = await ann.seal.open(own);
+  assert.deepEqual([content, audience.length], [{ kind: "text", body: "once" }, 2]);
   assert.equal(node.messages.length, 2);
 });
 

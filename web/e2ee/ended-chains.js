@@ -1,0 +1,73 @@
+// Ended chains: the device chains of a user who has started over, or has deleted the account. Pure rules.
+//
+// Messages from before the end can arrive after it. So the keys of such a chain count like removed ones (`removed-devices.js`),
+// from the moment at which this device first saw the end. They only verify: nothing is encrypted for them.
+
+import { continues, isSpare, readEntry } from "./device-chain.js";
+import { hashOf } from "./encoding.js";
+import { removedKeys } from "./removed-devices.js";
+
+/** @import { ChainRow } from "./device-directory.js" */
+/** @import { Member } from "./mls.js" */
+/** `seen`: time at which this device first saw the end. `chains`: those that count, with checked signatures. @typedef {{ seen: number, chains: string[][] }} Ended */
+
+/** Number of ended chains that count for one user. */
+export const ENDED_MAX = 16;
+
+/** Whether a chain names one before it. @param {readonly string[]} chain */
+export const hasPredecessor = (chain) => /[^0]/.test(readEntry(chain[0]).before);
+
+/** @param {readonly string[]} chain */
+const keysOf = (chain) => chain.flatMap((entry) => readEntry(entry).key || []);
+
+/** @param {ChainRow} row @param {readonly string[]} keys @param {number} seen */
+const leavingWith = ({ leaving }, keys, seen) => ({
+  ...Object.fromEntries(keys.map((key) => [key, seen])),
+  ...leaving,
+});
+
+/** Notes the end of a chain, if `row` is the first sign of it. @param {ChainRow} row @param {ChainRow | undefined} before @param {number} now @returns {ChainRow} */
+export function withEnd(row, before, now) {
+  if (!before) return hasPredecessor(row.chain) ? { ...row, ended: { seen: now, chains: [] } } : row;
+  if (continues(row.chain, before.chain)) return row;
+  // Keys that the old chain had removed keep their own time, or stay ended.
+  const removed = removedKeys(before.chain);
+  const active = before.isEnded ? [] : keysOf(before.chain).filter((key) => !removed.includes(key));
+  const chains = [...(before.ended?.chains ?? []), before.chain].slice(-ENDED_MAX);
+  return { ...row, leaving: leavingWith(before, active, now), ended: { seen: now, chains } };
+}
+
+/** Returns the row for the last chain of an unknown user who has deleted the account. @param {string} user @param {string[]} chain @param {{ at: number, now: number }} times @returns {ChainRow} */
+export function firstContactOf(user, chain, { at, now }) {
+  const row = { user, chain, at, served: 0, isEnded: true, ended: { seen: now, chains: [chain] } };
+  return { ...row, leaving: leavingWith(row, keysOf(chain), now) };
+}
+
+/**
+ * Adds the served chains that continue a known one, or that the stored chain links by hashes.
+ *
+ * @param {ChainRow} row @param {readonly string[][]} served With checked signatures. @returns {Promise<ChainRow>}
+ */
+export async function withServed(row, served) {
+  if (!row.ended) return row;
+  const { seen, chains: known } = row.ended;
+  const byHash = new Map(
+    await Promise.all(served.map(async (chain) => /** @type {const} */ ([await hashOf(`${chain.at(-1)}`), chain]))),
+  );
+  const counting = new Set(served.filter((chain) => known.some((each) => continues(chain, each))));
+  for (let chain = byHash.get(readEntry(row.chain[0]).before); chain; chain = byHash.get(readEntry(chain[0]).before))
+    counting.add(chain);
+  const old = new Set([row.chain, ...known].flatMap(keysOf));
+  const keys = [...counting].flatMap(keysOf).filter((key) => !old.has(key));
+  // A shorter form of a known chain would hide no removal, because the known one stays.
+  const added = [...counting].filter((chain) => !known.some((each) => continues(each, chain)));
+  return { ...row, leaving: leavingWith(row, keys, seen), ended: { seen, chains: [...known, ...added] } };
+}
+
+/** Returns the ended chain that has a device. A spare key is none. @param {ChainRow} row @param {Pick<Member, "id" | "key">} device */
+export const endedChainOf = ({ user, ended }, { id, key }) =>
+  ended?.chains.find((chain) =>
+    chain
+      .map(readEntry)
+      .some((entry) => entry.key === key && !isSpare(entry.device) && id === `${user}/${entry.device}`),
+  );
