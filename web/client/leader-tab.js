@@ -455,7 +455,11 @@ export class Leader {
   #storeHole(upTo, isStart) {
     const data = this.#data;
     const after = Math.max(data.position?.n ?? 0, this.#queue.findLast(({ n }) => n)?.n ?? 0);
-    const changes = holeChanges(data, { after, upTo, era: data.era, isStart });
+    const changes = holeChanges(
+      data,
+      { after, upTo, era: data.era, isStart },
+      Date.now() - (this.#wire?.clockAhead ?? 0),
+    );
     if (!isStart) changes.push({ table: "self", key: UNBROKEN_LOG });
     if (changes.length) void data.commit(changes);
   }

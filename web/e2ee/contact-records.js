@@ -10,12 +10,14 @@ import { withRemovals } from "./removed-devices.js";
 /** `docs/clients/backup-format.md` has the fields. @typedef {Record<string, any>} ContactRecord */
 /** Value of this device at its last comparison with the backup. @typedef {{ compared?: boolean }} Base */
 
-/** Returns the records of all other users. An ended chain would be a present one for their readers. @param {Directory} directory @param {string} me */
+/** Returns the records of all other users. The ended chain of a stranger would be a present one for their readers. @param {Directory} directory @param {string} me */
 export const contactRecords = async (directory, me) =>
-  [...(await directory.rows()).values()].filter(({ user, isEnded }) => user !== me && !isEnded).map(contactRecord);
+  [...(await directory.rows()).values()]
+    .filter(({ user, isStranger }) => user !== me && !isStranger)
+    .map(contactRecord);
 
 /** @param {ChainRow} row */
-export const contactRecord = ({ user, chain, compared, isNew, isHeld, withheldUpTo, followsWriter }) => ({
+export const contactRecord = ({ user, chain, compared, isNew, isHeld, withheldUpTo, followsWriter, isFork }) => ({
   contact: user,
   chain,
   compared: !!compared,
@@ -23,6 +25,7 @@ export const contactRecord = ({ user, chain, compared, isNew, isHeld, withheldUp
   isHeld: isHeld || undefined,
   withheldUpTo,
   followsWriter,
+  isFork,
 });
 
 /**
@@ -41,12 +44,14 @@ export async function takeContacts({ vault, clock, me }, records, base) {
     /** @type {ChainRow | undefined} */
     const known = await vault.get("chains", record.contact);
     const [, withheld] = [known?.withheldUpTo ?? "", `${record.withheldUpTo ?? ""}`].sort();
+    /** @type {ChainRow} */
     const row = {
       ...merged(known, record, base),
       leaving: known?.leaving,
       ended: known?.ended,
       withheldUpTo: withheld || undefined,
     };
+    if (record.isFork && record.chain[0] === row.chain[0]) row.isFork = true;
     return withRemovals(row, known, clock.now());
   };
   if (valid.length) await vault.locked(async () => vault.write(chainRows(await Promise.all(valid.map(rowOf)))));
@@ -63,7 +68,7 @@ function merged(known, { contact: user, chain, compared, isNew, isHeld, followsW
     isHeld: !!isHeld,
     ...(followsWriter && { followsWriter: true }),
   };
-  if (!known || known.isEnded) return saved;
+  if (!known || known.isStranger) return saved;
   // This device has taken the chain from the nodes on first use. The record knows better whether the keys are new.
   if (!base && known.compared === undefined && !known.isNew) return accept(saved, user, known.chain, known.at) ?? known;
   const isSameChain = continues(chain, known.chain) || continues(known.chain, chain);

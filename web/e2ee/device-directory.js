@@ -5,7 +5,7 @@ import { ClusterClock } from "./cluster-clock.js";
 import { limiter } from "./concurrency-limit.js";
 import { continues, devicesOf, readEntry } from "./device-chain.js";
 import { hashOf, random, toHex } from "./encoding.js";
-import { ENDED_MAX, firstContactOf, hasPredecessor, withEnd, withServed } from "./ended-chains.js";
+import { ENDED_MAX, endingOf, firstContactOf, hasPredecessor, withEnd, withServed } from "./ended-chains.js";
 import { SealError } from "./error.js";
 import { step } from "./event-loop-yield.js";
 import { withRemovals } from "./removed-devices.js";
@@ -33,7 +33,10 @@ import { askInBatches } from "./user-batches.js";
  * @property {boolean} [followsWriter] Whether an earlier chain of this user was that of a bot that only writes.
  * @property {Record<string, number>} [leaving] Removed keys whose messages can still arrive, with the time at which the removal was seen.
  * @property {Ended} [ended] Earlier chains, while their messages can still arrive.
- * @property {boolean} [isEnded] Whether this device has got the chain only after the deletion of its account. It has no active device.
+ * @property {boolean} [isEnded] Whether the account is deleted. The chain then has no active device.
+ * @property {boolean} [isStranger] Whether this device has got the chain only after that.
+ * @property {string[]} [firsts] First entries of the chains before this one.
+ * @property {boolean} [isFork] Whether the chain has the first entry of an earlier one, and may lack a removal of that one.
  * @property {number} [restartSeen] Time at which this device has first seen the chain, if it can follow another one.
  * @property {string} [withheldUpTo] Id of the newest message that the user of this device does not send again for these keys.
  */
@@ -264,7 +267,7 @@ export class Directory {
     // A request for one user can have overtaken the batch.
     const isNewer = (/** @type {ChainRow} */ row) => row.at > at && row.at !== rows.get(row.user)?.at;
     const stored = await this.#store(valid, at, isNewer);
-    for (const user of valid.keys()) results.set(user, await this.#checkOf(stored, user));
+    for (const user of valid.keys()) results.set(user, await this.#withDeletion(await this.#checkOf(stored, user)));
     return later;
   }
 
@@ -296,10 +299,10 @@ export class Directory {
     }
   }
 
-  /** Loads the chains that a user has ended, and stores those that count. Waits for a connection. @param {string} user */
+  /** Loads the chains that a user has ended, and stores those that count. @param {string} user */
   async loadEnded(user) {
-    const ask = () => this.#paced(() => this.call("GET /v1/users/{user}/devices", { user, ended: true }));
-    const { entries, ended = [] } = await untilReached(ask, this.#vault);
+    const ask = () => this.call("GET /v1/users/{user}/devices", { user, ended: true });
+    const { entries, ended = [] } = await this.#paced(ask);
     const checked = await Promise.allSettled(ended.slice(-ENDED_MAX).map((chain) => devicesOf(user, chain)));
     const valid = ended.slice(-ENDED_MAX).filter((chain, i) => chain.length && checked[i].status === "fulfilled");
     const newest = valid.at(-1);
@@ -310,9 +313,9 @@ export class Directory {
       const now = this.clock.now();
       let row = before ?? (entries.length ? undefined : firstContactOf(user, newest, { at: Date.now(), now }));
       if (!row) return;
-      // The account was deleted after its chain had grown.
-      if (before && !before.isEnded && continues(newest, before.chain))
-        row = withRemovals({ ...before, chain: newest }, before, now);
+      // A restored cluster can lack a chain, too, but does not name it as ended.
+      const isDeleted = !entries.length && valid.some((chain) => chain[0] === before?.chain[0]);
+      if (isDeleted && !row.isEnded) row = { ...row, ...endingOf(row, now), isEnded: true };
       await this.#vault.write(chainRows([await withServed(row, valid)]));
     });
   }
@@ -340,7 +343,15 @@ export class Directory {
       throw error;
     }
     const valid = new Map([[user, await this.#verified(user, chain, known)]]);
-    return this.#checkOf(await this.#store(valid, Date.now()), user);
+    return this.#withDeletion(await this.#checkOf(await this.#store(valid, Date.now()), user));
+  }
+
+  /** Finds out whether a known chain that the nodes no longer serve has ended. @param {Devices | undefined} loaded */
+  async #withDeletion(loaded) {
+    if (loaded?.served !== 0 || loaded.isEnded || this.#isOwn(loaded)) return loaded;
+    // After a failure, the next load asks again.
+    await Promise.allSettled([this.loadEnded(loaded.user)]);
+    return this.known(loaded.user);
   }
 
   /** Returns the served entries that count. Rejects a wrong chain. @param {string} user @param {string[]} chain @param {Devices} [known] */
@@ -455,12 +466,14 @@ export const chainRows = (rows) => [
  */
 export function accept(known, user, chain, at) {
   if (!known) return chain.length ? { user, chain, at } : undefined;
-  const { isEnded, ...present } = known;
+  const { isEnded, isStranger, ...present } = known;
   if (continues(chain, known.chain)) return { ...present, chain, at, served: undefined };
   // An older state, for example after the loss of a node's disk. Removed devices stay removed.
   if (continues(known.chain, chain)) return { ...known, at, served: chain.length };
   const isHeld = known.compared || known.isHeld;
-  return { user, chain, at, isNew: true, isHeld, ...(hasBeenWriter(known) && { followsWriter: true }) };
+  const firsts = [...new Set([...(known.firsts ?? []), known.chain[0]])];
+  const past = { firsts, ...(firsts.includes(chain[0]) && { isFork: true }) };
+  return { user, chain, at, isNew: true, isHeld, ...past, ...(hasBeenWriter(known) && { followsWriter: true }) };
 }
 
 /**

@@ -9,7 +9,12 @@ import { removedKeys } from "./removed-devices.js";
 
 /** @import { ChainRow } from "./device-directory.js" */
 /** @import { Member } from "./mls.js" */
-/** `seen`: time at which this device first saw the end. `chains`: those that count, with checked signatures. @typedef {{ seen: number, chains: string[][] }} Ended */
+/**
+ * @typedef {object} Ended
+ * @property {number} seen Time at which this device first saw the end.
+ * @property {string[][]} chains Those that count, with checked signatures.
+ * @property {boolean} [isFirst] Whether this device has known no chain of the user before, so that none has had its time yet.
+ */
 
 /** Number of ended chains that count for one user. */
 export const ENDED_MAX = 16;
@@ -28,18 +33,30 @@ const leavingWith = ({ leaving }, keys, seen) => ({
 
 /** Notes the end of a chain, if `row` is the first sign of it. @param {ChainRow} row @param {ChainRow | undefined} before @param {number} now @returns {ChainRow} */
 export function withEnd(row, before, now) {
-  if (!before) return hasPredecessor(row.chain) ? { ...row, ended: { seen: now, chains: [] } } : row;
-  if (continues(row.chain, before.chain)) return row;
-  // Keys that the old chain had removed keep their own time, or stay ended.
-  const removed = removedKeys(before.chain);
-  const active = before.isEnded ? [] : keysOf(before.chain).filter((key) => !removed.includes(key));
-  const chains = [...(before.ended?.chains ?? []), before.chain].slice(-ENDED_MAX);
-  return { ...row, leaving: leavingWith(before, active, now), ended: { seen: now, chains } };
+  if (!before) return hasPredecessor(row.chain) ? { ...row, ended: { seen: now, chains: [], isFirst: true } } : row;
+  return continues(row.chain, before.chain) ? row : { ...row, ...endingOf(before, now) };
+}
+
+/** Returns the fields that end a known chain. @param {ChainRow} known @param {number} now */
+export function endingOf(known, now) {
+  // Keys that the chain had removed keep their own time, or stay ended.
+  const removed = removedKeys(known.chain);
+  const active = known.isEnded ? [] : keysOf(known.chain).filter((key) => !removed.includes(key));
+  const chains = [...(known.ended?.chains ?? []), known.chain].slice(-ENDED_MAX);
+  return { leaving: leavingWith(known, active, now), ended: { ...known.ended, seen: now, chains } };
 }
 
 /** Returns the row for the last chain of an unknown user who has deleted the account. @param {string} user @param {string[]} chain @param {{ at: number, now: number }} times @returns {ChainRow} */
 export function firstContactOf(user, chain, { at, now }) {
-  const row = { user, chain, at, served: 0, isEnded: true, ended: { seen: now, chains: [chain] } };
+  const row = {
+    user,
+    chain,
+    at,
+    served: 0,
+    isEnded: true,
+    isStranger: true,
+    ended: { seen: now, chains: [chain], isFirst: true },
+  };
   return { ...row, leaving: leavingWith(row, keysOf(chain), now) };
 }
 
@@ -50,18 +67,20 @@ export function firstContactOf(user, chain, { at, now }) {
  */
 export async function withServed(row, served) {
   if (!row.ended) return row;
-  const { seen, chains: known } = row.ended;
+  const { seen, chains: known, isFirst } = row.ended;
   const byHash = new Map(
     await Promise.all(served.map(async (chain) => /** @type {const} */ ([await hashOf(`${chain.at(-1)}`), chain]))),
   );
   const counting = new Set(served.filter((chain) => known.some((each) => continues(chain, each))));
-  for (let chain = byHash.get(readEntry(row.chain[0]).before); chain; chain = byHash.get(readEntry(chain[0]).before))
-    counting.add(chain);
+  // The predecessors of a known chain have had their time.
+  const before = (/** @type {string[]} */ [first]) =>
+    isFirst || !known.some((chain) => chain[0] === first) ? byHash.get(readEntry(first).before) : undefined;
+  for (let chain = before(row.chain); chain; chain = before(chain)) counting.add(chain);
   const old = new Set([row.chain, ...known].flatMap(keysOf));
   const keys = [...counting].flatMap(keysOf).filter((key) => !old.has(key));
   // A shorter form of a known chain would hide no removal, because the known one stays.
   const added = [...counting].filter((chain) => !known.some((each) => continues(each, chain)));
-  return { ...row, leaving: leavingWith(row, keys, seen), ended: { seen, chains: [...known, ...added] } };
+  return { ...row, leaving: leavingWith(row, keys, seen), ended: { ...row.ended, chains: [...known, ...added] } };
 }
 
 /** Returns the ended chain that has a device. A spare key is none. @param {ChainRow} row @param {Pick<Member, "id" | "key">} device */

@@ -7,13 +7,14 @@
 import { isWriter } from "./bot-chains.js";
 import { SHARED, contentRows, storedContent } from "./content-copies.js";
 import { isSpare } from "./device-chain.js";
+import { untilReached } from "./device-directory.js";
 import { Audiences } from "./earlier-messages/audiences.js";
 import { taskRows } from "./earlier-messages/exchange.js";
 import { isInternal, isRepairable } from "./earlier-messages/rules.js";
 import { hashOf } from "./encoding.js";
 import { endedChainOf } from "./ended-chains.js";
 import { endOf } from "./envelope.js";
-import { findKept } from "./kept-invitations.js";
+import { KeptInvitations, mayNeedKept } from "./kept-invitations.js";
 import { decrypt, hasKey, joinGroup, readBody, readSenderData, refsOf } from "./mls.js";
 import { uncheckedRow } from "./reader-watch/rules.js";
 import { isBeforeRemoval } from "./removed-devices.js";
@@ -68,8 +69,6 @@ export class Inbound {
   #invitations;
   #session;
   #audiences;
-  /** MLS groups whose invitations this page has looked for among the kept ones. @type {Set<string>} */
-  #searched = new Set();
   /** Results of `prepare`, until `open` takes them. @type {WeakMap<Message, Outcome>} */
   #prepared = new WeakMap();
 
@@ -80,7 +79,7 @@ export class Inbound {
    * @param {() => void} [session.joined] Called after an invitation.
    * @param {(device: string) => void} [session.heard] Called with the `USER/DEVICE` of each decrypted message.
    * @param {() => boolean} [session.isLive] Whether the log is read to its end.
-   * @param {() => boolean} [session.hasMissed] Whether the log has dropped events before this device read them.
+   * @param {() => number | undefined} [session.missedAt] Last time at which this device found that the log had dropped unread events.
    */
   constructor(device, vault, directory, invitations, session = {}) {
     this.#device = device;
@@ -89,6 +88,7 @@ export class Inbound {
     this.#invitations = invitations;
     this.#session = session;
     this.#audiences = new Audiences(device, directory);
+    this.kept = new KeptInvitations(directory.call, vault);
   }
 
   /** Decrypts and stores messages together, for the following calls of `open`. @param {readonly Message[]} messages */
@@ -173,22 +173,18 @@ export class Inbound {
   }
 
   /** Opens the invitation for a message as if the log had brought it. @param {Entry} entry */
-  async #openKept({ message, parts }) {
-    const id = parts?.groupId ?? "";
-    const conv = /** @type {Conv} */ (message.conv);
-    const kept = await findKept(this.#directory.call, this.#vault, conv, id).catch((error) => {
-      // Older nodes keep none.
-      if (error.code !== "not_found") console.warn("rookery: cannot load an earlier invitation:", error);
-    });
-    if (kept && canBeSender(this.#device.user, kept)) await this.#decryptAll([kept]);
-    this.#searched.add(id);
+  async #openKept({ message, parts, met }) {
+    met.push("kept invitation");
+    const candidates = await this.kept.to(/** @type {Conv} */ (message.conv), parts?.groupId ?? "");
+    for (const kept of candidates.filter((each) => canBeSender(this.#device.user, each)))
+      if ("content" in (await this.#decryptAll([kept]))[0]) return;
   }
 
   /** Loads the ended chains of the first sender. One answer serves all waiting messages. @param {readonly Entry[]} entries */
   async #loadEnded(entries) {
     const { from } = entries[0].message;
     for (const { message, met } of entries) if (message.from === from) met.push("ended chains");
-    await this.#directory.loadEnded(from).catch((error) => {
+    await untilReached(() => this.#directory.loadEnded(from), this.#vault).catch((error) => {
       if (error.code !== "not_found") console.warn("rookery: cannot load the earlier keys of a sender:", error);
     });
   }
@@ -221,8 +217,8 @@ export class Inbound {
     const held = await groupOf(batch, entry);
     const mayHaveFile = !held && !parts.welcome && !met.includes("invitation");
     if (mayHaveFile && (parts.file || (await batch.get("invitations", parts.groupId)))) return "invitation";
-    const isUninvited = !held && !parts.welcome && !parts.file && !this.#searched.has(parts.groupId);
-    if (isUninvited && this.#session.hasMissed?.()) return "kept invitation";
+    const isUninvited = !held && !parts.welcome && !parts.file && !met.includes("kept invitation");
+    if (isUninvited && mayNeedKept(message, this.#session.missedAt?.())) return "kept invitation";
     if (!chain && !met.includes("chain")) return "chain";
     /** @type {Change[]} */
     const changes = [];

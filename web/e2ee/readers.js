@@ -266,6 +266,8 @@ export class Readers {
     if (size === "large" && !(await mayBeLarge())) return open(NOT_CHOSEN);
     // Clear text would break the promise that a writer reads nothing.
     if (writers.size || (!isDirect && isWriter(chains.get(me)))) audience.isEncrypted = true;
+    // A node that calls an account deleted must not cause clear text.
+    if (keyless.length && keyless.every((user) => chains.get(user)?.isEnded)) audience.isEncrypted = true;
     const isActive = chains.has(me) && this.#device.isIn(chains.get(me));
     if (keyless.length)
       return { ...open(withoutKeys(keyless)), isForSome: isActive && (hasOthers || audience.isEncrypted), keyless };

@@ -60,6 +60,8 @@ export { createCode } from "./recovery/spare-code.js";
 
 /** Age from which the keys of a conversation are loaded again when it is opened, in milliseconds. */
 const OPENED = 60_000;
+/** Kind of the message with the key of a call. */
+const CALL_KEY = ".call";
 /** Time in which several changes are shown together. */
 const SHOW_AFTER = 100;
 
@@ -129,7 +131,7 @@ class Session {
       asked: () => this.earlier.schedule(),
       joined: () => this.watch.schedule(),
       heard: (id) => this.earlier.heard(id),
-      hasMissed: () => !!holesOf(chat.data).missed,
+      missedAt: () => holesOf(chat.data).missed?.at,
       isLive: () => chat.link.value.state === "live",
     });
     this.proofs = new LinkProofs(this.device, this.vault, this.directory);
@@ -140,12 +142,24 @@ class Session {
     /** @type {ReaderWatch} */
     this.watch = new ReaderWatch({ chat, device: this.device, vault, directory, readers, memberships });
     const post = this.earlier.post.bind(this.earlier);
+    const ended = () => this.earlier.resume();
     /** @type {Backup} */
-    this.backup = new Backup({ chat, device: this.device, vault, directory, conversations, spares, settings, post });
+    this.backup = new Backup({
+      chat,
+      device: this.device,
+      vault,
+      directory,
+      conversations,
+      spares,
+      settings,
+      post,
+      ended,
+    });
   }
 
   /** The chat has received all events. */
   connected() {
+    this.inbound.kept.forget();
     this.spares.connected();
     this.watch.connected();
     this.directory.endRemovedKeys().catch((error) => {
@@ -399,6 +413,8 @@ class Encryption {
     // An unreadable message counts, too: a new device or member must not answer it with clear text.
     await conversations.add(message.conv);
     const content = await inbound.open(message).catch((error) => earlier.recover(message, error));
+    // These kinds give access to something, and cannot show a mark.
+    if (content?.formerKeys && [SETTING, CALL_KEY, ...ENCRYPTED_ONLY].includes(content.kind)) return;
     if (content?.kind === BACKUP) return void (await backup.receive(message, content.body));
     if (content?.kind === SETTING) return earlier.history.openSetting(message, content.body);
     if (content?.kind !== ANSWER) return content && openedFields(message, content, clusterTime(this.#chat));
@@ -613,7 +629,7 @@ class Encryption {
     const stored = messagesOf(this.#chat).summaries.map(({ last }) => last?.mid ?? "");
     const withheld = resend ? {} : { withheldUpTo: [await newestMid(vault), ...stored].sort().at(-1) };
     await directory.change(user, ({ isEnded }) => ({
-      compared: on && !isEnded,
+      ...(!isEnded && { compared: on }),
       isNew: false,
       isHeld: false,
       ...withheld,

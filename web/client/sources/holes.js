@@ -13,13 +13,13 @@ import { readRanges, without } from "../model/ranges.js";
 /** @import { Change, Data } from "../storage/data.js" */
 /** @import { Host } from "./host.js" */
 /** `isStart`: the device has begun after it, and so has missed no event. @typedef {{ after: number, upTo: number, era: number, isStart?: boolean }} Hole */
-/** `open`: holes that have no gaps yet. `missed`: the last one that is no start. @typedef {{ open: Hole[], missed?: Hole }} Holes */
+/** `open`: holes that have no gaps yet. `missed`: the last one that is no start, with its time. @typedef {{ open: Hole[], missed?: Hole & { at: number } }} Holes */
 /**
  * Statement of a device that it has all messages of the log `epoch` in `range`, except those in `lacking`.
  *
  * @typedef {{ epoch: string, range: Range, lacking: Record<string, Range[]> }} Coverage
  */
-/** @typedef {Pick<MessageStore, "summaries" | "ingest">} Messages */
+/** @typedef {Pick<MessageStore, "summaries" | "completeFrom" | "ingest">} Messages */
 
 /** Key in the table `self`. */
 const HOLES = "holes";
@@ -30,13 +30,15 @@ export const holesOf = ({ tables }) => tables.self.get(HOLES) ?? { open: [] };
 /** Whether a change stores the last gaps of new holes. @param {Change} change */
 export const isNewGap = ({ table, key, row }) => table === "self" && key === HOLES && !row?.open.length;
 
-/** Returns the changes that store a hole. @param {Pick<Data, "tables">} data @param {Hole} hole @returns {Change[]} */
-export function holeChanges(data, hole) {
+/** Returns the changes that store a hole. @param {Pick<Data, "tables">} data @param {Hole} hole @param {number} [at] Time of the cluster. @returns {Change[]} */
+export function holeChanges(data, hole, at = Date.now()) {
   if (hole.upTo <= hole.after) return [];
   const { open, missed } = holesOf(data);
   // A login can repeat a hole, as long as no later position is stored.
   const others = open.filter(({ after, era }) => after !== hole.after || era !== hole.era);
-  return [{ table: "self", key: HOLES, row: { open: [...others, hole], missed: hole.isStart ? missed : hole } }];
+  return [
+    { table: "self", key: HOLES, row: { open: [...others, hole], missed: hole.isStart ? missed : { ...hole, at } } },
+  ];
 }
 
 /** Gives the conversations their gaps. Rejects if the nodes cannot be reached. @param {Host} host @param {AbortSignal} signal */
@@ -78,10 +80,16 @@ async function gapsIn(host, { after, upTo, isStart }) {
  *
  * @param {Messages} messages @param {Data} data @param {number} [after] Start of the part that matters. @returns {Coverage | undefined}
  */
-export function coverageOf({ summaries }, data, after = 0) {
+export function coverageOf(messages, data, after = 0) {
   const { position, era } = data;
   if (!position || holesOf(data).open.length) return;
-  const lacking = summaries.map((summary) => [summary.conv, without(lackingOf(summary, era), [[0, after]])]);
+  const lacking = messages.summaries.map((summary) => {
+    const { conv, countedBefore } = summary;
+    const from = Math.min(messages.completeFrom(conv), position.n);
+    // 0.5.0 has stored only where the history that it had not loaded ends.
+    const unloaded = summary.unloaded ?? (countedBefore === undefined ? [] : readRanges([[0, from - 1]]));
+    return [conv, without(lackingOf({ ...summary, unloaded }, era), [[0, after]])];
+  });
   return {
     epoch: position.epoch,
     range: [after, position.n],

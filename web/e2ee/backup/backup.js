@@ -26,11 +26,11 @@ import { Sync } from "./sync.js";
 /** @import { Vault } from "../vault.js" */
 /** @import { Options } from "./sync.js" */
 /**
- * Other parts of the encryption. `post` encrypts and sends a message.
+ * Other parts of the encryption. `post` encrypts and sends a message. `ended` is called after each run.
  *
  * @typedef {{ chat: ChatPort, device: OwnDevice, vault: Vault, directory: Directory, conversations: EncryptedConversations,
  *   spares: { records(): Promise<SpareRecord[]> }, settings?: SealOptions["settings"],
- *   post: (conv: Conv, content: Content) => Promise<void> }} Parts
+ *   post: (conv: Conv, content: Content) => Promise<void>, ended: () => void }} Parts
  */
 
 /** Time from a change to its write, unless the page is hidden before. All times are in milliseconds. */
@@ -87,6 +87,8 @@ export class Backup {
   /** Whether a run waits for its turn. It covers all changes until then. */
   #isQueued = false;
   #failures = 0;
+  /** Number of times that this page may have missed erasures, beginning with its start, and that number before the last run. */
+  #absences = { seen: 1, read: 0 };
   #subscriptions;
 
   /** @param {Parts} parts */
@@ -142,7 +144,7 @@ export class Backup {
   /** Whether the backup still brings messages, or these wait for the erasures in the nodes' history. */
   async isRestoring() {
     const { shown, isHistoryDue } = await this.#status.read();
-    return shown.state === "loading" || !!isHistoryDue;
+    return this.#absences.read < this.#absences.seen || shown.state === "loading" || !!isHistoryDue;
   }
 
   /** Shows the stored state. A changed device chain can need another head. */
@@ -169,6 +171,7 @@ export class Backup {
     for (const change of changes) {
       const conv = changedConversation(change);
       if (conv) this.#changed?.add(conv);
+      if (isNewGap(change)) this.#absences.seen++;
       if (!this.#failures) this.#schedule(waitAfter(change, this.#parts.device.user));
     }
   }
@@ -232,9 +235,11 @@ export class Backup {
         this.#isQueued = false;
         const convs = isAutomatic ? this.#changed : undefined;
         this.#changed = new Set();
-        await this.#synchronise({ ...options, convs, coverage: presentCoverage(this.#parts) }, signal).catch((error) =>
-          this.#fail(reasonFor(error), signal),
-        );
+        const { seen } = this.#absences;
+        const given = { ...options, convs, coverage: presentCoverage(this.#parts) };
+        const failure = await this.#synchronise(given, signal).then(() => undefined, reasonFor);
+        if (failure?.reasonCode !== "backup_unreachable") this.#absences.read = seen;
+        if (failure) await this.#fail(failure, signal);
         const cleared = { progress: undefined, reasonCode: undefined, failingSince: undefined };
         // A notice would be about the replaced backup.
         await this.#status.show({ state: "saved", ...cleared, ...(options.replace && { notice: undefined }) });
@@ -246,9 +251,9 @@ export class Backup {
       this.#failures = 0;
     } finally {
       this.#schedule(this.#failures ? Math.min(RETRY_AFTER * 2 ** (this.#failures - 1), RETRY_MAX) : RUN_EVERY);
-      this.#exclusive("history", (signal) => compareWithHistory(this.#parts, this.#status, signal)).catch((error) =>
-        this.#log(error),
-      );
+      void this.#exclusive("history", (signal) => compareWithHistory(this.#parts, this.#status, signal))
+        .catch((error) => this.#log(error))
+        .then(this.#parts.ended);
     }
   }
 

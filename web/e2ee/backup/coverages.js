@@ -10,21 +10,28 @@ import { applyCoverage, coverageOf, messagesOf } from "../../client/encryption-p
 
 /** Lines of other devices. They are kept, because their segments are read once, and a gap can be stored later. */
 const TABLE = "coverages";
+/** Number of a conversation's unreadable messages that each get a gap at their own place. More of them share one. */
+const EXACT_MAX = 16;
 
 /** Returns the present coverage of this device. @param {Parts} parts */
 export const presentCoverage = ({ chat }) => coverageOf(messagesOf(chat), chat.data);
 
 /** Returns the line for the coverage of this device. A backup has no unreadable messages. @param {Parts} parts @param {Coverage} coverage @returns {Promise<Line>} */
 export async function coverageLine({ chat, device, vault }, coverage) {
-  /** Ids of the oldest and the newest unreadable message. @type {Map<Conv, string[]>} */
-  const ends = new Map();
+  /** Ids of the unreadable messages, oldest first. @type {Map<Conv, string[]>} */
+  const unreadable = new Map();
   for (const { conv, mid, target } of /** @type {Wanted[]} */ (await vault.all("wanted")))
-    if (!target) ends.set(conv, [ends.get(conv)?.[0] ?? mid, mid]);
+    if (!target) (unreadable.get(conv) ?? unreadable.set(conv, []).get(conv))?.push(mid);
   const lacking = { ...coverage.lacking };
-  for (const [conv, mids] of ends) {
-    const rows = await Promise.all(mids.map((mid) => messagesOf(chat).find(conv, mid)));
+  for (const [conv, mids] of unreadable) {
+    const isExact = mids.length <= EXACT_MAX;
+    const read = isExact ? mids : [mids[0], mids[mids.length - 1]];
+    const rows = await Promise.all(read.map((mid) => messagesOf(chat).find(conv, mid)));
     const numbers = rows.flatMap((row) => (row?.n && (row.era ?? 0) === chat.data.era ? row.n : []));
-    if (numbers.length) lacking[conv] = [...(lacking[conv] ?? []), [Math.min(...numbers) - 1, Math.max(...numbers)]];
+    if (!numbers.length) continue;
+    /** @type {[number, number][]} */
+    const ranges = isExact ? numbers.map((n) => [n - 1, n]) : [[Math.min(...numbers) - 1, Math.max(...numbers)]];
+    lacking[conv] = [...(lacking[conv] ?? []), ...ranges];
   }
   return { coverage: device.device, ...coverage, lacking };
 }

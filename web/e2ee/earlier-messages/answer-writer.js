@@ -13,7 +13,6 @@ import { audienceEntries, contactEntries, coverageEntry, readableWithExtras } fr
 import {
   AGAIN,
   EARLIER,
-  PARTS,
   isFor,
   isRecent,
   isRecordedFor,
@@ -250,8 +249,10 @@ export class AnswerWriter {
     });
     if (file) return this.#post(conv, { kind: EARLIER, body: JSON.stringify({ file }) });
     // This cluster stores no files, or none of this size.
-    const bodies = shortAnswers(await new Blob(pages).text());
-    if (last && bodies.length < PARTS) bodies.push(...shortAnswers(last));
+    const text = await new Blob(pages).text();
+    const bodies = shortAnswers(text);
+    const count = bodies.reduce((sum, body) => sum + JSON.parse(body).messages.length, 0);
+    if (last && count === text.split("\n").length - 1) bodies.push(...shortAnswers(last));
     for (const body of bodies) await this.#post(conv, { kind: EARLIER, body });
   }
 }

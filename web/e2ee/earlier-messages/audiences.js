@@ -25,9 +25,9 @@ const ID_LENGTH = 32;
 /** @param {Pick<Devices, "chain">} devices */
 const chainIdOf = async ({ chain }) => (await hashOf(chain[0])).slice(0, ID_LENGTH);
 
-/** Whether a record names the present chain of a reader. @param {string} recorded @param {Devices} [chain] */
+/** Whether a record names the present chain of a reader. A fork can be that of a removed device. @param {string} recorded @param {Devices} [chain] */
 export const isRecordedChain = async (recorded, chain) =>
-  !!chain && (chain.all.has(recorded) || recorded === (await chainIdOf(chain)));
+  !!chain && !chain.isFork && (chain.all.has(recorded) || recorded === (await chainIdOf(chain)));
 
 /** Returns all records of a device. @param {Vault} vault @returns {Promise<AudienceRecord[]>} */
 export const allAudiences = (vault) => vault.all(TABLE);

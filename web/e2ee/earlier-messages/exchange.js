@@ -15,7 +15,7 @@ import { countDevices } from "../public-account.js";
 import { canBeSender, KEEP_FOR } from "../streams.js";
 import { AnswerReader } from "./answer-reader.js";
 import { AnswerWriter } from "./answer-writer.js";
-import { coverageId } from "./extras.js";
+import { coverageId, isRecordId } from "./extras.js";
 import { Memberships } from "./memberships.js";
 import {
   EARLIER,
@@ -92,6 +92,7 @@ export class EarlierMessages {
   #timer;
   #dueAt = Infinity;
   #isWorking = false;
+  #hasDeferred = false;
 
   /**
    * @param {ChatPort} chat @param {OwnDevice} device @param {Vault} vault @param {Directory} directory @param {Outbound} outbound
@@ -145,6 +146,12 @@ export class EarlierMessages {
     const isBack = user === this.#device.user && (this.#heard.get(id) ?? 0) < Date.now() - HOUR;
     for (const name of [user, id]) this.#heard.set(name, Date.now());
     if (this.#awaited.delete(user) || isBack) this.schedule(COLLECT);
+  }
+
+  /** The backup has been read, so that questions which have waited for it can get their answers. */
+  resume() {
+    if (this.#hasDeferred) this.schedule();
+    this.#hasDeferred = false;
   }
 
   /** Plans a run that handles questions and answers, and asks for missing messages. @param {number} [wait] */
@@ -223,7 +230,9 @@ export class EarlierMessages {
     const hasHole = holesOf(this.#chat.data).open.length > 0;
     // The coverage of an answer to the own user needs the gaps.
     if (hasHole && question.from === this.#device.user) return Infinity;
-    const isBehind = hasHole || !!(await this.transfer.awaited()) || (await this.#isRestoring());
+    // The backup can finish during the answer.
+    this.#hasDeferred = true;
+    const isBehind = hasHole || (await this.transfer.isBehind()) || (await this.#isRestoring());
     return this.#answerWriter.answer(question, isBehind);
   }
 
@@ -249,17 +258,20 @@ export class EarlierMessages {
     if (isAwaited) await this.transfer.store({ ...question, state: "loading" });
     const isNew = question && !question.isReturn && question.at > Date.now() - KEEP_FOR;
     let count = 0;
-    let isWhole = false;
+    let [isWhole, hasRecords] = [false, false];
     let shownAt = performance.now();
     for await (const mids of this.#answerReader.accept(answer, { wantsAll: isAwaited, isNew })) {
       if (from === me) await this.#answerWriter.answered(me, mids);
       count += mids.length;
       isWhole ||= mids.includes(coverageId(device));
+      hasRecords ||= mids.some(isRecordId);
       if (!isAwaited || performance.now() < shownAt + COUNT_EVERY) continue;
       shownAt = performance.now();
       await this.transfer.store({ ...question, state: "loading", count });
     }
     if (!question || !(isAwaited || isWhole)) return;
+    // An answer about single messages has no erasures.
+    if (question.isReturn && !hasRecords) return this.transfer.store({ ...question, state: "asked" });
     await this.#answerReader
       .complete()
       .catch((error) => console.warn("rookery: cannot load all older messages:", error));

@@ -64,6 +64,9 @@ export const audienceEntries = async (vault) =>
     extra: { audience },
   }));
 
+/** Whether an entry is about no message. Only an answer with all messages has such entries. @param {string} mid */
+export const isRecordId = (mid) => mid[0] === "~";
+
 export const coverageId = (/** @type {string} */ device) => `~coverage ${device}`;
 
 /** @param {string} device @param {Coverage} coverage @returns {Earlier} */

@@ -39,7 +39,7 @@ export const EARLIER_FOR = 90 * 86_400_000;
 /** Number of messages in a question. */
 export const IDS = 100;
 /** Number of messages for an answer without a file. */
-export const PARTS = 20;
+const PARTS = 20;
 export const HOUR = 3_600_000;
 /** Pauses after the first questions for one message, in milliseconds. */
 const ASK_AGAIN = [60_000, 600_000, HOUR];

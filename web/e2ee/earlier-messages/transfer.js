@@ -72,6 +72,18 @@ export class Transfer {
     return isOpen && countDevices(await this.#directory.known(this.#device.user)) > 1 ? question : undefined;
   }
 
+  /** Whether another device of the user may still tell of messages and erasures that this one has missed. */
+  async isBehind() {
+    const hole = this.#lastHole();
+    const isUnasked = !!hole && hole !== (await this.question())?.hole;
+    return isUnasked ? countDevices(await this.#directory.known(this.#device.user)) > 1 : !!(await this.awaited());
+  }
+
+  #lastHole() {
+    const { missed } = holesOf(this.#chat.data);
+    return missed && `${missed.era} ${missed.upTo}`;
+  }
+
   /**
    * Asks after the approval of this device, and after each hole in its log. Returns the time of the next look.
    *
@@ -85,7 +97,7 @@ export class Transfer {
     const [own, question] = await Promise.all([this.#directory.known(user), this.question()]);
     if (!own || countDevices(own) < 2) return Infinity;
     const signers = own.chain.map(readEntry).find(({ key }) => key === keys.publicKey)?.signatures;
-    const hole = missed && `${missed.era} ${missed.upTo}`;
+    const hole = this.#lastHole();
     /** @type {Question} */
     const next = { key: keys.publicKey, state: "asked", at: Date.now(), hole };
     if (!question && signers?.length === 2) {

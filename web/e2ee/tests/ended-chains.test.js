@@ -2,7 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createKeys, nextEntry, sign } from "../device-chain.js";
+import { createKeys, devicesOf, nextEntry, sign } from "../device-chain.js";
+import { accept } from "../device-directory.js";
+import { isRecordedChain } from "../earlier-messages/audiences.js";
 import { endedChainOf, withEnd, withServed } from "../ended-chains.js";
 
 /** Returns a chain of one device that follows another chain, and that device. */
@@ -45,6 +47,23 @@ test("a known chain counts without a link, and so does its continuation", async 
   const row = withEnd(rowOf(next), rowOf(known), 7);
   assert.deepEqual([endOf(row, known), endOf(row, longer)], [7, undefined]);
   assert.equal(endOf(await withServed(row, [longer.chain]), longer), 7);
+});
+
+test("the predecessor of a known chain does not count again after a further start", async () => {
+  const stolen = await begin();
+  const known = await begin(stolen.chain);
+  const row = await withServed(withEnd(rowOf(await begin(known.chain)), rowOf(known), 7), [stolen.chain, known.chain]);
+  assert.deepEqual([endOf(row, stolen), endOf(row, known)], [undefined, 7]);
+});
+
+test("a fork is not the recorded chain, also after another chain in between", async () => {
+  const first = await begin();
+  const [real, fork] = [await extend(first), await extend(first)];
+  const isRecorded = async (row) =>
+    isRecordedChain(first.device.key, { ...row, ...(await devicesOf("bob", row.chain)) });
+  assert.ok(await isRecorded(accept(rowOf(first), "bob", real.chain, 0)));
+  for (const known of [rowOf(real), accept(rowOf(real), "bob", (await begin()).chain, 0)])
+    assert.ok(!(await isRecorded(accept(known, "bob", fork.chain, 0))));
 });
 
 test("no key comes back after its end", async () => {
