@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rookery_client::http::Failed;
 use rookery_client::{Acks, Client, Credential, Event, Options, Why};
-use rookery_client_encryption::{Encryption, Notice, ReaderWarning, StoreError};
+use rookery_client_encryption::{Encryption, Gap, Notice, ReaderWarning, StoreError};
 use tokio::sync::mpsc::Receiver;
 
 use crate::bot::{Bot, BotSession, Status};
@@ -167,6 +167,7 @@ async fn receive(
 ) -> Result<Infallible, End> {
     let (mut inbound, mut batch) = (Inbound::new(bot, session), Vec::new());
     let mut next_warning = std::pin::pin!(session.encryption.next_warning());
+    let mut next_gap = std::pin::pin!(session.encryption.next_gap());
     loop {
         tokio::select! {
             count = events.recv_many(&mut batch, BATCH) => if count == 0 { return Err(End::Closed) },
@@ -175,6 +176,10 @@ async fn receive(
                 let ReaderWarning { conv, unannounced, with_other_keys, .. } = warning;
                 tracing::warn!(conv, ?unannounced, ?with_other_keys, "unexpected readers");
                 next_warning.set(session.encryption.next_warning());
+            }
+            Some(Gap { conversations, is_complete, .. }) = &mut next_gap => {
+                tracing::warn!(?conversations, is_complete, "messages missed: they have expired");
+                next_gap.set(session.encryption.next_gap());
             }
         }
         let mut newest = None;

@@ -19,7 +19,8 @@
 //!    and stores its keys before it acknowledges the message. It reports members of the group whom no
 //!    event or chain explains.
 //! 5. **Earlier messages.** A device asks for a message that it cannot decrypt. Another device of its
-//!    user, or the sender, sends the content again in a current group.
+//!    user, or the sender, sends the content again in a current group. The sender's devices answer
+//!    only the readers that were recorded with the encryption.
 //! 6. **Recovery.** A *spare key* in the chain comes from a code, and approves a new device. It also
 //!    opens the backup, to which all devices add their messages and the keys of their contacts.
 //!

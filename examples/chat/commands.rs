@@ -1,18 +1,23 @@
 //! Chat commands: parses lines that begin with a slash, and executes them.
 
+use std::ops::RangeInclusive;
+
 use rookery_client::{
     Client, Device, Group, GroupRefused, Listed, Posters, Profile, Progress, Role, Update,
 };
 use rookery_client_encryption::Encryption;
 use tokio::sync::mpsc;
 
-use super::conversation::conversation_of;
+use super::conversation::{conversation_of, exceptions};
 use super::deleted_messages::erase;
 use super::encryption;
 use super::files::TransferEnd;
 use super::help::HELP;
 use super::history::Page;
 use super::{Chat, Moment, large_groups, one_line, recovery};
+
+/// Progress of a member, with the ranges of `seq` that the member never got.
+type MemberProgress = (Progress, Vec<RangeInclusive<u64>>);
 
 /// Parsed input line.
 pub(super) enum InputLine {
@@ -65,7 +70,7 @@ pub(super) enum Outcome {
         shown: bool,
     },
     /// Members, their progress, and the users with keys.
-    Who(Group, Vec<Progress>, Vec<String>),
+    Who(Group, Vec<MemberProgress>, Vec<String>),
     /// Text to show.
     Output(String),
     Transferred(TransferEnd),
@@ -365,7 +370,8 @@ async fn in_group(
     match command {
         Command::Who => {
             let conv = format!("g:{group}");
-            let (info, progress) = tokio::try_join!(client.group(group), client.receipts(&conv))?;
+            let (info, progress) =
+                tokio::try_join!(client.group(group), client.receipts_with_expired(&conv))?;
             let readers = encryption.map(|it| it.readers(&conv)).unwrap_or_default();
             return Ok(Outcome::Who(info, progress, readers));
         }
@@ -475,13 +481,14 @@ fn borrow(names: &[String]) -> Vec<&str> {
     names.iter().map(String::as_str).collect()
 }
 
-fn who(group: &Group, progress: &[Progress], readers: &[String]) -> Vec<String> {
+fn who(group: &Group, progress: &[MemberProgress], readers: &[String]) -> Vec<String> {
     let mut lines = vec![format!("“{}”, {} members:", one_line(&group.title), group.members.len())];
     for member in &group.members {
         let admin = if member.role == Role::Admin { ", admin" } else { "" };
-        let far = progress.iter().find(|far| far.user == member.user);
-        let far =
-            far.map(|far| format!(": received up to {}, read up to {}", far.delivered, far.read));
+        let far = progress.iter().find(|(far, _)| far.user == member.user);
+        let far = far.map(|(Progress { delivered, read, .. }, expired)| {
+            format!(": received up to {delivered}, read up to {read}{}", exceptions(expired))
+        });
         let name = member.name.as_deref().map(|name| format!(" ({})", one_line(name)));
         let (user, name) = (&member.user, name.unwrap_or_default());
         lines.push(format!("{user}{name}{admin}{}", far.unwrap_or_default()));

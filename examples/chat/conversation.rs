@@ -1,6 +1,7 @@
 //! Conversation: messages with a user or a group, and their delivery state.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use rookery_client::said::conversation_id;
 use rookery_client::{Accepted, Change, Fault, Marks, News, Posters, Role};
@@ -38,6 +39,8 @@ pub(super) struct Conversation {
     pub(super) title: Option<String>,
     pub(super) items: Vec<Item>,
     pub(super) marks: Marks,
+    /// Ranges of `seq` that a recipient never got, although `marks` pass them.
+    pub(super) expired: Vec<RangeInclusive<u64>>,
     /// Protection of the next message, if known.
     pub(super) next: Option<Next>,
     pub(super) online: Option<bool>,
@@ -75,6 +78,16 @@ pub(super) fn conversation_of(name: &str) -> String {
     if id.contains(':') { id } else { format!("u:{id}") }
 }
 
+/// Returns the end of a line about check marks, which names the expired messages.
+pub(super) fn exceptions(expired: &[RangeInclusive<u64>]) -> String {
+    let named = expired.iter().map(|range| match (range.start(), range.end()) {
+        (from, to) if from == to => from.to_string(),
+        (from, to) => format!("{from} to {to}"),
+    });
+    let named = named.collect::<Vec<_>>().join(", ");
+    if named.is_empty() { named } else { format!(" (expired: {named})") }
+}
+
 impl Conversation {
     pub(super) fn new(conv: &str) -> Self {
         Self {
@@ -82,6 +95,7 @@ impl Conversation {
             title: None,
             items: Vec::new(),
             marks: Marks::default(),
+            expired: Vec::new(),
             next: None,
             online: None,
             last_seen: None,
@@ -162,13 +176,19 @@ impl Conversation {
 
     pub(super) fn ticked(&mut self, marks: Marks) -> Option<String> {
         let old = std::mem::replace(&mut self.marks, marks);
+        let except = exceptions(&self.expired);
         let all = if self.group().is_some() { " by all" } else { "" };
         if marks.read > old.read {
-            return Some(format!("✓✓ read{all} up to {}", marks.read));
+            return Some(format!("✓✓ read{all} up to {}{except}", marks.read));
         }
         let all = if self.group().is_some() { " to all" } else { "" };
         let delivered = marks.delivered > old.delivered;
-        delivered.then(|| format!("✓✓ delivered{all} up to {}", marks.delivered))
+        delivered.then(|| format!("✓✓ delivered{all} up to {}{except}", marks.delivered))
+    }
+
+    /// Returns whether a recipient never got an own message.
+    pub(super) fn has_expired(&self, seq: u64) -> bool {
+        self.expired.iter().any(|range| range.contains(&seq))
     }
 
     /// Applies a change of the group. Returns a line about it.

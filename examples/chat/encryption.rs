@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::Context;
 use rookery_client::media::{Attachment, KIND};
 use rookery_client::{Accepted, Client, Event, Fault, http};
-use rookery_client_encryption::ReaderWarning;
 use rookery_client_encryption::{Approval, Encryption, Next, Notice, Protection, Readable};
+use rookery_client_encryption::{Gap, ReaderWarning};
 use tokio::sync::mpsc;
 
 use super::conversation::Item;
@@ -18,10 +18,14 @@ use super::{Arguments, Chat, Moment, one_line};
 /// Longest time for which the result of a message waits for the report about its protection.
 const REPORT_WAIT: Duration = Duration::from_secs(1);
 
+/// Mark of a message from an ended device chain.
+const FORMER_KEYS: &str = "(former keys)";
+
 /// Event about keys.
 pub(super) enum EncryptionEvent {
     Notice(Notice),
     Warning(ReaderWarning),
+    Gap(Gap),
     /// Text about the backup or a spare key.
     Note(String),
     /// Protection of the next message in a conversation.
@@ -45,6 +49,7 @@ pub(super) fn start(
     let (encryption, mut notices) = Encryption::start(client, &path, user, device)?;
     tokio::spawn(super::recovery::watch(encryption.clone(), moments.clone()));
     tokio::spawn(report_warnings(encryption.clone(), moments.clone()));
+    tokio::spawn(report_gaps(encryption.clone(), moments.clone()));
     let moments = moments.clone();
     tokio::spawn(async move {
         while let Some(notice) = notices.recv().await {
@@ -59,6 +64,14 @@ pub(super) fn start(
 async fn report_warnings(encryption: Encryption, moments: mpsc::Sender<Moment>) {
     while let Some(warning) = encryption.next_warning().await {
         if moments.send(Moment::Keys(EncryptionEvent::Warning(warning))).await.is_err() {
+            return;
+        }
+    }
+}
+
+async fn report_gaps(encryption: Encryption, moments: mpsc::Sender<Moment>) {
+    while let Some(gap) = encryption.next_gap().await {
+        if moments.send(Moment::Keys(EncryptionEvent::Gap(gap))).await.is_err() {
             return;
         }
     }
@@ -116,6 +129,7 @@ pub(super) async fn listen(
 /// Decrypts the message of an event. `None` if there is nothing to show.
 async fn opened(encryption: &Encryption, event: Event) -> Option<Event> {
     let (mut event, protection) = encryption.open(event).await?;
+    let has_former_keys = matches!(&event, Event::Message { message, .. } if encryption.has_former_keys(&message.mid));
     let (kind, body) = match &mut event {
         Event::Message { message, .. } => (&mut message.kind, &mut message.body),
         Event::Sent { sent, .. } => match (&mut sent.kind, &mut sent.body) {
@@ -127,6 +141,9 @@ async fn opened(encryption: &Encryption, event: Event) -> Option<Event> {
     match protection {
         // Only the web chat shares the history of a group.
         _ if kind == ".history" || kind == ".shared" => return None,
+        Protection::Encrypted if has_former_keys && !kind.starts_with('.') => {
+            *body = with_mark(FORMER_KEYS, kind, body);
+        }
         Protection::Encrypted | Protection::None => {}
         // Notes between the devices of a user are never encrypted.
         Protection::Missing if kind == ".state" => {}
@@ -140,15 +157,19 @@ async fn opened(encryption: &Encryption, event: Event) -> Option<Event> {
     Some(event)
 }
 
-/// Returns the body of an unencrypted message with a mark. A file has the mark in its caption.
+/// Returns the body of an unencrypted message with a mark.
 pub(super) fn marked(kind: &str, body: &str) -> String {
-    const MARK: &str = "(not encrypted)";
+    with_mark("(not encrypted)", kind, body)
+}
+
+/// Returns a body with a mark. A file has the mark in its caption.
+fn with_mark(mark: &str, kind: &str, body: &str) -> String {
     match Attachment::parse(body) {
         Ok(mut file) if kind == KIND => {
-            file.text = Some(file.text.map_or(MARK.to_owned(), |text| format!("{MARK} {text}")));
+            file.text = Some(file.text.map_or(mark.to_owned(), |text| format!("{mark} {text}")));
             file.body()
         }
-        _ => format!("{MARK} {body}"),
+        _ => format!("{mark} {body}"),
     }
 }
 
@@ -212,6 +233,7 @@ impl Chat {
             EncryptionEvent::Warning(warning) => {
                 return Some(self.of(&warning.conv).note(warning_text(&warning)));
             }
+            EncryptionEvent::Gap(gap) => return Some(self.show_gap(&gap)),
             EncryptionEvent::Note(text) => return Some(self.conversation.note(text)),
             EncryptionEvent::Notice(Notice::Readable(messages)) => {
                 let lines = messages.into_iter().filter_map(|message| self.readable(message));
@@ -250,9 +272,29 @@ impl Chat {
         Some(self.conversation.note(text))
     }
 
+    /// Shows a gap in each of its conversations. Returns the line to print in pipe mode.
+    fn show_gap(&mut self, Gap { conversations, is_complete, .. }: &Gap) -> String {
+        const CAUSE: &str = "this device was away for too long";
+        let mut names = Vec::new();
+        for conv in conversations {
+            names.push(one_line(self.of(conv).name()));
+            if *conv != self.conversation.conv {
+                let line = self.of(conv).note(format!("messages are missing: {CAUSE}"));
+                self.of(conv).miss(line);
+            }
+        }
+        let names = names.join(", ");
+        self.conversation.note(match is_complete {
+            true => format!("messages are missing in {names}: {CAUSE}"),
+            false => format!("messages can be missing in all conversations: {CAUSE}"),
+        })
+    }
+
     /// Replaces the text of a message that was unreadable. Returns the line to print in pipe mode.
     fn readable(&mut self, message: Readable) -> Option<String> {
         let Readable { mid, conv, from, kind, body } = message;
+        let has_former_keys = self.encryption.as_ref().is_some_and(|it| it.has_former_keys(&mid));
+        let body = if has_former_keys { with_mark(FORMER_KEYS, &kind, &body) } else { body };
         let conversation = self.of(&conv);
         let index = *conversation.mids.get(&mid)?;
         let text = conversation.text_at(index, &kind, &body);

@@ -246,6 +246,16 @@ impl Chat {
         }
     }
 
+    /// Takes the expired messages of a conversation before its check marks.
+    fn follow_expiry(&mut self, event: &Event, client: &Client) {
+        let conv = match event {
+            Event::Receipt { receipt, .. } => &receipt.conv,
+            Event::Expired { expired, .. } => &expired.conv,
+            _ => return,
+        };
+        self.of(conv).expired = client.expired(conv);
+    }
+
     /// Handles an event. Returns the line to print in pipe mode.
     fn heard(&mut self, event: Event) -> Option<String> {
         if self.follow_deletions(&event) || self.is_repeated(&event) {

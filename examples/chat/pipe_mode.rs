@@ -57,6 +57,7 @@ pub(super) async fn run(
             Moment::Heard(event) => {
                 input.try_again(&event, &chat)?;
                 chat.renew(&event, client, moments);
+                chat.follow_expiry(&event, client);
                 print(chat.heard(event))?;
                 chat.shown(chat.conversation.newest_theirs(), client);
             }
@@ -115,6 +116,7 @@ async fn linger(
             () = &mut until => return Ok(()),
             moment = inbox.recv() => match moment {
                 Some(Moment::Heard(event)) => {
+                    chat.follow_expiry(&event, client);
                     print(chat.heard(event))?;
                     chat.shown(chat.conversation.newest_theirs(), client);
                 }

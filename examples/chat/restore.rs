@@ -45,12 +45,14 @@ impl Conversation {
         for item in &mut self.items {
             match item {
                 Item::Mine { fate: Fate::Sent(seq), .. } => {
-                    *seq = if *seq <= self.marks.read { READ } else { NOT_READ };
+                    let has_expired = self.expired.iter().any(|range| range.contains(seq));
+                    *seq = if *seq <= self.marks.read && !has_expired { READ } else { NOT_READ };
                 }
                 Item::Theirs { seq, .. } => *seq = READ,
                 Item::Mine { .. } | Item::Note(_) => {}
             }
         }
+        self.expired.clear();
         (self.marks, self.read, self.is_restored) = (Marks::default(), 0, true);
     }
 

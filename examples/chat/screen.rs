@@ -44,6 +44,7 @@ pub(super) async fn run(
             Some(Moment::Key(key)) if chat.key(key, client, moments) => break Ok(()),
             Some(Moment::Heard(event)) => {
                 chat.renew(&event, client, moments);
+                chat.follow_expiry(&event, client);
                 chat.heard(event);
             }
             Some(Moment::Answered(conv, index, result)) => chat.of(&conv).answered(index, result),
@@ -281,6 +282,7 @@ impl Chat {
         match fate {
             Fate::Waiting => Span::raw("… ").style(grey),
             Fate::Refused(why) => Span::raw(format!("✗ {why} ")).style(Style::new().fg(Color::Red)),
+            Fate::Sent(seq) if self.conversation.has_expired(*seq) => Span::raw("✓ ").style(grey),
             Fate::Sent(seq) if *seq <= self.conversation.marks.read => {
                 Span::raw("✓✓ ").style(Style::new().fg(Color::LightBlue))
             }

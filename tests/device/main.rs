@@ -26,6 +26,7 @@ async fn main() -> anyhow::Result<()> {
     tokio::spawn(print_events(client.clone(), encryption.clone(), events));
     tokio::spawn(print_notices(notices));
     tokio::spawn(print_warnings(encryption.clone()));
+    tokio::spawn(print_gaps(encryption.clone()));
     let (sender, mut lines) = mpsc::channel(1);
     std::thread::spawn(move || {
         std::io::stdin().lines().map_while(Result::ok).try_for_each(|it| sender.blocking_send(it))
@@ -73,8 +74,13 @@ async fn print_events(client: Client, encryption: Encryption, mut events: mpsc::
                     "mid": it.mid, "conv": it.conv, "from": it.from, "at": it.at,
                     "body": (protection == Protection::Encrypted).then_some(it.body),
                     "replyTo": it.reply_to, "ttl": it.ttl_s, "client": it.client,
+                    "formerKeys": encryption.has_former_keys(&it.mid),
                 });
                 println!("{}", json!({"message": message}));
+            }
+            Some((Event::Sent { sent: it, .. }, protection)) if it.body.is_some() => {
+                let body = it.body.filter(|_| protection == Protection::Encrypted);
+                println!("{}", json!({"message": {"mid": it.mid, "conv": it.conv, "body": body}}));
             }
             Some((Event::CaughtUp { .. }, _)) => println!("{}", json!({"live": true})),
             _ => {}
@@ -97,6 +103,12 @@ async fn print_notices(mut notices: mpsc::Receiver<Notice>) {
             }
         };
         println!("{line}");
+    }
+}
+
+async fn print_gaps(encryption: Encryption) {
+    while let Some(gap) = encryption.next_gap().await {
+        println!("{}", json!({"gap": gap.conversations}));
     }
 }
 

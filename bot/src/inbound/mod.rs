@@ -39,6 +39,8 @@ enum Step {
     Hold(Held),
     /// A held message has no result.
     Release(String),
+    /// A decrypted message must never pass.
+    Drop(String),
     Sent {
         cid: String,
         mid: String,
@@ -54,8 +56,8 @@ impl<'a> Inbound<'a> {
 
     /// Takes an event. Its result is stored by the next [`Inbound::commit`].
     pub(crate) async fn take(&mut self, event: Event) -> Stored<()> {
-        if let Event::Message { message, .. } = event {
-            return self.take_message(message).await;
+        if let Event::Message { n, message } = event {
+            return self.take_message(n, message).await;
         }
         match self.session.encryption.open(event).await {
             Some((Event::Sent { sent, .. }, _)) => {
@@ -111,19 +113,24 @@ impl<'a> Inbound<'a> {
         self.bot.change(|tables| steps.into_iter().try_for_each(|step| self.apply(tables, step)))
     }
 
-    async fn take_message(&mut self, message: Message) -> Stored<()> {
+    async fn take_message(&mut self, n: u64, message: Message) -> Stored<()> {
         let is_old = self.bot.store.with(|tables| {
             if tables.progress()?.stage == Stage::Backlog {
                 tables.change_progress(|it| it.ignored_until = it.ignored_until.max(message.at))?;
             }
             Ok(tables.is_decided(&message.mid)? || message.at <= tables.progress()?.ignored_until)
         })?;
-        if is_old { Ok(()) } else { self.open(message).await }
+        if is_old { Ok(()) } else { self.open(n, message).await }
     }
 
-    async fn open(&mut self, message: Message) -> Stored<()> {
+    async fn open(&mut self, n: u64, message: Message) -> Stored<()> {
         let (encryption, sealed) = (&self.session.encryption, Arrival::from(message.clone()));
-        let step = match encryption.open(Event::Message { n: 0, message }).await {
+        let step = match encryption.open(Event::Message { n, message }).await {
+            // The person may have started over because somebody has stolen these keys.
+            Some((_, Protection::Encrypted)) if encryption.has_former_keys(&sealed.mid) => {
+                tracing::warn!(user = sealed.from, "message ignored: its keys have ended since");
+                Step::Drop(sealed.mid)
+            }
             Some((Event::Message { message, .. }, Protection::Encrypted))
                 if messages::KINDS.contains(&message.kind.as_str()) =>
             {
@@ -144,6 +151,9 @@ impl<'a> Inbound<'a> {
                 );
                 Step::Release(sealed.mid)
             }
+            None if encryption.is_awaited(&sealed.mid) => {
+                Step::Hold(Held { message: sealed, reason: Reason::Unreadable })
+            }
             None => Step::Release(sealed.mid),
         };
         self.steps.push(step);
@@ -155,7 +165,7 @@ impl<'a> Inbound<'a> {
         self.commit()?;
         for Held { message, reason } in self.bot.store.with(Tables::held)? {
             if reason == Reason::Unreadable {
-                self.open(message.into()).await?;
+                self.open(0, message.into()).await?;
             }
         }
         Ok(())
@@ -196,6 +206,7 @@ impl<'a> Inbound<'a> {
             }
             Step::Hold(held) => tables.drop_message(&held.message.mid),
             Step::Release(mid) => tables.release(&mid),
+            Step::Drop(mid) => tables.drop_message(&mid),
             Step::Sent { cid, mid } => match tables.record_of_cid(&cid)? {
                 Some(record) if record.mid.is_none() => tables.finish(record.id, Ok(Some(mid))),
                 _ => Ok(()),

@@ -20,9 +20,10 @@ use tokio_tungstenite::tungstenite::{self, Message as Packet};
 use super::dial::{Credential, Dial, DialError, Socket, packet};
 use super::dial_race::{self, AfterFailure, Race, Winner};
 use super::events::Event;
+use super::expired_ranges::{ExpiredRanges, Range};
 use super::nodes::Nodes;
 use super::options::{Options, Seen};
-use super::protocol::{Accepted, Fault, Frame, Letter, Request};
+use super::protocol::{Accepted, Entry, Fault, Frame, Letter, Request};
 use super::rules::{Effect, Rules, Settings, unreadable_reply};
 use super::watchdog::{Step, Watchdog};
 use super::{clock, frames};
@@ -61,6 +62,7 @@ pub struct Connection {
     standby: Option<Race>,
     pub(super) nodes: Nodes,
     pub(super) token: Option<String>,
+    pub(super) expired: ExpiredRanges,
     unsent: VecDeque<Packet>,
     unflushed: bool,
     results: VecDeque<Happened>,
@@ -91,6 +93,7 @@ impl Connection {
             watchdog: Watchdog::default(),
             standby: None,
             token: None,
+            expired: ExpiredRanges::default(),
             unsent: VecDeque::new(),
             unflushed: false,
             results: VecDeque::new(),
@@ -275,6 +278,9 @@ impl Connection {
             && let Ok(urls) = serde_json::from_value::<Vec<String>>(d["urls"].clone())
         {
             self.nodes.replace(&urls);
+        }
+        if matches!(&event, Event::Fresh { reason, .. } if reason == "unknown_epoch") {
+            self.expired.clear();
         }
         let ephemeral = matches!(
             event,
@@ -469,6 +475,15 @@ impl Connection {
         let format = self.options.format;
         let frame = frames::decode(bytes, format)
             .unwrap_or_else(|error| frames::outline(bytes, format, &error));
+        match &frame {
+            Frame::Entry { entry: Entry::Receipt(receipt), .. } => {
+                self.expired.add(&receipt.conv, &frames::expired_in(bytes, format));
+            }
+            Frame::Entry { entry: Entry::Expired(it), .. } if it.conv.starts_with("u:") => {
+                self.expired.add(&it.conv, &[Range { from: it.seq, to: it.seq }]);
+            }
+            _ => {}
+        }
         let mut effects = std::mem::take(&mut self.effects);
         let now = self.start.elapsed();
         let chance = match &frame {

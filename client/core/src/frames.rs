@@ -17,6 +17,7 @@ use serde_json::Value;
 
 use self::fields::{Fields, Name};
 pub(super) use self::outline::outline;
+use super::expired_ranges::Range;
 use super::protocol::{Change, Entry, Fault, Frame, Letter, Reply, Request, Resume, Signal};
 
 /// Encoding of frames.
@@ -105,6 +106,20 @@ pub fn decode(bytes: &[u8], format: Format) -> Result<Frame, Unreadable> {
 /// The bytes are no successful reply with these fields.
 pub fn decode_ok<T: DeserializeOwned>(bytes: &[u8], format: Format) -> Result<T, Unreadable> {
     parse::<OkOnly<T>>(bytes, format).map(|reply| reply.ok)
+}
+
+/// Returns the field `expired` of an event `receipt`. Few receipts have it, so only those are decoded
+/// a second time.
+pub(super) fn expired_in(bytes: &[u8], format: Format) -> Vec<Range> {
+    #[derive(Deserialize)]
+    struct Expired {
+        expired: Vec<Range>,
+    }
+    const NAME: &[u8] = b"expired";
+    if !bytes.windows(NAME.len()).any(|window| window == NAME) {
+        return Vec::new();
+    }
+    parse::<DOnly<Expired>>(bytes, format).map_or(Vec::new(), |frame| frame.d.expired)
 }
 
 fn parse<'a, T: Deserialize<'a>>(bytes: &'a [u8], format: Format) -> Result<T, Unreadable> {

@@ -4,8 +4,11 @@
 //!           Repeating `group.create` with the same `cid` creates one group only.
 //! Never     cancels a request when its future is dropped. The request may still take effect.
 
+use std::ops::RangeInclusive;
+
 use serde_json::{Value, json};
 
+use super::expired_ranges::Range;
 use super::handle::{Client, parse};
 use super::protocol::{Fault, Group, GroupLink, Listed, Progress, Role, Update};
 
@@ -191,12 +194,34 @@ impl Client {
     /// # Errors
     /// The user is not a member.
     pub async fn receipts(&self, conv: &str) -> Result<Vec<Progress>, GroupRefused> {
+        let receipts = self.receipts_with_expired(conv).await?;
+        Ok(receipts.into_iter().map(|(progress, _)| progress).collect())
+    }
+
+    /// Like [`Client::receipts`], with the ranges of `seq` that each member never got.
+    ///
+    /// # Errors
+    /// The user is not a member.
+    pub async fn receipts_with_expired(
+        &self,
+        conv: &str,
+    ) -> Result<Vec<(Progress, Vec<RangeInclusive<u64>>)>, GroupRefused> {
         #[derive(serde::Deserialize)]
         struct Receipts {
-            receipts: Vec<Progress>,
+            receipts: Vec<MemberReceipt>,
+        }
+        #[derive(serde::Deserialize)]
+        struct MemberReceipt {
+            #[serde(flatten)]
+            progress: Progress,
+            #[serde(default)]
+            expired: Vec<Range>,
         }
         let receipts: Receipts = self.request_as("receipts", json!({"conv": conv})).await?;
-        Ok(receipts.receipts)
+        let split = |MemberReceipt { progress, expired }| {
+            (progress, expired.iter().map(|it| it.from..=it.to).collect())
+        };
+        Ok(receipts.receipts.into_iter().map(split).collect())
     }
 
     async fn request(&self, op: &str, d: Value) -> Result<Value, GroupRefused> {

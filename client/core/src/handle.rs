@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::future::Future;
+use std::ops::RangeInclusive;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,6 +14,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::connection::{Connection, Happened};
 use super::events::Event;
+use super::expired_ranges::ExpiredRanges;
 use super::http::Failed;
 use super::media::{self, Attachment};
 use super::nodes::SilentNodes;
@@ -48,6 +50,7 @@ pub struct Client {
     commands: mpsc::Sender<Command>,
     cids: Arc<CidGenerator>,
     silent: SilentNodes,
+    expired: ExpiredRanges,
     gate: Arc<Mutex<Option<Arc<dyn Gate>>>>,
 }
 
@@ -92,9 +95,10 @@ impl Client {
         let (commands, queue) = mpsc::channel(COMMANDS_MAX);
         let (events, for_application) = mpsc::channel(EVENTS_MAX);
         let connection = Connection::new(options);
-        let silent = connection.nodes.silent.clone();
+        let (silent, expired) = (connection.nodes.silent.clone(), connection.expired.clone());
         tokio::spawn(run(connection, queue, events));
-        (Self { commands, cids: Arc::default(), silent, gate: Arc::default() }, for_application)
+        let (cids, gate) = Default::default();
+        (Self { commands, cids, silent, expired, gate }, for_application)
     }
 
     /// Sends a text message to `u:<user>` or `g:<group>`.
@@ -154,6 +158,14 @@ impl Client {
     /// Reports that the user has read a conversation up to `seq`, if necessary after reconnecting.
     pub fn read(&self, conv: &str, seq: u64) {
         self.command(Command::Read { conv: conv.to_owned(), seq });
+    }
+
+    /// Returns the ranges of `seq` that a recipient never got, by the events since the client's start.
+    ///
+    /// Show own messages in them as only sent, although [`Event::Ticks`] passes them.
+    #[must_use]
+    pub fn expired(&self, conv: &str) -> Vec<RangeInclusive<u64>> {
+        self.expired.of(conv)
     }
 
     /// Acknowledges that the application has stored all events up to `n`.

@@ -19,7 +19,7 @@
 //! | `stream` | connections, encrypted for `https://` addresses |
 //! | `rules` | state machine that makes all decisions |
 //! | `outbox`, `request_queue` | unanswered messages and requests |
-//! | `reorder`, `watermarks` | order of events, check marks |
+//! | `reorder`, `watermarks`, `expired_ranges` | order of events, check marks |
 //! | `nodes`, `reconnect` | addresses of nodes, wait times |
 //! | `watchdog`, `dial_race` | change from a silent node to another one |
 //! | [`protocol`], [`frames`] | requests, replies and events, and their encoding |
@@ -36,6 +36,7 @@ mod deletion;
 mod dial;
 mod dial_race;
 mod events;
+mod expired_ranges;
 pub mod frames;
 mod groups;
 mod handle;

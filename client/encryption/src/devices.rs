@@ -124,7 +124,13 @@ impl EncryptionState {
     pub(super) async fn upload(&self, device: &str) -> Result<(), Fault> {
         let _turn = self.uploads.lock().await;
         let stock = self.directory.stock(device).await?;
-        let upload = self.change(|rules| rules.refill(stock.supply(), self.now()))?;
+        let upload = self.change(|rules| {
+            let mut supply = stock.supply();
+            if !rules.check_published(&stock.digests) {
+                supply.single = 0;
+            }
+            rules.refill(supply, self.now())
+        })?;
         if let Some(upload) = upload.map_err(|error| refused(&error))? {
             self.directory.upload(device, &upload, &stock).await?;
             self.change(|rules| rules.uploaded())?;

@@ -38,7 +38,18 @@ pub(super) struct Stock {
     supply: Supply,
     /// Revision of the format at their upload. `None` while the cluster cannot store it.
     format: Option<u32>,
+    /// SHA-256 of each package. Older nodes send none.
+    #[serde(default)]
+    pub(super) digests: Vec<String>,
     server_time_ms: Option<u64>,
+}
+
+/// Present device chain of a user, and the ended ones.
+#[derive(Deserialize)]
+pub(super) struct AllChains {
+    pub(super) entries: Vec<String>,
+    #[serde(default)]
+    pub(super) ended: Vec<Vec<String>>,
 }
 
 impl Stock {
@@ -104,6 +115,11 @@ impl Directory {
         }
     }
 
+    /// Returns all device chains of a user. Older nodes keep no ended ones.
+    pub(super) async fn all_chains(&self, user: &str) -> Result<AllChains, Fault> {
+        self.call(Method::GET, &format!("/v1/users/{user}/devices?ended=true"), None).await
+    }
+
     /// Returns whether the profile of a user names a bot that only writes. `None` without a profile.
     pub(super) async fn only_writes(&self, user: &str) -> Option<bool> {
         let path = format!("/v1/users/{user}/profile");
@@ -148,7 +164,7 @@ impl Directory {
 
     /// Returns the number of this device's key packages that were not given out.
     pub(super) async fn stock(&self, device: &str) -> Result<Stock, Fault> {
-        let path = format!("/v1/devices/{device}/keys?time=true");
+        let path = format!("/v1/devices/{device}/keys?time=true&digests=true");
         let stock: Stock = self.call(Method::GET, &path, None).await?;
         self.clock.set(stock.server_time_ms);
         Ok(stock)

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use rookery_client_core::Deletion;
 use rookery_client_core::Event;
-use rookery_client_core::protocol::{Change, Message, News, Sent};
-use rookery_e2ee::{BACKUP, Incoming, Opened, Rules, SavedMessage};
+use rookery_client_core::protocol::{Change, Fault, Message, News, Receipt, Sent};
+use rookery_e2ee::{BACKUP, Incoming, Opened, Rules, SavedMessage, Unreadable};
 
 use super::backup::HINT;
 use super::{Encryption, EncryptionState, Notice, Protection, REQUEST};
@@ -27,6 +27,20 @@ impl Encryption {
         }
         opened
     }
+
+    /// Returns whether a recent message comes from an ended device chain: its sender has started over
+    /// since, or has deleted the account. Mark it, because no safety number covers these keys.
+    #[must_use]
+    pub fn has_former_keys(&self, mid: &str) -> bool {
+        self.0.lock().rules().has_former_keys(mid)
+    }
+
+    /// Returns whether this device asks for a message that it cannot read. [`Notice::Readable`] reports
+    /// the answer, also for an edit, a vote or a reaction for which `open` has returned `None`.
+    #[must_use]
+    pub fn is_awaited(&self, mid: &str) -> bool {
+        self.0.lock().rules().is_awaited(mid)
+    }
 }
 
 impl EncryptionState {
@@ -36,10 +50,12 @@ impl EncryptionState {
             // A node could pass clear text off as an erased message, which is not checked.
             Event::Message { message, .. } if message.erased => {
                 message.body.clear();
+                self.record(|rules| rules.delivered(header.n));
                 Protection::None
             }
             Event::Sent { sent, .. } if sent.erased => {
                 sent.body.iter_mut().for_each(String::clear);
+                self.record(|rules| rules.delivered(header.n));
                 Protection::None
             }
             Event::Message { message, .. } => {
@@ -55,6 +71,7 @@ impl EncryptionState {
                 // reply with its id arrives.
                 let (Some(kind), Some(body)) = (&mut sent.kind, &mut sent.body) else {
                     self.record(|rules| {
+                        rules.delivered(header.n);
                         rules.accepted(&sent.cid, &sent.mid);
                         rules.placed(&sent.conv, &sent.mid);
                         rules.keep_sent(header, self.now());
@@ -91,18 +108,31 @@ impl EncryptionState {
 
     async fn follow_connection(&self, event: &Event) {
         match event {
-            Event::Connected { .. } => {
+            Event::Connected { n, .. } => {
                 self.record(Rules::disconnected);
                 // Changes of groups may have been missed.
                 self.groups.lock().unwrap_or_else(PoisonError::into_inner).clear();
                 self.connected.notify_one();
                 let epoch = self.client.position().await.map(|position| position.epoch);
+                if let Some(epoch) = &epoch {
+                    self.record(|rules| rules.delivery_starts(epoch, *n, self.now()));
+                    self.skipped.notify_one();
+                }
                 *self.epoch.lock().unwrap_or_else(PoisonError::into_inner) = epoch;
+            }
+            Event::Receipt { receipt: Receipt { by: Some(user), .. }, .. }
+                if self.lock().rules().waits_for(user) =>
+            {
+                self.record(|rules| rules.heard_from(user));
+                self.work.notify_one();
             }
             Event::Fresh { reason, .. } if reason != "unknown_epoch" => {
                 self.record(Rules::missed_events)
             }
-            Event::CaughtUp { .. } => self.record(|rules| rules.caught_up(self.now())),
+            Event::CaughtUp { n } => self.record(|rules| {
+                rules.delivered(*n);
+                rules.caught_up(self.now());
+            }),
             Event::Disconnected { .. } => self.record(Rules::disconnected),
             _ => {}
         }
@@ -202,7 +232,10 @@ impl EncryptionState {
             return None;
         }
         if kind != "mls" && kind != ".mls" {
-            self.record(|rules| rules.keep_clear_message(filled(header, kind, body), self.now()));
+            self.record(|rules| {
+                rules.delivered(header.n);
+                rules.keep_clear_message(filled(header, kind, body), self.now());
+            });
             let was_encrypted = self.lock().rules().was_encrypted(conv);
             return Some(if was_encrypted { Protection::Missing } else { Protection::None });
         }
@@ -219,55 +252,80 @@ impl EncryptionState {
         if !self.directory.clock.is_set() {
             self.read_clock().await;
         }
-        let mut received = self.now();
+        let incoming = Incoming {
+            mid,
+            conv,
+            from,
+            kind,
+            body,
+            at: Duration::from_millis(*at),
+            ttl: ttl_s.map(|seconds| Duration::from_secs(seconds.into())),
+            received: self.now(),
+        };
+        let opened = match self.find_invitation(&incoming).await {
+            Ok(()) => {
+                self.open_with_keys(incoming, |rules, it| open(rules, it, header, self.now())).await
+            }
+            Err(fault) => Err(fault),
+        };
+        match opened {
+            Ok(Ok((kind, ..))) if kind == BACKUP => {
+                self.check_own_devices(from);
+                None
+            }
+            Ok(Ok((kind, ..))) if SILENT.contains(&kind.as_str()) => {
+                self.work.notify_one();
+                None
+            }
+            // Content that another device has handed out does not prove its sender.
+            Ok(Ok((kind, _, device))) if kind == Deletion::KIND && device.is_empty() => None,
+            Ok(Ok((content_kind, content, _))) => {
+                if content_kind == Deletion::KIND {
+                    self.forget_deleted(header, &content);
+                }
+                (*kind, *body) = (content_kind, content);
+                Some(Protection::Encrypted)
+            }
+            Ok(Err(reason)) => {
+                self.work.notify_one();
+                if kind == ".mls" {
+                    return None;
+                }
+                self.backup.work.notify_one();
+                Some(Protection::Unreadable(reason.to_string()))
+            }
+            Err(fault) => Some(Protection::Unreadable(fault.message)),
+        }
+    }
+
+    /// Opens a message by a call of the rules, and loads the keys that these need. Returns its kind, its
+    /// body and its sending device.
+    pub(super) async fn open_with_keys(
+        &self,
+        mut incoming: Incoming<'_>,
+        mut open: impl FnMut(&mut Rules, &Incoming<'_>) -> Opened,
+    ) -> Result<Result<(String, String, String), Unreadable>, Fault> {
+        let mut can_have_ended = incoming.from != self.user();
+        let was_waiting = self.lock().rules().waits_for(incoming.from);
         loop {
             // A clock that is set back would make each loaded chain too old.
-            received = received.min(self.now());
-            let incoming = Incoming {
-                mid,
-                conv,
-                from,
-                kind,
-                body,
-                at: Duration::from_millis(*at),
-                ttl: ttl_s.map(|seconds| Duration::from_secs(seconds.into())),
-                received,
-            };
-            let problem = match self.change(|rules| open(rules, &incoming, header, self.now())) {
-                Ok(Opened::Content { kind, .. }) if kind == BACKUP => {
-                    self.check_own_devices(from);
-                    return None;
-                }
-                Ok(Opened::Content { kind, .. }) if SILENT.contains(&kind.as_str()) => {
-                    self.work.notify_one();
-                    return None;
-                }
-                // Content that another device has handed out does not prove its sender.
-                Ok(Opened::Content { kind, device, .. })
-                    if kind == Deletion::KIND && device.is_empty() =>
-                {
-                    return None;
-                }
-                Ok(Opened::Content { kind: content_kind, body: content, .. }) => {
-                    if content_kind == Deletion::KIND {
-                        self.forget_deleted(header, &content);
+            incoming.received = incoming.received.min(self.now());
+            match self.change(|rules| open(rules, &incoming))? {
+                Opened::Content { kind, body, device } => {
+                    if was_waiting {
+                        self.work.notify_one();
                     }
-                    (*kind, *body) = (content_kind, content);
-                    return Some(Protection::Encrypted);
+                    return Ok(Ok((kind, body, device)));
                 }
-                Ok(Opened::Unreadable(_)) if kind == ".mls" => return None,
-                Ok(Opened::Unreadable(reason)) => {
-                    self.work.notify_one();
-                    self.backup.work.notify_one();
-                    reason.to_string()
+                Opened::Needs(needs) => self.supply(needs).await?,
+                Opened::Unreadable(Unreadable::WrongSender) if can_have_ended => {
+                    can_have_ended = false;
+                    if let Err(fault) = self.load_ended_chains(incoming.from).await {
+                        tracing::debug!(%fault, user = incoming.from, "ended chains not loaded");
+                    }
                 }
-                Ok(Opened::Needs(needs)) => match self.supply(needs).await {
-                    Ok(()) => continue,
-                    Err(fault) => fault.message,
-                },
-                Err(fault) => fault.message,
-            };
-            return Some(Protection::Unreadable(problem));
+                Opened::Unreadable(reason) => return Ok(Err(reason)),
+            }
         }
     }
 }
@@ -280,6 +338,9 @@ fn open(
     now: Duration,
 ) -> Opened {
     let opened = rules.open(incoming, now);
+    if !matches!(opened, Opened::Needs(_)) {
+        rules.delivered(header.n);
+    }
     match &opened {
         Opened::Content { kind, body, .. } => {
             rules.bind(incoming.body, header, now);
@@ -287,6 +348,11 @@ fn open(
         }
         Opened::Unreadable(_) if incoming.kind == "mls" => {
             rules.keep_message(filled(header, incoming.kind, ""), now);
+        }
+        Opened::Unreadable(Unreadable::NoKey) => {
+            if rules.ask_for_silent(incoming, header.reply_to.as_deref(), now) {
+                rules.keep_message(filled(header, "mls", ""), now);
+            }
         }
         Opened::Unreadable(_) | Opened::Needs(_) => {}
     }

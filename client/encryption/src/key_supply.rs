@@ -7,6 +7,7 @@ use rookery_client_core::protocol::Fault;
 use rookery_e2ee::{Keys, Need, Rules};
 
 use super::batches::Chains;
+use super::directory::AllChains;
 use super::{EncryptionState, Notice};
 
 /// Maximum size of an invitation in a file, in bytes. One for 2,048 devices has about 700 KB, and
@@ -55,6 +56,20 @@ impl EncryptionState {
     /// Loads a device chain.
     pub(super) async fn load_chain(&self, user: &str) -> Result<(), Fault> {
         self.supply(vec![Need::Chain(user.to_owned())]).await
+    }
+
+    /// Loads the ended chains of a user, together with the present one.
+    pub(super) async fn load_ended_chains(&self, user: &str) -> Result<(), Fault> {
+        let AllChains { entries, ended } = self.directory.all_chains(user).await?;
+        let has_changed = self.change(|rules| {
+            let has_changed = learn(rules, user, &entries, self.now());
+            rules.learn_ended_chains(user, &ended, self.now());
+            has_changed
+        })?;
+        if has_changed {
+            self.notify(Notice::NewKeys(user.to_owned()));
+        }
+        Ok(())
     }
 
     /// Returns users with an empty chain, and whether their profiles name bots that only write.

@@ -16,6 +16,7 @@
 //! | `readers` | warnings about unexpected readers |
 //! | `large_groups` | size of a group, and the choice to encrypt it |
 //! | `earlier_messages` | requests for unreadable messages, and the answers |
+//! | `gaps` | deleted messages, and the kept invitations |
 //! | `bots` | calls for programs that run without a person |
 //! | `backup` | recovery codes, and the backup on the nodes |
 //! | `key_supply` | loads keys that the rules need |
@@ -30,6 +31,7 @@ mod cluster_clock;
 mod devices;
 mod directory;
 mod earlier_messages;
+mod gaps;
 mod gate;
 mod inbound;
 mod key_supply;
@@ -49,6 +51,7 @@ use rookery_e2ee::{Readers, Rules, Store};
 use tokio::sync::{Notify, RwLock, mpsc, watch};
 
 pub use backup::{BackupStatus, log_in_by_code};
+pub use gaps::Gap;
 pub use rookery_e2ee::{Approval, Contact, GroupSize, Readable, StoreError, Unreadable};
 pub use rookery_e2ee::{CodeError, ReaderWarning, RecoveryCode, SavedMessage, SpareChange};
 
@@ -163,6 +166,8 @@ struct EncryptionState {
     regrouped: Arc<Notify>,
     /// Tells the application that a warning may wait.
     warned: Arc<Notify>,
+    /// Tells the application that a gap may wait.
+    skipped: Arc<Notify>,
     /// Held for reading by each running task in `earlier_messages`.
     tasks: Arc<RwLock<()>>,
     /// Whether the first attempt to register this device is over. Before, the state of its keys is
@@ -199,6 +204,7 @@ impl Encryption {
             work: Arc::default(),
             regrouped: Arc::default(),
             warned: Arc::default(),
+            skipped: Arc::default(),
             tasks: Arc::default(),
             registered: watch::Sender::new(false),
         });

@@ -93,6 +93,11 @@ impl Rules {
         let before = self.known_chain(user).to_vec();
         let mut chain = Chain::verify_beyond(user, entries, &before);
         let mut keys = if entries.is_empty() { Keys::None } else { Keys::Expected };
+        if entries.is_empty() && self.has_ended(user) {
+            // The ended chain stays the expected one, so that another chain shows as new keys.
+            self.chains.insert(user.to_owned(), LoadedChain { chain, served: 0, at: now });
+            return Ok(keys);
+        }
         if let (Ok(valid), Some(trust)) = (&chain, self.trust.get_mut(user)) {
             if trust.entries.starts_with(valid.entries()) {
                 chain = Chain::verify_beyond(user, &trust.entries, &trust.entries);
@@ -117,6 +122,8 @@ impl Rules {
         if user == self.user {
             self.renew_removed_key();
             self.judge_own_chain();
+        } else if result.is_ok() {
+            self.note_ends(user, &before, entries, now);
         }
         if entries != before {
             self.note_removals(user, &before, now);

@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::audiences::AudienceRef;
 use super::earlier_messages::{AnswerMessage, EARLIER, IDS_MAX, Origin, Task, is_about_keys};
 use super::outbound::padded;
 use super::{Incoming, Kept, Rules, name_of};
@@ -131,6 +132,9 @@ impl Rules {
             }
             let mid = mid.clone();
             let request = self.earlier.requests.remove(&mid)?;
+            if self.has_ended(&request.user) {
+                continue;
+            }
             let messages = self.handed_out(&request, now);
             if messages.is_empty() {
                 continue;
@@ -161,7 +165,9 @@ impl Rules {
             kept.mid.as_ref().is_some_and(|mid| messages.iter().any(|one| one.mid == *mid))
         };
         let handed = self.messages.values().filter(is_handed);
-        let streams = handed.map(|kept| self.own_stream(&kept.stream));
+        let groups = messages.iter().filter_map(|one| one.origin.conv.as_ref());
+        let groups = groups.filter(|conv| conv.starts_with("g:"));
+        let streams = handed.map(|kept| &kept.stream).chain(groups).map(|it| self.own_stream(it));
         let answers = stream(&format!("u:{user}"), &self.user, &self.user);
         let streams: BTreeSet<String> = streams.chain([answers]).collect();
         for group in self.groups.values_mut().filter(|group| streams.contains(&group.stream)) {
@@ -184,56 +190,97 @@ impl Rules {
             Some(mids) => mids.contains(mid) && !is_again(&key(&request.user, mid), AGAIN),
             None => true,
         };
+        let is_own = request.user == self.user;
         let mut found = BTreeMap::new();
         for kept in self.messages.values().filter(|kept| now <= kept.until) {
             let Some(mid) = kept.mid.as_deref().filter(|mid| is_wanted(mid)) else { continue };
-            if !is_about_keys(&kept.kind) && self.may_read(request, kept) {
-                found.insert(
-                    mid,
-                    (&kept.kind, &kept.body, &kept.unknown, origin_of(kept, &request.user)),
-                );
+            if !is_about_keys(&kept.kind) && (is_own || self.may_read(request, kept, now)) {
+                let origin = origin_of(kept, &request.user);
+                found.insert(mid, (&kept.kind, &kept.body, &kept.unknown, &kept.audience, origin));
             }
         }
-        if request.user == self.user {
-            let contents = self.earlier.contents.iter();
-            let contents =
-                contents.filter(|(mid, one)| is_wanted(mid) && one.arrived && now <= one.until);
-            found.extend(contents.map(|(mid, one)| {
-                (mid.as_str(), (&one.kind, &one.body, &one.unknown, one.origin.clone()))
-            }));
+        let contents = self.earlier.contents.iter();
+        for (mid, one) in
+            contents.filter(|(mid, it)| is_wanted(mid) && it.arrived && now <= it.until)
+        {
+            let recorded =
+                one.audience.as_ref().and_then(|it| self.recorded_conv(request, it, now));
+            let origin = match recorded.filter(|conv| one.conv.as_deref() == Some(conv)) {
+                _ if is_own => one.origin.clone(),
+                Some(conv) if conv.starts_with("g:") => self.own_origin(conv.to_owned()),
+                Some(_) => self.own_origin(format!("u:{}", self.user)),
+                None => continue,
+            };
+            found.insert(mid, (&one.kind, &one.body, &one.unknown, &one.audience, origin));
         }
-        let handed = found.into_iter().map(|(mid, (kind, body, unknown, origin))| AnswerMessage {
-            mid: mid.to_owned(),
-            kind: kind.clone(),
-            body: body.clone(),
-            extra: None,
-            origin,
-            unknown: unknown.clone(),
-        });
+        let audiences = found.values().filter_map(|(.., audience, _)| audience.as_ref());
+        let audiences: BTreeSet<&String> = audiences.filter(|_| is_own).map(|it| &it.0).collect();
+        let handed =
+            found.into_iter().map(|(mid, (kind, body, unknown, audience, origin))| AnswerMessage {
+                mid: mid.to_owned(),
+                kind: kind.clone(),
+                body: body.clone(),
+                extra: None,
+                audience: audience.as_ref().filter(|_| is_own).map(|it| json!(it)),
+                origin,
+                unknown: unknown.clone(),
+            });
         let mut contacts = if request.mids.is_none() { self.contact_entries() } else { Vec::new() };
         contacts.retain(|contact| !request.answered.contains(&contact.mid));
         // `split_answer` keeps the last lines.
-        handed.chain(contacts).collect()
+        let audiences = audiences.into_iter().filter_map(|id| self.audience_entry(id));
+        handed.chain(audiences).chain(contacts).collect()
     }
 
-    /// Returns whether the asking user may read a message: one of their own devices, or a participant
-    /// at the time when this user has sent the message.
-    fn may_read(&self, request: &Request, kept: &Kept) -> bool {
-        if request.user == self.user {
-            return true;
+    fn own_origin(&self, conv: String) -> Origin {
+        Origin { conv: Some(conv), from: Some(self.user.clone()) }
+    }
+
+    fn audience_entry(&self, id: &str) -> Option<AnswerMessage> {
+        let (mid, kind) = (format!("~audience {id}"), ".extra".to_owned());
+        let extra = Some(json!({"audience": self.audience_line(id)?}));
+        Some(AnswerMessage { mid, kind, extra, ..AnswerMessage::default() })
+    }
+
+    /// Returns whether another user may read a message: a participant at the time when this user has
+    /// sent it.
+    fn may_read(&self, request: &Request, kept: &Kept, now: Duration) -> bool {
+        if let Some(audience) = &kept.audience {
+            let conv = self.recorded_conv(request, audience, now);
+            return conv.is_some_and(|conv| kept.stream == stream(conv, &self.user, &self.user));
         }
+        // A node can have moved a copy from another device into this conversation.
+        if kept.device.is_empty() {
+            return false;
+        }
+        // Older versions have recorded no audience.
         let direct = format!("u:{}", request.user);
-        let is_direct = request.conv == direct;
         if !kept.stream.starts_with("g:") {
-            return is_direct && kept.stream == stream(&direct, &self.user, &self.user);
+            return request.conv == direct
+                && kept.stream == stream(&direct, &self.user, &self.user);
         }
         // Only the user's own messages to a group have a list of members.
         let members = kept.members.as_ref().and_then(|key| self.members.get(key));
+        self.can_ask_about(request, &kept.stream)
+            && members.is_some_and(|all| all.contains(&request.user))
+    }
+
+    /// Returns the recorded conversation of a message, if the asking user may read the message.
+    fn recorded_conv(&self, request: &Request, of: &AudienceRef, now: Duration) -> Option<&str> {
+        let conv = self.conv_for_reader(of, &request.user, now);
+        conv.filter(|conv| self.can_ask_about(request, conv))
+    }
+
+    /// Returns whether a request of another user can be for messages of a conversation.
+    fn can_ask_about(&self, request: &Request, conv: &str) -> bool {
+        let direct = format!("u:{}", request.user);
+        if !conv.starts_with("g:") {
+            return request.conv == direct && conv == direct;
+        }
         // After one of both has left the group, the request comes directly.
-        (is_direct || kept.stream == request.conv)
+        (request.conv == direct || request.conv == conv)
             // A member can have become a writer after the message, with its first chain.
             && !self.is_writer(&request.user)
-            && members.is_some_and(|all| all.contains(&request.user))
     }
 }
 

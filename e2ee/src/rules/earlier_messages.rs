@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
+use super::audiences::AudienceRef;
 use super::backup::BACKUP;
 use super::earlier_answers::Request;
 use super::{
@@ -28,10 +29,17 @@ const COLLECTED: Duration = Duration::from_secs(2);
 /// Time in which an answer with all messages is likely to arrive. Until then, single messages are not
 /// requested.
 const ALL_ARRIVE: Duration = Duration::from_secs(30);
-/// Pauses after the requests for one message, in seconds. The last one ends the attempts.
-const ASK_AGAIN: [u64; 4] = [60, 10 * 60, 60 * 60, 60 * 60];
+/// Pauses after the first requests for one message, in seconds.
+const ASK_AGAIN: [u64; 3] = [60, 10 * 60, 60 * 60];
+/// Shortest and longest pause after the later requests, in seconds. Each is twice the one before.
+/// These requests also wait until the author is heard from, for at most 30 days.
+const ASK_LATER: (u64, u64) = (60 * 60, 24 * 60 * 60);
+/// Number of messages that are requested for more than 30 days. The oldest one gives way.
+const OLD_MISSING_MAX: usize = 2_000;
 /// Maximum number of messages in a request.
 pub(super) const IDS_MAX: usize = 100;
+/// Length of the id of a message. With a longer target, a request could exceed its size.
+const MID_MAX: usize = 26;
 /// Time by which the clocks can make a message end later than its timer says.
 const TIMER_TOLERANCE: Duration = Duration::from_secs(5 * 60);
 /// Time between attempts to load a file.
@@ -111,10 +119,48 @@ pub(super) struct MissingMessage {
     from: String,
     /// Number of requests for the message.
     asked: usize,
-    /// Time of the next request.
+    /// Earliest time of the next request.
     due: Duration,
-    /// Time at which the message disappears, or is given up.
+    /// Whether the author was heard from since the last request.
+    #[serde(default)]
+    is_heard: bool,
+    /// Id of the message that this silent one is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    target: Option<String>,
+    /// Time at which the message disappears, or 30 days after its arrival.
     until: Duration,
+    /// Whether the requests continue after `until`.
+    #[serde(default)]
+    stays: bool,
+}
+
+impl MissingMessage {
+    /// Returns the pause after the last request.
+    fn pause(&self) -> Duration {
+        let index = self.asked.saturating_sub(1);
+        let doublings = index.saturating_sub(ASK_AGAIN.len()).min(8);
+        let later = (ASK_LATER.0 << doublings).min(ASK_LATER.1);
+        Duration::from_secs(ASK_AGAIN.get(index).copied().unwrap_or(later))
+    }
+
+    fn waits_for_author(&self) -> bool {
+        self.asked > ASK_AGAIN.len() && !self.is_heard
+    }
+
+    fn next_request(&self) -> Duration {
+        let wait = KEPT.saturating_sub(self.pause());
+        if self.waits_for_author() { self.due + wait } else { self.due }
+    }
+
+    /// Returns the entry in `places` of a request in a conversation, if the message needs one.
+    fn place(&self, asked_in: &str) -> Option<Value> {
+        let conv = (self.conv != asked_in).then_some(("conv", &self.conv));
+        let target = self.target.as_ref().map(|target| ("target", target));
+        let fields = conv.into_iter().chain(target);
+        let place: Map<_, _> =
+            fields.map(|(name, value)| (name.to_owned(), json!(value))).collect();
+        (!place.is_empty()).then(|| place.into())
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -128,11 +174,14 @@ pub(super) struct Content {
     /// Place of the message, by the device that has sent the content.
     #[serde(default)]
     pub(super) origin: Origin,
+    /// Conversation and readers of an own message, by another device of the user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) audience: Option<AudienceRef>,
     /// Whether the message itself has arrived here, so that the time of its end is known.
     pub(super) arrived: bool,
     /// Conversation of the message, if it has arrived.
     #[serde(default)]
-    conv: Option<String>,
+    pub(super) conv: Option<String>,
     pub(super) until: Duration,
 }
 
@@ -171,6 +220,9 @@ pub(super) struct AnswerMessage {
     /// Content of an entry that is no message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) extra: Option<Value>,
+    /// Conversation and readers of an own message. Only between the devices of one user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) audience: Option<Value>,
     #[serde(flatten)]
     pub(super) origin: Origin,
     #[serde(flatten)]
@@ -211,8 +263,10 @@ pub(super) fn is_about_keys(kind: &str) -> bool {
 
 impl Earlier {
     pub(super) fn forget(&mut self, mid: &str, now: Duration) {
-        self.missing.remove(mid);
-        self.contents.remove(mid);
+        self.missing.retain(|key, it| key != mid && it.target.as_deref() != Some(mid));
+        self.contents.retain(|key, it| {
+            key != mid && !(it.kind.starts_with('.') && it.unknown.reply_to() == Some(mid))
+        });
         self.erased.insert(mid.to_owned(), now);
     }
 
@@ -222,7 +276,11 @@ impl Earlier {
 
     pub(super) fn delete_old(&mut self, now: Duration) {
         let is_recent = |at: &Duration| now.saturating_sub(*at) <= KEPT;
-        self.missing.retain(|_, missing| now <= missing.until);
+        self.missing.retain(|_, missing| now <= missing.until || missing.stays);
+        let old = self.missing.iter().rev().filter(|(_, missing)| now > missing.until);
+        for mid in old.skip(OLD_MISSING_MAX).map(|(mid, _)| mid.clone()).collect::<Vec<_>>() {
+            self.missing.remove(&mid);
+        }
         self.contents.retain(|_, content| now <= content.until);
         self.erased.retain(|_, at| is_recent(at));
         self.answered.retain(|_, at| is_recent(at));
@@ -254,7 +312,52 @@ impl Rules {
         let has_others = self.has_other_devices();
         let missing = self.earlier.missing.values();
         let missing = missing.filter(|missing| self.can_ask(missing, has_others));
-        all.into_iter().chain(files).chain(requests).chain(missing.map(|one| one.due)).min()
+        all.into_iter()
+            .chain(files)
+            .chain(requests)
+            .chain(missing.map(MissingMessage::next_request))
+            .min()
+    }
+
+    /// Asks for an unreadable message of the kind `.mls`, if it can be an edit, a vote or a reaction.
+    /// `target` is its `reply_to`. Returns whether its content is awaited.
+    ///
+    /// Silent messages without a target and without a timer are those of the encryption itself.
+    pub fn ask_for_silent(
+        &mut self,
+        incoming: &Incoming<'_>,
+        target: Option<&str>,
+        now: Duration,
+    ) -> bool {
+        let is_erased = target.is_some_and(|target| self.earlier.is_erased(target));
+        if (target.is_some() || incoming.ttl.is_some())
+            && !is_erased
+            && !incoming.body.contains(' ')
+        {
+            self.add_missing(incoming, target, now);
+        }
+        self.is_awaited(incoming.mid)
+    }
+
+    /// Returns whether this device asks other devices for a message.
+    #[must_use]
+    pub fn is_awaited(&self, mid: &str) -> bool {
+        self.earlier.missing.contains_key(mid)
+    }
+
+    /// Returns whether a request waits for [`Rules::heard_from`] with this user.
+    #[must_use]
+    pub fn waits_for(&self, user: &str) -> bool {
+        self.earlier.missing.values().any(|it| it.from == user && it.waits_for_author())
+    }
+
+    /// Records that a device of a user was online. Call it for a receipt. [`Rules::open`] does so for
+    /// each decrypted message.
+    pub fn heard_from(&mut self, user: &str) {
+        let missing = self.earlier.missing.values_mut();
+        missing
+            .filter(|it| it.from == user && it.waits_for_author())
+            .for_each(|it| it.is_heard = true);
     }
 
     /// Returns messages that other devices have made readable since the last call.
@@ -301,7 +404,8 @@ impl Rules {
                 && content.origin.is(incoming.conv, incoming.from)
         };
         let content = self.earlier.contents.get(incoming.mid).filter(is_trusted);
-        if let Some(Content { kind, body, unknown, .. }) = content.map(|it| Content::clone(it)) {
+        if let Some(content) = content.map(|it| Content::clone(it)) {
+            let Content { kind, body, unknown, audience, .. } = content;
             self.earlier.contents.remove(incoming.mid);
             let mid = Some(incoming.mid.to_owned());
             let (sent, device, members) = (None, String::new(), None);
@@ -318,26 +422,37 @@ impl Rules {
                 members,
                 edits: None,
                 awaits_place: false,
+                audience,
                 until,
             };
             let opened = super::inbound::content_of(&kept);
             self.messages.insert(digest, Arc::new(kept));
             return opened;
         }
-        let until = incoming.end(&UnknownFields::default());
         // Silent messages can be such requests themselves, and asking for them would never end.
-        if incoming.kind == "mls" && now <= until && !self.earlier.is_erased(incoming.mid) {
+        if incoming.kind == "mls" {
+            self.add_missing(incoming, None, now);
+        }
+        Opened::Unreadable(Unreadable::NoKey)
+    }
+
+    fn add_missing(&mut self, incoming: &Incoming<'_>, target: Option<&str>, now: Duration) {
+        let until = incoming.end(&UnknownFields::default());
+        if now <= until && !self.earlier.is_erased(incoming.mid) {
             let all_arrive = self.earlier.asked_all.unwrap_or_default() + ALL_ARRIVE;
             let missing = MissingMessage {
                 conv: incoming.conv.to_owned(),
                 from: incoming.from.to_owned(),
                 asked: 0,
                 due: all_arrive.max(now + COLLECTED),
+                is_heard: false,
+                target: target.filter(|it| it.len() <= MID_MAX).map(str::to_owned),
                 until,
+                // A program must not carry out a command after months.
+                stays: incoming.ttl.is_none() && !self.is_unattended,
             };
             self.earlier.missing.entry(incoming.mid.to_owned()).or_insert(missing);
         }
-        Opened::Unreadable(Unreadable::NoKey)
     }
 
     /// Takes an answer of another device, or of the user's own one to somebody else.
@@ -368,6 +483,7 @@ impl Rules {
         if from == self.user {
             self.answered_by_other(from, &messages, now);
             self.take_contacts(messages.iter().filter_map(|it| it.extra.as_ref()), now);
+            self.take_audiences(messages.iter().filter_map(|it| it.extra.as_ref()));
         }
         self.keep_contents(from, messages, now);
     }
@@ -383,7 +499,7 @@ impl Rules {
         let known: BTreeSet<&str> = known.collect();
         let earlier = &mut self.earlier;
         let oldest = first_id(now.saturating_sub(KEPT));
-        for AnswerMessage { mid, kind, body, extra, origin, unknown } in messages {
+        for AnswerMessage { mid, kind, body, extra, audience, origin, unknown } in messages {
             let missing = earlier.missing.get(&mid);
             let is_trusted =
                 from == self.user || missing.is_some_and(|missing| missing.from == from);
@@ -398,19 +514,22 @@ impl Rules {
             }
             self.backup.fill(&mid, &kind, &body, &unknown, now);
             let missing = earlier.missing.remove(&mid);
-            let until = missing.as_ref().map_or(now + KEPT, |missing| missing.until);
+            let until = missing.as_ref().filter(|it| !it.stays).map_or(now + KEPT, |it| it.until);
             let end = unknown.ttl_or(None).map_or(until, |ttl| now + ttl);
             // The application has the timer from the node, and would keep the text.
             let has_wrong_timer = end + TIMER_TOLERANCE < until;
             let until = until.min(end);
             let arrived = missing.is_some();
             let conv = missing.as_ref().map(|missing| missing.conv.clone());
+            let is_own = from == self.user && origin.from.as_deref() == Some(from);
+            let audience = audience.filter(|_| is_own && origin.conv.is_some());
             let content = Content {
                 from: from.to_owned(),
                 kind,
                 body,
                 unknown,
                 origin,
+                audience: audience.and_then(|it| serde_json::from_value(it).ok()),
                 arrived,
                 conv,
                 until,
@@ -457,29 +576,29 @@ impl Rules {
     fn ask(&mut self, now: Duration) -> Option<Task> {
         let has_others = self.has_other_devices();
         let can_ask = |missing: &&MissingMessage| self.can_ask(missing, has_others);
-        let next = self.earlier.missing.values().filter(can_ask).min_by_key(|missing| missing.due);
-        let conv = self.asked_in(next.filter(|next| next.due <= now)?);
+        let next = self.earlier.missing.values().filter(can_ask).min_by_key(|it| it.next_request());
+        let conv = self.asked_in(next.filter(|next| next.next_request() <= now)?);
         let is_asked = |(_, missing): &(&String, &MissingMessage)| {
-            missing.due <= now + COLLECTED
+            missing.next_request() <= now + COLLECTED
                 && self.can_ask(missing, has_others)
                 && self.asked_in(missing) == conv
         };
         let asked = self.earlier.missing.iter().filter(is_asked).take(IDS_MAX);
         let mids: Vec<String> = asked.map(|(mid, _)| mid.clone()).collect();
+        let mut request = json!({"mids": mids});
         for mid in &mids {
-            if let Some(missing) = self.earlier.missing.get_mut(mid) {
-                let pause = ASK_AGAIN.get(missing.asked).copied().unwrap_or_default();
-                missing.asked += 1;
-                missing.due = now + Duration::from_secs(pause);
+            let Some(missing) = self.earlier.missing.get_mut(mid) else { continue };
+            missing.asked += 1;
+            (missing.due, missing.is_heard) = (now + missing.pause(), false);
+            if let Some(place) = missing.place(&conv) {
+                request["places"][mid] = place;
             }
         }
-        Some(Task::Send { conv, kind: MISSING, body: json!({"mids": mids}).to_string() })
+        Some(Task::Send { conv, kind: MISSING, body: request.to_string() })
     }
 
     fn can_ask(&self, missing: &MissingMessage, has_other_devices: bool) -> bool {
-        self.can_be_invited()
-            && missing.asked < ASK_AGAIN.len()
-            && (missing.from != self.user || has_other_devices)
+        self.can_be_invited() && (missing.from != self.user || has_other_devices)
     }
 
     /// Returns whether the nodes have key packages of this device. Without them, it cannot read an

@@ -91,6 +91,11 @@ impl UnknownFields {
         seconds.map_or(outer, |ttl| ttl.map(|ttl| Duration::from_secs(ttl.into())))
     }
 
+    /// Returns the `reply_to` of the envelope.
+    pub(super) fn reply_to(&self) -> Option<&str> {
+        self.envelope()?["r"].as_str()
+    }
+
     fn envelope(&self) -> Option<&Value> {
         self.get(ENVELOPE).filter(|envelope| envelope.is_object())
     }

@@ -11,7 +11,7 @@ use super::groups::user_of;
 use super::outbound::{INVITATION, digest};
 use super::{Approval, KEPT, Kept, MlsGroupState, Need, Rules, UnknownFields, name_of};
 use crate::body::Body;
-use crate::chain::is_spare;
+use crate::chain::{is_spare, is_writer};
 use crate::keys::PublicKey;
 use crate::mls::{self, JoinedGroup, Members};
 use crate::streams::{GroupName, can_send_in, stream};
@@ -79,6 +79,13 @@ pub enum Unreadable {
     /// conversation.
     #[error("the message does not come from a device of its sender")]
     WrongSender,
+}
+
+/// Device chain that has the key of a sender.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Signer {
+    Present,
+    Ended,
 }
 
 impl Rules {
@@ -212,14 +219,16 @@ impl Rules {
         let Ok(decrypted) = mls::decrypt(&id, &group.secrets, body) else {
             return Opened::Unreadable(Unreadable::NoKey);
         };
-        if let Err(answer) = self.check_sender(incoming, &group.stream, &decrypted.sender) {
-            return answer;
-        }
-        let members = group.members.clone();
+        let signer = match self.check_sender(incoming, &group.stream, &decrypted.sender) {
+            Ok(signer) => signer,
+            Err(answer) => return answer,
+        };
+        let devices = group.members.clone();
         if let Some(group) = self.groups.get_mut(&id) {
             group.secrets = decrypted.secrets;
         }
-        let Ok(Content { kind, body, unknown }) = serde_json::from_slice(&decrypted.content) else {
+        let Ok(Content { kind, body, mut unknown }) = serde_json::from_slice(&decrypted.content)
+        else {
             return Opened::Unreadable(Unreadable::Malformed);
         };
         let (kind, body) = match body.split_once(' ') {
@@ -228,15 +237,22 @@ impl Rules {
         };
         let device = device_of(&decrypted.sender.0).to_owned();
         match kind.as_str() {
+            // An answer would go to other keys, and a handed-out text would lack the mark.
+            _ if signer == Signer::Ended => {}
             MISSING => self.take_request(incoming, &device, &body, now),
             EARLIER => self.take_answer(incoming, &body, now),
             BACKUP => self.take_backup_key(incoming, &body),
             _ => {}
         }
+        unknown.set_former_keys(signer == Signer::Ended);
+        self.heard_from(incoming.from);
         // This device does not know members without keys at the time of the message.
         let is_own = incoming.from == self.user;
-        let members = is_own.then(|| users_of(&members));
+        let members = is_own.then(|| users_of(&devices));
         let members = members.and_then(|users| self.keep_members(incoming.conv, &users));
+        let at = incoming.at.min(now);
+        let audience = (is_own && !is_about_keys(&kind))
+            .then(|| self.record_audience(incoming.conv, members.as_ref(), &devices, at));
         let until = incoming.end(&unknown);
         let kept = Kept {
             stream: stream.to_owned(),
@@ -250,6 +266,7 @@ impl Rules {
             edits: None,
             awaits_place: members.is_some(),
             members,
+            audience: audience.flatten(),
             until,
         };
         self.messages.insert(digest.to_owned(), Arc::new(kept));
@@ -262,7 +279,7 @@ impl Rules {
         incoming: &Incoming<'_>,
         stream: &str,
         (name, key): &(String, PublicKey),
-    ) -> Result<(), Opened> {
+    ) -> Result<Signer, Opened> {
         let device = device_of(name);
         if *name != name_of(incoming.from, device) || is_spare(device) {
             return Err(Opened::Unreadable(Unreadable::WrongSender));
@@ -276,14 +293,20 @@ impl Rules {
             let is_active = chain.is_some_and(|chain| chain.key(device) == Some(key));
             // If the message is honest after all, another device of its sender hands it out.
             let counts = is_active || self.is_before_removal(key, incoming);
-            return if counts { Ok(()) } else { Err(Opened::Unreadable(Unreadable::NoKey)) };
+            return counts.then_some(Signer::Present).ok_or(Opened::Unreadable(Unreadable::NoKey));
+        }
+        let ended = self.ended_chain_with(incoming.from, device, key).filter(|entries| {
+            stream == self.stream_as(incoming.conv, incoming.from, is_writer(entries))
+        });
+        if ended.is_some() && self.is_before_removal(key, incoming) {
+            return Ok(Signer::Ended);
         }
         // The sender may have added the device after the chain was loaded.
         let is_current = loaded.is_some_and(|loaded| loaded.at >= incoming.received);
-        Err(if is_current {
-            Opened::Unreadable(Unreadable::WrongSender)
-        } else {
-            Opened::Needs(vec![Need::Chain(incoming.from.to_owned())])
+        Err(match ended {
+            _ if !is_current => Opened::Needs(vec![Need::Chain(incoming.from.to_owned())]),
+            Some(_) => Opened::Unreadable(Unreadable::NoKey),
+            None => Opened::Unreadable(Unreadable::WrongSender),
         })
     }
 }

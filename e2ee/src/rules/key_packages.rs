@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use data_encoding::BASE64;
+use data_encoding::{BASE64, HEXLOWER};
 use serde::{Deserialize, Serialize};
 
 use super::{FetchedPackages, KEPT, PackageKeys, Rules, identity};
+use crate::keys::sha256;
 use crate::mls::{
     CLOCK_TOLERANCE, Members, MlsError, PACKAGE_LIFETIME, Purpose, UniqueKey, Unusable,
     ValidPackage, new_package,
@@ -18,6 +19,9 @@ const SINGLE: usize = 8;
 const SINGLE_MIN: usize = 4;
 /// Age at which the last-resort package and the long-lived one are replaced.
 const LAST_RENEWED: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+/// Longest time for which the keys of an unused package wait until the log is read. A node can
+/// withhold the end of the log.
+const UNREAD_MAX: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 
 /// Key packages for `PUT /v1/devices/{device}/keys`, in Base64.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,6 +92,19 @@ impl Rules {
         Ok(self.upload.clone())
     }
 
+    /// Takes the `digests` of the packages that the nodes have. Returns false if this device lacks the
+    /// keys of one. Then pass a supply without packages to [`Rules::refill`].
+    ///
+    /// The keys can be an old copy, whose message keys are used. So the next messages begin new groups.
+    pub fn check_published(&mut self, digests: &[String]) -> bool {
+        let has = |digest: &String| self.packages.values().any(|keys| keys.digest == *digest);
+        let has_all = digests.iter().all(has);
+        if !has_all {
+            self.groups.values_mut().for_each(|group| group.made_at = Duration::ZERO);
+        }
+        has_all
+    }
+
     /// Records that a node has stored the key packages.
     pub fn uploaded(&mut self) {
         self.upload = None;
@@ -143,14 +160,19 @@ impl Rules {
         let package = new_package(identity(&self.identity_name(), &self.key), purpose, now)?;
         let last_resort = purpose != Purpose::Single;
         let unused_at = (!last_resort).then_some(now + PACKAGE_LIFETIME);
-        let keys = PackageKeys { secrets: package.secrets, last_resort, made_at: now, unused_at };
+        let (secrets, digest) = (package.secrets, HEXLOWER.encode(&sha256(&package.public)));
+        let keys = PackageKeys { secrets, digest, last_resort, made_at: now, unused_at };
         self.packages.insert(package.reference, keys);
         Ok(BASE64.encode(&package.public))
     }
 
-    /// Deletes private keys that no invitation can need.
+    /// Deletes private keys that no invitation can need. An unread log can have such an invitation.
     pub(super) fn delete_old_packages(&mut self, now: Duration) {
-        let is_old = |unused_at: Duration| now.saturating_sub(unused_at) > KEPT;
+        let read_until = self.read_until(now);
+        let is_old = |unused_at: Duration| {
+            read_until.saturating_sub(unused_at) > KEPT
+                || now.saturating_sub(unused_at) > UNREAD_MAX
+        };
         self.packages.retain(|_, keys| !keys.unused_at.is_some_and(is_old));
     }
 }

@@ -122,6 +122,8 @@ impl Rules {
         kept.awaits_place = false;
         if has_grown {
             kept.members = self.keep_members(conv, &all);
+            let all = kept.members.as_ref().and_then(|key| self.members.get(key)).cloned();
+            kept.audience = kept.audience.and_then(|it| self.widen_audience(&it, &all?));
         }
         self.messages.insert(digest, Arc::new(kept));
     }

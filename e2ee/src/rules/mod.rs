@@ -10,16 +10,19 @@
 //!           random numbers.
 //! Fails by  a refusal with a text for the user.
 
+mod audiences;
 mod backup;
 mod devices;
 mod earlier_answers;
 mod earlier_messages;
+mod ended_chains;
 mod envelope;
 mod group_size;
 mod groups;
 mod inbound;
 mod key_packages;
 mod link_proofs;
+mod log_position;
 mod memberships;
 mod outbound;
 mod own_chain;
@@ -40,6 +43,7 @@ use serde::{Deserialize, Serialize};
 use crate::chain::{Chain, ChainError};
 use crate::keys::DeviceKey;
 use crate::mls::{Identity, Members, Secrets, Unusable, ValidPackage};
+use audiences::{Audience, AudienceRef};
 use backup::Backup;
 use earlier_messages::Earlier;
 use memberships::Membership;
@@ -91,6 +95,9 @@ pub struct Rules {
     /// Earlier device chains of the own user.
     #[serde(default)]
     own: own_chain::OwnChains,
+    /// Ended device chains of other users, by user.
+    #[serde(default)]
+    ended: BTreeMap<String, Vec<ended_chains::EndedChain>>,
     /// MLS groups by id.
     groups: BTreeMap<String, MlsGroupState>,
     /// Private keys of this device's key packages, by their reference.
@@ -102,6 +109,9 @@ pub struct Rules {
     /// Lists of group members, by [`Kept::members`].
     #[serde(default)]
     members: BTreeMap<String, Vec<String>>,
+    /// Conversations and readers of own messages, by [`Kept::audience`].
+    #[serde(default)]
+    audiences: BTreeMap<String, Arc<Audience>>,
     /// Removals and recent additions of the members of groups, by `CONVERSATION USER`.
     #[serde(default)]
     memberships: BTreeMap<String, Membership>,
@@ -109,6 +119,7 @@ pub struct Rules {
     #[serde(default)]
     watch: reader_watch::Watch,
     /// Removed keys whose messages can still arrive, with the time at which the removal was seen.
+    /// The same for ended chains and their keys.
     #[serde(default)]
     leaving: BTreeMap<String, Duration>,
     /// Messages that this device cannot decrypt, and requests of other devices for theirs.
@@ -125,6 +136,9 @@ pub struct Rules {
     /// Epoch of the user's log when this device last sent a message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     epoch: Option<String>,
+    /// Position of this device in the user's log.
+    #[serde(default)]
+    log: log_position::LogPosition,
     /// Time since which no events wait on the nodes.
     #[serde(skip)]
     live_since: Option<Duration>,
@@ -205,6 +219,9 @@ struct MlsGroupState {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct PackageKeys {
     secrets: Secrets,
+    /// SHA-256 of the public part, in hexadecimal digits. Empty in the records of older versions.
+    #[serde(default)]
+    digest: String,
     last_resort: bool,
     made_at: Duration,
     /// Time at which nodes stop giving out the package. Missing for the current last-resort package, and
@@ -241,6 +258,9 @@ struct Kept {
     /// Whether [`Rules::placed`] can still add to `members`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     awaits_place: bool,
+    /// Conversation and readers. Only for the user's own messages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    audience: Option<AudienceRef>,
     /// Time at which the content is deleted.
     until: Duration,
 }
@@ -255,11 +275,13 @@ impl Rules {
             key: Arc::new(DeviceKey::generate()),
             trust: BTreeMap::new(),
             own: own_chain::OwnChains::default(),
+            ended: BTreeMap::new(),
             groups: BTreeMap::new(),
             packages: BTreeMap::new(),
             upload: None,
             messages: BTreeMap::new(),
             members: BTreeMap::new(),
+            audiences: BTreeMap::new(),
             memberships: BTreeMap::new(),
             watch: reader_watch::Watch::default(),
             leaving: BTreeMap::new(),
@@ -268,6 +290,7 @@ impl Rules {
             requests: BTreeMap::new(),
             encrypted: BTreeSet::new(),
             epoch: None,
+            log: log_position::LogPosition::default(),
             live_since: None,
             chains: BTreeMap::new(),
             profiles: BTreeMap::new(),
@@ -328,6 +351,8 @@ impl Rules {
         let used: BTreeSet<&String> = used.collect();
         self.members.retain(|key, _| used.contains(key));
         self.earlier.delete_old(now);
+        self.delete_unused_audiences();
+        self.delete_old_searches(now);
         self.watch.delete_old(now);
         self.leaving.retain(|_, seen| !is_old(*seen));
         self.delete_old_unsaved(now);

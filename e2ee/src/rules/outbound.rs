@@ -165,6 +165,8 @@ impl Rules {
         self.encrypted.insert(outgoing.conv.to_owned());
         // This device cannot decrypt its own message.
         let members = self.keep_members(outgoing.conv, outgoing.members);
+        let audience = (!is_about_keys(outgoing.kind))
+            .then(|| self.record_audience(outgoing.conv, members.as_ref(), &devices, now));
         let kept = Kept {
             stream: crate::streams::stream(outgoing.conv, &self.user, &self.user),
             mid: None,
@@ -177,6 +179,7 @@ impl Rules {
             edits: None,
             awaits_place: members.is_some(),
             members,
+            audience: audience.flatten(),
             until: now + outgoing.ttl.unwrap_or(KEPT).min(KEPT),
         };
         self.messages.insert(digest(&body), Arc::new(kept));

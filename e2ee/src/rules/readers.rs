@@ -105,15 +105,22 @@ impl Rules {
         Ok(self.size_limits.size_of(users.len(), chains.map(|it| it.active().count()).sum()))
     }
 
-    /// Refuses an invalid chain of this user. One of another user costs only that user, unless no
-    /// other reader is left. It never leads to clear text.
+    /// Refuses an invalid chain of this user. An invalid or ended one of another user costs only that
+    /// user, unless no other reader is left. It never leads to clear text.
     fn refuse_invalid_chains(&self, users: &[String], has_others: bool) -> Result<(), Refusal> {
         for user in users.iter().filter(|user| !has_others || **user == self.user) {
             if let Some(LoadedChain { chain: Err(error), .. }) = self.chain(user) {
                 return Err(Refusal::InvalidChain(user.clone(), error.clone()));
             }
+            if self.has_only_ended_chain(user) {
+                return Err(Refusal::Downgrade(Unencrypted::NoKeys(user.clone())));
+            }
         }
         Ok(())
+    }
+
+    fn has_only_ended_chain(&self, user: &str) -> bool {
+        self.chain(user).is_some_and(|loaded| loaded.served == 0) && self.has_ended(user)
     }
 
     /// Returns the users without a device that can read new messages of a group.
@@ -166,7 +173,7 @@ impl Rules {
             let active = chain.active();
             devices.extend(active.map(|one| (name_of(user, &one.device), one.key.clone())));
             // A user with only spare keys gets no clear text, and asks for the messages later.
-            if chain.approvers().next().is_none() {
+            if chain.approvers().next().is_none() && !self.has_only_ended_chain(user) {
                 without.push(user.clone());
             }
         }

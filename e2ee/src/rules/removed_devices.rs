@@ -19,6 +19,7 @@ impl Rules {
     /// Records that all waiting events have arrived. Call it for the event `caught_up`.
     pub fn caught_up(&mut self, now: Duration) {
         self.live_since = Some(now);
+        self.log.caught_up(now);
         self.leaving.clear();
     }
 

@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 use super::Rules;
 use super::backup::Backup;
 use super::earlier_messages::Earlier;
+use super::log_position::LogPosition;
 use super::reader_watch::Watch;
 
 /// New value of a part of the rules: `[["messages", "9f31…"], {…}]`. `null` deletes the part.
@@ -83,8 +84,8 @@ impl Rules {
         #[rustfmt::skip]
         let Self {
             user, device, key, trust, groups, packages, upload, messages, members, memberships, earlier,
-            watch, leaving, backup, own, requests, encrypted, epoch, live_since: _, chains: _,
-            profiles: _, fetched: _, welcomes: _,
+            watch, leaving, backup, own, requests, encrypted, epoch, ended, audiences, log,
+            live_since: _, chains: _, profiles: _, fetched: _, welcomes: _,
             never_clear_text: _, is_unattended: _, size_limits: _,
         } = self;
         let mut changes = Changes::default();
@@ -109,6 +110,9 @@ impl Rules {
         changes.field(&["upload"], &old.upload, upload)?;
         changes.map(&["messages"], &old.messages, messages)?;
         changes.map(&["members"], &old.members, members)?;
+        changes.map(&["audiences"], &old.audiences, audiences)?;
+        changes.map(&["ended"], &old.ended, ended)?;
+        log.changes_since(&old.log, &mut changes)?;
         changes.map(&["memberships"], &old.memberships, memberships)?;
         changes.map(&["leaving"], &old.leaving, leaving)?;
         watch.changes_since(&old.watch, &mut changes)?;
@@ -140,6 +144,18 @@ impl Backup {
         changes.field(&["backup", "taken"], &old.taken, taken)?;
         changes.map(&["backup", "contacts"], &old.contacts, contacts)?;
         changes.map(&["backup", "unsaved"], &old.unsaved, unsaved)
+    }
+}
+
+impl LogPosition {
+    fn changes_since(&self, old: &Self, changes: &mut Changes) -> Result {
+        let Self { epoch, n, read_at, skipped_at, gap_after, searched } = self;
+        changes.field(&["log", "epoch"], &old.epoch, epoch)?;
+        changes.field(&["log", "n"], &old.n, n)?;
+        changes.field(&["log", "read_at"], &old.read_at, read_at)?;
+        changes.field(&["log", "skipped_at"], &old.skipped_at, skipped_at)?;
+        changes.field(&["log", "gap_after"], &old.gap_after, gap_after)?;
+        changes.map(&["log", "searched"], &old.searched, searched)
     }
 }
 

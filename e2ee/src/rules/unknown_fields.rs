@@ -9,11 +9,16 @@ use serde_json::{Map, Value};
 use super::{Rules, SavedMessage};
 
 /// Names with a meaning in answers or in lines of the backup. With these, a sender could change
-/// the place of a message, or erase another one.
-const RESERVED: [&str; 21] = [
+/// the place or the readers of a message, or erase another one.
+const RESERVED: [&str; 22] = [
     "mid", "kind", "body", "conv", "from", "at", "seq", "n", "epoch", "restores", "reply_to",
     "client", "ttl_s", "extra", "erased", "deleted", "change", "id", "contact", "talk", "setting",
+    "audience",
 ];
+
+/// Mark of a message from an ended device chain. It is among these fields, so that it reaches other
+/// devices with the content.
+const FORMER_KEYS: &str = "formerKeys";
 
 /// Deepest nesting of a field. The file of keys adds some levels, and its parser has a limit.
 const DEPTH_MAX: usize = 16;
@@ -50,6 +55,15 @@ impl UnknownFields {
 
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    pub(super) fn has_former_keys(&self) -> bool {
+        self.0.get(FORMER_KEYS) == Some(&Value::Bool(true))
+    }
+
+    pub(super) fn set_former_keys(&mut self, has_former_keys: bool) {
+        self.0.remove(FORMER_KEYS);
+        self.0.extend(has_former_keys.then(|| (FORMER_KEYS.to_owned(), true.into())));
     }
 
     /// Adds the envelope of a message, unless its content has one.

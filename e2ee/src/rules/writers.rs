@@ -35,12 +35,18 @@ impl Rules {
     pub(super) fn exclude_if_writer(&mut self, user: &str) {
         if user != self.user && self.is_writer(user) {
             self.members.values_mut().for_each(|members| members.retain(|it| it != user));
+            self.exclude_from_audiences(user);
         }
     }
 
     /// Returns the stream in which a user sends to a conversation.
     pub(super) fn stream_of(&self, conv: &str, from: &str) -> String {
-        match conv.starts_with("g:") && self.is_writer(from) {
+        self.stream_as(conv, from, self.is_writer(from))
+    }
+
+    /// The same for a user whose role is known.
+    pub(super) fn stream_as(&self, conv: &str, from: &str, is_writer: bool) -> String {
+        match conv.starts_with("g:") && is_writer {
             true => writer_stream(conv, from),
             false => stream(conv, from, &self.user),
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::{DeliveredMessage, HOUR, World, text};
+use super::{DAY, DeliveredMessage, HOUR, World, text};
 use crate::rules::{Outgoing, Readable, Rules, Sealed, Task, split_answer};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -139,7 +139,7 @@ fn a_new_device_gets_all_messages_of_its_user() {
 }
 
 /// Sends a request, and returns the tasks of the asked device.
-fn asked(
+pub(super) fn asked(
     world: &mut World,
     asker: &mut Rules,
     conv: &str,
@@ -295,7 +295,7 @@ fn devices_answer_in_turn() {
 }
 
 #[test]
-fn a_device_asks_four_times() {
+fn after_four_requests_a_device_asks_when_the_author_is_heard_from() {
     let mut world = World::new();
     let [mut ann, _bob, mut late] = with_unreachable(&mut world);
     work(&mut world, &mut late, &[]);
@@ -313,7 +313,22 @@ fn a_device_asks_four_times() {
         world.now += SECOND;
     }
     assert_eq!(tasks(&world, &late), [""; 0]);
-    assert_eq!(late.next_task_at(), None);
+    assert_eq!(late.next_task_at(), Some(world.now - HOUR + 30 * DAY));
+
+    let ask = |late: &mut Rules, now| std::iter::from_fn(|| late.next_task(now)).count();
+    for hours in [2, 4, 8, 16, 24, 24] {
+        late.heard_from("eve");
+        assert_eq!(ask(&mut late, world.now), 0);
+        late.heard_from("ann");
+        assert_eq!(ask(&mut late, world.now), 2);
+        let mut heard = late.clone();
+        heard.heard_from("ann");
+        world.now += hours * HOUR;
+        assert_eq!(heard.next_task_at(), Some(world.now));
+    }
+    world.now += 60 * DAY;
+    late.delete_old(world.now);
+    assert_eq!(ask(&mut late, world.now), 2, "an unfetched request has expired");
 }
 
 #[test]

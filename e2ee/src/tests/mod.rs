@@ -1,5 +1,6 @@
 //! Tests: devices of several users, and a node that stores their keys.
 
+mod absences;
 mod attacks;
 mod backup;
 mod bad_members;
@@ -7,6 +8,7 @@ mod bots;
 mod chains;
 mod crashes;
 mod earlier_messages;
+mod ended_chains;
 mod groups;
 mod large_groups;
 mod members;
@@ -22,7 +24,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use crate::rules::{
-    Approval, Incoming, Keys, Need, Opened, Outgoing, Refusal, Rules, Sealed, Supply,
+    Approval, Incoming, Keys, Need, Opened, Outgoing, Refusal, Rules, Sealed, Supply, Unreadable,
 };
 
 pub(super) const HOUR: Duration = Duration::from_secs(60 * 60);
@@ -45,6 +47,8 @@ pub(super) struct World {
     pub(super) invitations: Vec<DeliveredMessage>,
     /// Contents of uploaded files, by their id.
     pub(super) files: BTreeMap<String, Vec<u8>>,
+    /// Ended chains by user, oldest first.
+    pub(super) ended: BTreeMap<String, Vec<Vec<String>>>,
     /// Whether devices can store a long-lived package.
     pub(super) takes_long: bool,
     sent: usize,
@@ -70,13 +74,14 @@ impl World {
     pub(super) fn new() -> Self {
         #[expect(clippy::disallowed_methods, reason = "openmls reads the same clock")]
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
-        let (chains, packages, invitations, files) = Default::default();
+        let (chains, packages, invitations, files, ended) = Default::default();
         Self {
             now: now - 40 * DAY,
             chains,
             packages,
             invitations,
             files,
+            ended,
             takes_long: false,
             sent: 0,
         }
@@ -276,9 +281,13 @@ impl World {
         let DeliveredMessage { mid, from, kind, body, at, .. } = letter;
         let (at, received) = (*at, self.now);
         let incoming = Incoming { mid, conv, from, kind, body, at, ttl: None, received };
-        for _ in 0..4 {
+        let mut ended = self.ended.get(from).cloned();
+        for _ in 0..5 {
             match rules.open(&incoming, self.now) {
                 Opened::Needs(needs) => self.supply(rules, needs),
+                Opened::Unreadable(Unreadable::WrongSender) if ended.is_some() => {
+                    rules.learn_ended_chains(from, &ended.take().unwrap(), self.now);
+                }
                 opened => return opened,
             }
         }

@@ -93,7 +93,10 @@ fn a_person_who_is_away_for_a_year_gets_messages_and_answers() {
     let thanks = world.send(&mut bob, "g:party", &["ann", "bob"], "I will come");
     assert_eq!(world.read(&mut ann, &thanks), text("I will come"));
 
-    // The keys of the replaced long-lived package are deleted.
+    // The keys of the replaced long-lived package are deleted, after the log is read.
+    later.delete_old(world.now + 31 * DAY);
+    assert_eq!(world.read(&mut later.clone(), &party), text("a party for Bob"));
+    later.caught_up(world.now + 31 * DAY);
     later.delete_old(world.now + 31 * DAY);
     assert_eq!(world.read(&mut later, &party), None);
 }

@@ -29,7 +29,7 @@ pub(super) enum Role {
     About(String),
     /// Contact or setting. A later line with the same key replaces it.
     Record,
-    /// Erasure, or a line that only other clients understand. It always stays.
+    /// Erasure, audience, or a line that only other clients understand. It always stays.
     Other,
 }
 
@@ -64,7 +64,8 @@ impl Entry {
         } else if let Some(key) = ["contact", "talk", "setting"].into_iter().find_map(key_by) {
             (key, Role::Record)
         } else {
-            (key_by("erased").unwrap_or_else(|| line.to_string()), Role::Other)
+            let key = ["erased", "audience"].into_iter().find_map(key_by);
+            (key.unwrap_or_else(|| line.to_string()), Role::Other)
         };
         Self {
             key,

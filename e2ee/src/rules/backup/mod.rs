@@ -25,6 +25,7 @@ use crate::backup_head::BackupKey;
 
 pub use heads::{BACKUP, OpenBackup};
 pub use spares::SpareChange;
+pub(super) use unsaved::millis;
 pub use unsaved::{Batch, SavedMessage};
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

@@ -188,14 +188,27 @@ impl Rules {
     pub fn unsaved(&self, records: &[Value], now: Duration) -> Batch {
         let mut batch = Batch { rescued: self.backup.rescued.clone(), ..Batch::default() };
         let unknown = self.unknown_fields();
+        let own = self.messages.values().filter(|kept| kept.audience.is_some());
+        let own: BTreeMap<_, _> = own.map(|kept| (kept.mid.as_ref(), kept)).collect();
+        let mut audiences = BTreeSet::new();
         for (key, unsaved) in &self.backup.unsaved {
             batch.lines.push(match &unsaved.state {
-                State::Ready(message) => message.line(unknown.get(key.as_str()).copied()),
+                State::Ready(message) => {
+                    let mut line = message.line(unknown.get(key.as_str()).copied());
+                    // A node can write clear text under the id of an encrypted message.
+                    let kept = own.get(&Some(key)).filter(|kept| kept.body == message.body);
+                    if let Some(audience) = kept.and_then(|kept| kept.audience.as_ref()) {
+                        line["audience"] = json!(audience);
+                        audiences.insert(&audience.0);
+                    }
+                    line
+                }
                 State::Erasure(line) => line.clone(),
                 State::Sending(_) | State::Unreadable(_) | State::Disappearing => continue,
             });
             batch.keys.extend(unsaved.is_due().then(|| key.clone()));
         }
+        batch.lines.extend(audiences.into_iter().filter_map(|id| self.audience_line(id)));
         self.add_records(&mut batch, records, millis(now));
         batch
     }
@@ -226,7 +239,7 @@ impl Rules {
             unknown.add_envelope_of(&saved);
             let SavedMessage { mid, kind, body, conv, from, .. } = saved;
             let origin = Origin { conv: Some(conv), from: Some(from) };
-            AnswerMessage { mid, kind, body, extra: None, origin, unknown }
+            AnswerMessage { mid, kind, body, origin, unknown, ..AnswerMessage::default() }
         };
         self.keep_contents(&self.user.clone(), messages.into_iter().map(content).collect(), now);
     }
@@ -236,7 +249,10 @@ impl Rules {
         let own = self.trust.get(&self.user);
         let own = own.and_then(|trust| Chain::verify(&self.user, &trust.entries).ok());
         let has_spare = own.is_some_and(|chain| chain.spares().next().is_some());
-        self.backup.unsaved.retain(|_, it| now <= it.since + KEPT || (has_spare && it.is_due()));
+        self.backup.unsaved.retain(|key, it| {
+            let is_awaited = || it.is_due() || self.earlier.missing.contains_key(key);
+            now <= it.since + KEPT || (has_spare && is_awaited())
+        });
     }
 
     fn keep(
@@ -313,6 +329,6 @@ impl Backup {
     }
 }
 
-pub(super) fn millis(time: Duration) -> u64 {
+pub(in crate::rules) fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
