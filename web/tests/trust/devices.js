@@ -3,19 +3,31 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
+import { appendFile, readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { memoryStore } from "../../client/rookery.js";
 import { isLive, open, program, until } from "../../client/tests/cluster.js";
 import { openSeal } from "../../e2ee/seal.js";
+import { Vault } from "../../e2ee/vault.js";
 import { eventually } from "../support/eventually.js";
 
 const RUST_DEVICE = join(dirname(program), "examples/device");
 
 export const noRustDevice = !existsSync(RUST_DEVICE) && "run `cargo build --workspace --example device`";
 
+const HOUR = 3_600_000;
+
+/** Returns a store that remembers its writes, so that it can be copied. */
+async function copyableStore(earlier = []) {
+  const [store, changes] = [memoryStore(), [...earlier]];
+  await store.write(earlier);
+  const write = (next) => (changes.push(...next), store.write(next));
+  return { ...store, write, changes, copy: () => copyableStore(changes) };
+}
+
 export class WebDevice {
-  #stores = [memoryStore(), memoryStore()];
+  #stores;
 
   constructor(relay, user) {
     Object.assign(this, { relay, user, conv: `u:${user}` });
@@ -23,6 +35,7 @@ export class WebDevice {
 
   /** Returns the digits, if the device waits for its approval. */
   async start() {
+    this.#stores ??= [await copyableStore(), await copyableStore()];
     const seal = { close: (...given) => this.keys.close(...given), open: (message) => this.keys.open(message) };
     this.chat = open(this.relay.url, this.user, { store: this.#stores[0], seal });
     this.keys = openSeal(this.chat, this.#stores[1]);
@@ -55,9 +68,13 @@ export class WebDevice {
   message(conv, mid) {
     const found = this.#shown(conv).find((each) => each.mid === mid);
     if (!found) return undefined;
-    const { from, at, body, unreadable, replyTo = null, expiresAt, client = null } = found;
+    const { from, at, body, unreadable, replyTo = null, expiresAt, client = null, formerKeys = false } = found;
     const ttl = expiresAt ? Math.round((expiresAt - at) / 1_000) : null;
-    return { from, at, body: unreadable ? null : body, replyTo, ttl, client };
+    return { from, at, body: unreadable ? null : body, replyTo, ttl, client, formerKeys };
+  }
+
+  hasGap(conv) {
+    return this.#shown(conv).some(({ change }) => change?.change === "gap");
   }
 
   warnings(conv) {
@@ -88,6 +105,24 @@ export class WebDevice {
     return this.keys.remove(device);
   }
 
+  /** Returns the bodies of the answers to questions for earlier messages. */
+  answers() {
+    const tasks = this.#stores[1].changes.filter(({ table }) => table === "tasks");
+    return tasks.flatMap(({ row }) => (row?.kind === ".earlier" ? row.body : []));
+  }
+
+  /** Copies the storage of a stopped device. Returns a function that restores the copy. */
+  async copy() {
+    const copies = await Promise.all(this.#stores.map((store) => store.copy()));
+    return () => (this.#stores = copies);
+  }
+
+  /** Changes a stopped device as if it had asked four times for a message, the last time two hours ago. */
+  async skipQuestions(mid) {
+    const row = await new Vault(this.#stores[1]).get("wanted", mid);
+    await this.#stores[1].write([{ table: "wanted", key: mid, row: { ...row, tries: 4, at: Date.now() - 2 * HOUR } }]);
+  }
+
   async stop() {
     await this.chat.close();
     this.keys.stop();
@@ -98,17 +133,17 @@ export class RustDevice {
   /** Lines of the output, also from earlier starts. */
   #lines = [];
   #process;
-  #folder;
+  #keys;
   #calls = 0;
 
   constructor(relay, user, name, folder) {
     Object.assign(this, { relay, user, name, conv: `u:${user}` });
-    this.#folder = folder;
+    this.#keys = join(folder, `${name}.keys`);
   }
 
   async start() {
     const from = this.#lines.length;
-    const given = [this.relay.url, this.user, "correct horse", this.name, join(this.#folder, `${this.name}.keys`)];
+    const given = [this.relay.url, this.user, "correct horse", this.name, this.#keys];
     this.#process = spawn(RUST_DEVICE, given, { stdio: ["pipe", "pipe", "inherit"] });
     createInterface(this.#process.stdout).on("line", (line) => this.#lines.push(JSON.parse(line)));
     await eventually(() => this.#lines.slice(from).some(({ live }) => live));
@@ -135,8 +170,12 @@ export class RustDevice {
     const found = this.#lines.findLast(({ message }) => message?.conv === conv && message.mid === mid)?.message;
     const late = this.#lines.flatMap(({ readable = [] }) => readable).find((each) => each.mid === mid);
     if (!found) return undefined;
-    const { from, at, body, replyTo, ttl, client } = found;
-    return { from, at, body: body ?? late?.body ?? null, replyTo, ttl, client };
+    const { from, at, body, replyTo, ttl, client, formerKeys } = found;
+    return { from, at, body: body ?? late?.body ?? null, replyTo, ttl, client, formerKeys };
+  }
+
+  hasGap(conv) {
+    return this.#lines.some(({ gap }) => gap?.includes(conv));
   }
 
   warnings(conv) {
@@ -167,6 +206,20 @@ export class RustDevice {
 
   remove(device) {
     return this.#call({ do: "remove", device });
+  }
+
+  async copy() {
+    const copy = await readFile(this.#keys);
+    return () => writeFile(this.#keys, copy);
+  }
+
+  skipQuestions(mid) {
+    const due = { secs: Math.floor((Date.now() - HOUR) / 1_000), nanos: 0 };
+    const changes = Object.entries({ asked: 4, due }).map(([name, value]) => [
+      ["earlier", "missing", mid, name],
+      value,
+    ]);
+    return appendFile(this.#keys, `${JSON.stringify(changes)}\n`);
   }
 
   async stop() {

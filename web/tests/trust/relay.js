@@ -9,6 +9,12 @@ export class Relay {
   frame = () => {};
   /** Changes the JSON of an answer. Gets the call, such as `GET /v1/devices`. */
   answer = () => {};
+  /** Calls that the node has answered. */
+  calls = [];
+  /** Numbered events that the device does not get. Undefined while it gets all. */
+  withheld;
+  /** Log as the relay describes it: its newest dropped entry, and the conversations with dropped messages. */
+  trimmed = { n: 0, conversations: [] };
   #node;
   #server = createServer((request, response) => this.#pass(request, response).catch(() => response.destroy()));
   #sockets = new WebSocketServer({ server: this.#server });
@@ -29,6 +35,23 @@ export class Relay {
     this.frame = ({ ev, d }) => ev === "message" && d.kind === "mls" && change(d);
   }
 
+  /** Claims in the next login that the log has dropped the withheld events. */
+  trim() {
+    const visible = this.withheld.filter(({ d }) => d.kind === "mls");
+    const conversations = new Map(visible.map(({ n, d: { conv } }) => [conv, { conv, n }]));
+    this.trimmed = { n: Math.max(...this.withheld.map(({ n }) => n)), conversations: [...conversations.values()] };
+    this.withheld = undefined;
+  }
+
+  #trimAnswer({ pathname, searchParams }, json) {
+    const { n, conversations } = this.trimmed;
+    if (pathname === "/v1/trimmed")
+      Object.assign(json, { n, conversations: conversations.filter((each) => each.n > searchParams.get("after")) });
+    if (!pathname.endsWith("/messages") || !json.messages) return;
+    json.messages = json.messages.filter((message) => !(message.n <= n));
+    json.trimmed = conversations.find(({ conv }) => decodeURIComponent(pathname).includes(`/${conv}/`))?.n;
+  }
+
   /** A device would otherwise learn the address of the node, and go round the relay. */
   #read(text) {
     return JSON.parse(text.replaceAll(new URL(this.#node).host, new URL(this.url).host));
@@ -41,6 +64,8 @@ export class Relay {
     const answer = await fetch(this.#node + url, { method, headers, body: parts.length ? Buffer.concat(parts) : null });
     const [type, text] = [answer.headers.get("content-type") ?? "text/plain", await answer.text()];
     const json = answer.ok && type.includes("json") ? this.#read(text) : undefined;
+    this.calls.push(`${method} ${url}`);
+    if (json && this.trimmed.n) this.#trimAnswer(new URL(url, this.url), json);
     if (json) this.answer(`${method} ${url}`, json);
     for (const d of json?.messages ?? []) this.frame({ ev: "message", d });
     response.writeHead(answer.status, { "content-type": type }).end(json ? JSON.stringify(json) : text);
@@ -52,6 +77,10 @@ export class Relay {
     device.on("message", (data) => isOpen.then(() => node.send(`${data}`)));
     node.on("message", (data) => {
       const frame = this.#read(`${data}`);
+      const { n } = this.trimmed;
+      if (frame.n && this.withheld) return void this.withheld.push(frame);
+      if (frame.n <= n) return;
+      if (frame.ok?.epoch && frame.ok.n < n) Object.assign(frame.ok, { n, resumed: false, reason: "trimmed" });
       this.frame(frame);
       device.send(JSON.stringify(frame));
     });

@@ -30,8 +30,8 @@ after(async () => {
 
 /** Returns functions that start devices. All stop with the test. */
 function world(t) {
-  const begin = async (Device, user) => {
-    const relay = await new Relay(cluster.urls[0]).start();
+  const begin = async (Device, user, lies) => {
+    const relay = await Object.assign(new Relay(cluster.urls[0]), lies).start();
     const device = new Device(relay, user, `device-${count++}`, folder);
     t.after(() => device.stop().finally(() => relay.stop()));
     return { device, digits: await device.start() };
@@ -39,10 +39,17 @@ function world(t) {
   return {
     people: (...Devices) => Promise.all(Devices.map(async (Device) => (await begin(Device, `user${count++}`)).device)),
     /** Adds a device that `old` approves. */
-    async another(Device, old) {
-      const { device, digits } = await begin(Device, old.user);
+    async another(Device, old, lies) {
+      const { device, digits } = await begin(Device, old.user, lies);
       await old.approve(device.name, digits);
       await eventually(() => device.isActive());
+      return device;
+    },
+    /** Adds a device that begins a new chain. */
+    async startOver({ user }) {
+      const { device } = await begin(WebDevice, user);
+      await device.keys.beginAnew();
+      await eventually(() => device.isActive() && uploads(device));
       return device;
     },
   };
@@ -50,6 +57,8 @@ function world(t) {
 
 const arrival = (device, conv, mid) => eventually(() => device.message(conv, mid));
 const reads = (device, conv, mid, text) => becomes(() => device.message(conv, mid)?.body, text);
+const uploads = ({ relay }) => relay.calls.filter((call) => /^PUT \/v1\/devices\/.+\/keys$/.test(call)).length;
+const damaged = (base64) => base64.replace(/.{8}(?=.{8}$)/, "AAAAAAAA");
 const createGroup = async (admin, ...members) =>
   (
     await admin.chat.createGroup(
@@ -58,12 +67,26 @@ const createGroup = async (admin, ...members) =>
     )
   ).conv;
 
+/** Sends an encrypted message that `keys.close` has returned. */
+const post = (device, to, sealed) => device.chat.call("POST /v1/messages", { to, cid: `post-${count++}`, ...sealed });
+
+/** Asks an author for messages. Returns a function with the texts of all answers so far. */
+async function ask(device, author, question) {
+  const body = JSON.stringify(question);
+  await post(device, author.conv, await device.keys.close(author.conv, { kind: ".missing", body }));
+  return () => {
+    assert.doesNotMatch(device.answers().join(), /audience/);
+    const messages = device.answers().flatMap((answer) => JSON.parse(answer).messages);
+    return [...new Set(messages.map((message) => message.body))];
+  };
+}
+
 /** Lets a relay serve the keys of a stranger in the name of a user. */
 async function swapKeys(relay, user) {
   const { chain, devices } = await enrol(user, 1);
   const keys = devices.map(({ device, packages }) => ({ device, package: packages[0] }));
   relay.answer = (call, json) => {
-    if (call === `GET /v1/users/${user}/devices`) json.entries = chain;
+    if (call.startsWith(`GET /v1/users/${user}/devices`)) json.entries = chain;
     if (call === `POST /v1/users/${user}/keys`) json.keys = keys;
     if (call === "POST /v1/chains")
       json.chains = [...json.chains.filter((each) => each.user !== user), { user, entries: chain }];
@@ -129,17 +152,17 @@ const SITUATIONS = {
     const sent = [];
     for (const [conv, lie] of [
       [carl.conv, (d) => Object.assign(d, { from: carl.user, conv: carl.conv })],
-      [bob.conv, (d) => (d.body = d.body.replace(/.{8}(?=.{8}$)/, "AAAAAAAA"))],
+      [bob.conv, (d) => (d.body = damaged(d.body))],
     ]) {
       laptop.relay.changeMessages(lie);
       sent.push(await bob.send(phone.conv, "From Bob"));
       assert.equal((await arrival(laptop, conv, sent.at(-1))).body, null);
     }
-    const [moved, damaged] = sent;
-    await reads(phone, bob.conv, damaged, "From Bob");
+    const [moved, changed] = sent;
+    await reads(phone, bob.conv, changed, "From Bob");
     // The answer to a new device has all messages, and reaches all devices of the user.
     await another(WebDevice, phone);
-    await reads(laptop, bob.conv, damaged, "From Bob");
+    await reads(laptop, bob.conv, changed, "From Bob");
     assert.equal(laptop.message(carl.conv, moved).body, null);
   },
 
@@ -227,6 +250,139 @@ const SITUATIONS = {
       const { mid } = await phone.chat.call("POST /v1/messages", { to: device.conv, cid: `late-${i}`, ...late[i] });
       assert.equal((await arrival(device, phone.conv, mid)).body, null);
     }
+  },
+
+  async "an ended chain counts until the log is read, is marked, and gets nothing"({ people, startOver }, Own) {
+    const [ann, old] = await people(Own, WebDevice);
+    await ann.stop();
+    const honest = await old.send(ann.conv, "Before the end");
+    const late = await old.keys.close(ann.conv, { kind: "text", body: "Late" });
+    const bob = await startOver(old);
+    await ann.start();
+    await reads(ann, bob.conv, honest, "Before the end");
+    assert.equal(ann.message(bob.conv, honest).formerKeys, true);
+    const sent = [];
+    bob.relay.frame = ({ ev, d }) => ev === "message" && d.from === ann.user && sent.push({ ...d });
+    await reads(bob, ann.conv, await ann.send(bob.conv, "For the new keys"), "For the new keys");
+    for (const message of sent) await assert.rejects(old.keys.open(message));
+    ann.relay.changeMessages((d) => (d.at -= 60_000));
+    const { mid } = await post(bob, ann.conv, late);
+    assert.equal((await arrival(ann, bob.conv, mid)).body, null);
+  },
+
+  async "a deleted stranger is readable, is not compared, and gets nothing"({ people }, Own) {
+    const [ann, bob] = await people(Own, WebDevice);
+    await ann.stop();
+    const mid = await bob.send(ann.conv, "Goodbye");
+    await bob.chat.call("DELETE /v1/account", { confirm: bob.user });
+    await ann.start();
+    await reads(ann, bob.conv, mid, "Goodbye");
+    assert.equal(ann.message(bob.conv, mid).formerKeys, true);
+    assert.ok(!(await ann.contact(bob.user))?.verified);
+    await assert.rejects(ann.send(bob.conv, "Secret"));
+    assert.ok(!ann.relay.calls.includes(`POST /v1/users/${bob.user}/keys`));
+  },
+
+  async "an ended chain that is neither known nor linked is refused"({ people, startOver }, Own, Other) {
+    const [ann, bob] = await people(Own, Other);
+    await ann.stop();
+    const mid = await bob.send(ann.conv, "Hello");
+    await bob.stop();
+    await startOver(await startOver(bob));
+    // The chain between the two has the only hash that links them.
+    let unlinked;
+    ann.relay.answer = (_, { ended }) => ended?.pop() && (unlinked = ended);
+    await ann.start();
+    assert.equal((await arrival(ann, bob.conv, mid)).body, null);
+    assert.equal(unlinked.length, 1);
+  },
+
+  async "after a trimmed log, a gap shows, and only a genuine kept invitation counts"({ people }, Own, Other) {
+    const [ann, ...senders] = await people(Own, Other, WebDevice, WebDevice);
+    const [bob, forged, foreign] = senders;
+    ann.relay.withheld = [];
+    const lost = await Promise.all(senders.map((sender) => sender.send(ann.conv, "Lost")));
+    await eventually(() => lost.every((mid) => ann.relay.withheld.some(({ d }) => d.mid === mid)));
+    await ann.stop();
+    ann.relay.trim();
+    const mids = await Promise.all(senders.map((sender) => sender.send(ann.conv, "Hello")));
+    await Promise.all(senders.map((sender) => sender.stop()));
+    ann.relay.frame = ({ ev, d }) => {
+      if (ev !== "message" || d.kind !== ".mls") return;
+      if (d.from === forged.user) d.body = d.body.replace(/^\S+/, damaged);
+      if (d.from === foreign.user) d.from = bob.user;
+    };
+    await ann.start();
+    await reads(ann, bob.conv, mids[0], "Hello");
+    assert.equal((await arrival(ann, forged.conv, mids[1])).body, null);
+    assert.equal((await arrival(ann, foreign.conv, mids[2])).body, null);
+    await eventually(() => ann.hasGap(bob.conv));
+  },
+
+  async "a device from an old copy replaces its key packages"({ people }, Own, Other) {
+    const [ann, bob] = await people(Own, Other);
+    const restart = async (change) => {
+      await ann.stop();
+      const [before, result] = [uploads(ann), await change()];
+      await ann.start();
+      await eventually(() => uploads(ann) > before);
+      return result;
+    };
+    await eventually(() => uploads(ann));
+    const restore = await restart(() => {
+      ann.relay.answer = (call, json) => call.includes("digests") && Object.assign(json, { single: 0, last: false });
+      return ann.copy();
+    });
+    ann.relay.answer = () => {};
+    await restart(restore);
+    const mid = await bob.send(ann.conv, "Hello");
+    await bob.stop();
+    await reads(ann, bob.conv, mid, "Hello");
+  },
+
+  async "a device asks again when the author is heard from"({ people }, Own, Other) {
+    const [ann, bob] = await people(Own, Other);
+    await reads(bob, ann.conv, await ann.send(bob.conv, "Hello"), "Hello");
+    let [first, questions] = [undefined, 0];
+    ann.relay.changeMessages((d) => d.from === bob.user && d.mid === (first ??= d.mid) && (d.body = damaged(d.body)));
+    bob.relay.frame = ({ ev, d }) => {
+      if (ev !== "message" || d.kind !== ".mls" || d.body.includes(" ")) return;
+      d.body = damaged(d.body);
+      questions++;
+    };
+    const mid = await bob.send(ann.conv, "Damaged");
+    await eventually(() => questions);
+    await ann.stop();
+    await ann.skipQuestions(mid);
+    bob.relay.frame = () => {};
+    await ann.start();
+    await bob.send(ann.conv, "Back again");
+    await reads(ann, bob.conv, mid, "Damaged");
+  },
+
+  async "a later device of the author answers only the recorded readers"({ people, another, startOver }, Own, Other) {
+    const [phone, bob, old, eve] = await people(Other, WebDevice, WebDevice, WebDevice);
+    const conv = await createGroup(bob, phone);
+    const before = await phone.send(conv, "Before Eve");
+    const moved = await phone.send(bob.conv, "Moved");
+    const [forOld, forEve] = [await phone.send(old.conv, "For the old keys"), await phone.send(eve.conv, "For Eve")];
+    await bob.chat.talk(conv).add(eve.user);
+    const frame = ({ d }) => {
+      if (d?.mid === moved) d.conv = eve.conv;
+      if (d?.mid) d.audience = ["forged", Date.now()];
+    };
+    const laptop = await another(Own, phone, { frame });
+    await reads(laptop, conv, before, "Before Eve");
+    await reads(laptop, eve.conv, forEve, "For Eve");
+    await phone.stop();
+    // Their next keys include the laptop.
+    for (const device of [bob, eve]) await reads(device, laptop.conv, await laptop.send(device.conv, "Hello"), "Hello");
+    const question = { mids: [before, moved, forOld, forEve], places: { [before]: { conv } } };
+    const ofOtherChain = await ask(await startOver(old), laptop, question);
+    const [ofEve, ofBob] = [await ask(eve, laptop, question), await ask(bob, laptop, { ...question, mids: [before] })];
+    await becomes(ofBob, ["Before Eve"]);
+    await becomes(ofEve, ["For Eve"]);
+    assert.deepEqual(ofOtherChain(), []);
   },
 
   async "an unknown field of a content reaches a new device"({ people, another }, Own) {
