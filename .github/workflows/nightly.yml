@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [simulation, overload, rot, fuzz, orders, walks, machines, audit, upgrades]
+        part: [simulation, overload, rot, fuzz, orders, walks, absences, machines, audit, upgrades]
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     container:

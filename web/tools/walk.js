@@ -2,19 +2,8 @@
 //
 //   node tools/walk.js [--from SEED] [--seeds COUNT] [--steps COUNT] [--jobs COUNT] [--shrink SECONDS]
 
-import { fork } from "node:child_process";
-import { once } from "node:events";
 import { parseArgs } from "node:util";
-
-/** Each tab has its own copy of the code, and ends before optimising it pays. */
-const V8_OPTIONS = [
-  "--no-opt",
-  "--always-sparkplug",
-  "--no-flush-bytecode",
-  "--single-threaded-gc",
-  "--min-semi-space-size=64",
-  "--max-semi-space-size=64",
-];
+import { runSeeds } from "./seed-runner.js";
 
 const numbers = { from: "1", seeds: "20", steps: "100", jobs: "3", shrink: "0" };
 const { values } = parseArgs({
@@ -28,13 +17,12 @@ if (![from, seeds, steps, jobs, shrinkFor].every((number) => Number.isSafeIntege
   process.exit(2);
 }
 
-/** Walks the seeds that the parent sends. Each process has its own, because it records uncaught errors. */
-async function work() {
+await runSeeds(`walks of ${steps} steps`, { from, seeds, jobs }, async () => {
   // The walk is test code, whose types are not checked.
   const load = (/** @type {string} */ name) => import(`../tests/walk/${name}.js`);
   const [{ allClients, reportOf, shrink, walk }, { stepsOf }] = await Promise.all([load("walk"), load("steps")]);
   const clients = await allClients();
-  process.on("message", async (seed) => {
+  return async (seed) => {
     const started = Date.now();
     const all = stepsOf(seed, steps);
     const result = await walk(clients, all);
@@ -44,29 +32,6 @@ async function work() {
     console.log(
       `seed ${seed}, ${result.compared} messages, ${Math.round((Date.now() - started) / 1_000)} s: ${verdict}`,
     );
-    process.send?.(!kinds.length);
-  });
-  process.once("disconnect", () => process.exit());
-  process.send?.(true);
-}
-
-async function distribute() {
-  const queue = Array.from({ length: seeds }, (_, index) => from + index).values();
-  let right = 0;
-  const feed = async () => {
-    const child = fork(new URL(import.meta.url), process.argv.slice(2), { execArgv: V8_OPTIONS });
-    await once(child, "message");
-    for (const seed of queue) {
-      child.send(seed);
-      const [isRight] = await once(child, "message");
-      right += Number(isRight);
-    }
-    child.disconnect();
+    return !kinds.length;
   };
-  process.exitCode = 1;
-  await Promise.all(Array.from({ length: Math.min(jobs, seeds) }, feed));
-  console.log(`${right} of ${seeds} walks of ${steps} steps ended right`);
-  process.exitCode = right === seeds ? 0 : 1;
-}
-
-await (process.send ? work() : distribute());
+});

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** Interval in which due timers fire. All times are in milliseconds. */
+/** Shortest time between two looks at the timers, or at the work. All times are in milliseconds. */
 const TICK = 5;
 /** Time without work after which no further event is expected. */
 const CALM = 25;
@@ -14,7 +14,17 @@ export class Clock {
   #timers = new Set();
   #work = new Set();
   #changes = 0;
-  #ticker = setInterval(() => this.#fire(), TICK);
+  #jumped;
+  /** Real timer for the next look at the timers, and its time on this clock. */
+  #alarm;
+  #alarmAt = Infinity;
+  /** Ends the waits for the running work. */
+  #waits = new Set();
+
+  /** `jumped` gets the whole lead and the length of each jump, before any timer fires. */
+  constructor(jumped = undefined) {
+    this.#jumped = jumped;
+  }
 
   now = () => Date.now() + this.#ahead;
   elapsed = () => performance.now() + this.#ahead;
@@ -23,7 +33,15 @@ export class Clock {
   start(owner, call, ms, repeats) {
     const timer = { owner, call, ms, repeats, due: this.now() + ms };
     this.#timers.add(timer);
+    this.#wakeAt(timer.due);
     return timer;
+  }
+
+  #wakeAt(due) {
+    if (due >= this.#alarmAt) return;
+    this.#alarmAt = due;
+    clearTimeout(this.#alarm);
+    this.#alarm = setTimeout(() => this.#fire(), Math.min(Math.max(due - this.now(), TICK), CALM_WAIT));
   }
 
   cancel = (timer) => void this.#timers.delete(timer);
@@ -35,12 +53,31 @@ export class Clock {
     return () => {
       this.#changes++;
       this.#work.delete(work);
+      this.#endWaits();
     };
   }
 
   /** Drops the timers and the work of an owner. */
   forget(owner) {
     for (const set of [this.#timers, this.#work]) for (const each of set) if (each.owner === owner) set.delete(each);
+    this.#endWaits();
+  }
+
+  #endWaits() {
+    if (!this.#work.size) for (const end of this.#waits) end();
+  }
+
+  /** Waits until the running work ends, at most until a real time. */
+  #endOfWork(deadline) {
+    return new Promise((resolve) => {
+      const end = () => {
+        clearTimeout(late);
+        this.#waits.delete(end);
+        resolve();
+      };
+      const late = setTimeout(end, deadline - Date.now());
+      this.#waits.add(end);
+    });
   }
 
   #fire() {
@@ -51,11 +88,14 @@ export class Clock {
       else this.#timers.delete(timer);
       timer.call();
     }
+    this.#alarmAt = Infinity;
+    this.#wakeAt(Math.min(...[...this.#timers].map(({ due }) => due)));
   }
 
   /** Waits until no device works. */
   async calm() {
     for (let idle = 0, end = Date.now() + CALM_WAIT; idle < CALM && Date.now() < end;) {
+      if (this.#work.size) await this.#endOfWork(end);
       const changes = this.#changes;
       await sleep(TICK);
       idle = this.#work.size || changes !== this.#changes ? 0 : idle + TICK;
@@ -66,6 +106,7 @@ export class Clock {
   async pass(...spans) {
     for (const ms of spans) {
       this.#ahead += ms;
+      this.#jumped?.(this.#ahead, ms);
       this.#fire();
       await this.calm();
     }
@@ -79,6 +120,7 @@ export class Clock {
   }
 
   stop() {
-    clearInterval(this.#ticker);
+    this.#timers.clear();
+    clearTimeout(this.#alarm);
   }
 }

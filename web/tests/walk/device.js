@@ -24,6 +24,10 @@ export class Device {
     world.devices.push(this);
   }
 
+  get login() {
+    return { user: this.user, password: PASSWORD };
+  }
+
   /** Opens another tab. Returns it when it knows the state of its keys, or has had time to. */
   async open() {
     const tab = new Tab(this);
@@ -78,7 +82,7 @@ export class Tab {
   #watched = new Set();
 
   constructor(device) {
-    const { world, user } = device;
+    const { world, login } = device;
     Object.assign(this, { device, world });
     this.modules = device.load(globalsOf(this));
     const seal = {
@@ -89,7 +93,7 @@ export class Tab {
       },
       open: (message) => this.seal.open(message).catch(() => ({ kind: message.kind, body: "" })),
     };
-    this.chat = this.modules.openChat({ url: world.url, login: { user, password: PASSWORD }, seal, keepOrder: true });
+    this.chat = this.modules.openChat({ url: world.url, login, seal, keepOrder: true });
     this.chat.storage.subscribe((state) => {
       if (state === "blocked") world.errors.push(new Error(`another tab blocks ${device.name}`));
     });

@@ -50,6 +50,14 @@ export class Disk {
     return this.#databases.get(name);
   }
 
+  /** Returns a disk with the same contents. No tab may be open. */
+  copy() {
+    const disk = new Disk();
+    Object.assign(disk.localStorage, this.localStorage);
+    for (const [name, { rows }] of this.#databases) disk.#database(name).rows = rows;
+    return disk;
+  }
+
   /** Returns `indexedDB` for a tab. */
   indexedDbFor(tab) {
     const request = (result) => {

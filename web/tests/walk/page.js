@@ -56,7 +56,7 @@ async function fetchThroughProxy(tab, url, options = {}) {
   const { page, isForwarded, isSilent } = (!tab.device.isOffline && tab.device.proxy.next()) || {};
   if (isSilent) return silence(tab, options.signal);
   const answer = await tab.work(page && !isForwarded ? turn() : fetchFor(tab.device, url, options));
-  return responseOf(page ?? answer);
+  return responseOf(tab.device, page ?? answer);
 }
 
 /** `fetch` of Node.js would take a tenth of a walk's time. */
@@ -71,12 +71,16 @@ async function fetchFor(device, url, { method, headers, body, signal }) {
   return { status: response.statusCode, headers: response.headers, bytes: Buffer.concat(parts) };
 }
 
-function responseOf({ status, headers, bytes }) {
+function responseOf(device, { status, headers, bytes }) {
   return {
     status,
     ok: status < 300,
     headers: { get: (name) => headers[name.toLowerCase()] ?? null },
-    json: async () => JSON.parse(bytes),
+    async json() {
+      const value = JSON.parse(bytes);
+      device.world.received(device, value);
+      return value;
+    },
     text: async () => `${bytes}`,
     arrayBuffer: async () => new Uint8Array(bytes).buffer,
     get body() {
@@ -125,8 +129,9 @@ function socketOf(tab) {
     }
 
     #receive(event) {
-      const { re, ev, ok, d: news } = JSON.parse(event.data);
-      if (ev === "erased") world.erasures.add(`${device.user} ${news.mid}`);
+      const frame = JSON.parse(event.data);
+      const { re, ev, ok } = frame;
+      world.received(device, frame);
       const { end = world.clock.begin(tab), d } = this.#asked.get(re ?? ev) ?? {};
       if (ok?.mid) world.model.accepted(d?.body, ok.mid);
       this.#asked.delete(re ?? ev);

@@ -3,7 +3,7 @@
 import { ACTIONS } from "./actions.js";
 
 /** Returns a source of numbers from 0 to below a limit: a linear congruential generator. */
-function numbersOf(seed) {
+export function numbersOf(seed) {
   let state = BigInt(seed);
   return (limit) => {
     state = BigInt.asUintN(64, state * 6364136223846793005n + 1442695040888963407n);

@@ -1,7 +1,17 @@
 // Web Crypto for a walk, with the same results as that of Node.js. There, each of a walk's 40,000 calls costs a job in another
-// thread. Here, hashes and symmetric ciphers run at once, and all tabs share the results of imports and of checked signatures.
+// thread. Here, hashes, ciphers and signatures run at once, and all tabs share the results of imports and of checked signatures.
 
-import { createCipheriv, createDecipheriv, createHash, createHmac, hkdfSync } from "node:crypto";
+import {
+  KeyObject,
+  createCipheriv,
+  createDecipheriv,
+  createHash,
+  createHmac,
+  diffieHellman,
+  hkdfSync,
+  sign,
+  verify,
+} from "node:crypto";
 
 const { subtle: real } = crypto;
 const TAG_BYTES = 16;
@@ -35,15 +45,18 @@ export function createSubtle() {
       return key;
     },
     async sign(algorithm, key, data) {
-      return key.secret ? bufferOf(hmac(key, data)) : real.sign(algorithm, key, data);
+      return bufferOf(key.secret ? hmac(key, data) : sign(null, bytesOf(data), KeyObject.from(key)));
     },
     async verify(algorithm, key, signature, data) {
       if (key.secret) return hmac(key, data).equals(bytesOf(signature));
       const id = [ids.get(key), ...[signature, data].map((part) => bytesOf(part).toString("base64"))].join(" ");
-      return once(id, () => real.verify(algorithm, key, signature, data));
+      return once(id, () => verify(null, bytesOf(data), KeyObject.from(key), bytesOf(signature)));
     },
     async deriveBits(algorithm, key, bits) {
-      if (!key.secret) return real.deriveBits(algorithm, key, bits);
+      if (!key.secret)
+        return bufferOf(
+          diffieHellman({ privateKey: KeyObject.from(key), publicKey: KeyObject.from(algorithm.public) }),
+        );
       return hkdfSync(nameOf(algorithm.hash), key.secret, bytesOf(algorithm.salt), bytesOf(algorithm.info), bits / 8);
     },
     async encrypt(algorithm, key, data) {

@@ -68,6 +68,11 @@ export class World {
     return this.nodes.call(call, given, this.#tokens[user]);
   }
 
+  /** Takes a frame or an answer of the node. */
+  received({ user }, value) {
+    if (value?.ev === "erased") this.erasures.add(`${user} ${value.d.mid}`);
+  }
+
   log(line) {
     this.story.push(`    ${line}`);
   }

@@ -1,0 +1,238 @@
+// Model of a family: all that was written, who may read it, and what each device has got.
+//
+// Each text, edit and reaction has a *word* that occurs nowhere else. The model predicts no retention: it records what the node
+// delivers. These are its rules:
+//
+// 1. The *addressees* of a message are its author and the other user, or the members of the group when the node confirms it.
+//    Each device of an addressee is entitled to the message. No other device may store its word.
+// 2. A device is *invited* if its key has been in its user's chain since before the message. It then opens all that the node
+//    delivers. A restored profile lacks keys, so the rule does not apply to it until all keys have been renewed.
+// 3. The devices of a user, and the backup of their chain, give each other all that they can read.
+// 4. Each device of the author answers for a placeholder, if the asker still has the chain of that time. Another chain gets
+//    messages for 30 days, and the last release answers for as long. Authors fill no gaps.
+// 5. An erased message reaches no user who did not have it before.
+// 6. A check mark counts each addressee who is still in the conversation. A new device acknowledges the whole log without fetching
+//    it, so its first visit counts as the delivery of all that has not expired.
+
+import { isSpare, readEntry } from "../../e2ee/device-chain.js";
+import { wordIn } from "../walk/model.js";
+import { DAY, EXPIRED_AFTER, HOUR } from "./ageing-node.js";
+
+/** Time for which an author sends a message again to any chain. */
+const RESENT_FOR = 30 * DAY;
+/** Time in which all keys of a conversation are renewed: the week of an MLS group, and the day of a fetched key package. */
+const RENEWED_WITHIN = 8 * DAY + HOUR;
+/** Time after its last visit for which a device can be invited: 400 days from the weekly renewal of its key packages. */
+const REACHABLE_FOR = 392 * DAY;
+
+/** Past of the data in a browser profile. A copy of the profile has a copy of it. */
+export const emptyMemory = () => ({
+  /** Ids of the messages that the node has given to the device in any way. */
+  fetched: new Set(),
+  /** Ids of the messages that the log has delivered, and of those whose erasure it has. */
+  delivered: new Set(),
+  erasures: new Set(),
+  /** Words that were on the screen. */
+  words: new Set(),
+  /** Number of visits in a row at which the node has not listed a device of the chain, by the id of that device. */
+  unlisted: new Map(),
+});
+
+export class Model {
+  /** Confirmed texts, edits and reactions, in the order of writing. */
+  entries = [];
+  /** Time from which each member has been in the group. */
+  members = new Map();
+  /** Entries that have left a device as clear text. */
+  inClearText = [];
+  #family;
+  #byWord = new Map();
+  #byBody = new Map();
+  /** Present chain of each user: `id`, `keys` by device id, `since`, and `backup` with the words that it surely has. */
+  #chains = new Map();
+  /** First time at which the node has given a message to any device of a user, by user and `mid`. */
+  #fetched = new Map();
+  /** Last time at which a user has read a conversation, by both. */
+  #reads = new Map();
+  /** All visits: `device`, `at`, and the `chain` in which the device was active. */
+  #visits = [];
+
+  constructor(family) {
+    this.#family = family;
+  }
+
+  get #now() {
+    return this.#family.clock.now();
+  }
+
+  // Events
+
+  /** A device is about to send an entry: `word`, `kind`, `device`, `conv`, and the `target` of an edit or a reaction. */
+  written(entry) {
+    this.#byWord.set(entry.word, { ...entry, from: entry.device.user });
+  }
+
+  sealed(body, content) {
+    const entry = this.#byWord.get(wordIn(content.body));
+    if (entry) this.#byBody.set(body, entry);
+    if (entry && body.includes(entry.word)) this.inClearText.push(entry);
+  }
+
+  accepted(body, mid) {
+    const entry = this.#byBody.get(body);
+    if (!entry || entry.mid) return;
+    const users = entry.conv[0] === "g" ? [...this.members.keys()] : [entry.from, entry.conv.slice(2)];
+    const chains = new Map(users.map((user) => [user, this.chainOf(user)?.id]));
+    const devices = users.flatMap((user) => this.#family.devicesOf(user)).filter((each) => this.isReachable(each));
+    const invited = new Map(devices.map((device) => [device, this.keyOf(device)]));
+    const reached = new Set(users.filter((user) => this.canReach(user)));
+    this.entries.push(Object.assign(entry, { mid, at: this.#now, chains, invited, reached }));
+  }
+
+  /** The node has given a device a message with its body, by any request or event. */
+  fetched({ user, memory }, mid) {
+    memory.fetched.add(mid);
+    if (!this.#fetched.has(`${user} ${mid}`)) this.#fetched.set(`${user} ${mid}`, this.#now);
+  }
+
+  read(user, conv) {
+    this.#reads.set(`${user} ${conv}`, this.#now);
+  }
+
+  /** Takes the chain that the node serves. */
+  learnChain(user, entries) {
+    const keys = new Map();
+    for (const { verb, device, key } of entries.map(readEntry)) {
+      if (verb === "add") keys.set(device, key);
+      else keys.delete(device);
+    }
+    const [id] = entries;
+    const old = this.chainOf(user);
+    this.#chains.set(user, { ...(old && old.id === id ? old : { id, since: this.#now, backup: new Set() }), keys });
+  }
+
+  /** A visit ends. `listed` has the devices that the node knows, if the device could ask. */
+  visited(device, listed = undefined) {
+    const { id: chain } = this.chainOf(device.user);
+    device.seenAt = this.#now;
+    device.restoredAt ??= device.isRestored ? this.#now : undefined;
+    this.#visits.push({ device, at: this.#now, chain });
+    const { unlisted } = device.memory;
+    const ids = this.deviceIdsOf(device.user).filter((id) => listed?.every((each) => each.device !== id));
+    device.memory.unlisted = new Map(ids.map((id) => [id, (unlisted.get(id) ?? 0) + 1]));
+  }
+
+  // Facts
+
+  entryOf(word) {
+    return this.#byWord.get(word);
+  }
+
+  chainOf(user) {
+    return this.#chains.get(user);
+  }
+
+  /** Returns the key of a device in the present chain, if it has one. */
+  keyOf({ user, id }) {
+    return this.chainOf(user)?.keys.get(id);
+  }
+
+  deviceIdsOf(user) {
+    return [...this.chainOf(user).keys.keys()].filter((id) => !isSpare(id));
+  }
+
+  hasSpare(user) {
+    return [...this.chainOf(user).keys.keys()].some(isSpare);
+  }
+
+  /** Whether a sender can invite a device. */
+  isReachable(device) {
+    return !!this.keyOf(device) && this.#now < device.seenAt + REACHABLE_FOR;
+  }
+
+  /** Whether a user has such a device. Senders still invite a lost one, but none that has logged out. */
+  canReach(user) {
+    return this.#family.devices.some((each) => each.user === user && !each.isLoggedOut && this.isReachable(each));
+  }
+
+  /** Returns the conversation of an entry, as an addressee names it. */
+  convOf({ conv, from }, user) {
+    return conv[0] === "g" || from === user ? conv : `u:${from}`;
+  }
+
+  /** Returns the texts of a conversation that a user is entitled to, oldest first. */
+  textsFor(user, conv) {
+    return this.entries.filter((each) => !each.target && this.isFor(each, user) && this.convOf(each, user) === conv);
+  }
+
+  notesAbout(text) {
+    return this.entries.filter(({ target }) => target === text);
+  }
+
+  /** Returns the time at which a device of a user has first got an entry from the node. */
+  fetchedAt({ mid }, user) {
+    return this.#fetched.get(`${user} ${mid}`) ?? Infinity;
+  }
+
+  // Rules
+
+  /** Rule 1. */
+  isFor(entry, user) {
+    return entry.from === user || !!entry.chains?.has(user);
+  }
+
+  /** Rule 2. A restored sender can use a key twice, which its readers refuse. */
+  isInvited(entry, device) {
+    const lacksKeys = ({ isRestored, restoredAt = Infinity }) => isRestored && entry.at < restoredAt + RENEWED_WITHIN;
+    const key = entry.invited.get(device);
+    // Another device of the user can have passed on its placeholder.
+    if (!key || !device.memory.fetched.has(entry.mid)) return false;
+    return key === this.keyOf(device) && !lacksKeys(device) && !lacksKeys(entry.device);
+  }
+
+  /** Rule 3. */
+  isInBackup({ word }, user) {
+    return this.chainOf(user).backup.has(word);
+  }
+
+  /** Rule 4: whether a device of the author that can read an entry must send it to a user. */
+  mustAnswer(entry, author, user) {
+    const isRecent = this.#now < entry.at + RESENT_FOR - HOUR;
+    if (isRecent && author === entry.device && !author.isRestored) return true;
+    // Other devices of the author record only the readers whose devices they find in the MLS group.
+    if (!entry.reached.has(user) && author !== entry.device) return false;
+    return !author.isReleased && entry.chains.get(user) === this.chainOf(user).id;
+  }
+
+  /** Rule 4: whether an entry for an earlier chain of a user had no permitted way into the present chain. */
+  isOutOfReach(entry, user) {
+    const { id, since } = this.chainOf(user);
+    if (entry.from === user || entry.chains.get(user) === id || entry.at + HOUR > since) return false;
+    const later = this.#visits.filter(({ at }) => at > entry.at);
+    const wasResent = later.some(
+      ({ device, at }) => device.user === entry.from && at > since - HOUR && at < entry.at + RESENT_FOR + HOUR,
+    );
+    const isOlder = (device) => this.#visits.some((visit) => visit.device === device && visit.chain !== id);
+    const wasCarried = this.#family.devices.some(
+      (device) => device.user === user && isOlder(device) && (device.tabs.length || device.seenAt > since - HOUR),
+    );
+    return !wasResent && !wasCarried && this.#now > entry.at + RESENT_FOR + HOUR;
+  }
+
+  /** Rule 5. */
+  isErasedFor(text, user) {
+    return text.from !== user && text.erasedAt < this.fetchedAt(text, user);
+  }
+
+  /** Rule 6: returns the users of whom a check mark claims too much. */
+  overstatedBy(state, text) {
+    const isCounted = (user) => user !== text.from && (text.conv[0] !== "g" || this.members.get(user) < text.at);
+    const readAt = (user) => this.#reads.get(`${user} ${this.convOf(text, user)}`) ?? 0;
+    const isInTime = ({ addedAt }) => addedAt > text.at && addedAt < text.at + EXPIRED_AFTER;
+    const hasGot = (user) =>
+      this.fetchedAt(text, user) < Infinity ||
+      this.#family.devices.some((each) => each.user === user && isInTime(each));
+    const isTrue = { delivered: hasGot, read: (user) => hasGot(user) && readAt(user) >= text.at }[state];
+    return isTrue && !text.erasedAt ? [...text.chains.keys()].filter((user) => isCounted(user) && !isTrue(user)) : [];
+  }
+}

@@ -1,0 +1,66 @@
+// Planted bugs: changes of the library by the kind of fault that they cause, each with the steps that show it.
+
+const [ANN, BOB, CY] = [0, 1, 2];
+/** Values of `conv`: the group, and Ann's conversation with Bob. */
+const [GROUP, DIRECT] = [0, 6];
+
+/** After some days, a user does an action with the first device. */
+const step = (wait, user, action, conv = GROUP) => ({ wait, user, action, conv, device: 0, pick: 0, looks: true });
+
+export const PLANTED_BUGS = {
+  "silent hole": {
+    file: "client/sources/holes.js",
+    from: "range: [after, Math.min(n, upTo)]",
+    to: "range: [0, 0]",
+    steps: [step(1, ANN, "write"), step(31, BOB, "read")],
+  },
+  "false check mark": {
+    file: "client/model/projection.js",
+    from: "includes(expired, seq)",
+    to: "false",
+    steps: [
+      step(1, ANN, "write"),
+      step(1, CY, "read"),
+      step(30, ANN, "write"),
+      step(1, BOB, "read"),
+      step(1, CY, "read"),
+      step(1, ANN, "read"),
+    ],
+  },
+  "invited but unreadable": {
+    file: "e2ee/inbound.js",
+    from: "this.#session.hasMissed?.()",
+    to: "false",
+    steps: [step(1, ANN, "write"), step(3, ANN, "write"), step(28, BOB, "read")],
+  },
+  "gap not filled": {
+    file: "e2ee/earlier-messages/transfer.js",
+    from: "if (open.length) return Infinity;",
+    to: "if (missed) return Infinity;",
+    steps: [step(1, ANN, "addDevice"), step(1, ANN, "write", DIRECT), step(100, ANN, "read")],
+  },
+  "not repaired": {
+    file: "e2ee/earlier-messages/rules.js",
+    from: "return isSameChain ||",
+    to: "return false ||",
+    steps: [
+      step(1, BOB, "backUp"),
+      step(1, BOB, "lose"),
+      step(1, ANN, "write", DIRECT),
+      step(25, BOB, "read"),
+      step(10, CY, "read"),
+    ],
+  },
+  "resent too late": {
+    file: "e2ee/earlier-messages/rules.js",
+    from: "return isSameChain ||",
+    to: "return true ||",
+    steps: [
+      step(1, ANN, "write", DIRECT),
+      step(1, BOB, "lose"),
+      step(25, BOB, "read"),
+      step(10, ANN, "answer"),
+      step(1, BOB, "read"),
+    ],
+  },
+};
