@@ -26,7 +26,8 @@ export class GapLines {
     for (const [name, ranges] of Object.entries(gaps)) {
       const era = Number(name);
       for (const [, upTo] of ranges) {
-        const next = entries.findIndex(({ row }) => ((row.era ?? 0) - era || (row.n ?? Infinity) - upTo) > 0);
+        // A new device can have the last message of a gap from the list of conversations.
+        const next = entries.findIndex(({ row }) => ((row.era ?? 0) - era || (row.n ?? Infinity) - upTo) >= 0);
         const place = next < 0 ? entries.length : next;
         const isLoaded = place ? !entries[place - 1].gapAfter : isAtStart;
         if (!isLoaded || (era === context.era && upTo <= cleared)) continue;
