@@ -133,6 +133,8 @@ pub enum Owner {
     NameRecord,
     /// Invitations of the operators, `o:invitations`. Since level 3.
     Operators,
+    /// Kept invitations of a user to MLS groups, `i:<user>`. Since level 5.
+    KeptInvitations,
 }
 
 impl Owner {
@@ -146,6 +148,7 @@ impl Owner {
             Some(("q:", user)) => (Self::FileUsage, user),
             Some(("n:", hash)) => (Self::NameRecord, hash),
             Some(("o:", subject)) => (Self::Operators, subject),
+            Some(("i:", user)) => (Self::KeptInvitations, user),
             _ => (Self::User, name),
         }
     }
@@ -161,6 +164,7 @@ impl Owner {
             Self::FileUsage => "q:",
             Self::NameRecord => "n:",
             Self::Operators => "o:",
+            Self::KeptInvitations => "i:",
         };
         UserId(format_compact!("{prefix}{subject}"))
     }
@@ -189,6 +193,12 @@ impl UserId {
     #[must_use]
     pub fn of_keys(user: &Self) -> Self {
         Owner::Keys.of(user)
+    }
+
+    /// Returns the owner of a user's kept invitations to MLS groups.
+    #[must_use]
+    pub fn of_kept_invitations(user: &Self) -> Self {
+        Owner::KeptInvitations.of(user)
     }
 
     /// Returns the owner of the reports that a user has sent.
@@ -497,9 +507,10 @@ pub struct SessionId {
 }
 
 /// Returns the shard of a user's or group's mailbox (XXH3, 64 bit, modulo the cluster's number of
-/// shards).
+/// shards). Kept invitations are in the shard of their user.
 #[must_use]
 pub fn shard_of(user: &UserId, shards: u16) -> ShardId {
-    let hash = xxhash_rust::xxh3::xxh3_64(user.as_str().as_bytes());
+    let name = user.subject(Owner::KeptInvitations).unwrap_or(user.as_str());
+    let hash = xxhash_rust::xxh3::xxh3_64(name.as_bytes());
     ShardId(u16::try_from(hash % u64::from(shards.max(1))).unwrap_or_default())
 }

@@ -91,6 +91,11 @@
 //! Key directories store the format of each upload (`features/keys/mod.rs`).
 //! Blocked senders get the receipts of the other members (`features/groups/blocks.rs`).
 //!
+//! **Level 5** lets receipts name the messages that expired (`features/gaps/mod.rs`,
+//! `features/groups/expired.rs`). Mailboxes record the newest dropped message of each conversation.
+//! Invitations to MLS groups outlast their messages (`mailbox/kept_invitations.rs`).
+//! Key directories keep ended chains (`features/keys/ended.rs`).
+//!
 //! # Adding a level
 //!
 //! - Raise [`NEWEST`], and describe the level above. Name its features for operators in
@@ -125,7 +130,7 @@ use crate::mutant::{Mutant, is_planted};
 /// Oldest level that this program reads and follows.
 pub const OLDEST: u8 = 1;
 /// Newest level that this program knows.
-pub const NEWEST: u8 = 4;
+pub const NEWEST: u8 = 5;
 
 /// Environment variable of debug builds: newest level that the program knows. With it, a program
 /// acts like an older one in tests.

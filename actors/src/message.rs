@@ -22,6 +22,7 @@ pub use refusal::Refusal;
 pub use signal::Signal;
 
 pub use crate::features::bots::model as bots;
+pub use crate::features::gaps::model as gaps;
 pub use crate::features::keys::{model as keys, provisional, recovery::model as recovery};
 pub use crate::features::logins::model as access;
 pub use crate::features::reports::model as moderation;

@@ -30,10 +30,11 @@ const WEEK: Duration = Duration::from_hours(7 * 24);
 const EVERY: Duration = Duration::from_secs(5);
 
 /// Features that users and operators lack below each level.
-const FEATURES: [(u8, &[&str]); 3] = [
+const FEATURES: [(u8, &[&str]); 4] = [
     (2, &["encryption", "deletion for everyone", "links of groups", "changes of the nodes"]),
     (3, &["invitations", "passkeys", "backups of users", "reports", "automatic certificates"]),
     (4, &["bots", "undoing the steps of a thief"]),
+    (5, &["marks for expired messages", "keys for long absences"]),
 ];
 
 /// Level that waits.

@@ -7,6 +7,7 @@
 
 pub mod codes;
 pub(crate) mod draft;
+pub(crate) mod expired;
 pub(crate) mod group_links;
 pub(crate) mod names;
 pub(crate) mod schemas;

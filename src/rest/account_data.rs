@@ -59,7 +59,7 @@ struct DeleteAccountResponse {
     erased_at: Option<u64>,
     /// Data that is not deleted, and where the data remains: English sentences for the user.
     #[schema(value_type = Vec<String>)]
-    remains: [&'static str; 6],
+    remains: [&'static str; 7],
 }
 
 /// Line of an account export. The field `type` names the variant.
@@ -218,6 +218,7 @@ pub(super) async fn erase(
         erased_at,
         remains: [
             "messages you sent stay with their recipients and in your former groups, as long as their history is kept",
+            "your list of devices with their public keys stays until those messages can no longer be delivered",
             "your user name stays reserved, so that no other user can take it",
             "old copies on the servers' disks are removed with the next checkpoints and compactions",
             "your access tokens no longer give access to your account, and expire at their usual time",

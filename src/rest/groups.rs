@@ -24,8 +24,8 @@ use serde_json::value::RawValue;
 use super::Rest;
 use super::authentication::{Authenticated, Caller};
 use crate::api::{Code, Problem, input};
-use crate::protocol::names;
 use crate::protocol::schemas::{self, Group, User};
+use crate::protocol::{expired, names};
 use forms::{
     AddMembersRequest, CreateGroupRequest, CreateGroupResponse, EmptyResponse, GroupDetails,
     GroupMember, GroupReceiptsResponse, GroupSummary, GroupsResponse, MemberReceipt,
@@ -177,10 +177,11 @@ pub(super) async fn receipts(
     let group = input::name("group", names::group(&group))?;
     let members = rest.accounts.ask(&group, GetProgress { by }).await;
     let members = members.map_err(|refusal| of_group(refusal, &group))?;
-    let receipt = |member: actors::message::group::Progress| MemberReceipt {
+    let receipt = |(member, ranges): (actors::message::group::Progress, _)| MemberReceipt {
         user: member.user.to_string(),
         delivered: member.delivered.0,
         read: member.read.0,
+        expired: expired::field(&ranges),
     };
     let receipts = members.into_iter().map(receipt).collect();
     Ok(Json(GroupReceiptsResponse { receipts }).into_response())

@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actors::ids::{Conversation, Number, Timestamp, UserId};
+use actors::message::gaps::{SeqRanges, Trimmed, TrimmedConversation};
 use actors::message::history::{
     ConversationPage, ConversationSummary, HistoryFilter, HistoryPage, LIMIT_MAX,
 };
 use actors::message::people::ProfileSummary;
-use actors::message::{Entry, EntryKind};
-use actors::packet::{ListConversations, ReadGroupLog, ReadHistory};
+use actors::message::{Entry, EntryKind, Refusal};
+use actors::packet::{
+    GetExpired, ListConversations, ListTrimmed, ReadGroupLog, ReadHistory, ReadInvitations,
+};
 use actors::router::ProfilePurpose;
 use axum::Json;
 use axum::extract::{Path, Query, State};
@@ -22,6 +25,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::Rest;
 use super::authentication::Caller;
 use crate::api::{Code, Problem, input};
+use crate::protocol::expired::{self, ExpiredRange};
 use crate::protocol::schemas::{self, Conv, Device, Group, Mid, User};
 use crate::protocol::{names, strict_json};
 
@@ -78,11 +82,32 @@ pub(super) struct Writer {
     from: Option<String>,
 }
 
+/// Query parameters of a page of invitations.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct InvitationsQuery {
+    /// Maximum number of invitations in the answer, 1 to 200.
+    #[param(value_type = u16, required = false, minimum = 1, maximum = 200, default = 50)]
+    limit: Option<String>,
+    /// Value of `next` from the previous answer: returns the next older invitations.
+    #[param(value_type = u64, required = false, maximum = 9_007_199_254_740_991_u64)]
+    before: Option<String>,
+}
+
+/// Query parameter of the list of dropped messages.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct TrimmedQuery {
+    /// Returns only conversations with a dropped message after this number of the caller's log.
+    #[param(value_type = u64, required = false, maximum = 9_007_199_254_740_991_u64, default = 0)]
+    after: Option<String>,
+}
+
 /// Message that the caller has sent or received.
 #[derive(Serialize, ToSchema)]
 pub(super) struct Message<'a> {
     /// Number of the message in the caller's log, which counts the entries of all conversations.
-    /// Missing in pages of a group's own order.
+    /// Missing in pages of a group's own order, and of invitations.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     n: Option<u64>,
@@ -157,6 +182,11 @@ struct Chat<'a> {
     /// Highest `seq` such that the caller's messages up to and including it are read. In a group:
     /// by all other members.
     read: u64,
+    /// Ranges in which a recipient never received the caller's messages, although `delivered` and
+    /// `read` may pass them. Missing if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    expired: Option<Vec<ExpiredRange>>,
     /// Highest `seq` that the caller has received from the other user or from the group. In a
     /// group, all messages and changes count.
     received: u64,
@@ -213,6 +243,55 @@ struct MessagesResponse<'a> {
     /// Number of the newest entry in the caller's log at the time of the answer. In pages of a
     /// group's own order: the newest `seq` of the group.
     n: u64,
+    /// Number of the conversation's newest message that the caller's log has dropped, without silent
+    /// ones. Only in pages of one conversation, if `more` is `false` or the request had `after`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    trimmed: Option<u64>,
+}
+
+/// Page of kept invitations to MLS groups.
+#[derive(Serialize, ToSchema)]
+struct KeptInvitationsResponse<'a> {
+    /// Invitations, oldest first.
+    messages: Vec<Message<'a>>,
+    /// Whether there may be older invitations.
+    more: bool,
+    /// Value for the parameter `before` of the next request. Present if `more` is `true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    next: Option<u64>,
+}
+
+/// Conversations whose messages the caller's log has dropped.
+#[derive(Serialize, ToSchema)]
+struct TrimmedResponse {
+    /// Epoch of the caller's log. Missing if the caller has no mailbox yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = schemas::Epoch, required = false)]
+    epoch: Option<String>,
+    /// Number of the newest entry that the log has dropped, or 0.
+    n: u64,
+    /// Number after which the list is complete. Up to this number, any conversation may have lost
+    /// messages.
+    since: u64,
+    /// Conversations, in ascending order of `n`.
+    conversations: Vec<TrimmedChat>,
+}
+
+/// Conversation with messages that the caller's log has dropped.
+#[derive(Serialize, ToSchema)]
+#[schema(as = TrimmedConversation)]
+struct TrimmedChat {
+    /// Id of the conversation.
+    #[schema(value_type = Conv)]
+    conv: String,
+    /// Number of the newest dropped message in the caller's log, without silent ones.
+    n: u64,
+    /// Title of the group. Missing in conversations with a user, and in former groups.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    title: Option<String>,
 }
 
 /// Lists the caller's conversations, most recently active first.
@@ -243,8 +322,10 @@ pub(super) async fn conversations(
     let others =
         conversations.iter().filter_map(|conversation| other(conversation).cloned()).collect();
     let profiles = rest.accounts.backend.profiles(others, &user, ProfilePurpose::Chats).await;
-    let conversations =
-        conversations.iter().map(|conversation| chat(conversation, &user, &profiles)).collect();
+    // Ranges only grow, so those of a later moment cover the positions of the list.
+    let mut expired = expired_in(&rest, &user, &conversations).await?.into_iter();
+    let chat = |summary| chat(summary, &expired.next().unwrap_or_default(), &user, &profiles);
+    let conversations = conversations.iter().map(chat).collect();
     let cursor = more.map(|Number(n)| n.to_string());
     Ok(Json(ConversationsResponse { conversations, n: head.0, epoch, cursor }).into_response())
 }
@@ -267,16 +348,89 @@ pub(super) async fn page(
     Query(part): Query<Part>,
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
-    let conv = names::conversation(&conv);
-    let conv = conv.map_err(|_| Problem::field("conv", "must be u:<user> or g:<group>"))?;
-    let wanted = HistoryFilter { conv: Some(conv), ..wanted(&part)? };
+    let conv = Some(conversation(&conv)?);
+    let wanted = HistoryFilter { conv: conv.clone(), ..wanted(&part)? };
     let (direction, question) = (Direction::of(&wanted), ReadHistory { wanted: Box::new(wanted) });
-    Ok(encode_page(
-        rest.accounts.find(&user, question).await?.unwrap_or_default(),
-        &user,
-        direction,
-        LogNumbers::Yes,
-    ))
+    let page = rest.accounts.find(&user, question).await?.unwrap_or_default();
+    let mut response = messages_of(&page, &user, direction, LogNumbers::Yes);
+    // This question comes second, so that it covers the messages dropped during the search.
+    if direction == Direction::Newer || !response.more {
+        let found = rest.accounts.ask(&user, ListTrimmed { after: Number(0), conv }).await;
+        response.trimmed = or_empty(found)?.conversations.first().map(|trimmed| trimmed.n.0);
+    }
+    Ok(Json(response).into_response())
+}
+
+/// Reads the kept invitations to MLS groups of one conversation, in pages, the newest page first.
+///
+/// An invitation is a message of the kind `.mls` without `ttl_s`, whose body contains a space. The
+/// nodes keep the caller's copy for as long as a message can need it. `before` and `next` are not
+/// numbers of the caller's log. Below level 5, the list is empty.
+#[utoipa::path(
+    get,
+    path = "/v1/conversations/{conv}/invitations",
+    operation_id = "list_kept_invitations",
+    tag = "keys",
+    params(
+        ("conv" = Conv, Path, description = "Id of the conversation.", example = "u:bob"),
+        InvitationsQuery,
+    ),
+    responses((status = 200, description = "A page of invitations.", body = KeptInvitationsResponse)),
+)]
+pub(super) async fn invitations(
+    State(rest): State<Arc<Rest>>,
+    Path(conv): Path<String>,
+    Query(asked): Query<InvitationsQuery>,
+    Caller(user, _slot): Caller,
+) -> Result<Response, Problem> {
+    let wanted = Box::new(HistoryFilter {
+        conv: Some(conversation(&conv)?),
+        before: number("before", asked.before.as_deref(), END)?.map(Number),
+        limit: limit(asked.limit.as_deref())?,
+        ..HistoryFilter::default()
+    });
+    let page = or_empty(rest.accounts.ask(&user, ReadInvitations { wanted }).await)?;
+    let MessagesResponse { mut messages, more, next, .. } =
+        messages_of(&page, &user, Direction::Older, LogNumbers::No);
+    messages.retain(|message| message.erased.is_none());
+    Ok(Json(KeptInvitationsResponse { messages, more, next }).into_response())
+}
+
+/// Lists the conversations whose messages the caller's log has dropped.
+///
+/// A log drops a message when it expires, and at the end of its history. Silent messages and group
+/// changes do not count. Fails with 404 `not_found` below level 5.
+#[utoipa::path(
+    get,
+    path = "/v1/trimmed",
+    operation_id = "list_trimmed_conversations",
+    tag = "messages",
+    params(TrimmedQuery),
+    responses((status = 200, description = "The conversations.", body = TrimmedResponse)),
+    extensions(("x-codes" = json!(["not_found"]))),
+)]
+pub(super) async fn trimmed(
+    State(rest): State<Arc<Rest>>,
+    Query(TrimmedQuery { after }): Query<TrimmedQuery>,
+    Caller(user, _slot): Caller,
+) -> Result<Response, Problem> {
+    let after = Number(number("after", after.as_deref(), END)?.unwrap_or(0));
+    let found = match rest.accounts.find(&user, ListTrimmed { after, conv: None }).await {
+        Err(Refusal::Upgrading) => {
+            let detail = "the cluster records dropped messages only after its upgrade to level 5";
+            return Err(Problem::new(Code::NotFound, detail));
+        }
+        found => found?,
+    };
+    let epoch = found.as_ref().map(|found| found.epoch.to_string());
+    let Trimmed { low, since, conversations, .. } = *found.unwrap_or_default();
+    let chat = |TrimmedConversation { conv, n, title }| TrimmedChat {
+        conv: conv.to_string(),
+        n: n.0,
+        title: title.map(Into::into),
+    };
+    let conversations = conversations.into_iter().map(chat).collect();
+    Ok(Json(TrimmedResponse { epoch, n: low.0, since: since.0, conversations }).into_response())
 }
 
 /// Reads the messages of all conversations of the caller, in pages.
@@ -301,12 +455,8 @@ pub(super) async fn search(
     let from = from.map(|from| input::name("from", UserId::parse(&from)));
     let wanted = HistoryFilter { from: from.transpose()?, ..wanted(&part)? };
     let (direction, question) = (Direction::of(&wanted), ReadHistory { wanted: Box::new(wanted) });
-    Ok(encode_page(
-        rest.accounts.find(&user, question).await?.unwrap_or_default(),
-        &user,
-        direction,
-        LogNumbers::Yes,
-    ))
+    let page = rest.accounts.find(&user, question).await?.unwrap_or_default();
+    Ok(Json(messages_of(&page, &user, direction, LogNumbers::Yes)).into_response())
 }
 
 /// Reads the messages of a group in the group's own order, in pages. Only for members.
@@ -337,7 +487,7 @@ pub(super) async fn group_log(
     let Some(answer) = rest.accounts.find(&group, question).await? else {
         return Err(Problem::new(Code::NotFound, format!("no such group: {group}")).of("group"));
     };
-    Ok(encode_page(answer, &by, direction, LogNumbers::No))
+    Ok(Json(messages_of(&answer, &by, direction, LogNumbers::No)).into_response())
 }
 
 /// Whether messages in an answer have their number `n` of the user's log.
@@ -360,17 +510,42 @@ impl Direction {
     }
 }
 
-/// Encodes a page of messages.
-fn encode_page(
-    page: HistoryPage,
-    user: &UserId,
+/// Returns the answer for a page of messages.
+fn messages_of<'a>(
+    page: &'a HistoryPage,
+    user: &'a UserId,
     direction: Direction,
     numbered: LogNumbers,
-) -> Response {
+) -> MessagesResponse<'a> {
     let next = page.next(matches!(direction, Direction::Newer)).map(|n| n.0);
     let HistoryPage { entries, head, .. } = page;
     let messages = entries.iter().filter_map(|entry| message(entry, user, numbered)).collect();
-    Json(MessagesResponse { messages, more: next.is_some(), next, n: head.0 }).into_response()
+    MessagesResponse { messages, more: next.is_some(), next, n: head.0, trimmed: None }
+}
+
+/// Returns the expired ranges of each conversation, or an empty list below level 5.
+async fn expired_in(
+    rest: &Rest,
+    user: &UserId,
+    conversations: &[ConversationSummary],
+) -> Result<Vec<SeqRanges>, Refusal> {
+    if conversations.is_empty() {
+        return Ok(Vec::new());
+    }
+    let convs = conversations.iter().map(|summary| summary.conv.clone()).collect();
+    or_empty(rest.accounts.ask(user, GetExpired { convs }).await)
+}
+
+/// Returns an empty reply for a missing mailbox, and below the level of the request.
+fn or_empty<T: Default>(reply: Result<T, Refusal>) -> Result<T, Refusal> {
+    match reply {
+        Err(Refusal::NotFound | Refusal::Upgrading) => Ok(T::default()),
+        reply => reply,
+    }
+}
+
+fn conversation(text: &str) -> Result<Conversation, Problem> {
+    names::conversation(text).map_err(|_| Problem::field("conv", "must be u:<user> or g:<group>"))
 }
 
 /// Returns the other user of a one-to-one conversation.
@@ -383,6 +558,7 @@ const fn other(conversation: &ConversationSummary) -> Option<&UserId> {
 
 fn chat<'a>(
     conversation: &'a ConversationSummary,
+    expired: &SeqRanges,
     user: &'a UserId,
     profiles: &'a BTreeMap<UserId, ProfileSummary>,
 ) -> Chat<'a> {
@@ -395,6 +571,7 @@ fn chat<'a>(
         unread: conversation.unread,
         delivered: conversation.sent_delivered.0,
         read: conversation.sent_read.0,
+        expired: expired::field(expired),
         received: conversation.received.0,
         read_up_to: conversation.read.0,
         title: conversation.title.as_deref(),

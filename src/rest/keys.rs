@@ -11,12 +11,12 @@ pub(super) mod recovery;
 use std::sync::Arc;
 
 use actors::ids::{DeviceId, UserId};
-use actors::message::keys::{FORMAT, PACKAGE_BYTES_MAX, Package, SINGLE_MAX};
+use actors::message::keys::{Chains, FORMAT, PACKAGE_BYTES_MAX, Package, SINGLE_MAX};
 use actors::message::recovery::{is_spare, ordinary_device};
 use actors::message::{Refusal, provisional};
 use actors::packet::{
-    AppendToChain, CountPackages, GetChain, GetFormats, ListBlocked, ReplacePackages,
-    ReplaceWithFormat, ReplaceWithLong, TakePackages, TakeShare,
+    AppendToChain, CountPackages, GetChain, GetChains, GetDigests, GetFormats, ListBlocked,
+    ReplacePackages, ReplaceWithFormat, ReplaceWithLong, TakePackages, TakeShare,
 };
 use axum::Json;
 use axum::body::Body;
@@ -45,6 +45,20 @@ struct DeviceChainResponse {
     /// Entries, oldest first. Empty for a user without keys.
     #[schema(value_type = Vec<String>)]
     entries: Vec<Box<str>>,
+    /// Chains that have ended, oldest first, each with its entries. Only with the parameter `ended`.
+    /// Missing while the cluster cannot keep them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Vec<Vec<String>>>, nullable = false)]
+    ended: Option<Vec<Vec<Box<str>>>>,
+}
+
+/// Query parameter of a device chain.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ChainQuery {
+    /// `true` adds the chains that a new chain, an undo or the deletion of the account has ended.
+    #[param(value_type = Option<bool>)]
+    ended: Option<String>,
 }
 
 /// Next entry of the caller's device chain.
@@ -106,15 +120,23 @@ struct KeysLeftResponse {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     server_time_ms: Option<u64>,
+    /// SHA-256 of the bytes of each stored package, in hexadecimal digits. Only with the parameter
+    /// `digests`. Missing below level 5.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    digests: Option<Vec<String>>,
 }
 
-/// Query parameter of the supply.
+/// Query parameters of the supply.
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct Extras {
     /// `true` adds the cluster clock to the answer, for the lifetimes of new packages.
     #[param(value_type = Option<bool>)]
     time: Option<String>,
+    /// `true` adds the hashes of the packages, so that the device can check that it has their keys.
+    #[param(value_type = Option<bool>)]
+    digests: Option<String>,
 }
 
 /// Key packages of a user.
@@ -149,18 +171,27 @@ struct DeviceKey {
     path = "/v1/users/{user}/devices",
     operation_id = "get_device_chain",
     tag = "keys",
-    params(("user" = User, Path, description = "Name of the user.", example = "bob")),
+    params(("user" = User, Path, description = "Name of the user.", example = "bob"), ChainQuery),
     responses((status = 200, description = "The device chain.", body = DeviceChainResponse)),
 )]
 pub(super) async fn chain(
     State(rest): State<Arc<Rest>>,
     Path(user): Path<String>,
+    Query(ChainQuery { ended }): Query<ChainQuery>,
     Caller(caller, _slot): Caller,
 ) -> Result<Response, Problem> {
     let user = input::name("user", UserId::parse(&user))?;
+    let wants_ended = flag("ended", ended)?;
     rest.rate_limits.lookups(Lookup::Chain, &caller, 1)?;
-    let entries = entries_of(&rest, &user).await?;
-    Ok(Json(DeviceChainResponse { entries }).into_response())
+    let chains =
+        if wants_ended { if_known(rest.accounts.find(&user, GetChains).await)? } else { None };
+    let response = match chains {
+        Some(Chains { present, ended }) => {
+            DeviceChainResponse { entries: present, ended: Some(ended) }
+        }
+        None => DeviceChainResponse { entries: entries_of(&rest, &user).await?, ended: None },
+    };
+    Ok(Json(response).into_response())
 }
 
 /// Appends an entry to the caller's device chain.
@@ -287,22 +318,26 @@ pub(super) async fn replace(
 pub(super) async fn left(
     State(rest): State<Arc<Rest>>,
     Path(device): Path<String>,
-    Query(Extras { time }): Query<Extras>,
+    Query(Extras { time, digests }): Query<Extras>,
     Caller(user, _slot): Caller,
 ) -> Result<Response, Problem> {
     // Without the time, an unchanged supply keeps its `ETag`.
-    let time = time.map_or(Ok(false), |time| time.parse());
-    let wants_time = time.map_err(|_| Problem::field("time", "must be `true` or `false`"))?;
+    let (wants_time, wants_digests) = (flag("time", time)?, flag("digests", digests)?);
     let device = input::name("device", DeviceId::parse(&device))?;
     let format = match rest.accounts.ask(&user, GetFormats).await {
         Err(Refusal::Upgrading) => None,
         formats => Some(formats?.named.get(&device).copied().unwrap_or(1)),
     };
+    let digests = match wants_digests {
+        true => if_known(rest.accounts.find(&user, GetDigests { device: device.clone() }).await)?,
+        false => None,
+    };
     let (left, long) =
         rest.accounts.find(&user, CountPackages { device }).await?.unwrap_or_default();
     let (single, last) = (left.unwrap_or(0), left.is_some());
     let server_time_ms = wants_time.then(|| rest.accounts.backend.now().0);
-    Ok(Json(KeysLeftResponse { single, last, long, format, server_time_ms }).into_response())
+    Ok(Json(KeysLeftResponse { single, last, long, format, server_time_ms, digests })
+        .into_response())
 }
 
 /// Takes one key package of each device of a user.
@@ -374,6 +409,20 @@ async fn entries_of(rest: &Rest, user: &UserId) -> Result<Vec<Box<str>>, Refusal
         Err(Refusal::NotFound | Refusal::Gone) => Ok(Vec::new()),
         entries => entries,
     }
+}
+
+/// Returns `None` below the level of a request, and an empty reply for a user without keys.
+fn if_known<T: Default>(found: Result<Option<T>, Refusal>) -> Result<Option<T>, Refusal> {
+    match found {
+        Err(Refusal::Upgrading) => Ok(None),
+        found => Ok(Some(found?.unwrap_or_default())),
+    }
+}
+
+/// Parses a query parameter that is `false` by default.
+fn flag(name: &'static str, given: Option<String>) -> Result<bool, Problem> {
+    let flag = given.map_or(Ok(false), |text| text.parse());
+    flag.map_err(|_| Problem::field(name, "must be `true` or `false`"))
 }
 
 fn packages_in(raw: Option<&RawValue>) -> Result<Vec<Package>, Problem> {

@@ -221,6 +221,8 @@ fn calls() -> OpenApiRouter<Arc<Rest>> {
         .routes(routes!(one_message::one, one_message::erase))
         .routes(routes!(history::conversations))
         .routes(routes!(history::page))
+        .routes(routes!(history::invitations))
+        .routes(routes!(history::trimmed))
         .routes(routes!(groups::create, groups::list))
         .routes(routes!(groups::info, groups::update))
         .routes(routes!(groups::leave))

@@ -186,6 +186,14 @@ export type ExpiredMessage = {
   seq: number;
 };
 
+/** Range of `seq` numbers whose messages a recipient never received, because they expired. A range can also cover messages that were delivered. */
+export type ExpiredRange = {
+  /** First `seq` of the range. */
+  from: number;
+  /** Last `seq` of the range. */
+  to: number;
+};
+
 /** Users who can add a user to groups. */
 export type GroupAddPermission = "everyone" | "contacts" | "nobody";
 
@@ -415,6 +423,8 @@ export type MarkReadRequest = {
 export type MemberReceipt = {
   /** Highest `seq` such that all messages up to and including it have reached a device of the member. */
   delivered: number;
+  /** Ranges of messages that the member never received, although `delivered` and `read` pass them. Missing if there are none. */
+  expired?: ExpiredRange[];
   /** Highest `seq` such that the member has read all messages up to and including it. */
   read: number;
   /** User name of the member. */
@@ -530,6 +540,8 @@ export type Receipt = {
   conv: ConversationId;
   /** Highest `seq` such that the user's messages up to and including it are on a device of the recipient. In a group: of all other members. */
   delivered: number;
+  /** Ranges in which a recipient never received the user's messages, although `delivered` and `read` may pass them. Missing if there are none. */
+  expired?: ExpiredRange[];
   /** Highest `seq` such that the user's messages up to and including it are read. In a group: by all other members. */
   read: number;
 };
@@ -949,6 +961,8 @@ export type Conversation = {
   conv: ConversationId;
   /** Highest `seq` such that the caller's messages up to and including it are delivered. In a group: to all other members. */
   delivered: number;
+  /** Ranges in which a recipient never received the caller's messages, although `delivered` and `read` may pass them. Missing if there are none. */
+  expired?: ExpiredRange[];
   /** Newest message that is not silent: its `kind` does not begin with a dot. `null` if the conversation has none, or if a message of a large group could not be read in time. */
   last: HttpMessage | null;
   /** Display name from the other user's profile. Missing in groups, if the user has none, or if the profile could not be read in time. */
@@ -1041,6 +1055,8 @@ export type DeleteAccountResponse = {
 
 /** Device chain of a user. */
 export type DeviceChainResponse = {
+  /** Chains that have ended, oldest first, each with its entries. Only with the parameter `ended`. Missing while the cluster cannot keep them. */
+  ended?: (string[])[];
   /** Entries, oldest first. Empty for a user without keys. */
   entries: string[];
 };
@@ -1310,6 +1326,16 @@ export type Kept = {
   until_ms: number;
 };
 
+/** Page of kept invitations to MLS groups. */
+export type KeptInvitationsResponse = {
+  /** Invitations, oldest first. */
+  messages: HttpMessage[];
+  /** Whether there may be older invitations. */
+  more: boolean;
+  /** Value for the parameter `before` of the next request. Present if `more` is `true`. */
+  next?: number;
+};
+
 /** Users whose key packages are needed. */
 export type KeyBatchRequest = {
   /** Names of 1 to 256 different users. */
@@ -1328,6 +1354,8 @@ export type KeyBatchResponse = {
 
 /** Supply of key packages of a device. */
 export type KeysLeftResponse = {
+  /** SHA-256 of the bytes of each stored package, in hexadecimal digits. Only with the parameter `digests`. Missing below level 5. */
+  digests?: string[];
   /** Format of the device's last upload. Missing while the cluster cannot store it. */
   format?: number;
   /** Whether the device has a package for the time after these. */
@@ -1396,7 +1424,7 @@ export type HttpMessage = {
   kind?: MessageKind;
   /** Id of the message. */
   mid: MessageId;
-  /** Number of the message in the caller's log, which counts the entries of all conversations. Missing in pages of a group's own order. */
+  /** Number of the message in the caller's log, which counts the entries of all conversations. Missing in pages of a group's own order, and of invitations. */
   n?: number;
   /** Id of the message that this message replies to. Missing if the message is no reply. */
   reply_to?: MessageId;
@@ -1416,6 +1444,8 @@ export type MessagesResponse = {
   n: number;
   /** Value for the next request: as `after` if this request had `after`, otherwise as `before`. Present if `more` is `true`. */
   next?: number;
+  /** Number of the conversation's newest message that the caller's log has dropped, without silent ones. Only in pages of one conversation, if `more` is `false` or the request had `after`. */
+  trimmed?: number;
 };
 
 /** Bot with its new link. */
@@ -1902,6 +1932,28 @@ export type TokenResponse = {
   user: UserId;
 };
 
+/** Conversation with messages that the caller's log has dropped. */
+export type TrimmedConversation = {
+  /** Id of the conversation. */
+  conv: ConversationId;
+  /** Number of the newest dropped message in the caller's log, without silent ones. */
+  n: number;
+  /** Title of the group. Missing in conversations with a user, and in former groups. */
+  title?: string;
+};
+
+/** Conversations whose messages the caller's log has dropped. */
+export type TrimmedResponse = {
+  /** Conversations, in ascending order of `n`. */
+  conversations: TrimmedConversation[];
+  /** Epoch of the caller's log. Missing if the caller has no mailbox yet. */
+  epoch?: Epoch;
+  /** Number of the newest entry that the log has dropped, or 0. */
+  n: number;
+  /** Number after which the list is complete. Up to this number, any conversation may have lost messages. */
+  since: number;
+};
+
 /** Credentials for the relay. */
 export type TurnResponse = {
   /** Password for the relay. */
@@ -2168,6 +2220,15 @@ export interface Calls {
     /** Value of `cursor` from the previous answer: returns the next older conversations. Without a cursor, the answer begins with the newest conversation. */
     cursor?: string;
   }; ok: ConversationsResponse };
+  /** Reads the kept invitations to MLS groups of one conversation, in pages, the newest page first. */
+  "GET /v1/conversations/{conv}/invitations": { given: {
+    /** Id of the conversation. */
+    conv: ConversationId;
+    /** Maximum number of invitations in the answer, 1 to 200. */
+    limit?: number;
+    /** Value of `next` from the previous answer: returns the next older invitations. */
+    before?: number;
+  }; ok: KeptInvitationsResponse };
   /** Reads the messages of one conversation, in pages. */
   "GET /v1/conversations/{conv}/messages": { given: {
     /** Id of the conversation. */
@@ -2200,6 +2261,8 @@ export interface Calls {
     device: DeviceId;
     /** `true` adds the cluster clock to the answer, for the lifetimes of new packages. */
     time?: boolean;
+    /** `true` adds the hashes of the packages, so that the device can check that it has their keys. */
+    digests?: boolean;
   }; ok: KeysLeftResponse };
   /** Replaces the key packages of one of the caller's devices. */
   "PUT /v1/devices/{device}/keys": { given: {
@@ -2458,6 +2521,11 @@ export interface Calls {
   }; ok: StrangersResponse };
   /** Exchanges a valid access token for a new one with a later expiry time. */
   "POST /v1/token": { given: {}; ok: TokenResponse };
+  /** Lists the conversations whose messages the caller's log has dropped. */
+  "GET /v1/trimmed": { given: {
+    /** Returns only conversations with a dropped message after this number of the caller's log. */
+    after?: number;
+  }; ok: TrimmedResponse };
   /** Returns credentials for the relay of calls. */
   "GET /v1/turn": { given: {}; ok: TurnResponse };
   /** Starts an upload (tus 1.0, extension *creation*). */
@@ -2481,6 +2549,8 @@ export interface Calls {
   "GET /v1/users/{user}/devices": { given: {
     /** Name of the user. */
     user: UserId;
+    /** `true` adds the chains that a new chain, an undo or the deletion of the account has ended. */
+    ended?: boolean;
   }; ok: DeviceChainResponse };
   /** Returns the age of a user's account, and the groups that the user shares with the caller. */
   "GET /v1/users/{user}/introduction": { given: {

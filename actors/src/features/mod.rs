@@ -11,6 +11,7 @@ pub mod change;
 pub mod contacts;
 pub mod devices;
 pub mod directory;
+pub(crate) mod gaps;
 pub(crate) mod groups;
 pub mod keys;
 pub(crate) mod logins;
@@ -127,6 +128,7 @@ features! {
     reports: LazyBox<reports::Reports>,
     standing: LazyBox<standing::model::Standing>,
     bots: LazyBox<bots::model::Bots>,
+    gaps: LazyBox<gaps::Gaps>,
 }
 
 /// Part at the end of a mailbox's stored head.
@@ -167,6 +169,8 @@ const PARTS: &[Part] = &[
     part!(keys.provisional),
     part!(bots),
     part!(keys.formats),
+    part!(gaps),
+    part!(keys.ended),
 ];
 
 impl Features {

@@ -58,6 +58,8 @@ pub(crate) mod to {
         Group: GroupId => UserId::of_group;
         /// Key directory of a user.
         Keys: UserId => UserId::of_keys;
+        /// Kept invitations of a user.
+        KeptInvitations: UserId => UserId::of_kept_invitations;
         /// Reports of a user.
         Reports: UserId => UserId::of_reports;
         /// Uploaders of the files with one placement prefix.

@@ -56,7 +56,7 @@ use crate::ids::{Epoch, Number, Seq, Timestamp, UserId};
 use crate::lazy_box::Empty as _;
 use crate::level;
 use crate::message::access::Access;
-use crate::message::{Entry, privacy};
+use crate::message::{Entry, gaps, privacy};
 use crate::tracked_queue::TrackedQueue;
 
 /// First level at which a checkpoint writes only the new rows of each list.
@@ -219,6 +219,11 @@ pub fn save(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, level: u8) -> C
         save_shares(mailbox, &mut writer);
         paged_lists::save_summaries(mailbox, &mut writer);
     }
+    if level >= gaps::LEVEL {
+        let mut unused = TrackedQueue::NEW;
+        let trimmed = mailbox.features.gaps.used().map_or(&mut unused, |gaps| &mut gaps.trimmed);
+        writer.queue(List::Trimmed, trimmed);
+    }
     let (lists, mut changes) = writer.finish();
     save_head(mailbox, stored, &lists, level, &mut changes);
     changes
@@ -296,6 +301,9 @@ fn append_group_part(bytes: &mut Vec<u8>, group: &Group, level: u8) {
     codec::append(bytes, &(group.removals(), group.blocks()));
     if level >= ENCRYPTION_LEVEL {
         codec::append(bytes, &(group.is_encrypted(), group.bots(), group.blocked_senders()));
+    }
+    if level >= gaps::LEVEL {
+        codec::append(bytes, group.expired());
     }
 }
 
@@ -431,6 +439,10 @@ fn digest_with(mailbox: &Mailbox, paged_rows: impl FnOnce(&mut Vec<u8>)) -> u64 
     bots.for_each(|bot| codec::append(&mut bytes, &bot));
     let senders = mailbox.group.iter().flat_map(|group| group.blocked_senders());
     senders.for_each(|sender| codec::append(&mut bytes, &sender));
+    mailbox.features.gaps.trimmed.iter().for_each(|row| codec::append(&mut bytes, row));
+    if let Some(expired) = mailbox.group().map(Group::expired).filter(|it| !it.is_empty()) {
+        codec::append(&mut bytes, expired);
+    }
     xxhash_rust::xxh3::xxh3_64(&bytes)
 }
 

@@ -137,6 +137,7 @@ impl ConversationIndex {
                 (Some(Conversation::Group(group.clone())), Part::Change)
             }
             EntryKind::Receipt { .. }
+            | EntryKind::ReceiptWithExpired { .. }
             | EntryKind::Expired { .. }
             | EntryKind::Read { .. }
             | EntryKind::Erased { .. } => (None, Part::Change),
@@ -162,6 +163,26 @@ impl ConversationIndex {
         let id = u32::try_from(self.head.names.len()).unwrap_or(!SILENT >> 2);
         self.ids.insert(conv, id);
         id
+    }
+
+    /// Returns the newest message of each conversation among the entries up to `last`, in ascending
+    /// order. Ignores silent messages.
+    pub(super) fn newest_up_to(
+        &self,
+        last: Number,
+        mirror: Option<&Conversation>,
+    ) -> Vec<(Conversation, Number)> {
+        let (mirror, mut by_id) = (self.mirror(mirror), BTreeMap::new());
+        for (n, row) in (self.first()..=last.0).zip(&self.rows) {
+            if let Some((id, Part::Theirs | Part::Own)) = audible(*row, mirror) {
+                by_id.insert(id, Number(n));
+            }
+        }
+        let named =
+            |(id, n): (u32, Number)| Some((self.head.names.get(id as usize - 1)?.clone(), n));
+        let mut newest: Vec<_> = by_id.into_iter().filter_map(named).collect();
+        newest.sort_unstable_by_key(|(_, n)| *n);
+        newest
     }
 
     /// Removes the rows of all entries up to `n`.

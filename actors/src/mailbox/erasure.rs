@@ -69,7 +69,9 @@
 //! 3. The empty mailbox stays and reserves the name. `shard/state.rs` refuses new messages and
 //!    logins for it.
 //!
-//! Messages that the user has sent stay with their recipients.
+//! The user's kept invitations end with the same command (`shard/state/kept_invitations.rs`).
+//! Messages that the user has sent stay with their recipients. The key directory keeps the ended
+//! chains that these messages need (`features/keys/ended.rs`).
 
 mod account;
 mod erased_ids;
@@ -77,4 +79,5 @@ mod message;
 mod purge;
 
 pub(super) use erased_ids::ErasedIds;
+pub(super) use message::ARRIVES_WITHIN;
 pub(super) use purge::PurgeSchedule;

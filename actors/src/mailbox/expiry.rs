@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::rules::{Effect, Mailbox, Now, Policy};
 use super::time_index::{TimeMark, to_the_end_of};
 use crate::features::groups::Group;
-use crate::ids::{Number, Timestamp};
+use crate::ids::{Number, Owner, Timestamp};
+use crate::message::gaps;
 use crate::packet::EnvelopeKind;
 
 impl Policy {
@@ -14,6 +15,14 @@ impl Policy {
         const CLOCKS_APART: Duration = Duration::from_secs(86_400);
         let span = self.expiry.saturating_mul(2).saturating_add(self.history);
         to_the_end_of(span).saturating_add(CLOCKS_APART)
+    }
+
+    /// Returns the time for which invitations and ended chains are kept. A message can need them
+    /// until it leaves the log.
+    pub(crate) fn history_of_keys(self) -> Duration {
+        /// Seven days in which a sender uses an MLS group, and three for clocks and outboxes.
+        const KEYS_IN_USE: Duration = Duration::from_secs(10 * 86_400);
+        self.history_of_references().saturating_add(KEYS_IN_USE)
     }
 
     /// Returns the longest time for which data is kept.
@@ -32,7 +41,7 @@ impl Mailbox {
         self.settle(now);
         let gone = self.overdue(now);
         if gone > self.log.low() {
-            self.expire_to(gone, effects);
+            self.expire_to(gone, now.level, effects);
         }
         self.drop_history(now);
         // Rows of undelivered messages stay, because their senders must still get a receipt or
@@ -50,6 +59,9 @@ impl Mailbox {
     /// may wait for another `expiry` for a device that was added late (`history_ends`). One more
     /// day covers differing clocks and slow delivery.
     pub(super) fn kept_for(&self, policy: Policy) -> Duration {
+        if self.features.owner.kind() == Owner::KeptInvitations {
+            return policy.history_of_keys();
+        }
         let refers = |group: &Group| group.referred().0 > self.log.low().0;
         if self.group.as_deref().is_some_and(refers) {
             return policy.history_of_references();
@@ -69,7 +81,7 @@ impl Mailbox {
             self.drop_entries(oldest.n);
             self.settled.drop_oldest();
         }
-        self.forget_gone();
+        self.forget_gone(now.level);
     }
 
     /// Returns the time at which entries that had reached every device are dropped.
@@ -98,7 +110,7 @@ impl Mailbox {
 
     /// Drops the entries up to `n`, and tells the senders of undelivered messages that these
     /// expired.
-    pub(super) fn expire_to(&mut self, n: Number, effects: &mut Vec<Effect>) {
+    pub(super) fn expire_to(&mut self, n: Number, level: u8, effects: &mut Vec<Effect>) {
         for row in self.ledger.between(self.delivered.max(self.log.low()), n) {
             let delivered =
                 self.features.peers.get(&row.from).is_some_and(|p| row.seq <= p.delivered);
@@ -114,8 +126,14 @@ impl Mailbox {
         self.drop_entries(n);
         self.delivered = self.delivered.max(n);
         self.free_room(n);
-        self.memberships.expire_to(n);
-        self.forget_gone();
+        // A bot sends no receipts to groups.
+        let reports = level >= gaps::LEVEL && self.features.bot().is_none();
+        self.memberships.expire_to(n, |group, range, delivered| {
+            if reports {
+                self.features.gaps.add_unreported(group.clone(), range, delivered);
+            }
+        });
+        self.forget_gone(level);
     }
 
     /// Drops the entries up to `n` from the log.
@@ -125,8 +143,13 @@ impl Mailbox {
     }
 
     /// Removes dropped entries from the indexes.
-    pub(super) fn forget_gone(&mut self) {
+    fn forget_gone(&mut self, level: u8) {
         let low = self.log.low();
+        let before = Number(self.conversations.first() - 1);
+        if before < low && level >= gaps::LEVEL && self.features.owner.is_user() && !self.erased {
+            let newest = self.conversations.newest_up_to(low, Some(&self.mirror()));
+            self.features.gaps.add_trimmed(before, low, newest);
+        }
         if let Some(conversations) = self.conversations.used() {
             conversations.drop_to(low);
         }

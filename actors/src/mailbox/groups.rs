@@ -83,6 +83,11 @@ impl Mailbox {
                 if concerns_owner {
                     self.record(what.clone(), now, effects);
                 }
+                if !self.is_member_of(group)
+                    && let Some(gaps) = self.features.gaps.used()
+                {
+                    gaps.take_unreported(group);
+                }
                 if adds_user(news, &self.features.owner) {
                     effects.extend(self.introduce_bot(group));
                 }
@@ -285,7 +290,11 @@ impl Mailbox {
         };
         let posts = |after, to| senders(&self.ledger, after, to);
         for (to, Watermarks { delivered, read }) in held.due_receipts(&posts) {
-            let what = EnvelopeKind::Ticks { group: group.clone(), delivered, read };
+            let (group, expired) = (group.clone(), held.due_expired(&to, delivered));
+            let what = match expired.is_empty() {
+                true => EnvelopeKind::Ticks { group, delivered, read },
+                false => EnvelopeKind::TicksWithExpired { group, delivered, read, expired },
+            };
             effects.push(Effect::envelope(to, what));
         }
     }

@@ -10,6 +10,7 @@ use super::log::ReadResult;
 use super::rules::Mailbox;
 use crate::features::contacts::Marks;
 use crate::ids::{Conversation, Number, Timestamp};
+use crate::message::gaps::{Trimmed, TrimmedConversation};
 use crate::message::history::{ConversationSummary, HistoryFilter};
 
 /// Maximum difference between an entry's time and the time in its message id. Two shards with
@@ -90,8 +91,24 @@ impl Mailbox {
         self.conversations.theirs(after, last, Some(&self.mirror()))
     }
 
+    /// Returns the conversations with a dropped visible message after `after`: all, or only `only`.
+    #[must_use]
+    pub fn trimmed(&self, after: Number, only: Option<&Conversation>) -> Trimmed {
+        let (gaps, low) = (&self.features.gaps, self.log.low());
+        let rows = gaps.trimmed_after(after, only).into_iter();
+        let titled = |(conv, n)| TrimmedConversation { title: self.title(&conv), conv, n };
+        let (since, conversations) = (gaps.complete_since(low), rows.map(titled).collect());
+        Trimmed { epoch: self.epoch, low, since, conversations }
+    }
+
+    /// Returns the title of a group of which the owner is a member.
+    fn title(&self, conv: &Conversation) -> Option<Box<str>> {
+        let Conversation::Group(group) = conv else { return None };
+        self.memberships.get(group).map(|known| known.title().into())
+    }
+
     /// Returns the owner's conversation with themselves.
-    fn mirror(&self) -> Conversation {
+    pub(super) fn mirror(&self) -> Conversation {
         Conversation::User(self.features.owner.clone())
     }
 
@@ -152,10 +169,6 @@ impl Mailbox {
     /// Returns the summary of a conversation in the chat list, without its last message.
     fn summary(&self, row: &ChatListRow<'_>, unread: u64) -> ConversationSummary {
         let Marks { received, had, sent } = self.marks(row.conv);
-        let membership = match row.conv {
-            Conversation::User(_) => None,
-            Conversation::Group(group) => self.memberships.get(group),
-        };
         ConversationSummary {
             conv: row.conv.clone(),
             newest: row.newest,
@@ -165,7 +178,7 @@ impl Mailbox {
             read: had.read,
             sent_delivered: sent.delivered,
             sent_read: sent.read,
-            title: membership.map(|known| known.title().into()),
+            title: self.title(row.conv),
         }
     }
 }

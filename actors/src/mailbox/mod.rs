@@ -30,6 +30,7 @@
 //! | repeated messages | `dedup_ledger`, `cids`, `paged_queue` |
 //! | delivery and reading | `readers`, `receipts` |
 //! | entries of groups | `groups` |
+//! | invitations that outlast their entries | `kept_invitations` |
 //! | deletion | `expiry`, [`erasure`] |
 //!
 //! `queries` and `history` only read it. `accessors` gives other modules access to the features.
@@ -57,6 +58,7 @@ pub mod groups;
 pub mod history;
 mod in_flight;
 mod indexed_queue;
+mod kept_invitations;
 pub mod log;
 mod paged_queue;
 mod queries;

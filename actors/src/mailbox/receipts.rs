@@ -10,6 +10,8 @@
 //! - Delivery receipts that would reveal a hidden presence. Contacts still get them for messages
 //!   that are not silent.
 //! - All receipts of a bot to a group.
+//!
+//! From level 5 on, receipts also carry the ranges of expired messages (`features/gaps`).
 
 use smallvec::SmallVec;
 
@@ -74,7 +76,7 @@ impl Mailbox {
             matches!(conv, Conversation::User(from) if self.features.hides_delivery(from, false));
         let tells_delivery = had.delivered > before.delivered && !is_hidden;
         if !self.features.settings.options.hides_reading || tells_delivery {
-            effects.extend(self.receipt_for(conv.owner(), had, level));
+            self.send_receipt(conv.owner(), had, level, effects);
         }
         Some(had.read)
     }
@@ -96,9 +98,13 @@ impl Mailbox {
                 (None, self.memberships.get_mut(group).and_then(|known| known.apply_receipt(new)))
             }
         };
-        if let Some(Watermarks { delivered, read }) = sent {
-            self.record(EntryKind::Receipt { conv, by, delivered, read }, now, effects);
-        }
+        let Some(Watermarks { delivered, read }) = sent else { return };
+        let expired = self.features.gaps.expired(&conv);
+        let receipt = match expired.is_empty() {
+            true => EntryKind::Receipt { conv, by, delivered, read },
+            false => EntryKind::ReceiptWithExpired { conv, by, delivered, read, expired },
+        };
+        self.record(receipt, now, effects);
     }
 
     /// Returns the progress of a conversation. An unknown conversation is at 0.
@@ -129,9 +135,20 @@ impl Mailbox {
         drop(rows);
         let mut groups = Vec::new();
         self.memberships.deliver(n, |group, had| groups.push((UserId::of_group(group), had)));
-        effects.extend(groups.into_iter().filter_map(|(to, had)| self.receipt_for(to, had, level)));
+        groups.into_iter().for_each(|(to, had)| self.send_receipt(to, had, level, effects));
         self.delivered = n;
         self.free_room(n);
+    }
+
+    /// Sends a receipt, unless it is withheld. A group first learns which messages have expired.
+    fn send_receipt(&mut self, to: UserId, had: Watermarks, level: u8, effects: &mut Vec<Effect>) {
+        let Some(receipt) = self.receipt_for(to.clone(), had, level) else { return };
+        let gaps = self.features.gaps.used();
+        if let Some(expired) = gaps.and_then(|gaps| gaps.take_unreported(&to.group()?)) {
+            let by = self.features.owner.clone();
+            effects.push(Effect::envelope(to, EnvelopeKind::ExpiredInGroup { by, expired }));
+        }
+        effects.push(receipt);
     }
 
     /// Returns the receipt that a sender or a group may get.

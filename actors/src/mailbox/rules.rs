@@ -26,7 +26,7 @@ use crate::lazy_box::LazyBox;
 use crate::message::access::Access;
 use crate::message::group::Call;
 use crate::message::people::AccountPart;
-use crate::message::{Accepted, CidUse, Entry, EntryKind, Refusal, Send};
+use crate::message::{Accepted, CidUse, Entry, EntryKind, Refusal, Send, gaps};
 use crate::mutant::{Mutant, is_planted};
 use crate::packet::{Envelope, EnvelopeKind};
 
@@ -197,7 +197,10 @@ impl Mailbox {
             }
             Change::RemoveDevice(device) => self.remove_device(&device, now, effects)?,
             Change::LogOutDevice { device, by } => self.log_out_device(device, by, now, effects)?,
-            Change::Erase => self.erase(now.level, effects),
+            Change::Erase => {
+                self.features.keys.modify(|keys| keys.end_chain(now));
+                self.erase(now.level, effects);
+            }
             change => self.features.apply(change, now, effects)?,
         }
         if let Some(before) = owner_state {
@@ -297,12 +300,26 @@ impl Mailbox {
                 let conv = Conversation::Group(group);
                 self.apply_receipt(conv, Watermarks { delivered, read }, now, effects);
             }
+            EnvelopeKind::TicksWithExpired { group, delivered, read, expired } => {
+                let conv = Conversation::Group(group);
+                self.features.gaps.add_expired(conv.clone(), &expired, self.log.head());
+                self.apply_receipt(conv, Watermarks { delivered, read }, now, effects);
+            }
+            EnvelopeKind::ExpiredInGroup { by, expired } => {
+                if let Some(group) = &mut self.group {
+                    group.record_expired(&by, &expired);
+                }
+            }
             EnvelopeKind::Spread { what, cid, .. } => self.hear(&what, cid.as_ref(), now, effects),
             EnvelopeKind::Left { by } => {
                 let _already_left = self.apply_group_call(&by, &Call::Leave, 0, now, effects);
             }
             EnvelopeKind::Expired { by, mid, seq } => {
                 let conv = Conversation::User(by);
+                if now.level >= gaps::LEVEL {
+                    let expired = [(seq, seq)].into_iter().collect();
+                    self.features.gaps.add_expired(conv.clone(), &expired, self.log.head());
+                }
                 self.record(EntryKind::Expired { conv, mid, seq }, now, effects);
             }
             EnvelopeKind::Bot { by, notice } => self.apply_bot_notice(&by, notice, now, effects),

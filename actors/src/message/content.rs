@@ -133,6 +133,13 @@ impl Content {
         matches!(self.extra, Extra::Urgent { .. })
     }
 
+    /// Returns whether the message is an invitation to an MLS group, which nodes keep for longer.
+    /// Its body is a Welcome and an encrypted message, with a space between both.
+    #[must_use]
+    pub fn is_invitation(&self) -> bool {
+        self.kind.as_str() == ".mls" && self.extra.ttl_s().is_none() && self.body.contains(' ')
+    }
+
     /// Returns whether only shards of level 2 can store the message.
     #[must_use]
     pub const fn needs_level_2(&self) -> bool {

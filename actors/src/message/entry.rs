@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::gaps::SeqRanges;
 use super::{Content, group};
 use crate::ids::{
     Cid, Conversation, DeviceId, GroupId, Kind, MessageId, Number, Seq, Timestamp, UserId,
@@ -141,6 +142,19 @@ pub enum EntryKind {
         /// Sequence number of the message.
         seq: Seq,
     },
+    /// Like `Receipt`, in a conversation with expired messages (`receipt`). Since level 5.
+    ReceiptWithExpired {
+        /// The conversation.
+        conv: Conversation,
+        /// User who received or read the messages. `None` in a group.
+        by: Option<UserId>,
+        /// Newest delivered message.
+        delivered: Seq,
+        /// Newest read message. Never above `delivered`.
+        read: Seq,
+        /// Messages that a recipient never received.
+        expired: SeqRanges,
+    },
 }
 
 impl Entry {
@@ -235,6 +249,12 @@ impl EntryKind {
         }
     }
 
+    /// Returns whether this is an invitation to an MLS group.
+    #[must_use]
+    pub fn is_invitation(&self) -> bool {
+        self.content().is_some_and(|content| content.is_invitation())
+    }
+
     /// Returns whether this is a message of a silent kind. A reference does not tell its kind.
     #[must_use]
     pub fn is_silent(&self) -> bool {
@@ -250,6 +270,7 @@ impl EntryKind {
             | Self::Sent { content, .. }
             | Self::GroupMessage { content, .. } => FIXED + content.weight(),
             Self::Group { news, .. } => FIXED + news.weight(),
+            Self::ReceiptWithExpired { expired, .. } => FIXED + expired.weight(),
             Self::Receipt { .. }
             | Self::Expired { .. }
             | Self::Referred { .. }

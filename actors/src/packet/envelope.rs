@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{Cid, Conversation, DeviceId, GroupId, MessageId, Seq, Timestamp, UserId};
+use crate::message::gaps::{self, SeqRanges};
 use crate::message::privacy::{self, BlockList};
 use crate::message::{Content, EntryKind, ErasureTarget, REFERENCES_MAX, bots};
 use crate::mutant::{Mutant, is_planted};
@@ -113,6 +114,24 @@ pub enum EnvelopeKind {
         /// The notice.
         notice: bots::Notice,
     },
+    /// Notice to a group, directly before a receipt of the same member. Since level 5.
+    ExpiredInGroup {
+        /// The member.
+        by: UserId,
+        /// Messages that the member never received.
+        expired: SeqRanges,
+    },
+    /// Like `Ticks`, if the receipt passes expired messages. Since level 5.
+    TicksWithExpired {
+        /// The group.
+        group: GroupId,
+        /// Newest message delivered to all others.
+        delivered: Seq,
+        /// Newest message read by all others.
+        read: Seq,
+        /// Messages that one of the others never received.
+        expired: SeqRanges,
+    },
 }
 
 impl Envelope {
@@ -125,6 +144,9 @@ impl Envelope {
     /// Returns the lowest level at which a shard applies the envelope correctly.
     pub(crate) fn level(&self) -> u8 {
         match &self.what {
+            EnvelopeKind::ExpiredInGroup { .. } | EnvelopeKind::TicksWithExpired { .. } => {
+                gaps::LEVEL
+            }
             EnvelopeKind::Bot { .. } => bots::LEVEL,
             EnvelopeKind::RestrictedReceipt { .. } => privacy::LEVEL,
             EnvelopeKind::Erased(_) => 2,

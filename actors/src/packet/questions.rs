@@ -5,12 +5,14 @@ use serde::{Deserialize, Serialize};
 use super::wire::{Handler, Reply, Wire, questions};
 use super::{GroupClaim, MessageClaim, Presence, Reserved, Signal, backup};
 use crate::directory;
-use crate::ids::{DeviceId, Epoch, GroupId, MessageId, NodeId, Number, SessionId, UserId};
+use crate::ids::{
+    Conversation, DeviceId, Epoch, GroupId, MessageId, NodeId, Number, SessionId, UserId,
+};
 use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::history::{ConversationSummary, HistoryFilter};
 use crate::message::{
-    CidUse, DeviceInfo, Entry, bots, group, invitation, keys, moderation, people, privacy,
+    CidUse, DeviceInfo, Entry, bots, gaps, group, invitation, keys, moderation, people, privacy,
     provisional, recovery, sign_in, standing, uploaders,
 };
 use crate::register::{self, Register};
@@ -30,7 +32,7 @@ questions! {
     Groups: {} => groups::ListGroups {} -> Groups;
     Group { by: UserId, call: Box<group::Call> }: { by, call } => groups::ChangeGroup { by, call };
     GroupInfo { by: UserId }: { by } => groups::GetGroup { by };
-    Progress { by: UserId }: { by } => groups::GetProgress { by } -> Progress;
+    Progress { by: UserId }: { by } => groups::GetProgress { by };
     Conversations { before: Option<Number>, limit: u16 }:
         { before, limit } => queue::ListConversations { before, limit };
     History(Box<HistoryFilter>): (wanted) => queue::ReadHistory { wanted };
@@ -128,6 +130,12 @@ questions! {
     Bots: {} => bots::GetBots {} -> Bots;
     ChangeBots(Box<bots::Call>): (call) => bots::ChangeBots { call };
     Formats: {} => keys::GetFormats {} -> Formats;
+    Expired(Vec<Conversation>): (convs) => gaps::GetExpired { convs } -> Expired;
+    Trimmed { after: Number, conv: Option<Conversation> }:
+        { after, conv } => gaps::ListTrimmed { after, conv } -> Trimmed;
+    KeptInvitations(Box<HistoryFilter>): (wanted) => queue::ReadInvitations { wanted };
+    Chains: {} => keys::GetChains {} -> Chains;
+    Digests(DeviceId): (device) => keys::GetDigests { device } -> Digests;
 }
 
 /// Sender of a `Question`, who receives its answer.
@@ -262,6 +270,16 @@ pub enum Answer {
     Bots(Box<bots::Account>),
     /// Formats of a user's key packages. Since level 4.
     Formats(keys::Formats),
+    /// Like `Progress`, if a member has expired messages. Since level 5.
+    ProgressWithExpired(Vec<(group::Progress, gaps::SeqRanges)>),
+    /// Expired messages of each requested conversation. Since level 5.
+    Expired(Vec<gaps::SeqRanges>),
+    /// Conversations with dropped messages. Since level 5.
+    Trimmed(Box<gaps::Trimmed>),
+    /// Present and ended device chains. Since level 5.
+    Chains(keys::Chains),
+    /// Hashes of a device's key packages. Since level 5.
+    Digests(Vec<String>),
 }
 
 impl Answer {

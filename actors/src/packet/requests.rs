@@ -5,8 +5,8 @@ use crate::features::change::Change;
 use crate::features::request::{propose, reply, requests};
 use crate::ids::{MessageId, Number, UserId};
 use crate::map::ClusterMap;
-use crate::message::CidUse;
 use crate::message::history::{ConversationPage, HistoryFilter, HistoryPage};
+use crate::message::{CidUse, gaps};
 use crate::register::{self, Register};
 use crate::supervision::ActorStatus;
 
@@ -38,6 +38,10 @@ requests! {
 
     /// Searches the stored messages.
     ReadHistory { wanted: Box<HistoryFilter> } -> HistoryPage, to User, level 1;
+
+    /// Searches the kept invitations. Their numbers are not those of the user's log.
+    ReadInvitations { wanted: Box<HistoryFilter> } -> HistoryPage,
+        to KeptInvitations, level gaps::LEVEL;
 
     /// Searches the messages since the member `by` joined. Entries are numbered by `seq`.
     ReadGroupLog { by: UserId, wanted: Box<HistoryFilter> } -> HistoryPage, to Group, level 1;

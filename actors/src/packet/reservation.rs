@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Question;
 use crate::ids::{Conversation, GroupId};
 use crate::message::group::{Call, MEMBERS_MAX, TITLE_BYTES_MAX};
-use crate::message::{CidUse, Send};
+use crate::message::{CidUse, Content, Send, gaps};
 
 /// Bytes charged for each copy beside its content: header, index rows, receipts and erasure.
 const COPY_BYTES: u64 = 256;
@@ -36,13 +36,24 @@ impl Cost {
         COPY_BYTES + content as u64
     }
 
+    /// Returns the bytes that are charged for a message in one mailbox. An invitation has a second
+    /// copy from level 5 on.
+    #[must_use]
+    pub fn of_content(content: &Content, level: u8) -> u64 {
+        let copies = if level >= gaps::LEVEL && content.is_invitation() { 2 } else { 1 };
+        copies * Self::of_copy(content.weight())
+    }
+
     /// Returns the cost of a message. Only a group knows its size, so the largest is assumed.
     #[must_use]
     pub fn of_message(send: &Send) -> Self {
         let copy = Self::of_copy(send.content.weight());
+        let stored = Self::of_content(&send.content, gaps::LEVEL);
         match send.to {
-            Conversation::User(_) => Self { stored: 2 * copy, transit: copy },
-            Conversation::Group(_) => Self::in_group(copy, MEMBERS_MAX),
+            Conversation::User(_) => Self { stored: 2 * stored, transit: copy },
+            Conversation::Group(_) => {
+                Self { transit: copy * GROUP_SHARDS, ..Self::in_group(stored, MEMBERS_MAX) }
+            }
         }
     }
 

@@ -4,6 +4,7 @@ use super::{Answer, Cost, Question, Reserved, Verdict};
 use crate::features::keys::TakenPackages;
 use crate::features::request::{Failure, Plan, Request, Rule, View};
 use crate::ids::{GroupId, Timestamp, UserId};
+use crate::message::gaps::SeqRanges;
 use crate::message::history::{ConversationPage, HistoryPage};
 use crate::message::invitation::Invitation;
 use crate::message::people::Settings;
@@ -190,6 +191,25 @@ impl Reply for HistoryPage {
             Answer::Searched { entries, head, upto } => {
                 Ok(Self { entries, head, more: true, searched: Some(upto) })
             }
+            other => Err(other),
+        }
+    }
+}
+
+impl Reply for Vec<(group::Progress, SeqRanges)> {
+    fn encode(self, _: u8) -> Answer {
+        if self.iter().any(|(_, expired)| !expired.is_empty()) {
+            return Answer::ProgressWithExpired(self);
+        }
+        Answer::Progress(self.into_iter().map(|(progress, _)| progress).collect())
+    }
+
+    fn decode(answer: Answer) -> Result<Self, Answer> {
+        match answer {
+            Answer::Progress(all) => {
+                Ok(all.into_iter().map(|progress| (progress, SeqRanges::default())).collect())
+            }
+            Answer::ProgressWithExpired(all) => Ok(all),
             other => Err(other),
         }
     }

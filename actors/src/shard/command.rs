@@ -16,8 +16,8 @@ use crate::level::{self, Payload, Version};
 use crate::mailbox::change::Change;
 use crate::mailbox::rules::{Effect, Policy};
 use crate::map::ClusterMap;
-use crate::message::Entry;
-use crate::packet::Envelope;
+use crate::message::{Entry, EntryKind};
+use crate::packet::{Envelope, EnvelopeKind};
 use crate::register;
 
 /// One entry of the shard's Raft log.
@@ -34,11 +34,20 @@ pub struct Batch {
 impl Batch {
     /// Visits the owners of the mailboxes that the commands need, some of them several times.
     pub(super) fn for_each_owner(&self, mut visit: impl FnMut(&UserId)) {
+        let mut visit = |user: &UserId, with_kept: bool| {
+            visit(user);
+            if with_kept {
+                visit(&UserId::of_kept_invitations(user));
+            }
+        };
         for command in &self.commands {
             match command {
-                Command::Mailbox(user, _) => visit(user),
+                Command::Mailbox(user, change) => visit(user, changes_kept(change)),
                 Command::Receive { envelopes, .. } => {
-                    envelopes.iter().flat_map(Envelope::owners).for_each(&mut visit);
+                    for envelope in envelopes {
+                        let with_kept = brings_kept(&envelope.what);
+                        envelope.owners().for_each(|user| visit(user, with_kept));
+                    }
                 }
                 Command::Taken { .. }
                 | Command::Policy(_)
@@ -178,4 +187,25 @@ pub enum ShardEffect {
     /// A message was sent to a large group. The members' mailboxes store only references, so the
     /// leader sends the message itself to the nodes that lead the members' shards.
     GroupMessage(Roster, Box<Entry>),
+}
+
+/// Returns whether a change can concern the kept invitations of its mailbox.
+fn changes_kept(change: &Change) -> bool {
+    match change {
+        Change::Append { send, .. } => send.content.is_invitation(),
+        Change::EraseMessage { .. } | Change::EndMessages(_) | Change::Erase => true,
+        _ => false,
+    }
+}
+
+/// Returns whether an envelope can concern the kept invitations of its recipients.
+fn brings_kept(what: &EnvelopeKind) -> bool {
+    match what {
+        EnvelopeKind::Sent { content, .. } => content.is_invitation(),
+        EnvelopeKind::Erased(_) | EnvelopeKind::Spread { what: EntryKind::Erased { .. }, .. } => {
+            true
+        }
+        EnvelopeKind::Spread { what, .. } => what.is_invitation(),
+        _ => false,
+    }
 }

@@ -79,7 +79,7 @@ impl State {
         if self.now().level >= shares::LEVEL {
             let copies_at = place.as_ref().map(|(_, senders)| *senders);
             // The charge precedes the author's own copy, which ends the reservation.
-            let charge = charge(&what, &roster, copies_at).map(Effect::Enclose);
+            let charge = charge(&what, &roster, copies_at, self.now().level).map(Effect::Enclose);
             self.spread(group, charge.into_iter().collect(), happened);
         }
         for (to, members) in roster.iter() {
@@ -107,6 +107,9 @@ impl State {
     ) {
         for effect in effects.drain(..) {
             self.note_end(user, &effect);
+            if let Effect::Logged(entry) = &effect {
+                self.update_kept(user, &entry.what);
+            }
             match effect {
                 Effect::Enclose(envelope) => {
                     let to = shard_of(&envelope.to, self.shards);
@@ -124,10 +127,15 @@ impl State {
 
 /// Returns the envelope that tells an author the cost of a group's entry. With `copies_at`, only
 /// the members in that shard store copies. Leaving is free, and so is the role of a successor.
-fn charge(what: &EntryKind, roster: &Roster, copies_at: Option<ShardId>) -> Option<Envelope> {
+fn charge(
+    what: &EntryKind,
+    roster: &Roster,
+    copies_at: Option<ShardId>,
+    level: u8,
+) -> Option<Envelope> {
     let (group, author, copy, joins) = match what {
         EntryKind::GroupMessage { group, from, content, .. } => {
-            (group, from, Cost::of_copy(content.weight()), false)
+            (group, from, Cost::of_content(content, level), false)
         }
         EntryKind::Group { group, by, news, .. } => {
             let copy = Cost::of_copy(news.weight());
@@ -228,7 +236,7 @@ mod tests {
             let (group, seq) = (GroupId::parse("club").unwrap(), crate::ids::Seq(1));
             let (at, by, news) = (Timestamp(1), ann.clone(), Arc::new(news));
             let what = EntryKind::Group { group, seq, at, by, news };
-            match charge(&what, &roster, copies_at)? {
+            match charge(&what, &roster, copies_at, crate::level::NEWEST)? {
                 Envelope { to, what: EnvelopeKind::Charge { bytes, joins, .. } } if to == ann => {
                     Some((bytes, joins))
                 }

@@ -230,6 +230,8 @@ pub(super) fn weight(envelope: &Envelope) -> usize {
             what.weight() + members.len() * MEMBER
         }
         EnvelopeKind::RestrictedReceipt { blocked, .. } => FIXED + blocked.weight(),
+        EnvelopeKind::ExpiredInGroup { expired, .. }
+        | EnvelopeKind::TicksWithExpired { expired, .. } => FIXED + expired.weight(),
         EnvelopeKind::Receipt { .. }
         | EnvelopeKind::Expired { .. }
         | EnvelopeKind::Ticks { .. }

@@ -6,6 +6,7 @@
 mod directory;
 mod expiry;
 mod fuzzing;
+mod kept_invitations;
 mod memory;
 mod probes;
 mod purge;
@@ -330,7 +331,11 @@ impl State {
             return Ok(Outcome::Done);
         }
         let is_traffic = change.is_progress() || matches!(change, Change::Append { .. });
+        let is_erasure = matches!(change, Change::Erase);
         let outcome = mailbox.apply(change, shards, now, &mut effects)?;
+        if is_erasure {
+            self.erase_kept(&user);
+        }
         if !is_traffic {
             self.index_mailbox(&user);
         }

@@ -15,7 +15,7 @@ use actors::ids::{
 use actors::mailbox::change::{Change, Outcome};
 use actors::mailbox::rules::Policy;
 use actors::message::group::{Call, LinkHash, Posters};
-use actors::message::{Content, Extra, Send, keys, people};
+use actors::message::{Content, Extra, Send, gaps, keys, people};
 use actors::packet::{Envelope, EnvelopeKind, Packet};
 use actors::shard::replica::members;
 use actors::shard::state::{Batch, Command, State};
@@ -155,13 +155,22 @@ fn key_changes(level: u8) -> Vec<Change> {
 }
 
 /// Returns a message. Some are repeated, and some reuse the id of another one.
-fn message(chance: &mut SplitMix64, wall: Timestamp, sent: &mut u64) -> (UserId, Change) {
+fn message(
+    chance: &mut SplitMix64,
+    wall: Timestamp,
+    sent: &mut u64,
+    level: u8,
+) -> (UserId, Change) {
     let to = chance.user();
     let to = chance.conversation(to);
     *sent += 1;
     let number = if chance.one_in(8) { *sent - chance.below(4).min(*sent) } else { *sent };
     let cid = Cid::parse(&format!("c{number}")).unwrap();
-    let content = content(chance.one_of(&["hi", "hi", "hi", "hello"]), chance.one_in(9));
+    let mut content = content(chance.one_of(&["hi", "hi", "hi", "hello"]), chance.one_in(9));
+    if level >= gaps::LEVEL && chance.one_in(8) {
+        let invitation = Arc::make_mut(&mut content);
+        (invitation.kind, invitation.body) = (Kind::parse(".mls").unwrap(), "AAAA BBBB".into());
+    }
     let (from, device) = (chance.user(), chance.device());
     let send = Box::new(Send { from, device, to: to.clone(), cid, content });
     let mid = MessageId::new(wall, chance.wide());
@@ -173,7 +182,7 @@ fn change(chance: &mut SplitMix64, wall: Timestamp, sent: &mut u64, level: u8) -
     let epoch = Epoch::new(wall, chance.wide());
     let owner = chance.user();
     let change = match chance.below(63) {
-        0..24 => return message(chance, wall, sent),
+        0..24 => return message(chance, wall, sent, level),
         24..27 => Change::Register { epoch, password: "$argon2id$old".into() },
         27..34 => Change::Connect { device: chance.device(), epoch },
         34..42 => Change::Acknowledge { device: chance.device(), n: Number(chance.below(60)) },

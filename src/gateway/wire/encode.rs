@@ -6,6 +6,7 @@ use std::sync::Arc;
 use actors::ids::{Cid, Conversation, DeviceId, Epoch, GroupId, Kind, MessageId, UserId};
 
 use super::writer::Writer;
+use crate::protocol::expired::ExpiredRange;
 
 /// Declares structs that give both the schema and the encoding of a reply or an event.
 ///
@@ -100,6 +101,7 @@ encodings! {
     for Conversation => |conv, frame| frame.joined(conv.parts());
     for MessageId => |mid, frame| frame.ulid(mid.0);
     for Epoch => |epoch, frame| frame.ulid(epoch.0);
+    for ExpiredRange => |range, frame| frame.object(&[("from", &range.from), ("to", &range.to)]);
     for Json<'_> => |json, frame| frame.json(&json.0);
     [T: Encode] for Nullable<T> => |value, frame| value.0.encode(frame);
     [T: Encode] for [T] => |items, frame| frame.list(items);

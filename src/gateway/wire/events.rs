@@ -23,6 +23,7 @@ use super::shape::{Shape, shape};
 use super::signal::{DeviceSignal, SignalResponse};
 use super::writer::Writer;
 use super::{Code, Error, Format};
+use crate::protocol::expired;
 
 /// Frame for a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,7 +77,9 @@ impl Outgoing {
         let Self::Entry(entry) = self else { return false };
         match &entry.what {
             EntryKind::Sent { device, .. } => Some(device) == own,
-            what => matches!(what, EntryKind::Receipt { .. }),
+            what => {
+                matches!(what, EntryKind::Receipt { .. } | EntryKind::ReceiptWithExpired { .. })
+            }
         }
     }
 }
@@ -230,7 +233,12 @@ impl Encoder<'_> {
             }
             EntryKind::Receipt { conv, by, delivered, read } => {
                 let (by, delivered, read, at) = (by.as_ref(), delivered.0, read.0, entry.at.0);
-                event("receipt", &Receipt { conv, by, delivered, read, at })
+                event("receipt", &Receipt { conv, by, delivered, read, expired: None, at })
+            }
+            EntryKind::ReceiptWithExpired { conv, by, delivered, read, expired } => {
+                let (by, delivered, read, at) = (by.as_ref(), delivered.0, read.0, entry.at.0);
+                let expired = expired::field(expired);
+                event("receipt", &Receipt { conv, by, delivered, read, expired, at })
             }
             // The log has no gaps, so the device that has read gets an event without content.
             EntryKind::Read { device, .. } if self.device == Some(device) => {

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use actors::ids::{GroupId, UserId};
+use actors::message::gaps::SeqRanges;
 use actors::message::group::{Access, Info, Progress};
 
 use super::encode::{Encode, outgoing};
 use super::writer::Writer;
+use crate::protocol::expired::{self, ExpiredRange};
 use crate::protocol::group_links::GroupLink;
 use crate::protocol::names;
 use crate::protocol::schemas::{self, Group, Role, User};
@@ -24,7 +26,7 @@ pub(crate) enum GroupBody {
     /// Result of `group.list`: id, title, and whether the caller is an admin.
     List(Vec<(GroupId, Box<str>, bool)>),
     /// Result of `receipts`.
-    Receipts(Vec<Progress>),
+    Receipts(Vec<(Progress, SeqRanges)>),
 }
 
 outgoing! {
@@ -116,6 +118,10 @@ outgoing! {
         delivered: u64,
         /// Highest `seq` such that the member has read all messages up to and including it.
         read: u64,
+        /// Ranges of messages that the member never received, although `delivered` and `read` pass
+        /// them. Missing if there are none.
+        #[schema(nullable = false)]
+        expired: Option<Vec<ExpiredRange>>,
     }
 }
 
@@ -156,9 +162,11 @@ impl Encode for GroupBody {
                 GroupsResponse { groups: groups.collect() }.encode(frame);
             }
             Self::Receipts(members) => {
-                let receipts = members.iter().map(|Progress { user, delivered, read }| {
-                    MemberReceipt { user, delivered: delivered.0, read: read.0 }
-                });
+                let receipts =
+                    members.iter().map(|(Progress { user, delivered, read }, ranges)| {
+                        let expired = expired::field(ranges);
+                        MemberReceipt { user, delivered: delivered.0, read: read.0, expired }
+                    });
                 GroupReceiptsResponse { receipts: receipts.collect() }.encode(frame);
             }
         }

@@ -9,6 +9,7 @@ use super::Error;
 use super::encode::{Json, outgoing};
 use super::field::{self, Field, incoming, missing, too_large, wrong};
 use crate::protocol::draft::{Draft, DraftFields, Fault, InvalidField};
+use crate::protocol::expired::ExpiredRange;
 use crate::protocol::schemas::{self, Conv, Device, MessageBody, Mid, User};
 use crate::protocol::strict_json;
 
@@ -205,6 +206,10 @@ outgoing! {
         /// Highest `seq` such that the user's messages up to and including it are read. In a group:
         /// by all other members.
         pub read: u64,
+        /// Ranges in which a recipient never received the user's messages, although `delivered` and
+        /// `read` may pass them. Missing if there are none.
+        #[schema(nullable = false)]
+        pub expired: Option<Vec<ExpiredRange>>,
         /// Time of the change, in milliseconds since the Unix epoch.
         pub at: u64,
     }

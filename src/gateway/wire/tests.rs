@@ -607,9 +607,21 @@ fn group_events_and_replies_match_the_protocol() {
     let entry = json!({"group": "G1", "title": "Club", "role": "member"});
     assert_eq!(listed["ok"], json!({"groups": [entry]}));
     let progress = Progress { user: by, delivered: Seq(4), read: Seq(3) };
-    let receipts = ok(GroupBody::Receipts(vec![progress]));
-    let entry = json!({"user": "al", "delivered": 4, "read": 3});
+    let receipts =
+        ok(GroupBody::Receipts(vec![(progress, [(Seq(2), Seq(3))].into_iter().collect())]));
+    let entry = json!({"user": "al", "delivered": 4, "read": 3, "expired": [{"from": 2, "to": 3}]});
     assert_eq!(receipts["ok"], json!({"receipts": [entry]}));
+}
+
+#[test]
+fn a_receipt_names_its_expired_ranges() {
+    let (conv, expired) = ("g:G1".parse().unwrap(), [(Seq(3), Seq(7))].into_iter().collect());
+    let (delivered, read) = (Seq(9), Seq(8));
+    let what = EntryKind::ReceiptWithExpired { conv, by: None, delivered, read, expired };
+    let frame = told(&Outgoing::Entry(Entry { n: Number(5), at: Timestamp(70), what }), None);
+    let ranges = json!([{"from": 3, "to": 7}]);
+    let d = json!({"conv": "g:G1", "delivered": 9, "read": 8, "expired": ranges, "at": 70});
+    assert_eq!(frame, json!({"n": 5, "ev": "receipt", "d": d}));
 }
 
 #[test]

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
+use crate::protocol::expired::ExpiredRange;
 use crate::protocol::schemas::{self, Group, Posters, Role, User};
 
 /// Title, members and `cid` of a new group.
@@ -183,6 +184,11 @@ pub(super) struct MemberReceipt {
     pub(super) delivered: u64,
     /// Highest `seq` such that the member has read all messages up to and including it.
     pub(super) read: u64,
+    /// Ranges of messages that the member never received, although `delivered` and `read` pass
+    /// them. Missing if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(super) expired: Option<Vec<ExpiredRange>>,
 }
 
 /// Empty object: the call succeeded and has no further result.

@@ -19,16 +19,16 @@ use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
 use actors::directory::{self, Matches, Search};
-use actors::ids::{Conversation, Epoch, MessageId, Seq, Timestamp, UserId};
+use actors::ids::{Conversation, Epoch, MessageId, Number, Seq, Timestamp, UserId};
 use actors::mailbox::rules::Mailbox;
 use actors::message::access::{Access, Revocation};
-use actors::message::history::HistoryPage;
+use actors::message::history::{ConversationPage, HistoryPage};
 use actors::message::moderation::OwnerKind;
 use actors::message::people::ProfileSummary;
 use actors::message::{self, Accepted, Refusal};
 use actors::packet::{
-    Answer, GetAccess, GetPassword, GetPresence, ListContacts, ListDevices, ListGroups,
-    ListReports, ListSessions, Presence, Question, ReadHistory,
+    Answer, GetAccess, GetExpired, GetPassword, GetPresence, ListContacts, ListConversations,
+    ListDevices, ListGroups, ListReports, ListSessions, Presence, Question, ReadHistory,
 };
 use actors::router::{Addition, NotAdded, ProfilePurpose, UserPage};
 use axum::Router;
@@ -61,6 +61,8 @@ struct FakeBackend {
     people: Mutex<Mailbox>,
     /// Reply to each search for stored messages.
     page: HistoryPage,
+    /// Reply to each list of conversations.
+    list: ConversationPage,
     /// Applies a registration but refuses it as taken, as after a lost answer.
     forgetful: bool,
 }
@@ -77,6 +79,12 @@ impl Default for FakeBackend {
             sends: Ok(accepted),
             people: Mutex::new(Mailbox::new(UserId::parse("alice").unwrap(), Epoch(1))),
             page: HistoryPage::default(),
+            list: ConversationPage {
+                conversations: Vec::new(),
+                epoch: Epoch(1),
+                head: Number(0),
+                more: None,
+            },
             forgetful: false,
         }
     }
@@ -86,6 +94,35 @@ impl FakeBackend {
     fn revoke(&self, user: &UserId, revocation: Revocation) {
         let mut access = self.access.lock().unwrap();
         access.entry(user.clone()).or_default().revoke(revocation, Timestamp(1_000));
+    }
+}
+
+/// Answers a question that needs no state.
+fn fixed_answer(question: Question) -> Result<Answer, Refusal> {
+    match question {
+        Question::Expired(convs) => {
+            reply::<GetExpired>(vec![[(Seq(3), Seq(7))].into_iter().collect(); convs.len()])
+        }
+        Question::Moderation(_) => reply::<ListReports>(Vec::new()),
+        Question::Devices => reply::<ListDevices>(Vec::new()),
+        Question::Sessions => reply::<ListSessions>(Vec::new()),
+        Question::SignIn(_)
+        | Question::Recovery(_)
+        | Question::Standing
+        | Question::Bots
+        | Question::Formats
+        | Question::Trimmed { .. }
+        | Question::KeptInvitations(_)
+        | Question::Chains
+        | Question::Digests(_)
+        | Question::Provisional => Err(Refusal::Upgrading),
+        Question::Groups => reply::<ListGroups>(Vec::new()),
+        Question::Contacts(_) => reply::<ListContacts>(Vec::new()),
+        Question::Uploaders(_)
+        | Question::DeviceChain
+        | Question::FileUsage
+        | Question::Directory(directory::Request::Entry) => Err(Refusal::NotFound),
+        _ => done(),
     }
 }
 
@@ -143,28 +180,10 @@ impl Backend for FakeBackend {
             (Ok(()), Question::History(_) | Question::GroupLog { .. }) => {
                 reply::<ReadHistory>(self.page.clone())
             }
-            (Ok(()), Question::Moderation(_)) => reply::<ListReports>(Vec::new()),
-            (Ok(()), Question::Devices) => reply::<ListDevices>(Vec::new()),
-            (Ok(()), Question::Sessions) => reply::<ListSessions>(Vec::new()),
-            (
-                Ok(()),
-                Question::SignIn(_)
-                | Question::Recovery(_)
-                | Question::Standing
-                | Question::Bots
-                | Question::Formats
-                | Question::Provisional,
-            ) => Err(Refusal::Upgrading),
-            (Ok(()), Question::Groups) => reply::<ListGroups>(Vec::new()),
-            (Ok(()), Question::Contacts(_)) => reply::<ListContacts>(Vec::new()),
-            (
-                Ok(()),
-                Question::Uploaders(_)
-                | Question::DeviceChain
-                | Question::FileUsage
-                | Question::Directory(directory::Request::Entry),
-            ) => Err(Refusal::NotFound),
-            (Ok(()), _) => done(),
+            (Ok(()), Question::Conversations { .. }) => {
+                reply::<ListConversations>(self.list.clone())
+            }
+            (Ok(()), question) => fixed_answer(question),
         };
         Box::pin(async { answer })
     }

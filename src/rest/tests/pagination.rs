@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use actors::ids::{DeviceId, Kind, MessageId, Number, Seq, Timestamp, UserId};
-use actors::message::history::HistoryPage;
+use actors::message::history::{ConversationSummary, HistoryPage};
 use actors::message::{Content, Entry, EntryKind, Extra};
 use serde_json::{Value, json};
 
@@ -75,4 +75,35 @@ async fn stored_client_data_is_mended_in_pages_and_exports() {
     let mut lines = lines.map(|line| serde_json::from_slice::<Value>(line).unwrap());
     let message = lines.next_back().unwrap();
     assert_eq!((&message["type"], &message["client"]), (&json!("message"), &mended));
+}
+
+#[tokio::test]
+async fn the_list_of_conversations_has_their_expired_ranges() {
+    let mut backend = FakeBackend::default();
+    backend.list.conversations.push(ConversationSummary {
+        conv: "u:bob".parse().unwrap(),
+        newest: Number(1),
+        last: None,
+        unread: 0,
+        received: Seq(0),
+        read: Seq(0),
+        sent_delivered: Seq(9),
+        sent_read: Seq(8),
+        title: None,
+    });
+    let stage = stage_with(backend, |_| {});
+    let list = stage.get("/v1/conversations", &stage.token).await.body;
+    assert_eq!(list["conversations"][0]["expired"], json!([{"from": 3, "to": 7}]), "{list}");
+}
+
+#[tokio::test]
+async fn below_level_5_the_calls_for_long_absences_claim_nothing() {
+    let stage = stage_of(HistoryPage::default());
+    let get = async |path: &str| stage.get(path, &stage.token).await;
+    assert_eq!(get("/v1/trimmed").await.body["code"], "not_found");
+    let invitations = get("/v1/conversations/u:bob/invitations").await.body;
+    assert_eq!(invitations, json!({"messages": [], "more": false}));
+    assert_eq!(get("/v1/users/bob/devices?ended=true").await.body, json!({"entries": []}));
+    let page = get("/v1/conversations/u:bob/messages").await.body;
+    assert_eq!(page, json!({"messages": [], "more": false, "n": 0}));
 }

@@ -1,5 +1,6 @@
 //! Messages: their storage, delivery and erasure, between two users and in groups.
 
+mod absences;
 mod confirmations;
 mod delivery;
 mod encryption;

@@ -194,7 +194,9 @@ impl Oracle {
             EntryKind::Receipt { by: Some(by), delivered, read, .. } => {
                 self.receipt(user.clone(), by.clone(), *delivered, *read);
             }
-            EntryKind::Expired { .. } => panic!("a message expired too early"),
+            EntryKind::Expired { .. } | EntryKind::ReceiptWithExpired { .. } => {
+                panic!("a message expired too early")
+            }
             EntryKind::Referred { .. } => {
                 panic!("{user} received a reference instead of a message")
             }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use super::expired::ExpiredRanges;
 use super::receipts::Index;
 use super::{AccessRules, Group, Member, Watermarks};
 use crate::ids::{Seq, Timestamp, UserId};
@@ -42,6 +43,7 @@ impl Group {
             is_encrypted: false,
             bots: BTreeMap::new(),
             blocked_senders: BTreeMap::new(),
+            expired: ExpiredRanges::default(),
             index: Index::default(),
         };
         Ok((group, News::Created { title: title.into(), users }))
@@ -250,6 +252,7 @@ impl Group {
         self.joined.remove(user);
         self.blocks.remove(user);
         self.blocked_senders.remove(user);
+        self.expired.remove(user);
         if let Some(gone) = self.members.remove(user) {
             self.index.leave(user, gone.at);
         }

@@ -25,6 +25,7 @@ mod blocks;
 mod bots;
 mod commands;
 mod encryption;
+mod expired;
 mod former_members;
 mod receipts;
 mod removals;
@@ -36,11 +37,13 @@ use serde::{Deserialize, Serialize};
 
 use self::blocks::BlockedSenders;
 use self::bots::GroupBots;
+use self::expired::ExpiredRanges;
 use self::receipts::Index;
 use super::change::Change;
 use crate::features::request::{propose, reply, requests};
 use crate::ids::{GroupId, Seq, ShardId, Timestamp, UserId, shard_of};
 use crate::message::Refusal;
+use crate::message::gaps::SeqRanges;
 use crate::message::group::{Access, Call, Info, LinkHash, Progress};
 use crate::message::privacy::BlockList;
 use crate::message::sign_in::Refused;
@@ -72,10 +75,10 @@ requests! {
         reply((id, group.info(&by)?.into(), group.access()))
     };
 
-    /// Gets the progress of each member, for the member `by`.
-    GetProgress { by: UserId } -> Vec<Progress>, to Group, level 1, |view| {
+    /// Gets the progress and the expired messages of each member, for the member `by`.
+    GetProgress { by: UserId } -> Vec<(Progress, SeqRanges)>, to Group, level 1, |view| {
         view.known()?;
-        reply(view.group.ok_or(Refusal::NotFound)?.progress(&by)?)
+        reply(view.group.ok_or(Refusal::NotFound)?.progress_with_expired(&by)?)
     };
 
     /// Gets the title, if the group's link has this hash.
@@ -162,6 +165,9 @@ pub struct Group {
     /// Blocked senders who wait for a receipt. Also stored separately.
     #[serde(skip)]
     blocked_senders: BlockedSenders,
+    /// Messages that members never received. Also stored separately.
+    #[serde(skip)]
+    expired: ExpiredRanges,
     #[serde(skip)]
     index: Index,
 }
@@ -300,6 +306,18 @@ impl Group {
         Ok(self.people().map(progress).collect())
     }
 
+    /// Like `progress`, with the messages that each person never received.
+    pub fn progress_with_expired(
+        &self,
+        by: &UserId,
+    ) -> Result<Vec<(Progress, SeqRanges)>, Refusal> {
+        let with_expired = |progress: Progress| {
+            let expired = self.expired_of(&progress.user, progress.delivered, by);
+            (progress, expired)
+        };
+        Ok(self.progress(by)?.into_iter().map(with_expired).collect())
+    }
+
     /// Returns the members that are no bots.
     fn people(&self) -> impl Iterator<Item = (&UserId, &Member)> + Clone {
         self.members.iter().filter(|(user, _)| !self.is_bot(user))
@@ -309,7 +327,8 @@ impl Group {
     #[must_use]
     pub fn weight(&self) -> usize {
         const MEMBER: usize = 320;
-        self.members.len() * MEMBER + self.blocks.values().map(BlockList::weight).sum::<usize>()
+        let blocks: usize = self.blocks.values().map(BlockList::weight).sum();
+        self.members.len() * MEMBER + blocks + self.expired.weight()
     }
 
     /// Returns whether all counters are below `end`. Otherwise the stored data is damaged.

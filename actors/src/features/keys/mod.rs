@@ -4,6 +4,7 @@
 //! and the keys leave memory while nobody needs them. A device stays in the chain, with its
 //! packages, however long it is away.
 
+mod ended;
 pub mod model;
 pub mod provisional;
 pub(crate) mod recovery;
@@ -21,10 +22,13 @@ use crate::ids::{DeviceId, Timestamp, UserId};
 use crate::lazy_box::Empty;
 use crate::message::Refusal;
 use crate::message::bots::BotAccess;
+use crate::message::gaps;
 use crate::message::keys::{
-    Call, ChainEntry, ENTRIES_MAX, FORMAT, FORMAT_LEVEL, Formats, LONG_LEVEL, Package, Packages,
+    Call, ChainEntry, Chains, ENTRIES_MAX, FORMAT, FORMAT_LEVEL, Formats, LONG_LEVEL, Package,
+    Packages,
 };
 use crate::message::recovery::{LEVEL as SPARES_LEVEL, SPARES_MAX, is_spare};
+use ended::EndedChains;
 use provisional::Provisional;
 use recovery::Recovery;
 
@@ -43,6 +47,16 @@ requests! {
     /// Gets the entries of the device chain.
     GetChain {} -> Vec<Box<str>>, to Keys, level 1,
         |view| reply(view.account()?.keys.chain.clone());
+
+    /// Gets the present chain and the ended ones, also of an erased account.
+    GetChains {} -> Chains, to Keys, level gaps::LEVEL, |view| {
+        let keys = &view.since(gaps::LEVEL)?.known()?.keys;
+        reply(Chains { present: keys.chain.clone(), ended: keys.ended.entries() })
+    };
+
+    /// Gets the SHA-256 of each key package of a device, in hexadecimal digits.
+    GetDigests { device: DeviceId } -> Vec<String>, to Keys, level gaps::LEVEL,
+        |view| reply(view.since(gaps::LEVEL)?.account()?.keys.digests(&device));
 
     /// Appends an entry to the device chain.
     AppendToChain { entry: Box<str> } -> (), to Keys, level 2,
@@ -121,6 +135,9 @@ pub struct KeyDirectory {
     /// Formats that the devices in `packages` have named. Since level 4, in a further part.
     #[serde(skip)]
     pub(crate) formats: BTreeMap<DeviceId, u8>,
+    /// Earlier chains. Since level 5, in a further part.
+    #[serde(skip)]
+    pub(crate) ended: EndedChains,
 }
 
 /// Data of level 3 about the last upload of a device.
@@ -150,6 +167,7 @@ impl Empty for KeyDirectory {
         recovery: Recovery::new(),
         provisional: Provisional::new(),
         formats: BTreeMap::new(),
+        ended: EndedChains::new(),
     };
 
     fn is_unused(&self) -> bool {
@@ -188,6 +206,12 @@ impl KeyDirectory {
         let devices = self.devices(user).into_iter().filter(|device| Some(device) != except);
         let last = |device| self.packages.get(&device).map(|stock| (device, stock.last.clone()));
         devices.filter_map(last).collect()
+    }
+
+    fn digests(&self, device: &DeviceId) -> Vec<String> {
+        let stock = self.packages.get(device).into_iter();
+        let packages = stock.flat_map(|stock| stock.single.iter().chain([&stock.last]));
+        packages.chain(self.long(device)).map(|package| model::hash_bytes(package)).collect()
     }
 
     fn formats_of(&self, user: &UserId) -> Formats {
@@ -289,6 +313,7 @@ impl KeyDirectory {
         let knows_spares = now.level >= SPARES_LEVEL;
         if !is_next {
             // The user has lost all devices, and begins anew.
+            self.end_chain(now);
             let replaced = std::mem::take(&mut self.chain);
             self.provisional = Provisional::new();
             if knows_spares {
@@ -394,16 +419,26 @@ impl Feature for KeyDirectory {
         let takers = self.extras.values().map(|extras| size_of_val(extras.takers.as_slice()));
         let packages = available.chain(taken).chain(long);
         let parts = chain.chain(takers).chain(packages.map(|package| FIXED + package.len()));
-        parts.sum::<usize>() + self.recovery.weight() + self.provisional.weight()
+        let older = self.recovery.weight() + self.provisional.weight() + self.ended.weight();
+        parts.sum::<usize>() + older
     }
 
-    fn due(&self, _: Policy) -> Option<Timestamp> {
-        self.recovery.due().into_iter().chain(self.provisional.due()).min()
+    fn due(&self, policy: Policy) -> Option<Timestamp> {
+        [self.recovery.due(), self.provisional.due(), self.ended.due(policy)]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     fn expire(&mut self, now: Now) {
         self.recovery.expire(now);
         self.provisional.expire(now);
+        self.ended.expire(now);
+    }
+
+    /// Keeps the ended chains, because messages of the user stay with their recipients.
+    fn erase(&mut self, _: u8) {
+        *self = Self { ended: std::mem::take(&mut self.ended), ..Self::default() };
     }
 
     /// Removes the single-use packages, because some may have been used.

@@ -44,6 +44,15 @@ pub struct Formats {
     pub is_outdated: bool,
 }
 
+/// Device chains of a user, each with its entries.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Chains {
+    /// Present chain. Empty for an erased account.
+    pub present: Vec<Box<str>>,
+    /// Ended chains, oldest first.
+    pub ended: Vec<Vec<Box<str>>>,
+}
+
 /// Change of a user's key directory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Call {
@@ -207,8 +216,13 @@ impl<'a> ChainEntry<'a> {
 /// Returns the SHA-256 of a text in hexadecimal digits.
 #[must_use]
 pub fn hash(text: &str) -> String {
+    hash_bytes(text.as_bytes())
+}
+
+/// Returns the SHA-256 of bytes in hexadecimal digits.
+pub(super) fn hash_bytes(bytes: &[u8]) -> String {
     use std::fmt::Write as _;
-    let digest = digest(&SHA256, text.as_bytes());
+    let digest = digest(&SHA256, bytes);
     digest.as_ref().iter().fold(String::new(), |mut text, byte| {
         // Writing to a string cannot fail.
         let _ = write!(text, "{byte:02x}");

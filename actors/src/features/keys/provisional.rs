@@ -212,6 +212,8 @@ impl KeyDirectory {
         let FormerChain { entries, spares, marks, .. } = self.provisional.former.remove(at);
         self.provisional.former.truncate(at);
         self.provisional.marks = marks;
+        self.ended.remove(&entries);
+        self.end_chain(now);
         self.recovery.replace_chain(user, std::mem::replace(&mut self.chain, entries), now);
         self.recovery.spares.extend(spares);
         self.packages.clear();

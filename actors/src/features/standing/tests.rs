@@ -211,6 +211,18 @@ fn a_clock_that_is_ahead_for_a_while_destroys_nothing() {
 }
 
 #[test]
+fn an_undo_ends_the_present_chain_instead_of_the_former_one() {
+    let mut scene = Scene::keys();
+    scene.now.level = crate::message::gaps::LEVEL;
+    let (undo, owners) = (scene.undo(".spare-owner"), scene.mailbox.keys().chain().to_vec());
+    scene.replace_chain(".spare-thief");
+    let thiefs = scene.mailbox.keys().chain().to_vec();
+    assert_eq!(scene.mailbox.keys().ended.entries(), [owners]);
+    scene.provisional(undo).unwrap();
+    assert_eq!(scene.mailbox.keys().ended.entries(), [thiefs]);
+}
+
+#[test]
 fn a_chain_from_before_the_end_of_a_theft_never_comes_back() {
     let mut scene = Scene::keys();
     let undo = scene.undo(".spare-owner");

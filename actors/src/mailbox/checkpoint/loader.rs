@@ -28,7 +28,7 @@ use crate::mailbox::rules::Mailbox;
 use crate::mailbox::shares::{Shares, UsageHistory, WaitingMessages};
 use crate::mailbox::time_index::TimeIndex;
 use crate::message::people::VisibleProfile;
-use crate::message::{Entry, privacy};
+use crate::message::{Entry, gaps, privacy};
 
 /// A head with all its trailing parts.
 pub(super) struct FullHead {
@@ -59,6 +59,9 @@ fn read_group_part<'a>(
             group.restore_encryption(codec::take_or_default(&mut bytes)?);
             group.restore_bots(codec::take_or_default(&mut bytes)?);
             group.restore_blocked_senders(codec::take_or_default(&mut bytes)?);
+        }
+        if level >= gaps::LEVEL {
+            group.restore_expired(codec::take_or_default(&mut bytes)?);
         }
     }
     Ok(bytes)
@@ -156,7 +159,7 @@ fn list_runs(whole: &FullHead) -> Result<ListRuns, BadBytes> {
 
 /// Fills the fields of a head that are stored as lists from level 3 on.
 fn read_queues(whole: &mut FullHead, reader: &ListReader<'_>) -> Result<(), BadBytes> {
-    let FullHead { head, tail, index, .. } = &mut *whole;
+    let FullHead { head, tail, index, features, .. } = &mut *whole;
     head.sealed = reader.queue(List::LogRuns)?;
     head.peers = Peers::restore(reader.queue(List::Peers)?);
     head.arrived = TimeIndex(reader.queue(List::Arrived)?);
@@ -165,6 +168,9 @@ fn read_queues(whole: &mut FullHead, reader: &ListReader<'_>) -> Result<(), BadB
     if let Some(Index { conversations, .. }) = index {
         conversations.names = reader.queue(List::Names)?;
         conversations.times = reader.queue(List::Times)?;
+    }
+    if let Some(gaps) = features.gaps.used() {
+        gaps.trimmed = reader.queue(List::Trimmed)?;
     }
     if is_sound(whole) { Ok(()) } else { Err(BadBytes::Malformed) }
 }

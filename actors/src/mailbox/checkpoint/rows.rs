@@ -48,6 +48,8 @@ pub(super) enum List {
     Usage = b'u',
     /// Groups to which others have added the owner.
     Additions = b'g',
+    /// Dropped visible messages. Since level 5.
+    Trimmed = b'x',
 }
 
 /// A run that will be merged with later rows.

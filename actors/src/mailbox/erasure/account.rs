@@ -21,7 +21,7 @@ impl Mailbox {
         self.erased = true;
         effects
             .extend(self.features.devices.remove_if(|_| true).into_iter().map(Effect::DeviceGone));
-        self.expire_to(self.log.head(), effects);
+        self.expire_to(self.log.head(), level, effects);
         self.tell_bots(Notice::OwnerShut(true), effects);
         self.features.erase(level);
         // Leave all groups, including those whose admins have added the user again: a group must

@@ -13,7 +13,7 @@ use crate::message::{Entry, EntryKind, ErasureTarget, Refusal};
 use crate::packet::EnvelopeKind;
 
 /// Maximum difference between the time in a message id and the arrival of a copy. See `history`.
-const ARRIVES_WITHIN: Duration = Duration::from_secs(3_600);
+pub(in crate::mailbox) const ARRIVES_WITHIN: Duration = Duration::from_secs(3_600);
 
 impl Mailbox {
     /// Erases a message that this mailbox has accepted. Authors can erase the messages accepted at
@@ -121,7 +121,7 @@ impl Mailbox {
     }
 
     /// Removes the content of a message from this mailbox. `n` is its entry, if known.
-    fn erase_content(&mut self, mid: MessageId, n: Option<Number>) {
+    pub(in crate::mailbox) fn erase_content(&mut self, mid: MessageId, n: Option<Number>) {
         self.erasures.push(mid, self.log.head());
         self.log.erase(mid);
         let (from, to) = match n {

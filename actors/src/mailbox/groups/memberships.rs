@@ -92,9 +92,19 @@ impl Memberships {
     }
 
     /// Removes expired messages up to entry `n` from the undelivered ones, without a receipt.
-    pub(in crate::mailbox) fn expire_to(&mut self, n: Number) {
-        for known in self.0.values_mut() {
-            let _no_receipt = known.take_to(n);
+    /// Calls `report` with each group's first and last such message, and its newest delivered one.
+    pub(in crate::mailbox) fn expire_to(
+        &mut self,
+        n: Number,
+        mut report: impl FnMut(&GroupId, (Seq, Seq), Seq),
+    ) {
+        for (group, known) in &mut self.0 {
+            let Some(&(_, oldest)) = known.waiting.front() else { continue };
+            // Reading implies delivery, also without an acknowledgement.
+            let from = oldest.max(Seq(known.had.read.0.saturating_add(1)));
+            if let Some(to) = known.take_to(n).filter(|to| *to >= from) {
+                report(group, (from, to), known.had.delivered);
+            }
         }
     }
 

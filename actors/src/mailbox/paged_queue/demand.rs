@@ -68,7 +68,9 @@ impl Mailbox {
             EnvelopeKind::Left { .. } | EnvelopeKind::Bot { .. } => self.unreported_runs(),
             EnvelopeKind::Spread { .. }
             | EnvelopeKind::Ticks { .. }
+            | EnvelopeKind::TicksWithExpired { .. }
             | EnvelopeKind::Expired { .. }
+            | EnvelopeKind::ExpiredInGroup { .. }
             | EnvelopeKind::Charge { .. }
             | EnvelopeKind::Erased(_) => Vec::new(),
         }

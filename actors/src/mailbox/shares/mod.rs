@@ -131,7 +131,8 @@ impl Mailbox {
                 self.shares.waiting.push(entry.n, stranger, Size::of(content));
             }
             EntryKind::Sent { conv: Conversation::User(_), content, .. } => {
-                self.charge(Usage { bytes: 2 * Cost::of_copy(content.weight()), groups: 0 }, now);
+                let bytes = 2 * Cost::of_content(content, now.level);
+                self.charge(Usage { bytes, groups: 0 }, now);
             }
             EntryKind::Group { group, by, news, .. } => self.count_membership(group, by, news),
             _ => {}

@@ -83,6 +83,16 @@ handlers! {
         at.leader.search(at.replica, at.user.clone(), at.requester, request, at.out);
         Ok(None)
     };
+    ReadInvitations: |at, request| {
+        at.view().since(request.level())?.account()?;
+        let request = SearchRequest::History(packet::ReadHistory { wanted: request.wanted });
+        at.leader.search(at.replica, at.user.clone(), at.requester, request, at.out);
+        Ok(None)
+    };
+    ListTrimmed: |at, request| {
+        at.view().since(request.level())?.account()?;
+        Ok(Some(at.mailbox()?.trimmed(request.after, request.conv.as_ref()).into()))
+    };
     EraseMessage: |at, request| {
         at.view().known()?;
         at.view().since(request.level())?;

@@ -124,12 +124,13 @@ fn sender(envelope: &Envelope) -> UserId {
         EnvelopeKind::Receipt { by, .. }
         | EnvelopeKind::RestrictedReceipt { by, .. }
         | EnvelopeKind::Expired { by, .. }
+        | EnvelopeKind::ExpiredInGroup { by, .. }
         | EnvelopeKind::Bot { by, .. }
         | EnvelopeKind::Left { by } => by.clone(),
         EnvelopeKind::Spread { .. } => envelope.to.clone(),
-        EnvelopeKind::Ticks { group, .. } | EnvelopeKind::Charge { group, .. } => {
-            UserId::of_group(group)
-        }
+        EnvelopeKind::Ticks { group, .. }
+        | EnvelopeKind::TicksWithExpired { group, .. }
+        | EnvelopeKind::Charge { group, .. } => UserId::of_group(group),
     }
 }
 

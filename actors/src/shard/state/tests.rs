@@ -1,5 +1,6 @@
 //! State machine tests: rules that depend on the level of the shard.
 
+mod gaps;
 mod idle;
 
 use std::sync::Arc;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors::ids::{Conversation, DeviceId, Epoch, GroupId, MessageId, Number, Seq, Timestamp};
+use actors::message::gaps::SeqRanges;
 use actors::message::group::{Access, Info, News, Posters, Progress};
 use actors::message::people::{AccountPart, Permitted, Profile, Settings};
 use actors::message::privacy::Options;
@@ -135,7 +136,10 @@ fn group_bodies() -> Vec<GroupBody> {
         link(Some("https://a.example/#S")),
         GroupBody::List(Vec::new()),
         GroupBody::List(vec![(group(), "A".into(), true), (group(), "B".into(), false)]),
-        GroupBody::Receipts(vec![Progress { user: ann.clone(), delivered: Seq(4), read: Seq(3) }]),
+        GroupBody::Receipts(vec![(
+            Progress { user: ann.clone(), delivered: Seq(4), read: Seq(3) },
+            SeqRanges::default(),
+        )]),
     ]
 }
 

@@ -166,7 +166,7 @@ proptest! {
                 Step::Drop(more) => {
                     let to = Number(member.mailbox.log.low().0 + more);
                     let to = to.min(member.mailbox.log.head());
-                    member.mailbox.expire_to(to, &mut Vec::new());
+                    member.mailbox.expire_to(to, crate::level::NEWEST, &mut Vec::new());
                     member.mailbox.check();
                 }
                 Step::Checkpoint(cools) => member.checkpoint(cools),

@@ -1,0 +1,410 @@
+//! Tests of long absences: expired ranges, dropped messages, kept invitations and ended chains.
+//!
+//! Each command finds all mailboxes on disk, so the tests also cover the stored form.
+
+use std::time::Duration;
+
+use super::*;
+use crate::features::request::Rule;
+use crate::ids::{Seq, shard_of};
+use crate::mailbox::log::ReadResult;
+use crate::message::gaps::{LEVEL, SeqRanges};
+use crate::message::keys::tests::entry;
+use crate::message::{Entry, EntryKind, group};
+use crate::packet::{Cost, GetChains, GetExpired, GetProgress, Wire};
+
+const DAY: Duration = Duration::from_secs(86_400);
+const EPOCH: Epoch = Epoch(1 << 80);
+const INVITATION: (&str, &str) = (".mls", "WELCOME MESSAGE");
+const TEXT: (&str, &str) = ("text", "hi there");
+
+/// One shard with ann, bob and cat, who are members of the group `club`.
+struct Scene {
+    state: State,
+    disk: BTreeMap<Vec<u8>, Vec<u8>>,
+    wall: Timestamp,
+}
+
+fn club() -> Conversation {
+    "g:club".parse().unwrap()
+}
+
+fn with(name: &str) -> Conversation {
+    Conversation::User(user(name))
+}
+
+fn phone() -> DeviceId {
+    DeviceId::parse("phone").unwrap()
+}
+
+fn pairs(ranges: &SeqRanges) -> Vec<(u64, u64)> {
+    ranges.iter().map(|(from, to)| (from.0, to.0)).collect()
+}
+
+impl Scene {
+    fn new(level: u8) -> Self {
+        let state = State::new(ShardId(0), 1);
+        let mut scene = Self { state, disk: BTreeMap::new(), wall: Timestamp(1 << 40) };
+        scene.run(Command::level(level), Duration::ZERO);
+        for name in ["ann", "bob", "cat"] {
+            scene.change(user(name), Change::Open { epoch: EPOCH });
+        }
+        let members = vec![user("bob"), user("cat")];
+        scene.call("ann", Call::Create { title: "Club".into(), members });
+        scene
+    }
+
+    fn load(&mut self, owners: Vec<(UserId, u16)>) {
+        for (owner, chunks) in owners {
+            let values = |keys: Vec<Vec<u8>>| -> Vec<_> {
+                keys.iter().map(|key| self.disk[key].clone()).collect()
+            };
+            let head = values(checkpoint::head_keys(&owner, chunks));
+            let loader = checkpoint::Loader::new(owner.clone(), &head).unwrap();
+            let runs = values(loader.keys());
+            let (mailbox, stored) = loader.finish(&runs).unwrap();
+            self.state.warm(owner, mailbox, stored);
+        }
+    }
+
+    /// Applies a command with only the mailboxes that it names, and then loads all.
+    fn run(&mut self, command: Command, elapsed: Duration) {
+        let (digest, (_, changes, _)) = (self.state.digest(), self.state.checkpoint());
+        changes.deletes.iter().for_each(|key| drop(self.disk.remove(key)));
+        self.disk.extend(changes.puts);
+        self.state.evict(usize::MAX, |_| false);
+        self.load_all();
+        assert_eq!(self.state.digest(), digest, "the checkpoint is complete");
+        self.state.evict(usize::MAX, |_| false);
+
+        self.wall = self.wall.after(elapsed);
+        let batch = Batch { wall: self.wall, elapsed, commands: vec![command] };
+        self.load(self.state.missing(&batch));
+        let outcomes = self.state.apply(self.state.applied().0 + 1, 1, batch, &mut Vec::new());
+        assert!(!matches!(outcomes[0], Outcome::Refused(_)), "{outcomes:?}");
+        self.load_all();
+        self.state.check();
+    }
+
+    fn load_all(&mut self) {
+        let cold = |owner: &UserId| Some((owner.clone(), self.state.cold(owner)?));
+        let owners = self.state.users().filter_map(cold).collect();
+        self.load(owners);
+    }
+
+    /// Applies a change, and all envelopes that it causes.
+    fn change(&mut self, owner: UserId, change: Change) {
+        self.run(Command::Mailbox(owner, change), Duration::ZERO);
+        let from = ShardId(0);
+        loop {
+            let first = self.state.received(from) + 1;
+            let envelopes = self.state.outbox().read(from, first, 1, usize::MAX);
+            if envelopes.is_empty() {
+                return self.run(Command::Taken { by: from, upto: first - 1 }, Duration::ZERO);
+            }
+            self.run(Command::Receive { from, first, envelopes }, Duration::ZERO);
+        }
+    }
+
+    fn call(&mut self, by: &str, call: group::Call) {
+        let change = Change::Group { by: user(by), call: call.into(), epoch: EPOCH };
+        self.change(club().owner(), change);
+    }
+
+    fn send(&mut self, from: &str, to: Conversation, (kind, body): (&str, &str)) -> MessageId {
+        let (kind, number) = (Kind::parse(kind).unwrap(), self.state.applied().0);
+        let content =
+            Content { kind, body: body.into(), reply_to: None, extra: Extra::None }.into();
+        let cid = Cid::parse(&format!("c{number}")).unwrap();
+        let send = Box::new(Send { from: user(from), device: phone(), to, cid, content });
+        let mid = MessageId::new(self.wall, number.into());
+        self.change(send.to.owner(), Change::Append { mid, send });
+        mid
+    }
+
+    /// Lets users fetch their logs.
+    fn visit(&mut self, names: &[&str]) {
+        for name in names {
+            self.change(user(name), Change::Connect { device: phone(), epoch: EPOCH });
+            self.change(user(name), Change::Acknowledge { device: phone(), n: Number(u64::MAX) });
+        }
+    }
+
+    /// Lets time pass, and expires only the mailboxes that the schedule names.
+    fn wait(&mut self, days: u32) {
+        for _ in 0..days {
+            self.run(Command::Policy(Policy::default()), DAY);
+            for owner in self.state.due(usize::MAX) {
+                self.change(owner, Change::Expire);
+            }
+        }
+    }
+
+    fn mailbox(&self, name: &str) -> &Mailbox {
+        self.state.mailbox(&UserId::parse_owner(name).unwrap()).unwrap()
+    }
+
+    fn log(&self, name: &str) -> Vec<Entry> {
+        let read = self.mailbox(name).log().read(Number(0), usize::MAX, usize::MAX);
+        let ReadResult::Entries(entries) = read else { panic!("{read:?}") };
+        entries
+    }
+
+    fn ask<R: Rule + Wire>(&self, owner: &UserId, request: R) -> Result<R::Reply, Refusal> {
+        R::result(self.state.view(owner).answer(request))
+    }
+
+    /// Returns `delivered` and the ranges of a user's newest receipt.
+    fn receipt(&self, name: &str) -> Option<(u64, Vec<(u64, u64)>)> {
+        self.log(name).iter().rev().find_map(|entry| match &entry.what {
+            EntryKind::Receipt { delivered, .. } => Some((delivered.0, Vec::new())),
+            EntryKind::ReceiptWithExpired { delivered, expired, .. } => {
+                Some((delivered.0, pairs(expired)))
+            }
+            _ => None,
+        })
+    }
+
+    /// Returns the ranges in a user's list of conversations.
+    fn listed(&self, name: &str, conv: Conversation) -> Vec<(u64, u64)> {
+        pairs(&self.ask(&user(name), GetExpired { convs: vec![conv] }).unwrap()[0])
+    }
+
+    /// Returns the ranges of ann as a member sees them.
+    fn ann_as_seen_by(&self, name: &str) -> Vec<(u64, u64)> {
+        pairs(&self.ask(&club().owner(), GetProgress { by: user(name) }).unwrap()[0].1)
+    }
+
+    /// Lets bob write the messages 2 and 3, which expire only for ann.
+    fn expire_for_ann(&mut self) {
+        for _ in 0..2 {
+            self.send("bob", club(), TEXT);
+            self.visit(&["bob", "cat"]);
+            self.wait(2);
+        }
+        self.wait(30);
+    }
+
+    fn kept(&self, name: &str) -> Vec<MessageId> {
+        let whole = self.log(&format!("i:{name}")).into_iter().filter(|it| !it.what.is_erased());
+        whole.filter_map(|entry| entry.what.mid()).collect()
+    }
+
+    /// Appends a first entry to the chain of ann, and returns it.
+    fn begin_chain(&mut self, device: &str) -> Box<str> {
+        let owner = UserId::of_keys(&user("ann"));
+        let newest = self.state.mailbox(&owner).and_then(|it| it.keys().chain().last().cloned());
+        let first = entry("ann", 1, newest.as_deref(), &format!("add {device} ed25519:AAAA"));
+        self.change(owner, Change::Keys { call: keys::Call::Append(first.clone()), epoch: EPOCH });
+        first
+    }
+
+    fn chains(&self) -> keys::Chains {
+        self.ask(&UserId::of_keys(&user("ann")), GetChains).unwrap()
+    }
+}
+
+#[test]
+fn a_receipt_that_passes_expired_group_messages_names_them() {
+    let mut scene = Scene::new(LEVEL);
+    scene.expire_for_ann();
+    assert_eq!((scene.listed("bob", club()), scene.ann_as_seen_by("bob")), (vec![], vec![]));
+    for seq in [4, 5] {
+        scene.send("bob", club(), TEXT);
+        scene.visit(&["ann", "cat"]);
+        assert_eq!(scene.receipt("bob"), Some((seq, vec![(2, 3)])));
+    }
+    assert_eq!(scene.ann_as_seen_by("cat"), [(2, 3)]);
+    scene.send("ann", club(), TEXT);
+    scene.visit(&["bob", "cat"]);
+    assert_eq!(scene.receipt("ann"), Some((6, vec![])), "her own range does not concern her");
+    scene.wait(100);
+    assert_eq!((scene.log("bob"), scene.listed("bob", club())), (vec![], vec![(2, 3)]));
+}
+
+#[test]
+fn level_4_has_no_ranges_and_keeps_no_keys() {
+    let mut scene = Scene::new(LEVEL - 1);
+    scene.expire_for_ann();
+    scene.send("bob", club(), INVITATION);
+    scene.visit(&["ann", "cat"]);
+    assert_eq!(scene.receipt("bob"), Some((4, vec![])));
+    assert!(!scene.state.knows(&UserId::of_kept_invitations(&user("ann"))));
+    scene.begin_chain("old");
+    scene.begin_chain("new");
+    assert_eq!(scene.ask(&UserId::of_keys(&user("ann")), GetChains), Err(Refusal::Upgrading));
+
+    scene.run(Command::level(LEVEL), Duration::ZERO);
+    assert!(scene.chains().ended.is_empty());
+    let dropped = scene.mailbox("ann").log().low();
+    assert_eq!(
+        (dropped, scene.mailbox("ann").trimmed(Number(0), None).since),
+        (Number(3), dropped)
+    );
+    scene.send("bob", club(), TEXT);
+    scene.wait(70);
+    let trimmed = scene.mailbox("ann").trimmed(Number(0), None);
+    assert_eq!((trimmed.since, trimmed.conversations[0].n), (dropped, Number(5)));
+}
+
+#[test]
+fn a_range_is_hidden_from_blocked_senders_and_later_members() {
+    let mut scene = Scene::new(LEVEL);
+    scene.expire_for_ann();
+    scene.change(user("ann"), Change::People(people::Call::Block(user("bob"))));
+    scene.change(user("dan"), Change::Open { epoch: EPOCH });
+    scene.call("ann", Call::Add(vec![user("dan")]));
+    for name in ["bob", "cat", "dan"] {
+        scene.send(name, club(), TEXT);
+    }
+    scene.visit(&["ann", "bob", "cat", "dan"]);
+    for (name, ranges) in [("bob", vec![]), ("cat", vec![(2, 3)]), ("dan", vec![])] {
+        assert_eq!(scene.receipt(name).unwrap().1, ranges, "{name}");
+        assert_eq!(scene.ann_as_seen_by(name), ranges, "{name}");
+    }
+}
+
+#[test]
+fn the_range_of_a_hidden_member_waits_for_her_read_receipt() {
+    let mut scene = Scene::new(LEVEL);
+    scene.change(user("ann"), Change::People(people::Call::LastSeen(people::Permitted::Contacts)));
+    scene.send("bob", club(), TEXT);
+    scene.visit(&["cat"]);
+    scene.wait(32);
+    scene.send("bob", club(), TEXT);
+    scene.visit(&["ann", "cat"]);
+    assert_eq!((scene.receipt("bob"), scene.ann_as_seen_by("bob")), (None, vec![]));
+    scene.change(user("ann"), Change::Read { conv: club(), seq: Seq(3) });
+    assert_eq!(scene.receipt("bob"), Some((3, vec![(2, 2)])));
+}
+
+#[test]
+fn a_message_that_was_read_or_delivered_is_in_no_range() {
+    let mut scene = Scene::new(LEVEL);
+    for _ in 2..=4 {
+        scene.send("bob", club(), TEXT);
+    }
+    scene.change(user("ann"), Change::Read { conv: club(), seq: Seq(3) });
+    for _ in 0..2 {
+        scene.visit(&["cat"]);
+        scene.wait(32);
+        scene.send("bob", club(), TEXT);
+        scene.visit(&["ann", "cat"]);
+        scene.send("bob", club(), TEXT);
+    }
+    assert_eq!(scene.receipt("bob"), Some((7, vec![(4, 4), (6, 6)])));
+}
+
+#[test]
+fn expired_direct_messages_stay_in_the_list_and_in_later_receipts() {
+    let mut scene = Scene::new(LEVEL);
+    scene.send("bob", with("ann"), TEXT);
+    scene.send("bob", with("ann"), TEXT);
+    scene.wait(70);
+    assert_eq!(scene.listed("bob", with("ann")), [(1, 2)]);
+    scene.send("bob", with("ann"), TEXT);
+    scene.visit(&["ann"]);
+    assert_eq!(scene.receipt("bob"), Some((3, vec![(1, 2)])));
+}
+
+#[test]
+fn a_mailbox_remembers_the_newest_dropped_visible_message_of_each_conversation() {
+    let mut scene = Scene::new(LEVEL);
+    scene.send("bob", club(), TEXT);
+    scene.send("ann", with("bob"), TEXT);
+    scene.visit(&["ann", "bob"]);
+    scene.send("bob", club(), TEXT);
+    let newest = scene.mailbox("ann").log().head();
+    scene.send("bob", club(), INVITATION);
+    scene.send("cat", with("ann"), (".reaction", "x"));
+    scene.call("cat", Call::Leave);
+    assert_eq!(scene.mailbox("ann").trimmed(Number(0), None).conversations, []);
+    scene.wait(32);
+
+    let ann = scene.mailbox("ann");
+    let rows = |after: u64, only: Option<&Conversation>| -> Vec<_> {
+        let found = ann.trimmed(Number(after), only).conversations.into_iter();
+        found.map(|row| (row.conv, row.n, row.title)).collect()
+    };
+    let all = [(with("bob"), Number(3), None), (club(), newest, Some("Club".into()))];
+    assert_eq!(rows(0, None), all);
+    assert_eq!(rows(3, None), all[1..]);
+    assert_eq!(rows(0, Some(&with("bob"))), all[..1]);
+    let trimmed = ann.trimmed(Number(0), None);
+    assert_eq!((trimmed.since, trimmed.low), (Number(0), ann.log().head()));
+}
+
+#[test]
+fn an_invitation_outlasts_its_messages_its_sender_and_the_membership() {
+    let mut scene = Scene::new(LEVEL);
+    scene.send("bob", club(), TEXT);
+    scene.send("bob", club(), (".mls", "MESSAGE"));
+    assert!(!scene.state.knows(&UserId::of_kept_invitations(&user("ann"))));
+    let sent = [("bob", club()), ("bob", with("ann")), ("ann", with("cat")), ("ann", with("ann"))];
+    let mids = sent.map(|(from, to)| scene.send(from, to, INVITATION));
+    assert_eq!(scene.kept("bob"), mids[..2]);
+    scene.change(user("bob"), Change::Erase);
+    scene.call("ann", Call::Leave);
+    assert_eq!(scene.kept("bob"), []);
+    scene.wait(100);
+    assert_eq!((scene.log("ann"), scene.kept("ann")), (vec![], mids.to_vec()));
+    assert_eq!(scene.state.user_page(None, 9).0, ["ann", "bob", "cat"].map(user));
+    scene.wait(5);
+    assert_eq!(scene.kept("ann"), []);
+}
+
+#[test]
+fn an_erased_invitation_is_not_kept() {
+    let mut scene = Scene::new(LEVEL);
+    let kept = scene.send("bob", club(), INVITATION);
+    for to in [club(), with("ann")] {
+        let mid = scene.send("bob", to.clone(), INVITATION);
+        let (by, since) = (user("bob"), Timestamp(0));
+        scene.change(to.owner(), Change::EraseMessage { by, mid, since, place: None });
+    }
+    assert_eq!(["ann", "bob", "cat"].map(|name| scene.kept(name)), [[kept]; 3]);
+}
+
+#[test]
+fn the_author_pays_for_kept_invitations() {
+    let mut scene = Scene::new(LEVEL);
+    let copy = Cost::of_copy(INVITATION.0.len() + INVITATION.1.len());
+    for (to, copies) in [(with("ann"), 4), (club(), 4 + 8)] {
+        scene.send("bob", to, INVITATION);
+        assert_eq!(scene.mailbox("bob").usage(scene.state.now()).bytes, copies * copy);
+    }
+}
+
+#[test]
+fn kept_invitations_are_in_the_shard_of_their_user() {
+    for (name, shards) in [("ann", 2), ("bob", 64), ("cat", 1_000)] {
+        let kept = UserId::of_kept_invitations(&user(name));
+        assert_eq!(shard_of(&kept, shards), shard_of(&user(name), shards));
+        assert_eq!(UserId::parse_owner(kept.as_str()), Ok(kept));
+    }
+}
+
+#[test]
+fn an_ended_chain_outlasts_its_successor_and_the_account() {
+    let mut scene = Scene::new(LEVEL);
+    let old = vec![scene.begin_chain("old")];
+    let new = vec![scene.begin_chain("new")];
+    assert_eq!(scene.chains(), keys::Chains { present: new.clone(), ended: vec![old.clone()] });
+    scene.wait(10);
+    for _repeated in 0..2 {
+        scene.change(UserId::of_keys(&user("ann")), Change::Erase);
+    }
+    scene.wait(90);
+    assert_eq!(scene.chains(), keys::Chains { present: vec![], ended: vec![old, new.clone()] });
+    scene.wait(5);
+    assert_eq!(scene.chains().ended, [new]);
+    scene.wait(10);
+    assert_eq!(scene.chains(), keys::Chains::default());
+}
+
+#[test]
+fn the_oldest_ended_chain_makes_room() {
+    let mut scene = Scene::new(LEVEL);
+    let chains: Vec<_> = (0..70).map(|at| vec![scene.begin_chain(&format!("d{at}"))]).collect();
+    assert_eq!(scene.chains().ended, chains[5..69]);
+}
