@@ -29,8 +29,8 @@ export const PLANTED_BUGS = {
   },
   "invited but unreadable": {
     file: "e2ee/inbound.js",
-    from: "this.#session.hasMissed?.()",
-    to: "false",
+    from: 'return "kept invitation";',
+    to: ";",
     steps: [step(1, ANN, "write"), step(3, ANN, "write"), step(28, BOB, "read")],
   },
   "gap not filled": {
