@@ -112,6 +112,7 @@ impl EncryptionState {
                 self.record(Rules::disconnected);
                 // Changes of groups may have been missed.
                 self.groups.lock().unwrap_or_else(PoisonError::into_inner).clear();
+                self.invitations.clear();
                 self.connected.notify_one();
                 let epoch = self.client.position().await.map(|position| position.epoch);
                 if let Some(epoch) = &epoch {
@@ -127,12 +128,19 @@ impl EncryptionState {
                 self.work.notify_one();
             }
             Event::Fresh { reason, .. } if reason != "unknown_epoch" => {
-                self.record(Rules::missed_events)
+                self.record(Rules::missed_events);
+                if reason == "trimmed" {
+                    self.record(Rules::events_lost);
+                }
             }
-            Event::CaughtUp { n } => self.record(|rules| {
-                rules.delivered(*n);
-                rules.caught_up(self.now());
-            }),
+            Event::CaughtUp { n } => {
+                self.record(|rules| {
+                    rules.delivered(*n);
+                    rules.caught_up(self.now());
+                });
+                self.invitations.clear();
+                self.work.notify_one();
+            }
             Event::Disconnected { .. } => self.record(Rules::disconnected),
             _ => {}
         }

@@ -33,6 +33,7 @@ impl EncryptionState {
         }
         let chains = self.directory.chains(known).await?;
         let profiles = self.profiles_without(&chains).await;
+        let ended = self.ended_with_account(&chains).await;
         let packages = self.directory.packages_of_all(users).await?;
         let changed = self.change(|rules| {
             for (user, only_writes) in &profiles {
@@ -47,7 +48,11 @@ impl EncryptionState {
             let changed = chains
                 .into_iter()
                 .filter(|(user, entries)| learn(rules, user, entries, self.now()));
-            changed.map(|(user, _)| user).collect::<Vec<String>>()
+            let changed: Vec<String> = changed.map(|(user, _)| user).collect();
+            for (user, ended) in &ended {
+                rules.learn_ended_chains(user, ended, self.now());
+            }
+            changed
         })?;
         changed.into_iter().for_each(|user| self.notify(Notice::NewKeys(user)));
         Ok(())
@@ -70,6 +75,19 @@ impl EncryptionState {
             self.notify(Notice::NewKeys(user.to_owned()));
         }
         Ok(())
+    }
+
+    /// Returns the ended chains of known users whose chain the nodes no longer serve. After a
+    /// failure, the next load asks again.
+    async fn ended_with_account(&self, chains: &Chains) -> Vec<(String, Vec<Vec<String>>)> {
+        let keyless = chains.iter().filter(|(_, entries)| entries.is_empty()).map(|(user, _)| user);
+        let known = keyless.filter(|user| self.lock().rules().can_end(user));
+        let users: Vec<String> = known.take(PROFILES_MAX).cloned().collect();
+        let reads = users.into_iter().map(|user| async move {
+            let AllChains { entries, ended } = self.directory.all_chains(&user).await.ok()?;
+            entries.is_empty().then_some((user, ended))
+        });
+        join_all(reads).await.into_iter().flatten().collect()
     }
 
     /// Returns users with an empty chain, and whether their profiles name bots that only write.

@@ -168,6 +168,8 @@ struct EncryptionState {
     warned: Arc<Notify>,
     /// Tells the application that a gap may wait.
     skipped: Arc<Notify>,
+    /// Kept invitations by conversation, until the log is read.
+    invitations: gaps::LoadedInvitations,
     /// Held for reading by each running task in `earlier_messages`.
     tasks: Arc<RwLock<()>>,
     /// Whether the first attempt to register this device is over. Before, the state of its keys is
@@ -205,6 +207,7 @@ impl Encryption {
             regrouped: Arc::default(),
             warned: Arc::default(),
             skipped: Arc::default(),
+            invitations: gaps::LoadedInvitations::default(),
             tasks: Arc::default(),
             registered: watch::Sender::new(false),
         });

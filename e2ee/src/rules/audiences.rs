@@ -83,8 +83,10 @@ impl Rules {
     ) -> Option<&str> {
         let Audience { conv, readers } = &**self.audiences.get(id)?;
         let recorded = readers.get(user)?;
-        let is_recorded = is_named(self.known_chain(user), recorded);
-        let is_accepted = recorded.is_empty() || self.has_replaced(user, recorded);
+        let has_name = is_named(self.known_chain(user), recorded);
+        // A fork can be that of a removed device.
+        let is_recorded = has_name && self.trust.get(user).is_some_and(|trust| !trust.is_fork);
+        let is_accepted = has_name || recorded.is_empty() || self.has_replaced(user, recorded);
         let is_recent = now.saturating_sub(Duration::from_millis(*at)) <= KEPT;
         (is_recorded || (is_accepted && is_recent)).then_some(conv)
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::ended_chains::chain_id;
 use super::{LoadedChain, Need, Rules, Trust};
 use crate::chain::{Chain, ChainError, Change, Entry, is_spare};
 use crate::digits;
@@ -71,6 +72,17 @@ pub struct Contact {
     pub devices: Vec<String>,
 }
 
+impl Trust {
+    /// Expects this chain from now on.
+    fn follow(&mut self, entries: Vec<String>) {
+        if !entries.starts_with(&self.entries) && !self.entries.starts_with(&entries) {
+            self.earlier.insert(chain_id(&self.entries));
+            self.is_fork = self.earlier.contains(&chain_id(&entries));
+        }
+        self.entries = entries;
+    }
+}
+
 impl Rules {
     /// Takes the device chain that a node has sent. An empty list means that the user has no keys.
     ///
@@ -107,7 +119,7 @@ impl Rules {
             }
             // A verified contact keeps the expected chain until the user agrees with another one.
             if keys == Keys::Expected || !trust.verified {
-                trust.entries = chain.as_ref().map_or(Vec::new(), |chain| chain.entries().to_vec());
+                trust.follow(chain.as_ref().map_or(Vec::new(), |chain| chain.entries().to_vec()));
             }
             // A program must not act on a message that other keys have sent in between.
             let stays = !trust.verified || self.is_unattended;
@@ -351,7 +363,8 @@ impl Rules {
         let Some(chain) = chain.filter(|chain| chain.first().is_some()) else { return false };
         let entries = chain.entries().to_vec();
         let trust = self.trust.entry(user.to_owned()).or_default();
-        (trust.entries, trust.verified, trust.new_keys) = (entries, compared, false);
+        trust.follow(entries);
+        (trust.verified, trust.new_keys) = (compared, false);
         self.answer_soon(user);
         true
     }

@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::audiences::AudienceRef;
-use super::earlier_messages::{AnswerMessage, EARLIER, IDS_MAX, Origin, Task, is_about_keys};
+use super::earlier_messages::{
+    AnswerMessage, EARLIER, IDS_MAX, Origin, Task, first_id, is_about_keys,
+};
 use super::outbound::padded;
 use super::{Incoming, Kept, Rules, name_of};
 use crate::streams::stream;
@@ -122,6 +124,9 @@ impl Rules {
 
     /// Returns the answer to the next request that is due.
     pub(super) fn answer(&mut self, now: Duration) -> Option<Task> {
+        if self.is_behind() {
+            return None;
+        }
         loop {
             let mut requests = self.earlier.requests.iter_mut();
             let (mid, request) = requests.find(|(_, request)| request.due <= now)?;
@@ -185,8 +190,9 @@ impl Rules {
             return Vec::new();
         }
         let withheld = self.trust.get(&request.user).and_then(|it| it.withheld_up_to.as_deref());
+        let withheld = withheld.map(str::to_owned).max(self.log.lost_at.map(first_id));
         let is_wanted = |mid: &str| match &request.mids {
-            _ if request.answered.contains(mid) || Some(mid) <= withheld => false,
+            _ if request.answered.contains(mid) || Some(mid) <= withheld.as_deref() => false,
             Some(mids) => mids.contains(mid) && !is_again(&key(&request.user, mid), AGAIN),
             None => true,
         };

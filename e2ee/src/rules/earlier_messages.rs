@@ -250,7 +250,7 @@ struct Answer {
 
 /// Returns the beginning of the ids of messages from this time on. Nodes have deleted older messages,
 /// and never send them again.
-fn first_id(time: Duration) -> String {
+pub(super) fn first_id(time: Duration) -> String {
     const DIGITS: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
     let digit = |place: u32| DIGITS[(time.as_millis() >> (5 * place)) as usize % 32];
     (0..10).rev().map(|place| char::from(digit(place))).collect()
@@ -308,7 +308,8 @@ impl Rules {
         }
         let all = self.wants_all().then_some(Duration::ZERO);
         let files = self.earlier.files.values().map(|file| file.due);
-        let requests = self.earlier.requests.values().map(|request| request.due);
+        let requests = self.earlier.requests.values().filter(|_| !self.is_behind());
+        let requests = requests.map(|request| request.due);
         let has_others = self.has_other_devices();
         let missing = self.earlier.missing.values();
         let missing = missing.filter(|missing| self.can_ask(missing, has_others));

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::removed_devices::removed_keys;
+use super::removed_devices::{leaving_name, removed_keys};
 use super::{Kept, Rules, Trust};
 use crate::chain::{Chain, Change, Entry, hash};
 use crate::keys::PublicKey;
@@ -23,14 +23,24 @@ const ENDED_MAX: usize = 16;
 /// Number of hexadecimal digits in the id of a chain.
 const ID_DIGITS: usize = 32;
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct EndedChain {
     entries: Vec<String>,
     /// Whether this device has expected the chain, and has reported its successor as new keys.
     was_replaced: bool,
+    /// Whether this device has got the chain only after the deletion of its account.
+    #[serde(default)]
+    is_first_contact: bool,
 }
 
 impl Rules {
+    /// Returns whether an empty chain of this user can mean that a known one has ended. Then load the
+    /// ended chains, too: a restored cluster can also lack a chain, but does not name it as ended.
+    #[must_use]
+    pub fn can_end(&self, user: &str) -> bool {
+        user != self.user && !self.known_chain(user).is_empty() && !self.has_ended(user)
+    }
+
     /// Takes the answer of `GET /v1/users/{user}/devices?ended=true`. Pass its `entries` to
     /// [`Rules::learn_chain`] first. Load it after [`Unreadable::WrongSender`](super::Unreadable),
     /// and open the message again.
@@ -46,14 +56,23 @@ impl Rules {
             |entries: &&Vec<String>| !entries.is_empty() && Chain::verify(user, entries).is_ok();
         let ended: Vec<_> = ended.iter().rev().take(ENDED_MAX).filter(is_valid).collect();
         let known = self.known_chain(user).to_vec();
-        let last = ended.iter().find(|entries| served == 0 && entries.starts_with(&known));
-        if let Some(last) = last.filter(|_| !self.has_ended(user)) {
-            self.end_chain(user, last, &known, Some(now));
+        let is_last =
+            |entries: &&&Vec<String>| known.is_empty() || entries.first() == known.first();
+        if let Some(last) =
+            ended.iter().find(is_last).filter(|_| served == 0 && !self.has_ended(user))
+        {
+            let last = if last.starts_with(&known) { last.to_vec() } else { known.clone() };
+            self.end_chain(user, &last, &known, Some(now));
             if known.is_empty() {
-                let trust = Trust { entries: last.to_vec(), ..Trust::default() };
-                self.trust.insert(user.to_owned(), trust);
-                self.leaving.insert(start_of(last), now);
+                self.leaving.insert(start_of(&last), now);
+                self.ended
+                    .get_mut(user)
+                    .into_iter()
+                    .flatten()
+                    .for_each(|it| it.is_first_contact = true);
             }
+            // Its removals stay if a node serves the chain again.
+            self.trust.entry(user.to_owned()).or_default().entries = last;
             // Invariant: an empty chain is valid.
             let _ = self.learn_chain(user, &[], now);
         }
@@ -75,6 +94,16 @@ impl Rules {
     pub(super) fn has_ended(&self, user: &str) -> bool {
         let known = self.known_chain(user);
         !known.is_empty() && self.ended_of(user).any(|it| it.entries.starts_with(known))
+    }
+
+    /// Returns the contacts for other devices. These would take the ended chain of a stranger for a
+    /// present one.
+    pub(super) fn shared_contacts(&self) -> impl Iterator<Item = (&String, &Trust)> {
+        self.trust.iter().filter(|(user, trust)| {
+            let is_stranger =
+                |it: &EndedChain| it.is_first_contact && it.entries.starts_with(&trust.entries);
+            **user != self.user && !self.ended_of(user).any(is_stranger)
+        })
     }
 
     /// Returns whether this device has reported the successor of a chain as new keys.
@@ -125,8 +154,7 @@ impl Rules {
             served.starts_with(&it.entries) || (!is_replaced && it.entries.starts_with(&known))
         };
         for back in ended.extract_if(.., |it| is_back(it)) {
-            let removed = removed_keys(&back.entries);
-            let active = added_keys(&back.entries).filter(|key| !removed.contains(key));
+            let active = active_keys(&back.entries).map(|key| leaving_name(user, &key));
             let names: BTreeSet<String> = active.chain([end_of(&back.entries)]).collect();
             self.leaving.retain(|name, _| !names.contains(name));
         }
@@ -139,7 +167,7 @@ impl Rules {
         if let Some(stored) = stored.map(|it| it.entries.clone()) {
             let is_longer = entries.len() > stored.len() && entries.starts_with(&stored);
             if is_longer {
-                self.end_chain(user, entries, &stored, self.leaving.get(&end_of(entries)).copied());
+                self.end_chain(user, entries, &[], self.leaving.get(&end_of(entries)).copied());
             }
             return is_longer;
         }
@@ -157,8 +185,8 @@ impl Rules {
         true
     }
 
-    /// Stores an ended chain, of which this device has known the entries `before`. Without the time
-    /// `seen`, the cut-off has passed.
+    /// Stores an ended chain, whose entries `before` were the present chain until now. Without the
+    /// time `seen`, the cut-off has passed. Other known keys keep their own cut-off.
     fn end_chain(
         &mut self,
         user: &str,
@@ -167,17 +195,19 @@ impl Rules {
         seen: Option<Duration>,
     ) {
         if let Some(seen) = seen {
-            let gone: BTreeSet<String> = removed_keys(before);
-            for key in
-                added_keys(entries).filter(|key| !gone.contains(key)).chain([end_of(entries)])
-            {
+            let chains = self.ended_of(user).map(|it| it.entries.as_slice());
+            let known: BTreeSet<String> =
+                chains.chain([self.known_chain(user), before]).flat_map(added_keys).collect();
+            let keys =
+                added_keys(entries).filter(|key| !known.contains(key)).chain(active_keys(before));
+            for key in keys.map(|key| leaving_name(user, &key)).chain([end_of(entries)]) {
                 self.leaving.entry(key).or_insert(seen);
             }
         }
         let ended = self.ended.entry(user.to_owned()).or_default();
         match ended.iter_mut().find(|it| entries.starts_with(&it.entries)) {
             Some(stored) => stored.entries = entries.to_vec(),
-            None => ended.push(EndedChain { entries: entries.to_vec(), was_replaced: false }),
+            None => ended.push(EndedChain { entries: entries.to_vec(), ..EndedChain::default() }),
         }
         ended.drain(..ended.len().saturating_sub(ENDED_MAX));
     }
@@ -213,6 +243,11 @@ fn added_keys(entries: &[String]) -> impl Iterator<Item = String> {
         Change::Add(_, key) => Some(key.to_string()),
         Change::Remove(_) => None,
     })
+}
+
+fn active_keys(entries: &[String]) -> impl Iterator<Item = String> {
+    let removed = removed_keys(entries);
+    added_keys(entries).filter(move |key| !removed.contains(key))
 }
 
 /// Returns the name of the time at which this device has first seen a chain.

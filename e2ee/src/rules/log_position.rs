@@ -14,6 +14,9 @@ use crate::streams::{GroupName, can_send_in};
 
 /// Precision of [`LogPosition::read_at`], which saves a write at most connections.
 const READ_PRECISION: Duration = Duration::from_secs(60 * 60);
+/// Time after an absence in which a message can need an invitation from it: the life of a key
+/// generation, and a day.
+const NEEDED_FOR: Duration = Duration::from_secs(8 * 24 * 60 * 60);
 /// Number of remembered searches. Any sender can invent groups.
 const SEARCHED_MAX: usize = 256;
 
@@ -28,6 +31,8 @@ pub(super) struct LogPosition {
     pub(super) read_at: Duration,
     /// Time at which delivery has last skipped events.
     pub(super) skipped_at: Option<Duration>,
+    /// Time up to which erasures can have left the log before this device got them.
+    pub(super) lost_at: Option<Duration>,
     /// Position before skipped events that the application does not know of.
     pub(super) gap_after: Option<u64>,
     /// Times of the searches among the kept invitations, by MLS group.
@@ -66,13 +71,24 @@ impl Rules {
         self.log.gap_after = None;
     }
 
+    /// Records that the nodes have deleted skipped events. Erasures can be among them, so this device
+    /// hands out no earlier message anymore.
+    pub fn events_lost(&mut self) {
+        self.log.lost_at = self.log.lost_at.max(self.log.skipped_at);
+    }
+
+    /// Returns whether events can wait on the nodes, such as the erasure of a requested message.
+    pub(super) const fn is_behind(&self) -> bool {
+        self.log.epoch.is_some() && self.live_since.is_none()
+    }
+
     /// Returns the MLS group of a message if its invitation can be among the deleted events.
     ///
-    /// Before the message, [open](Rules::open) the kept invitations of its conversation that
-    /// [`Rules::is_invitation_to`] selects. Then call [`Rules::searched_invitations`].
+    /// Before the message, [open](Rules::open) the kept invitations of its conversation with that
+    /// [`Rules::group_of_invitation`], the oldest first. Then call [`Rules::searched_invitations`].
     #[must_use]
     pub fn lacks_invitation(&self, incoming: &Incoming<'_>) -> Option<String> {
-        self.log.skipped_at?;
+        self.log.skipped_at.filter(|skipped| incoming.at < *skipped + NEEDED_FOR)?;
         let body = Body::parse(incoming.body).filter(|_| !incoming.body.contains(' '))?;
         let group = body.group()?;
         let is_its_group = can_send_in(incoming.conv, incoming.from, &self.user)
@@ -84,12 +100,10 @@ impl Rules {
         (is_its_group && can_be_invited && !is_known).then_some(group)
     }
 
-    /// Returns whether a body claims to be the invitation to an MLS group that this device lacks.
+    /// Returns the MLS group to which a body claims to invite.
     #[must_use]
-    pub fn is_invitation_to(&self, group: &str, body: &str) -> bool {
-        body.contains(' ')
-            && !self.groups.contains_key(group)
-            && Body::parse(body).and_then(|body| body.group()).is_some_and(|it| it == group)
+    pub fn group_of_invitation(body: &str) -> Option<String> {
+        Body::parse(body).filter(|_| body.contains(' '))?.group()
     }
 
     /// Records the end of the search for the invitation to an MLS group.

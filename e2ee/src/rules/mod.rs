@@ -119,7 +119,7 @@ pub struct Rules {
     #[serde(default)]
     watch: reader_watch::Watch,
     /// Removed keys whose messages can still arrive, with the time at which the removal was seen.
-    /// The same for ended chains and their keys.
+    /// The same for ended chains and their keys. By `USER/KEY`: any user can add a stolen key.
     #[serde(default)]
     leaving: BTreeMap<String, Duration>,
     /// Messages that this device cannot decrypt, and requests of other devices for theirs.
@@ -176,6 +176,12 @@ struct Trust {
     /// Id of the newest message that the user does not send again for these keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     withheld_up_to: Option<String>,
+    /// Ids of the chains that were expected before.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    earlier: BTreeSet<String>,
+    /// Whether the chain has the first entry of an earlier one, and may lack a removal of that one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_fork: bool,
 }
 
 /// Key packages that a node has given out for the next group.

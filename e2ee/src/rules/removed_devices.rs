@@ -31,16 +31,24 @@ impl Rules {
     /// Notes the removals that the expected chain of a user has, and `before` lacks.
     pub(super) fn note_removals(&mut self, user: &str, before: &[String], now: Duration) {
         let (known, all) = (removed_keys(before), removed_keys(self.known_chain(user)));
-        self.leaving.extend(all.difference(&known).map(|key| (key.clone(), now)));
+        self.leaving.extend(all.difference(&known).map(|key| (leaving_name(user, key), now)));
     }
 
     /// Returns whether a message of a removed key can be from before the removal.
     pub(super) fn is_before_removal(&self, key: &PublicKey, incoming: &Incoming<'_>) -> bool {
-        self.leaving.get(&key.to_string()).is_some_and(|seen| {
+        let key = key.to_string();
+        let seen = self.leaving.get(&leaving_name(incoming.from, &key));
+        // The records of older versions name no user.
+        seen.or_else(|| self.leaving.get(&key)).is_some_and(|seen| {
             let is_late = self.live_since.is_some() && incoming.received > *seen + ON_THE_WAY;
             incoming.at < *seen + CLOCK_TOLERANCE && !is_late
         })
     }
+}
+
+/// Returns the name of a user's key in [`Rules::leaving`].
+pub(super) fn leaving_name(user: &str, key: &str) -> String {
+    format!("{user}/{key}")
 }
 
 /// Returns the keys that verified entries have removed.

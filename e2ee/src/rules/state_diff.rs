@@ -149,11 +149,12 @@ impl Backup {
 
 impl LogPosition {
     fn changes_since(&self, old: &Self, changes: &mut Changes) -> Result {
-        let Self { epoch, n, read_at, skipped_at, gap_after, searched } = self;
+        let Self { epoch, n, read_at, skipped_at, lost_at, gap_after, searched } = self;
         changes.field(&["log", "epoch"], &old.epoch, epoch)?;
         changes.field(&["log", "n"], &old.n, n)?;
         changes.field(&["log", "read_at"], &old.read_at, read_at)?;
         changes.field(&["log", "skipped_at"], &old.skipped_at, skipped_at)?;
+        changes.field(&["log", "lost_at"], &old.lost_at, lost_at)?;
         changes.field(&["log", "gap_after"], &old.gap_after, gap_after)?;
         changes.map(&["log", "searched"], &old.searched, searched)
     }

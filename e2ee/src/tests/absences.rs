@@ -47,8 +47,11 @@ fn a_device_looks_for_an_invitation_only_after_skipped_events_and_only_once() {
     bob.delivery_starts("first", 1, world.now);
     let group = bob.lacks_invitation(&message).unwrap();
     let kept = world.invitations.clone();
-    let selected = kept.iter().map(|it| bob.is_invitation_to(&group, &it.body));
+    let selected =
+        kept.iter().map(|it| Rules::group_of_invitation(&it.body).as_ref() == Some(&group));
     assert_eq!(selected.collect::<Vec<_>>(), [true, false]);
+
+    assert_eq!(bob.lacks_invitation(&Incoming { at: world.now + 8 * DAY, ..message }), None);
 
     let mut in_vain = bob.clone();
     in_vain.searched_invitations(&group, world.now);
@@ -139,6 +142,49 @@ fn only_the_recorded_chain_gets_a_message_after_30_days() {
     world.tell_chain(&mut new, "bob");
     new.accept_keys("bob", false);
     assert_eq!(asked(&mut world, &mut other, "u:ann", &[], &wanted, &mut new), [""; 0]);
+}
+
+#[test]
+fn a_fork_is_not_the_recorded_chain() {
+    let mut world = World::new();
+    let [mut ann, bob, mut thief] = world.devices(["ann/a", "bob/b", "bob/stolen"]);
+    let fork = [world.chains["bob"].clone(), vec![thief.remove_device("b").unwrap()]].concat();
+    world.chains.get_mut("bob").unwrap().push(bob.remove_device("stolen").unwrap());
+    let letter = world.send(&mut ann, "u:bob", &[], "after the removal");
+    world.now += 20 * DAY;
+    let mut new = with_copies(&mut world, &mut ann, &[("u:bob", &letter)]);
+    world.chains.insert("bob".to_owned(), fork);
+    world.tell_chain(&mut new, "bob");
+    new.accept_keys("bob", false);
+    let wanted = json!({"mids": [letter.mid]});
+    assert_eq!(asked(&mut world, &mut thief, "u:ann", &[], &wanted, &mut new.clone()).len(), 1);
+    world.now += 11 * DAY;
+    assert_eq!(asked(&mut world, &mut thief, "u:ann", &[], &wanted, &mut new), [""; 0]);
+
+    let mut restored = Rules::new("ann", "restored");
+    restored.learn_records(&new.unsaved(&[], world.now).lines, true);
+    let lines = restored.restarted().unsaved(&[], world.now).lines;
+    assert!(lines.iter().any(|line| line["contact"] == "bob" && line["isFork"] == true));
+}
+
+#[test]
+fn a_device_that_can_have_missed_an_erasure_hands_out_nothing() {
+    let mut world = World::new();
+    let [mut ann, mut bob] = world.devices(["ann/a", "bob/b"]);
+    let outgoing =
+        Outgoing { cid: "1", conv: "u:bob", members: &[], kind: "text", body: "old", ttl: None };
+    world.seal(&mut ann, &outgoing).unwrap();
+    let mid = "0".repeat(26);
+    ann.accepted("1", &mid);
+    let wanted = json!({"mids": [mid]});
+    let mut answers =
+        |ann: &Rules| asked(&mut world, &mut bob, "u:ann", &[], &wanted, &mut ann.clone()).len();
+    ann.delivery_starts("first", 9, DAY);
+    assert_eq!(answers(&ann), 0, "the log is not read");
+    ann.caught_up(DAY);
+    assert_eq!(answers(&ann), 1);
+    ann.events_lost();
+    assert_eq!(answers(&ann), 0);
 }
 
 #[test]

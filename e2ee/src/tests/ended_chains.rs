@@ -103,6 +103,7 @@ fn a_deleted_stranger_is_a_first_contact_that_gets_nothing() {
     assert_eq!(world.read(&mut bob, &next), None);
     assert!(!ann.accept_keys("bob", true));
     assert_eq!(ann.contact("bob"), Ok(None));
+    assert!(ann.unsaved(&[], world.now).lines.iter().all(|line| line["contact"] != "bob"));
 
     world.now += Duration::from_secs(60);
     world.devices(["bob/other"]);
@@ -123,4 +124,66 @@ fn a_chain_that_returns_by_an_undo_is_the_present_one_again() {
     let letter = world.send(&mut bob, "u:ann", &[], "back");
     assert_eq!(world.read(&mut ann, &letter), text("back"));
     assert!(!ann.has_former_keys(&letter.mid));
+}
+
+#[test]
+fn the_predecessor_of_a_known_chain_does_not_count_after_a_further_one() {
+    let mut world = World::new();
+    let [mut ann, mut thief] = world.devices(["ann/a", "bob/stolen"]);
+    let letter = world.send(&mut thief, "u:ann", &[], "late");
+    world.start_over("bob", "2");
+    world.tell_chain(&mut ann, "bob");
+    ann.caught_up(world.now);
+    world.start_over("bob", "3");
+    world.tell_chain(&mut ann, "bob");
+    assert_eq!(world.read(&mut ann, &letter), None);
+}
+
+#[test]
+fn a_further_chain_with_an_ended_key_does_not_bring_it_back() {
+    for user in ["bob", "eve"] {
+        let mut world = World::new();
+        let [mut ann, mut thief] = world.devices(["ann/a", "bob/stolen"]);
+        let letter = world.send(&mut thief, "u:ann", &[], "late");
+        world.tell_chain(&mut ann, "bob");
+        world.start_over("bob", "2");
+        world.tell_chain(&mut ann, "bob");
+        ann.caught_up(world.now);
+
+        let mut state = serde_json::json!(Rules::new(user, "stolen"));
+        state["key"] = serde_json::json!(thief)["key"].take();
+        let mut copy: Rules = serde_json::from_value(state).unwrap();
+        world.tell_chain(&mut copy, user);
+        world.chains.insert(user.to_owned(), vec![copy.begin_chain().unwrap()]);
+        world.start_over(user, "3");
+        world.tell_chain(&mut ann, user);
+        ann.learn_ended_chains(user, &world.ended[user], world.now);
+        assert_eq!(world.read(&mut ann, &letter), None, "{user}");
+    }
+}
+
+#[test]
+fn a_known_chain_ends_with_its_account() {
+    let mut world = World::new();
+    let [mut ann, mut bob, second] = world.devices(["ann/a", "bob/b", "bob/second"]);
+    world.tell_chain(&mut ann, "bob");
+    ann.accept_keys("bob", true);
+    let known = world.chains["bob"].clone();
+    let [first, late] = ["first", "late"].map(|it| world.send(&mut bob, "u:ann", &[], it));
+    world.chains.get_mut("bob").unwrap().push(second.remove_device("b").unwrap());
+    world.end_chain("bob");
+    world.tell_chain(&mut ann, "bob");
+    assert!(ann.can_end("bob") && !ann.can_end("ann") && !ann.can_end("eve"));
+    ann.learn_ended_chains("bob", &world.ended["bob"], world.now);
+    assert!(!ann.can_end("bob"));
+    let refusal = Refusal::Downgrade(Unencrypted::NoKeys("bob".to_owned()));
+    assert_eq!(ann.readers("u:bob", &[], world.now).err(), Some(refusal));
+    assert_eq!(ann.contact("bob"), Ok(None));
+    assert_eq!(world.read(&mut ann, &first), text("first"));
+    assert!(ann.has_former_keys(&first.mid));
+    ann.caught_up(world.now);
+    assert_eq!(world.read(&mut ann.restarted(), &late), None);
+
+    ann.learn_chain("bob", &known, world.now).unwrap();
+    assert_eq!(ann.active_devices("bob"), ["second"], "a seen removal stays");
 }

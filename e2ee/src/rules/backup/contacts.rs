@@ -44,6 +44,8 @@ struct Record {
     compared: bool,
     #[serde(default, rename = "isNew", skip_serializing_if = "std::ops::Not::not")]
     is_new: bool,
+    #[serde(default, rename = "isFork", skip_serializing_if = "std::ops::Not::not")]
+    is_fork: bool,
     #[serde(default, rename = "withheldUpTo", skip_serializing_if = "Option::is_none")]
     withheld_up_to: Option<String>,
     #[serde(default)]
@@ -60,6 +62,8 @@ impl Record {
             verified: self.compared,
             new_keys: self.is_new,
             withheld_up_to: self.withheld_up_to.clone(),
+            earlier: BTreeSet::new(),
+            is_fork: self.is_fork,
         }
     }
 }
@@ -104,6 +108,7 @@ impl Rules {
                 chain: trust.entries.clone(),
                 compared: trust.verified,
                 is_new: trust.summary().new_keys,
+                is_fork: trust.is_fork,
                 withheld_up_to: trust.withheld_up_to.clone(),
                 ..Record::default()
             });
@@ -111,7 +116,7 @@ impl Rules {
             let extra = Some(json!({"contact": record}));
             AnswerMessage { mid, kind: ".extra".to_owned(), extra, ..AnswerMessage::default() }
         };
-        self.trust.iter().filter(|(user, _)| **user != self.user).map(entry).collect()
+        self.shared_contacts().map(entry).collect()
     }
 
     /// Takes the contacts in an answer of another device of the user, if this device is new.
@@ -132,12 +137,12 @@ impl Rules {
     }
 
     pub(super) fn has_unsaved_contacts(&self) -> bool {
-        self.trust.iter().any(|(user, trust)| *user != self.user && self.is_changed(user, trust))
+        self.shared_contacts().any(|(user, trust)| self.is_changed(user, trust))
     }
 
     pub(super) fn add_records(&self, batch: &mut Batch, records: &[Value], now: u64) {
         let mut saved = contacts_of(records);
-        for (user, trust) in self.trust.iter().filter(|(user, _)| **user != self.user) {
+        for (user, trust) in self.shared_contacts() {
             let (own, mut record) = (trust.summary(), saved.remove(user).unwrap_or_default());
             let differs = self.is_changed(user, trust) && record.trust().summary() != own;
             if differs || record.chain.is_empty() {
@@ -147,6 +152,7 @@ impl Rules {
                     chain: trust.entries.clone(),
                     compared: own.verified,
                     is_new: own.new_keys,
+                    is_fork: trust.is_fork,
                     at: now.max(record.at.saturating_add(1)),
                     ..record
                 };
@@ -171,6 +177,7 @@ impl Rules {
         let (known, leaving) = (self.known_chain(user).to_vec(), self.leaving.clone());
         let own = self.trust.entry(user.clone()).or_insert_with(|| record.trust());
         let withheld = own.withheld_up_to.clone().max(record.withheld_up_to.clone());
+        let (earlier, was_fork) = (own.earlier.clone(), own.is_fork);
         if before.is_none() && !own.verified && !own.new_keys {
             // This device has believed the nodes at first use. The backup knows the earlier keys.
             let served = std::mem::replace(own, record.trust()).entries;
@@ -187,6 +194,9 @@ impl Rules {
         }
         if let Some(own) = self.trust.get_mut(user) {
             own.withheld_up_to = withheld;
+            own.earlier.extend(earlier);
+            own.is_fork |= (was_fork && known.first() == own.entries.first())
+                || (record.is_fork && record.chain.first() == own.entries.first());
         }
         self.leaving = leaving;
         self.note_removals(user, &known, now);
