@@ -1,7 +1,7 @@
 // Queries: starred messages and calls of all conversations, and the readers of a message.
 
 import { progressOf } from "./model/projection.js";
-import { expiredRanges } from "./model/ranges.js";
+import { expiredRanges, includes } from "./model/ranges.js";
 import { isSameEra } from "./model/row.js";
 
 /** @import { Chat, Message } from "./rookery.js" */
@@ -53,6 +53,9 @@ export async function recipientsOf(chat, { conv, mid = "", from, state }) {
   const { data, messages } = /** @type {Client} */ (chat);
   const row = await messages.find(conv, mid);
   if (!row || !isSameEra(row, data)) return;
+  // The nodes name no member for an expired message from an earlier membership.
+  const { joined, expired: missed } = messages.summary(conv);
+  if (row.seq < (joined?.seq ?? 0) && includes(missed, row.seq)) return;
   const { receipts } = await chat.call("GET /v1/groups/{group}/receipts", { group: conv.slice(2) });
   // The positions of a member start at the addition, so later members would seem to have read the message.
   const others = new Set([from]);

@@ -62,10 +62,11 @@ impl Group {
 
     /// Returns the ranges that a sender's receipt up to `delivered` passes for the first time.
     pub(crate) fn due_expired(&mut self, sender: &UserId, delivered: Seq) -> SeqRanges {
-        let told = self.expired.told.get(sender).or_else(|| self.joined.get(sender)).copied();
-        let Some(told) = told.filter(|told| *told < self.expired.newest.min(delivered)) else {
+        // A sender can have messages from an earlier membership.
+        let told = self.expired.told.get(sender).copied().unwrap_or_default();
+        if told >= self.expired.newest.min(delivered) {
             return SeqRanges::default();
-        };
+        }
         self.expired.told.insert(sender.clone(), delivered);
         let counts = |member: &UserId| member != sender && !self.has_blocked(member, sender);
         let lists = self.expired.by_member.iter().filter(|(member, _)| counts(member));

@@ -248,7 +248,7 @@ fn level_4_has_no_ranges_and_keeps_no_keys() {
 }
 
 #[test]
-fn a_range_is_hidden_from_blocked_senders_and_later_members() {
+fn a_range_is_hidden_from_blocked_senders_and_its_member_from_later_ones() {
     let mut scene = Scene::new(LEVEL);
     scene.expire_for_ann();
     scene.change(user("ann"), Change::People(people::Call::Block(user("bob"))));
@@ -258,10 +258,22 @@ fn a_range_is_hidden_from_blocked_senders_and_later_members() {
         scene.send(name, club(), TEXT);
     }
     scene.visit(&["ann", "bob", "cat", "dan"]);
-    for (name, ranges) in [("bob", vec![]), ("cat", vec![(2, 3)]), ("dan", vec![])] {
+    for (name, ranges) in [("bob", vec![]), ("cat", vec![(2, 3)])] {
         assert_eq!(scene.receipt(name).unwrap().1, ranges, "{name}");
         assert_eq!(scene.ann_as_seen_by(name), ranges, "{name}");
     }
+    assert_eq!(scene.ann_as_seen_by("dan"), []);
+}
+
+#[test]
+fn a_sender_who_has_left_and_returned_gets_the_earlier_ranges() {
+    let mut scene = Scene::new(LEVEL);
+    scene.expire_for_ann();
+    scene.call("bob", Call::Leave);
+    scene.call("ann", Call::Add(vec![user("bob")]));
+    scene.send("bob", club(), TEXT);
+    scene.visit(&["ann", "cat"]);
+    assert_eq!(scene.receipt("bob"), Some((6, vec![(2, 3)])));
 }
 
 #[test]
