@@ -124,6 +124,11 @@ impl EncryptionState {
                 tokio::time::sleep(PACKAGE_PAUSE).await;
                 continue;
             }
+            let is_deleted = |user: &str| self.lock().rules().has_only_ended_chain(user);
+            if sealed.is_err() && letter.to.strip_prefix("u:").is_some_and(is_deleted) {
+                // A node would answer the same. Another attempt cannot succeed.
+                return Err(Fault::here("gone", "the account of this user was deleted", false));
+            }
             match sealed.map_err(|refusal| refused(&refusal))? {
                 Sealed::Encrypted { kind, body } => {
                     return Ok(Letter { kind: kind.to_owned(), body, ..letter });

@@ -119,7 +119,9 @@ impl Rules {
         Ok(())
     }
 
-    fn has_only_ended_chain(&self, user: &str) -> bool {
+    /// Returns whether the nodes serve no chain of a user, and have named the known one as ended.
+    #[must_use]
+    pub fn has_only_ended_chain(&self, user: &str) -> bool {
         self.chain(user).is_some_and(|loaded| loaded.served == 0) && self.has_ended(user)
     }
 

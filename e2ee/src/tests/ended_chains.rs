@@ -175,7 +175,7 @@ fn a_known_chain_ends_with_its_account() {
     world.tell_chain(&mut ann, "bob");
     assert!(ann.can_end("bob") && !ann.can_end("ann") && !ann.can_end("eve"));
     ann.learn_ended_chains("bob", &world.ended["bob"], world.now);
-    assert!(!ann.can_end("bob"));
+    assert!(!ann.can_end("bob") && ann.has_only_ended_chain("bob"));
     let refusal = Refusal::Downgrade(Unencrypted::NoKeys("bob".to_owned()));
     assert_eq!(ann.readers("u:bob", &[], world.now).err(), Some(refusal));
     assert_eq!(ann.contact("bob"), Ok(None));
