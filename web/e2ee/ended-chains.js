@@ -13,6 +13,7 @@ import { removedKeys } from "./removed-devices.js";
  * @typedef {object} Ended
  * @property {number} seen Time at which this device first saw the end.
  * @property {string[][]} chains Those that count, with checked signatures.
+ * @property {string[]} [followed] The last one of them whose keys were not new.
  * @property {boolean} [isFirst] Whether this device has known no chain of the user before, so that none has had its time yet.
  */
 
@@ -43,7 +44,8 @@ export function endingOf(known, now) {
   const removed = removedKeys(known.chain);
   const active = known.isEnded ? [] : keysOf(known.chain).filter((key) => !removed.includes(key));
   const chains = [...(known.ended?.chains ?? []), known.chain].slice(-ENDED_MAX);
-  return { leaving: leavingWith(known, active, now), ended: { ...known.ended, seen: now, chains } };
+  const ended = { ...known.ended, seen: now, chains, ...(!known.isNew && { followed: known.chain }) };
+  return { leaving: leavingWith(known, active, now), ended };
 }
 
 /** Returns the row for the last chain of an unknown user who has deleted the account. @param {string} user @param {string[]} chain @param {{ at: number, now: number }} times @returns {ChainRow} */
@@ -83,10 +85,18 @@ export async function withServed(row, served) {
   return { ...row, leaving: leavingWith(row, keys, seen), ended: { ...row.ended, chains: [...known, ...added] } };
 }
 
-/** Returns the ended chain that has a device. A spare key is none. @param {ChainRow} row @param {Pick<Member, "id" | "key">} device */
-export const endedChainOf = ({ user, ended }, { id, key }) =>
-  ended?.chains.find((chain) =>
+/**
+ * Returns the ended chain that has a device. A spare key is none.
+ *
+ * @param {ChainRow} row @param {Pick<Member, "id" | "key">} device
+ * @param {string} [ownKey] Key of this device, if the row is that of its user. A node must not invent a chain for that user, so only
+ *   the one counts that this device was in.
+ */
+export function endedChainOf({ user, ended }, { id, key }, ownKey) {
+  const { chains = [], followed = [] } = ended ?? {};
+  const hasDevice = (/** @type {string[]} */ chain) =>
     chain
       .map(readEntry)
-      .some((entry) => entry.key === key && !isSpare(entry.device) && id === `${user}/${entry.device}`),
-  );
+      .some((entry) => entry.key === key && !isSpare(entry.device) && id === `${user}/${entry.device}`);
+  return (ownKey ? [followed].filter((chain) => keysOf(chain).includes(ownKey)) : chains).find(hasDevice);
+}

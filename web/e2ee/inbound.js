@@ -235,7 +235,7 @@ export class Inbound {
     const { conv, from, at } = message;
     const isOwn = from === this.#device.user;
     const members = isOwn && conv[0] === "g" ? (senders ?? (await batch.get("members", group.id))) : undefined;
-    if (isOwn && isRepairable(content.kind, conv, from)) {
+    if (isOwn && !signed.formerKeys && isRepairable(content.kind, conv, from)) {
       const record = await this.#audiences.record(batch, { conv, group: group.id, members: senders });
       content.audience = [record.id, Math.min(at, this.#directory.clock.now())];
       changes.push(...record.changes);
@@ -254,9 +254,9 @@ export class Inbound {
   #checkSigners(signers, { message, stream, met, chainError }, chain) {
     const { conv, from } = message;
     const isOwn = from === this.#device.user;
-    // After a theft, the user's own ended chain could write in the name of all contacts.
+    const ownKey = isOwn ? this.#device.keys.publicKey : undefined;
     const chainOf = (/** @type {Member} */ signer) =>
-      chain && (this.#isApproved(signer, from, chain) ? chain.chain : isOwn ? undefined : endedChainOf(chain, signer));
+      chain && (this.#isApproved(signer, from, chain) ? chain.chain : endedChainOf(chain, signer, ownKey));
     const [signing, ...others] = signers.map(chainOf);
     if (!chain || !signing || others.includes(undefined)) {
       // The sender may have added the device after the chain was loaded.

@@ -413,8 +413,8 @@ class Encryption {
     // An unreadable message counts, too: a new device or member must not answer it with clear text.
     await conversations.add(message.conv);
     const content = await inbound.open(message).catch((error) => earlier.recover(message, error));
-    // These kinds give access to something, and cannot show a mark.
-    if (content?.formerKeys && [SETTING, CALL_KEY, ...ENCRYPTED_ONLY].includes(content.kind)) return;
+    // These kinds give access to something or destroy it, and cannot show a mark.
+    if (content?.formerKeys && [SETTING, CALL_KEY, DELETE, BACKUP, ...ENCRYPTED_ONLY].includes(content.kind)) return;
     if (content?.kind === BACKUP) return void (await backup.receive(message, content.body));
     if (content?.kind === SETTING) return earlier.history.openSetting(message, content.body);
     if (content?.kind !== ANSWER) return content && openedFields(message, content, clusterTime(this.#chat));

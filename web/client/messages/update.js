@@ -226,7 +226,8 @@ export class Update {
     });
     // The log begins here, whatever an interrupted start has stored.
     conversation.completeFrom = completeFrom ?? conversation.completeFrom;
-    if (completeFrom) summary.unloaded = [[0, completeFrom - 1]];
+    // No visible message follows the last one.
+    if (completeFrom) summary.unloaded = [[0, Math.min(last?.n ?? Infinity, completeFrom) - 1]];
     if (last) this.#row(last, "history");
   }
 

@@ -66,6 +66,14 @@ test("a fork is not the recorded chain, also after another chain in between", as
     assert.ok(!(await isRecorded(accept(known, "bob", fork.chain, 0))));
 });
 
+test("of its own user, a device accepts only the ended chain that it was in and has followed", async () => {
+  const first = await begin();
+  const [real, fork, next] = [await extend(first), await extend(first), await begin()];
+  const row = withEnd(rowOf(next), withEnd({ ...rowOf(fork), isNew: true }, rowOf(real), 7), 8);
+  const counts = ({ device }, own) => !!endedChainOf(row, device, own.device.key);
+  assert.deepEqual([counts(real, first), counts(fork, first), counts(real, next)], [true, false, false]);
+});
+
 test("no key comes back after its end", async () => {
   const old = await begin();
   const longer = await extend(old);
