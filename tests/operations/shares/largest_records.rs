@@ -72,6 +72,9 @@ async fn records_at_their_limits_survive_eviction_restart_transfer_and_restore()
         let mut all = join_all(paths.map(|path| reader.get(path))).await;
         // The end of the log moves with late receipts.
         all.iter_mut().for_each(|answer| answer["n"] = Value::Null);
+        // A member's name is missing if its profile could not be read in time.
+        let members = all.iter_mut().filter_map(|answer| answer.get_mut("members")?.as_array_mut());
+        members.flatten().for_each(|member| member["name"] = Value::Null);
         (all, cluster.run(&["reports", "--json"]))
     };
     let written = read_all(cluster).await;
