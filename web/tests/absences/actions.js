@@ -215,6 +215,7 @@ export const ACTIONS = {
     async run(step) {
       await write(step);
       await step.family.stay();
+      step.family.model.visited(step.device);
       await step.family.startOver(step.tab);
     },
   },

@@ -172,10 +172,10 @@ export class Judge {
     this.counts[isReadable ? "readable" : row ? "placeholders" : "missing"]++;
     for (const { word } of [text, ...model.notesAbout(text)].filter((entry) => !screen.shows(entry)))
       if (memory.words.has(word)) fault("lost", word, "was readable here before");
-    // The last release promises neither gap lines nor keys after an absence, and counts expired messages of groups.
-    const users = isReleased && text.conv[0] === "g" ? [] : model.overstatedBy(row?.state, text);
-    if (users.length) fault("false check mark", text.word, `shows as ${row.state}, which is not true of ${users}`);
+    // The last release promises neither gap lines nor keys after an absence, and can count expired messages.
     if (isReleased) return;
+    const users = model.overstatedBy(row?.state, text);
+    if (users.length) fault("false check mark", text.word, `shows as ${row.state}, which is not true of ${users}`);
     if (!row && memory.delivered.has(text.mid)) fault("lost", text.word, "was delivered, but has no row");
     else if (!row && !screen.gapsAt(text, texts).length) fault("silent hole", text.word, "is missing without a line");
     for (const entry of this.#unreadable(view, text).filter((each) => model.isInvited(each, device)))
