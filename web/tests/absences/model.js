@@ -200,7 +200,7 @@ export class Model {
     const isRecent = this.#now < entry.at + RESENT_FOR - HOUR;
     if (isRecent && author === entry.device && !author.isRestored) return true;
     // Other devices of the author record only the readers whose devices they find in the MLS group.
-    if (!entry.reached.has(user) && author !== entry.device) return false;
+    if (!entry.reached.has(user) && (author !== entry.device || author.isRestored)) return false;
     return !author.isReleased && entry.chains.get(user) === this.chainOf(user).id;
   }
 
