@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { after } from "node:test";
 import { fileURLToPath } from "node:url";
 import { listZip, unzip } from "../chat/archive/zip-reader.js";
 import { exportChat, importChat, startImport } from "./support/archives.js";
@@ -171,6 +172,8 @@ browserTest("the preview shows warnings, asks about dates, and opens a folder of
   await checkAccessibility(page, "preview with an unknown date");
 
   const folder = await mkdtemp(join(tmpdir(), "rookery-telegram-"));
+  // The page reads the photo from this folder for as long as it is open.
+  after(() => rm(folder, { recursive: true }));
   const entry = { id: 1, type: "message", date: "2024-03-15T10:00:00", from: "Ann", photo: "photos/a.png" };
   const contact = { ...entry, id: 2, photo: undefined, contact_information: { phone_number: "+1 555 0100" } };
   const list = ["Lake", "Work"].map((name, id) => ({
@@ -194,7 +197,6 @@ browserTest("the preview shows warnings, asks about dates, and opens a folder of
     .getByRole("button", { name: /Open photo/ })
     .waitFor();
   await becomes(() => page.getByRole("link", { name: "Call this number" }).getAttribute("href"), "tel:+15550100");
-  await rm(folder, { recursive: true });
 });
 
 /** Returns a second of a tone as a WAV file. */
