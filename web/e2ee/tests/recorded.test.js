@@ -39,6 +39,8 @@ for (const name of readdirSync(folder)) {
     t.after(() => opened.stop());
     for (const { content, ...message } of messages) {
       const result = await opened.seal.open(message).catch(() => null);
+      // The record of the recipients belongs to this device, and not to the stream.
+      delete result?.audience;
       const isInternal = /^\.(welcome|missing|earlier)$/.test(content?.kind);
       assert.deepEqual(result, isInternal ? undefined : content, message.mid);
       const { kind, body } = isInternal
