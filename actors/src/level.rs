@@ -95,6 +95,7 @@
 //! `features/groups/expired.rs`). Mailboxes record the newest dropped message of each conversation.
 //! Invitations to MLS groups outlast their messages (`mailbox/kept_invitations.rs`).
 //! Key directories keep ended chains (`features/keys/ended.rs`).
+//! Silent devices keep their push subscriptions (`features/devices/dormant.rs`).
 //!
 //! # Adding a level
 //!

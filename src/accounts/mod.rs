@@ -16,6 +16,7 @@
 mod backend;
 mod bots;
 mod departure;
+mod dormant_devices;
 pub(crate) mod files;
 mod invitation_use;
 mod registration;

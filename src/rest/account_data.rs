@@ -73,7 +73,7 @@ pub(super) enum Line<'a> {
         #[schema(value_type = User)]
         user: &'a str,
     },
-    /// Device of the user.
+    /// Device of the user, which can be dormant.
     Device {
         /// Name of the device.
         #[schema(value_type = Device)]
@@ -409,7 +409,8 @@ where
 
 /// Returns the lines about account, devices, profile, settings and blocked users.
 async fn about(rest: &Rest, user: &UserId) -> Result<Vec<u8>, Problem> {
-    let devices = rest.accounts.ask(user, ListDevices).await?;
+    let mut devices = rest.accounts.ask(user, ListDevices).await?;
+    devices.extend(rest.accounts.dormant_devices(user).await?);
     let mut part = line(&Line::Account { user: user.as_str() });
     for device in devices {
         let (last_seen_ms, acked_n) = (device.last_seen.0, device.acked.0);

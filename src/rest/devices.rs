@@ -25,8 +25,13 @@ use crate::protocol::schemas::{Device, DeviceLabel};
 /// Devices of the caller.
 #[derive(Serialize, ToSchema)]
 struct DevicesResponse {
-    /// All devices of the caller, at most 8.
+    /// All devices of the caller except dormant ones, at most 8.
     devices: Vec<DeviceStatus>,
+    /// Dormant devices, at most 8: browsers that were silent for too long, but still get push
+    /// notifications. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    dormant: Vec<DeviceStatus>,
 }
 
 /// Device with its last activity and its position in the user's log.
@@ -70,6 +75,9 @@ pub(super) async fn list(
     };
     // A user with a token from an operator may have no mailbox yet.
     let devices = rest.accounts.find(&caller.user, ListDevices).await?.unwrap_or_default();
+    let mut dormant = rest.accounts.dormant_devices(&caller.user).await?;
+    // A device can have become dormant between the two requests.
+    dormant.retain(|info| devices.iter().all(|listed| listed.device != info.device));
     let status = |info: DeviceInfo| DeviceStatus {
         device: info.device.to_string(),
         label: info.label,
@@ -79,7 +87,8 @@ pub(super) async fn list(
         current: current.as_ref() == Some(&info.device),
     };
     let devices = devices.into_iter().map(status).collect();
-    Ok(Json(DevicesResponse { devices }).into_response())
+    let dormant = dormant.into_iter().map(status).collect();
+    Ok(Json(DevicesResponse { devices, dormant }).into_response())
 }
 
 /// Query parameter of a removal.
@@ -92,7 +101,7 @@ pub(super) struct Erasure {
     order: Option<String>,
 }
 
-/// Removes a device of the caller.
+/// Removes a device of the caller, which can be dormant.
 ///
 /// Revokes the access tokens that only this device uses, and closes its WebSocket with code 4304.
 /// The device can connect again after a new login. Fails with 404 `not_found` for an unknown device;

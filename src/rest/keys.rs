@@ -199,7 +199,7 @@ pub(super) async fn chain(
 /// The entry adds or removes a device. Fails with 409 `conflict` if another device has changed the
 /// chain: load it, and create the entry again. Fails with 400 `bad_request` if a signature is
 /// missing or wrong. Without `spares: true`, an entry that ends a spare key is refused with the
-/// reason `spares`.
+/// reason `spares`. The removal of a dormant device ends its push subscription.
 ///
 /// If a token that is renewed or older than ten minutes begins a new chain, a spare key of the
 /// replaced one can undo that for 14 days.
@@ -245,6 +245,10 @@ pub(super) async fn append(
     }
     if record.is_some() {
         return Err(Problem::field("spare", "needs an entry that adds a spare key"));
+    }
+    if !entry.adds {
+        // Before the entry is stored, because a client does not repeat a stored entry.
+        rest.accounts.end_if_dormant(user, &entry.device).await?;
     }
     let begin = async {
         let access = access_of(user, &rest.accounts).await?;

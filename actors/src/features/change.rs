@@ -303,7 +303,7 @@ impl Features {
             Change::Subscribe { device, subscription } => {
                 Subscriptions::apply(self, (device, subscription), now, events)?
             }
-            Change::EndSubscription(subscription) => self.subscriptions.end(&subscription),
+            Change::EndSubscription(subscription) => self.end_subscription(&subscription),
             Change::Keys { call, .. } => KeyDirectory::apply(self, call, now, events)?,
             Change::SignIn { call, .. } => SignIn::apply(self, *call, now, events)?,
             Change::Uploaders { file, call, .. } => {

@@ -129,6 +129,7 @@ features! {
     standing: LazyBox<standing::model::Standing>,
     bots: LazyBox<bots::model::Bots>,
     gaps: LazyBox<gaps::Gaps>,
+    dormant: LazyBox<devices::dormant::Dormant>,
 }
 
 /// Part at the end of a mailbox's stored head.
@@ -171,6 +172,7 @@ const PARTS: &[Part] = &[
     part!(keys.formats),
     part!(gaps),
     part!(keys.ended),
+    part!(dormant),
 ];
 
 impl Features {

@@ -16,9 +16,11 @@ const REPLACED_AFTER: Duration = Duration::from_secs(7 * 86_400);
 
 impl Mailbox {
     /// Registers a device, starting at the oldest entry still kept. For a known device, updates
-    /// only the time of its last activity.
+    /// only the time of its last activity. A dormant device keeps its push subscription.
     pub fn ensure_device(&mut self, device: &DeviceId, now: Now) -> Result<(), Refusal> {
-        self.features.devices.register(device, self.log.low(), now)
+        self.features.devices.register(device, self.log.low(), now)?;
+        self.features.take_dormant(device);
+        Ok(())
     }
 
     /// Removes a device. Entries that it had not acknowledged need not be kept for it.
@@ -28,9 +30,11 @@ impl Mailbox {
         now: Now,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
-        if self.features.devices.remove_if(|known| known.id == *device).is_empty() {
+        if !self.knows_device(device) {
             return Err(Refusal::NotFound);
         }
+        self.features.devices.remove_if(|known| known.id == *device);
+        self.features.take_dormant(device);
         self.features.subscriptions.retain_devices(|id| id != device);
         effects.push(Effect::DeviceGone(device.clone()));
         self.settle(now);
@@ -74,7 +78,7 @@ impl Mailbox {
         now: Now,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
-        if self.device(&device).is_none() && self.access().has_removed(&device) {
+        if !self.knows_device(&device) && self.access().has_removed(&device) {
             return Err(Refusal::AlreadyRemoved);
         }
         self.remove_device(&device, now, effects)?;
@@ -109,17 +113,29 @@ impl Mailbox {
         self.features.devices.get(device)
     }
 
-    /// Returns all devices, with the times of their last stored activity.
+    /// Returns whether a device is dormant: silent for too long, but with a push subscription.
+    #[must_use]
+    pub fn is_dormant(&self, device: &DeviceId) -> bool {
+        self.features.dormant.has(device)
+    }
+
+    /// Returns whether the owner has a device, which can be dormant.
+    pub(super) fn knows_device(&self, device: &DeviceId) -> bool {
+        self.device(device).is_some() || self.is_dormant(device)
+    }
+
+    /// Returns all devices except dormant ones, with the times of their last stored activity.
     #[must_use]
     pub fn devices(&self) -> Vec<DeviceInfo> {
-        let info = |d: &Device| DeviceInfo {
-            device: d.id.clone(),
-            last_seen: d.seen,
-            acked: d.acked,
-            label: self.access().label(&d.id).map(Into::into),
-            connected: false,
-        };
-        self.features.devices.iter().map(info).collect()
+        self.features.devices.iter().map(|device| self.features.describe(device)).collect()
+    }
+
+    /// Returns the dormant devices. Dropped entries count as acknowledged.
+    pub(crate) fn dormant_devices(&self) -> impl Iterator<Item = DeviceInfo> {
+        self.features.dormant.iter().map(|device| DeviceInfo {
+            acked: device.acked.max(self.log.low()),
+            ..self.features.describe(device)
+        })
     }
 
     /// Returns whether a device may lack a message that causes a push notification.
@@ -128,7 +144,8 @@ impl Mailbox {
         /// Maximum number of entries examined.
         const EXAMINED_MAX: u64 = 64;
         let head = self.log.head();
-        let slowest = self.features.devices.slowest().filter(|acked| *acked < head);
+        let dormant = self.features.dormant.iter().map(|device| device.acked.max(self.log.low()));
+        let slowest = dormant.chain(self.features.devices.slowest()).min().filter(|n| *n < head);
         slowest.is_some_and(|n| head.0 - n.0 > EXAMINED_MAX || !self.theirs(n, head).is_empty())
     }
 

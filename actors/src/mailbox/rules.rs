@@ -383,8 +383,9 @@ impl Mailbox {
         }
         self.features.devices.check(self.delivered.max(low));
         for device in self.features.subscriptions.devices() {
-            assert!(self.device(device).is_some(), "a subscription belongs to a device");
+            assert!(self.knows_device(device), "a subscription belongs to a device");
         }
+        self.features.check_dormant();
         self.features.peers.check();
     }
 }

@@ -136,6 +136,7 @@ questions! {
     KeptInvitations(Box<HistoryFilter>): (wanted) => queue::ReadInvitations { wanted };
     Chains: {} => keys::GetChains {} -> Chains;
     Digests(DeviceId): (device) => keys::GetDigests { device } -> Digests;
+    DormantDevices: {} => devices::ListDormantDevices {} -> Devices;
 }
 
 /// Sender of a `Question`, who receives its answer.

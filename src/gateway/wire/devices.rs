@@ -43,7 +43,7 @@ outgoing! {
 
     /// Devices of the caller.
     pub(super) struct DevicesResponse<'a> {
-        /// All devices of the caller, at most 8.
+        /// All devices of the caller except dormant ones, at most 8.
         devices: Vec<DeviceStatus<'a>>,
     }
 

@@ -115,6 +115,7 @@ fn fixed_answer(question: Question) -> Result<Answer, Refusal> {
         | Question::KeptInvitations(_)
         | Question::Chains
         | Question::Digests(_)
+        | Question::DormantDevices
         | Question::Provisional => Err(Refusal::Upgrading),
         Question::Groups => reply::<ListGroups>(Vec::new()),
         Question::Contacts(_) => reply::<ListContacts>(Vec::new()),

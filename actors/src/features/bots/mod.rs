@@ -157,7 +157,7 @@ impl Features {
         (bot.link, bot.key) = (Some(Link { is_used: true, ..link }), Some(key));
         self.access.revoke(Revocation::All { except: None }, now.wall);
         self.announce_revocation(events);
-        self.forget_devices(|_| true, events);
+        self.forget_devices(events);
         Ok(())
     }
 }

@@ -1,5 +1,6 @@
 //! Devices: the owner's devices, each with its cursor in the log.
 
+pub(crate) mod dormant;
 pub mod last_seen;
 
 use std::num::NonZeroU64;
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::change::Change;
 use super::{Applied, Events, Feature, Features, Now, Policy};
-use crate::features::request::{propose, requests};
+use crate::features::request::{propose, reply, requests};
 use crate::ids::{DeviceId, NodeId, Number, Timestamp};
 use crate::message::access::{Grant, LoginId};
 use crate::message::{DeviceInfo, Refusal};
@@ -20,6 +21,12 @@ pub const DEVICES_MAX: usize = 8;
 requests! {
     /// Lists the devices.
     ListDevices {} -> Vec<DeviceInfo>, to User, level 1;
+
+    /// Lists the dormant devices.
+    ListDormantDevices {} -> Vec<DeviceInfo>, to User, level dormant::LEVEL, |view| {
+        let all = view.account()?;
+        reply(all.dormant.iter().map(|device| all.describe(device)).collect())
+    };
 
     /// Lists the connected sockets: gateway node and device.
     ListSessions {} -> Vec<(NodeId, DeviceId)>, to User, level 1;
@@ -114,9 +121,9 @@ impl Devices {
         }
     }
 
-    /// Removes the matching devices, and returns their names.
-    pub(crate) fn remove_if(&mut self, matches: impl Fn(&Device) -> bool) -> Vec<DeviceId> {
-        self.0.extract_if(.., |device| matches(device)).map(|device| device.id).collect()
+    /// Removes the matching devices, and returns them.
+    pub(crate) fn remove_if(&mut self, matches: impl Fn(&Device) -> bool) -> Vec<Device> {
+        self.0.extract_if(.., |device| matches(device)).collect()
     }
 
     /// Panics if an invariant is broken. `delivered` is the newest delivered or dropped entry.
@@ -136,24 +143,44 @@ impl Devices {
 }
 
 impl Features {
-    /// Removes the devices that were silent for too long. Their tokens stay valid.
-    pub(super) fn remove_silent_devices(&mut self, now: Now, events: &mut dyn Events) {
-        self.forget_devices(|device| now.is_over(device.seen, now.policy.expiry), events);
+    /// Describes a device, with the time of its last stored activity and without its connections.
+    pub(crate) fn describe(&self, device: &Device) -> DeviceInfo {
+        DeviceInfo {
+            device: device.id.clone(),
+            last_seen: device.seen,
+            acked: device.acked,
+            label: self.access.label(&device.id).map(Into::into),
+            connected: false,
+        }
     }
 
-    /// Removes the matching devices, without revoking their tokens.
-    pub(super) fn forget_devices(
-        &mut self,
-        matches: impl Fn(&Device) -> bool,
-        events: &mut dyn Events,
-    ) {
-        for device in self.devices.remove_if(matches) {
-            if let Some(access) = self.access.used() {
-                access.forget(&device);
+    /// Removes the devices that were silent for too long. Their tokens stay valid. Those with a push
+    /// subscription become [dormant].
+    pub(super) fn remove_silent_devices(&mut self, now: Now, events: &mut dyn Events) {
+        for device in self.devices.remove_if(|device| now.is_over(device.seen, now.policy.expiry)) {
+            events.device_gone(device.id.clone());
+            if now.level >= dormant::LEVEL && self.subscription(&device.id).is_some() {
+                self.add_dormant(device);
+            } else {
+                self.forget_device(&device.id);
             }
-            self.subscriptions.retain_devices(|id| *id != device);
-            events.device_gone(device);
         }
+    }
+
+    /// Removes all devices that have a cursor, without revoking their tokens.
+    pub(super) fn forget_devices(&mut self, events: &mut dyn Events) {
+        for device in self.devices.remove_if(|_| true) {
+            self.forget_device(&device.id);
+            events.device_gone(device.id);
+        }
+    }
+
+    /// Forgets the logins and the push subscription of a device that is in no list any more.
+    fn forget_device(&mut self, device: &DeviceId) {
+        if let Some(access) = self.access.used() {
+            access.forget(device);
+        }
+        self.subscriptions.retain_devices(|id| id != device);
     }
 }
 

@@ -32,6 +32,7 @@ impl Features {
     pub(super) fn announce_revocation(&mut self, events: &mut dyn Events) {
         events.revoked(&self.access);
         self.subscriptions.retain_devices(|device| self.access.has_login(device));
+        self.forget_unsubscribed();
     }
 }
 

@@ -48,11 +48,6 @@ impl Subscriptions {
         self.0.extend(subscription.map(|subscription| (device, subscription)));
     }
 
-    /// Ends a subscription that its push service does not know. A newer one stays.
-    pub(crate) fn end(&mut self, subscription: &str) {
-        self.0.retain(|(_, known)| **known != *subscription);
-    }
-
     /// Ends the subscriptions of all devices that do not match.
     pub(crate) fn retain_devices(&mut self, matches: impl Fn(&DeviceId) -> bool) {
         self.0.retain(|(device, _)| matches(device));
@@ -71,11 +66,18 @@ impl Features {
         device: DeviceId,
         subscription: Option<Box<str>>,
     ) -> Result<(), Refusal> {
-        if self.devices.get(&device).is_none() {
+        if self.devices.get(&device).is_none() && !self.dormant.has(&device) {
             return Err(Refusal::NotFound);
         }
         self.subscriptions.replace(device, subscription);
+        self.forget_unsubscribed();
         Ok(())
+    }
+
+    /// Ends a subscription that its push service does not know. A newer one stays.
+    pub(super) fn end_subscription(&mut self, subscription: &str) {
+        self.subscriptions.0.retain(|(_, known)| **known != *subscription);
+        self.forget_unsubscribed();
     }
 }
 
@@ -156,9 +158,9 @@ mod tests {
         assert_eq!(subscribed(&mailbox), ["laptop", "tv"], "the phone is called tv");
         mailbox.subscribe(device("laptop"), None).unwrap();
         assert_eq!(subscribed(&mailbox), ["tv"]);
-        mailbox.features.subscriptions.end("of tv");
+        mailbox.features.end_subscription("of tv");
         assert_eq!(subscribed(&mailbox), ["tv"], "an older subscription has ended");
-        mailbox.features.subscriptions.end("of phone");
+        mailbox.features.end_subscription("of phone");
         assert_eq!(subscribed(&mailbox), [""; 0]);
     }
 

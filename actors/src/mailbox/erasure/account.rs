@@ -19,8 +19,8 @@ impl Mailbox {
             return;
         }
         self.erased = true;
-        effects
-            .extend(self.features.devices.remove_if(|_| true).into_iter().map(Effect::DeviceGone));
+        let devices = self.features.devices.remove_if(|_| true);
+        effects.extend(devices.into_iter().map(|device| Effect::DeviceGone(device.id)));
         self.expire_to(self.log.head(), level, effects);
         self.tell_bots(Notice::OwnerShut(true), effects);
         self.features.erase(level);

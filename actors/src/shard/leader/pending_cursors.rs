@@ -46,6 +46,11 @@ impl PendingCursors {
         devices
     }
 
+    /// Returns the devices that can get push notifications: `devices`, and the dormant ones.
+    pub(super) fn reachable(&self, user: &UserId, mailbox: &Mailbox) -> Vec<DeviceInfo> {
+        self.devices(user, mailbox).into_iter().chain(mailbox.dormant_devices()).collect()
+    }
+
     /// Drops the cursors that are committed.
     pub(super) fn forget_committed(&mut self, state: &State) {
         self.cursors.retain(|(user, device), n| {
