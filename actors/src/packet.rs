@@ -20,7 +20,8 @@ pub use entry_fan_out::Push;
 pub use envelope::{Envelope, EnvelopeKind};
 pub use group_messages::{Fetch, FetchReply};
 pub use heartbeat::{Beat, ShardHealth};
-pub use presence::{Presence, PresenceRequest, Typing};
+pub(crate) use presence::ATTENTION_LEVEL;
+pub use presence::{AttentionReport, Presence, PresenceRequest, Typing};
 pub use profiles::{ProfileChange, ProfilesRequest};
 pub use questions::*;
 pub use reservation::{
@@ -204,6 +205,13 @@ pub enum ShardRequest {
         /// Sent messages whose copies have not reached the session.
         in_flight: Vec<CidUse>,
     },
+    /// Own mailbox: whether a person attends to the client. Since level 5.
+    Attention(AttentionReport),
+    /// Own mailbox: the client has received an urgent signal. Since level 5.
+    ConfirmRing {
+        /// Id of the signal.
+        id: u64,
+    },
 }
 
 /// Position from which an attached session continues.
@@ -362,6 +370,8 @@ pub enum ShardEvent {
     },
     /// The lease has ended. The session answers with `ShardRequest::ReturnLease`. Since level 4.
     LeaseRecalled,
+    /// Hash of a watched user's profile, as the session's user may see it. Since level 5.
+    ProfileTag(UserId, u32),
 }
 
 /// Reason for which an attachment ended.

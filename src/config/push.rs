@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 
 use super::{Config, Secret, units};
 
@@ -15,17 +15,23 @@ const BROWSERS: [&str; 5] = [
     "*.notify.windows.com",
 ];
 
+/// Default of `push_after`.
+const AFTER: Duration = Duration::from_secs(20);
+
 /// Notifications for devices that have not acknowledged a message.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[serde(deny_unknown_fields, default, remote = "Self")]
 pub struct Push {
     /// Address of the operator's push service, `http://…`; `None` without such a service.
     pub url: Option<String>,
     /// Secret that signs the requests to that service, 16 to 1024 bytes.
     pub secret: Option<Secret>,
     /// Time that a device has to acknowledge a message, 100 ms to 1 h.
-    #[serde(rename = "push_after", deserialize_with = "units::span")]
+    #[serde(skip)]
     pub after: Duration,
+    /// Value of `push_after`, if the operator has set one.
+    #[serde(rename = "push_after", deserialize_with = "units::optional_span")]
+    pub chosen_after: Option<Duration>,
     /// Time that a push service has to answer, 100 ms to 60 s.
     #[serde(deserialize_with = "units::span")]
     pub timeout: Duration,
@@ -42,12 +48,29 @@ impl Default for Push {
         Self {
             url: None,
             secret: None,
-            after: Duration::from_secs(20),
+            after: AFTER,
+            chosen_after: None,
             timeout: Duration::from_secs(5),
             web: None,
             web_hosts: BROWSERS.map(str::to_owned).to_vec(),
             web_contact: None,
         }
+    }
+}
+
+impl<'de> Deserialize<'de> for Push {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        // With `remote`, the derived code is an inherent function.
+        let push = Self::deserialize(from)?;
+        Ok(Self { after: push.chosen_after.unwrap_or(AFTER), ..push })
+    }
+}
+
+impl Push {
+    /// Returns whether browsers can be notified before `after`. A chosen time holds for them, too.
+    #[must_use]
+    pub fn is_prompt(&self) -> bool {
+        self.chosen_after.is_none() && self.after == AFTER
     }
 }
 

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use actors::ids::millis;
 use actors::message::access::Grant;
 use actors::message::{Position, Refusal};
 use actors::packet::{Answer, GetAccess, Wire};
 use actors::session::{Identity, Output, RequestRef};
+use actors::user::attention;
 
 use super::action::{Action, refuse};
 use super::close_reason::{CloseReason, NotAdmitted};
@@ -51,6 +53,9 @@ impl Connection {
         self.stage = Stage::Authenticating { re };
         let (user, running, mut out) = (verified.user, now.running, Vec::new());
         let identity = Identity::new(user, login.device, verified.grant);
+        if let Some(is_attended) = login.attended {
+            self.session.attend(is_attended, running, &mut out);
+        }
         self.session.authenticate(identity, login.resume, opened, running, &mut out);
         self.carry(out, now, actions);
     }
@@ -82,6 +87,9 @@ impl Connection {
         };
         if let Some(message) = wrong {
             return actions.push(refuse(re, Error::new(Code::BadRequest, message)));
+        }
+        if let Some(is_attended) = login.attended {
+            self.session.attend(is_attended, now.running, out);
         }
         let ends = now.running.saturating_add(verified.expires_at.since(now.wall));
         let renewal = Renewal { ends, heartbeat: login.heartbeat(), grant: verified.grant };
@@ -135,9 +143,9 @@ impl Connection {
     fn body(&self, position: Position) -> Option<Body> {
         let user = self.session.user()?.clone();
         let device = self.session.device()?.clone();
-        Some(Body::Auth(
-            AuthResponse::new(user, device, position, self.heartbeat.interval()).into(),
-        ))
+        let mut reply = AuthResponse::new(user, device, position, self.heartbeat.interval());
+        reply.attention_ms = self.session.reports_attention().then(|| millis(attention::LEASE));
+        Some(Body::Auth(reply.into()))
     }
 
     pub(super) fn not_admitted(

@@ -1,4 +1,4 @@
-//! Presence requests: online status and typing events for one connection.
+//! Presence requests: online status, attention and typing events for one connection.
 
 use actors::ids::{Conversation, UserId};
 use actors::message::Refusal;
@@ -23,7 +23,7 @@ impl Connection {
         actions: &mut Vec<Action>,
     ) {
         match asked {
-            PresenceRequest::Watch(users) => {
+            PresenceRequest::Watch(users, with_profiles) => {
                 if let Err(too_many) = self.session.may_watch(&users, now.running, out) {
                     let error =
                         Error::new(Code::TooLarge, too_many.to_string()).limit("watched_users");
@@ -32,10 +32,21 @@ impl Connection {
                 let request = self.in_flight.start(id, None, RequestSubject::Nothing);
                 // The session answers like a leader, with the presence of all these users.
                 self.in_flight.set_decode(request, GetPresence::decode);
+                if with_profiles {
+                    self.session.follow_profiles();
+                }
                 self.session.watch(request, users, now.running, out);
             }
             PresenceRequest::Unwatch(users) => {
                 self.session.unwatch(&users, out);
+                done(id, actions);
+            }
+            PresenceRequest::Attention(is_attended) => {
+                self.session.attend(is_attended, now.running, out);
+                done(id, actions);
+            }
+            PresenceRequest::ConfirmRing(ring) => {
+                self.session.confirm_ring(ring, out);
                 done(id, actions);
             }
             PresenceRequest::Typing(TypingRequest { to, on }) => {

@@ -410,6 +410,12 @@ impl Connection {
                 Output::Presence(user, presence) => {
                     actions.push(Action::Tell(Outgoing::Presence(user, presence)));
                 }
+                Output::ProfileTag(user, tag) => {
+                    actions.push(Action::Tell(Outgoing::ProfileTag(user, tag)))
+                }
+                Output::Signal(signal) if signal.urgent && self.session.reports_attention() => {
+                    actions.push(Action::Tell(Outgoing::Ring(signal)));
+                }
                 Output::Signal(signal) => actions.push(Action::Tell(Outgoing::Signal(signal))),
                 Output::Changed(part) => actions.push(Action::Tell(Outgoing::Changed(part))),
                 Output::Typing { conv, from, on } => {

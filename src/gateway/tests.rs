@@ -675,7 +675,7 @@ fn a_busy_session_still_checks_its_timeouts() {
     let session = Session::new(id, 4, Arc::clone(&limits.session));
     let mut connection = Connection::new(session, Share::of(&Arc::default()), &limits, at(0));
     let (token, device) = ("t".into(), DeviceId::parse("d").unwrap());
-    let login = Login { token, device, resume: None, heartbeat_ms: None };
+    let login = Login { token, device, resume: None, heartbeat_ms: None, attended: None };
     let request = Request::Auth(Box::new(login));
     let admit = |_: &str| {
         let user = UserId::parse("ann").unwrap();

@@ -40,6 +40,7 @@ impl Mailbox {
         fn hides(self: &Self) -> bool;
         fn shows_itself_to(self: &Self, user: &UserId) -> bool;
         fn profile_for(self: &Self, user: &UserId) -> Profile;
+        fn profile_tag(self: &Self, user: &UserId) -> u32;
         fn summary_for(self: &Self, user: &UserId) -> VisibleProfile;
         fn muted_until(self: &Self, conv: &Conversation) -> Timestamp;
         fn change_settings(self: &mut Self, call: Call, effects: &mut Vec<Effect>) -> Applied;
@@ -48,6 +49,7 @@ impl Mailbox {
         fn update_seen(self: &mut Self, terms: &Terms, current: Option<u64>);
         fn oldest_term(self: &Self) -> Option<u64>;
         fn last_seen(self: &Self, terms: &Terms) -> Option<Timestamp>;
+        fn has_subscriptions(self: &Self) -> bool;
         fn subscription(self: &Self, device: &DeviceId) -> Option<&str>;
         fn subscribe(self: &mut Self, device: DeviceId, text: Option<Box<str>>) -> Applied;
         fn uploaders(self: &Self, request: &Request) -> Vec<(FileKey, Uploaders)>;

@@ -1,5 +1,7 @@
 //! Presence packets: online status and typing notifications. They are not stored and may be lost.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{Conversation, GroupId, Timestamp, UserId};
@@ -11,6 +13,18 @@ pub struct Presence {
     pub online: bool,
     /// Time of the last known activity, or `None` if there was none.
     pub last_seen: Option<Timestamp>,
+}
+
+/// First level that knows attention, confirmed rings and profile tags.
+pub(crate) const ATTENTION_LEVEL: u8 = 5;
+
+/// Report whether a person attends to a client. Its times count from the arrival.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AttentionReport {
+    /// The client counts as attended for this time.
+    For(Duration),
+    /// Nobody has attended to the client for this time.
+    NotFor(Duration),
 }
 
 /// Request of a session that concerns the presence of a mailbox owner, or a typing notification to

@@ -230,6 +230,10 @@ impl Router {
                 };
                 (level, ShardEvent::Answer { request: *request, answer: Err(Refusal::Upgrading) })
             }
+            // These have no answer. The older leader counts each connection as attended.
+            ShardRequest::Attention(_) | ShardRequest::ConfirmRing { .. } => {
+                return !self.levels().may_know(leader, crate::packet::ATTENTION_LEVEL);
+            }
             _ => return false,
         };
         let is_too_new = level > level::OLDEST && !self.levels().may_know(leader, level);

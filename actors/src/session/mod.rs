@@ -165,6 +165,8 @@ pub enum Output {
     Changed(AccountPart),
     /// A user sends a signal.
     Signal(Box<Signal>),
+    /// The hash of a watched user's profile is known, or has changed.
+    ProfileTag(UserId, u32),
     /// The attachment has ended permanently: close the socket.
     Close(DetachReason),
 }

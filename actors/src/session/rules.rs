@@ -1,6 +1,7 @@
 //! Session rules: attaches a client connection to its mailbox, and survives a change of leader.
 
 mod attachment;
+mod attention;
 mod pending_requests;
 mod presence;
 
@@ -51,6 +52,10 @@ pub struct Session {
     /// Whether the user hides their presence from everyone. They are then shown nobody else's
     /// presence.
     hides: bool,
+    /// Whether the client wants the profile tags of watched users.
+    follows_profiles: bool,
+    /// End of the client's attention, in the past or future. `None` if it sends no reports.
+    attended_until: Option<Duration>,
 }
 
 /// Authenticated user and device of a session, with the token that proves them.
@@ -125,6 +130,8 @@ impl Session {
             watching: None,
             others: false,
             hides: false,
+            follows_profiles: false,
+            attended_until: None,
         }
     }
 
@@ -234,8 +241,9 @@ impl Session {
         if due && self.stage == Stage::Attached {
             self.alive = Some(now);
             self.ask(ShardRequest::Alive, out);
-            // Repeats the last acknowledgement, in case it was lost.
+            // Repeats the last acknowledgement and report, in case they were lost.
             self.acknowledge(out);
+            self.report_attention(now, out);
         }
     }
 
@@ -288,6 +296,7 @@ impl Session {
             }
             ShardEvent::LeaseRecalled => self.return_lease(out),
             ShardEvent::Presence(user, told) => self.presence_reported(user, told, now, out),
+            ShardEvent::ProfileTag(user, tag) => self.profile_tag_reported(user, tag, out),
             ShardEvent::Typing { conv, from, on } => out.push(Output::Typing { conv, from, on }),
             // A client that is logging in gets the reply first.
             ShardEvent::Signal(_) if self.epoch.is_none() => {}

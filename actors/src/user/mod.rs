@@ -14,8 +14,8 @@
 //! Fails by  losing its list of sessions. The shard worker sends them `Closed(Lost)`. They attach
 //!           again and continue after the last entry that they were sent.
 //!
-//! Online presence follows from the same attachments (`presence`). It is a rule of the shard's
-//! leader and not of this actor, because users who are not connected can be watched, too.
+//! Online presence follows from the same attachments and their `attention` (`presence`). It is a
+//! rule of the shard's leader and not of this actor, because unconnected users can be watched, too.
 //!
 //! Passivation: an actor takes ten times the memory of its state. When a user is idle, the shard
 //! worker keeps the state and the actor stops. The next event for the user starts a new actor with
@@ -28,6 +28,7 @@ use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef};
 use crate::ids::UserId;
 use crate::supervision::{ActorKind, Running};
 
+pub mod attention;
 pub mod presence;
 pub mod rules;
 

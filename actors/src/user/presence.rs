@@ -43,7 +43,7 @@ pub struct TooManyWatchers;
 /// Current facts about a user's presence.
 #[derive(Debug, Clone, Copy)]
 pub struct Observation {
-    /// Whether the user has an attached session.
+    /// Whether the user has an attached session that counts as attended.
     pub attached: bool,
     /// Whether the user was probably online a moment ago. Used only while the leader is new.
     pub lately: bool,

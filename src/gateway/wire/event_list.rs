@@ -9,7 +9,7 @@ use super::group_events::GroupChange;
 use super::messages::{ErasedMessage, ExpiredMessage, Message, ReadPosition, Receipt, SentMessage};
 use super::nodes::{ClusterNodes, Greeting, ShutdownNotice};
 use super::people::AccountChange;
-use super::presence::{TypingStatus, UserPresence};
+use super::presence::{ProfileVersion, TypingStatus, UserPresence};
 use super::shape::{Shape, shape};
 use super::signal::DeviceSignal;
 
@@ -48,6 +48,11 @@ pub(crate) const EVENTS: &[Event] = &[
         "presence",
         "Reports a change in the online status of a watched user.\n\n\
          The request `watch` subscribes to these events.",
+    ),
+    event::<ProfileVersion>(
+        "profile",
+        "Reports the version of a watched user's profile: once at the start, and after each change.\n\n\
+         The request `watch` with `profiles` subscribes to these events. Load the profile again if the tag differs from the stored one.",
     ),
     event::<TypingStatus>(
         "typing",

@@ -18,9 +18,9 @@ use super::messages::{
 };
 use super::nodes::{ClusterNodes, Greeting, ShutdownNotice};
 use super::people::{AccountChange, PeopleBody};
-use super::presence::{PresenceResponse, TypingStatus, UserPresence};
+use super::presence::{PresenceResponse, ProfileVersion, TypingStatus, UserPresence};
 use super::shape::{Shape, shape};
-use super::signal::{DeviceSignal, SignalResponse};
+use super::signal::{DeviceSignal, SignalResponse, ring_text};
 use super::writer::Writer;
 use super::{Code, Error, Format};
 use crate::protocol::expired;
@@ -57,6 +57,10 @@ pub(crate) enum Outgoing {
     Typing(TypingStatus),
     /// Event `signal`.
     Signal(Box<Signal>),
+    /// Event `signal` that the client must confirm.
+    Ring(Box<Signal>),
+    /// Event `profile`.
+    ProfileTag(UserId, u32),
     /// Event `changed`.
     Changed(AccountPart),
     /// Event `nodes`, with the client addresses of all nodes.
@@ -162,14 +166,20 @@ impl Encoder<'_> {
                 self.event("presence", &UserPresence::new(user, *presence))
             }
             Outgoing::Typing(typing) => self.event("typing", typing),
-            Outgoing::Signal(signal) => {
-                let Signal { conv, from, device, body, .. } = &**signal;
-                self.event("signal", &DeviceSignal { conv, from, device, body })
+            Outgoing::Signal(signal) => self.signal(signal, None),
+            Outgoing::Ring(signal) => self.signal(signal, Some(&ring_text(signal.id))),
+            Outgoing::ProfileTag(user, tag) => {
+                self.event("profile", &ProfileVersion { user, tag: &format!("{tag:08x}") })
             }
             Outgoing::Changed(part) => self.event("changed", &AccountChange { what: *part }),
             Outgoing::Nodes(urls) => self.event("nodes", &ClusterNodes { urls }),
             Outgoing::GoAway(notice) => self.event("goaway", notice),
         }
+    }
+
+    fn signal(self, signal: &Signal, ring: Option<&str>) -> Vec<u8> {
+        let Signal { conv, from, device, body, .. } = signal;
+        self.event("signal", &DeviceSignal { conv, from, device, body, ring })
     }
 
     fn ok(self, re: &str, body: &Body) -> Vec<u8> {

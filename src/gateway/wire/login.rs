@@ -34,6 +34,9 @@ incoming! {
         /// the event `hello`.
         #[schema(minimum = 1_000, maximum = 300_000)]
         pub heartbeat_ms: Option<u64> = optional(read_heartbeat),
+        /// Whether a person attends to the client. With this field, the client must report its
+        /// attention by `attention`, and confirm urgent signals by `signal.confirm`.
+        pub attended: Option<bool> = optional(field::flag),
     }
 
     /// Position in the user's log.
@@ -92,6 +95,10 @@ outgoing! {
         /// has all of them.
         #[schema(nullable = false)]
         reason: Option<ResetReason>,
+        /// Time for which a report of attention lasts, in milliseconds. Missing if the client has
+        /// sent no report, or if the node is too old for them.
+        #[schema(nullable = false)]
+        pub attention_ms: Option<u64>,
     }
 }
 
@@ -132,6 +139,7 @@ impl AuthResponse {
             head: position.head.0,
             resumed: position.resumed == Resumed::Yes,
             heartbeat_ms: millis(heartbeat),
+            attention_ms: None,
             reason: match position.resumed {
                 Resumed::Yes | Resumed::NotAsked => None,
                 Resumed::UnknownEpoch => Some(ResetReason::UnknownEpoch),

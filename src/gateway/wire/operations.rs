@@ -30,10 +30,13 @@ use super::people::{
     self, BlockedUsersResponse, PeopleRequest, ProfileRequest, ProfileResponse, SettingsRequest,
     SettingsResponse, UserReference,
 };
-use super::presence::{PresenceRequest, PresenceResponse, TypingRequest, UserListRequest};
+use super::presence::{
+    AttentionRequest, PresenceRequest, PresenceResponse, TypingRequest, UserListRequest,
+    WatchRequest,
+};
 use super::request::Request;
 use super::shape::{Shape, shape};
-use super::signal::{SignalRequest, SignalResponse};
+use super::signal::{ConfirmSignalRequest, SignalRequest, SignalResponse};
 use crate::protocol::codes::Code::{
     self, Blocked, Conflict, Forbidden, Gone, MailboxFull, NotFound, TooLarge, Unauthenticated,
     Unavailable,
@@ -306,7 +309,7 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
             || json!({"group": "XEQFQBPNY8S2KN2NMB33Y7"}),
             |d| Ok(GroupRequest::Call(d.group, Call::Leave).into()),
         ),
-        op::<UserListRequest, PresenceResponse>(
+        op::<WatchRequest, PresenceResponse>(
             "watch",
             "Subscribes to the online status of users, and returns their current status.\n\n\
          The server reports changes by the event `presence` for 10 minutes. \
@@ -315,7 +318,12 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
          A connection can watch 1,000 users (`too_large`), and 10,000 connections can watch one user (`rate_limited`).",
             &[NotFound, TooLarge, Unavailable],
             || json!({"users": ["bob", "carol"]}),
-            |d| Ok(Request::Presence(PresenceRequest::Watch(d.users))),
+            |d| {
+                Ok(Request::Presence(PresenceRequest::Watch(
+                    d.users,
+                    d.profiles.unwrap_or_default(),
+                )))
+            },
         ),
         op::<UserListRequest, EmptyResponse>(
             "unwatch",
@@ -324,6 +332,16 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
             &[],
             || json!({"users": ["bob"]}),
             |d| Ok(Request::Presence(PresenceRequest::Unwatch(d.users))),
+        ),
+        op::<AttentionRequest, EmptyResponse>(
+            "attention",
+            "Reports whether a person attends to the client.\n\n\
+         An unattended client does not show its user as online, and does not delay push notifications to other devices. \
+         The report `true` expires after `attention_ms` from the reply to `auth`, so repeat it before. \
+         A client that sends no reports counts as attended while it is connected.",
+            &[],
+            || json!({"attended": true}),
+            |d| Ok(Request::Presence(PresenceRequest::Attention(d.attended))),
         ),
         op::<TypingRequest, EmptyResponse>(
             "typing",
@@ -356,6 +374,15 @@ pub(crate) static OPS: LazyLock<Vec<Op>> = LazyLock::new(|| {
             &[NotFound, Forbidden, Blocked, TooLarge, Gone, Unavailable],
             || json!({"to": "u:bob", "body": "offer"}),
             |d| Ok(Request::Signal(d)),
+        ),
+        op::<ConfirmSignalRequest, EmptyResponse>(
+            "signal.confirm",
+            "Confirms that the client has received an urgent signal.\n\n\
+         A client that reports its attention gets a push notification for each urgent signal that it has not confirmed within two seconds. \
+         A late or unknown id is ignored.",
+            &[],
+            || json!({"ring": "5f0c9a3e71b2d864"}),
+            |d| Ok(Request::Presence(PresenceRequest::ConfirmRing(d.ring))),
         ),
         op::<UserReference, EmptyResponse>(
             "unblock",

@@ -5,25 +5,45 @@ use actors::packet::Presence;
 
 use super::Error;
 use super::encode::{Nullable, outgoing};
-use super::field::{self, Field, incoming};
+use super::field::{self, Field, incoming, optional};
 use crate::protocol::schemas::{Conv, User};
 
 /// Maximum number of users in one request.
 const NAMED_MAX: usize = 100;
 
-/// Request about online status or typing.
+/// Request about online status, attention or typing.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum PresenceRequest {
-    /// `watch`
-    Watch(Vec<UserId>),
+    /// `watch`, and whether it asks for profile tags.
+    Watch(Vec<UserId>, bool),
     /// `unwatch`
     Unwatch(Vec<UserId>),
     /// `typing`
     Typing(TypingRequest),
+    /// `attention`
+    Attention(bool),
+    /// `signal.confirm`, with the id of the signal.
+    ConfirmRing(u64),
 }
 
 incoming! {
-    /// Users whose online status is requested, or no longer needed.
+    /// Users whose online status is requested.
+    pub(super) struct WatchRequest {
+        /// Names of the users, at most 100.
+        #[schema(max_items = 100)]
+        pub users: Vec<UserId> as Vec<User> = read_users,
+        /// With `true`, this connection gets the event `profile` for the users whom it watches from
+        /// then on.
+        pub profiles: Option<bool> = optional(field::flag),
+    }
+
+    /// Attention of the client.
+    pub(super) struct AttentionRequest {
+        /// Whether a person attends to the client.
+        pub attended: bool = field::flag,
+    }
+
+    /// Users whose online status is no longer needed.
     pub(super) struct UserListRequest {
         /// Names of the users, at most 100.
         #[schema(max_items = 100)]
@@ -54,13 +74,21 @@ outgoing! {
     pub(super) struct UserPresence<'a> {
         /// Name of the user.
         user: &'a UserId as User,
-        /// Whether a device of the user is connected.
+        /// Whether a device of the user is connected, and counts as attended.
         online: bool,
         /// Time at which a device of the user was last connected, in milliseconds since the Unix
         /// epoch, exact to 30 seconds even after failures, or to `heartbeat_ms` if that is longer.
         /// `null` if the time is hidden from the caller, or if the cluster remembers no device.
         #[schema(required = true)]
         last_seen_ms: Nullable<u64> as Option<u64>,
+    }
+
+    /// Version of a watched user's profile.
+    pub(super) struct ProfileVersion<'a> {
+        /// Name of the user.
+        pub user: &'a UserId as User,
+        /// Opaque text that changes with the profile, as the caller may see it.
+        pub tag: &'a str,
     }
 
     /// Typing status of another user in a conversation.

@@ -76,7 +76,7 @@ impl Request {
     /// Returns the number of named users. Each costs the gateway a request to a shard leader.
     pub(crate) fn names(&self) -> u32 {
         let users = match self {
-            Self::Presence(PresenceRequest::Watch(users) | PresenceRequest::Unwatch(users)) => {
+            Self::Presence(PresenceRequest::Watch(users, _) | PresenceRequest::Unwatch(users)) => {
                 users
             }
             Self::Group(asked) => match &**asked {

@@ -4,7 +4,7 @@ use actors::ids::{Conversation, DeviceId, UserId};
 
 use super::Error;
 use super::encode::outgoing;
-use super::field::{self, incoming, optional};
+use super::field::{self, Field, incoming, optional};
 use crate::protocol::schemas::{Conv, Device, User};
 
 /// Maximum size of a signal's body, in bytes.
@@ -22,6 +22,22 @@ incoming! {
         /// Whether sleeping devices get a push notification at once.
         pub urgent: Option<bool> = optional(field::flag),
     }
+
+    /// Urgent signal that the client has received.
+    pub(super) struct ConfirmSignalRequest {
+        /// Field `ring` of the event `signal`.
+        pub ring: u64 as String = read_ring,
+    }
+}
+
+/// Returns the id of a signal as text, because JavaScript has no numbers of 64 bits.
+pub(super) fn ring_text(id: u64) -> String {
+    format!("{id:016x}")
+}
+
+fn read_ring(field: Field<'_>) -> Result<u64, Error> {
+    u64::from_str_radix(&field::text(field)?, 16)
+        .map_err(|_| field.must_be("the field `ring` of a signal"))
 }
 
 outgoing! {
@@ -43,5 +59,9 @@ outgoing! {
         /// Content.
         #[schema(max_length = 16384)]
         pub body: &'a str,
+        /// Id of an urgent signal, for `signal.confirm`. Only for clients that report their
+        /// attention.
+        #[schema(nullable = false)]
+        pub ring: Option<&'a str>,
     }
 }

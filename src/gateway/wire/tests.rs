@@ -94,7 +94,7 @@ fn requests_are_understood() {
     let auth = |heartbeat_ms: Option<u64>| {
         let (token, device) = ("t".into(), DeviceId::parse("d").unwrap());
         let resume = Some(Resume { n: Number(4), epoch: Epoch::default() });
-        Ok(Request::Auth(Box::new(Login { token, device, resume, heartbeat_ms })))
+        Ok(Request::Auth(Box::new(Login { token, device, resume, heartbeat_ms, attended: None })))
     };
     let login = r#"{"op":"auth","d":{"token":"t","device":"d","resume":{"n":4,"epoch":"what"}"#;
     assert_eq!(ask(&format!("{login}}}}}")), auth(None));
@@ -630,8 +630,8 @@ fn requests_about_presence_are_understood_in_both_formats() {
     let many: Vec<String> = (0..100).map(|i| format!("u{i}")).collect();
     let named: Vec<&str> = many.iter().map(String::as_str).collect();
     for (op, d, asked) in [
-        ("watch", json!({"users": many}), PresenceRequest::Watch(users(&named))),
-        ("watch", json!({"users": []}), PresenceRequest::Watch(Vec::new())),
+        ("watch", json!({"users": many}), PresenceRequest::Watch(users(&named), false)),
+        ("watch", json!({"users": []}), PresenceRequest::Watch(Vec::new(), false)),
         ("unwatch", json!({"users": ["bob"]}), PresenceRequest::Unwatch(users(&["bob"]))),
         (
             "typing",

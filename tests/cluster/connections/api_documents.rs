@@ -352,7 +352,8 @@ async fn every_websocket_event_is_sent_as_the_asyncapi_document_says() {
     hear(&mut phone, &["caught_up"]).await;
     phone.tell("ping", json!({})).await;
     hear(&mut phone, &["pong"]).await;
-    phone.request("watch", json!({"users": [bob.name]})).await.unwrap();
+    phone.request("watch", json!({"users": [bob.name], "profiles": true})).await.unwrap();
+    hear(&mut phone, &["profile"]).await;
     let mut other = Socket::login(&url, &bob.token, "phone").await;
     hear(&mut phone, &["presence"]).await;
     other.request("typing", json!({"to": alice.conv(), "on": true})).await.unwrap();

@@ -257,3 +257,40 @@ async fn a_muted_conversation_causes_no_push_and_a_test_causes_one() {
     let limited = || async { (test(String::new()).await["limit"] == "push_tests").then_some(()) };
     without_pause("tests should reach their limit", limited).await;
 }
+
+/// Opens a socket whose client reports its attention.
+async fn page(url: &str, user: &User, device: &str, attended: bool) -> Socket {
+    let mut page = Socket::connect(url).await;
+    let d = json!({"token": user.token, "device": device, "attended": attended});
+    assert_eq!(page.request("auth", d).await.unwrap()["attention_ms"], 45_000);
+    page
+}
+
+#[tokio::test]
+async fn an_open_socket_is_no_present_person() {
+    let (service, browser) = (Service::start(), Browser::new());
+    let settings = format!("[push]\nweb = true\nweb_hosts = [\"{}\"]", service.address);
+    let cluster = Cluster::with(ROOKERY.with_product_timers(), 3, &settings).await;
+    let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
+    let mut a = Socket::login(&cluster.url("a"), &ann.token, "phone").await;
+    let mut phone = page(&cluster.url("b"), &bob, "phone", true).await;
+    let subscription = browser.subscription(&format!("{}/bob", service.address));
+    phone.request("device.push", json!({"subscription": subscription})).await.unwrap();
+    let watched = a.request("watch", json!({"users": [bob.name], "profiles": true})).await.unwrap();
+    assert_eq!(watched["presence"][0]["online"], true);
+
+    let first = a.event("profile").await;
+    phone.request("profile", json!({"name": "Robert"})).await.unwrap();
+    assert_ne!(a.event("profile").await["d"]["tag"], first["d"]["tag"]);
+
+    phone.request("attention", json!({"attended": false})).await.unwrap();
+    assert_eq!(a.event("presence").await["d"]["online"], false);
+
+    // The phone neither confirms the ring nor acknowledges the message, like a frozen page.
+    let call = json!({"to": bob.conv(), "body": "ring", "urgent": true});
+    assert_eq!(a.request("signal", call).await.unwrap()["told"], 1);
+    assert!(phone.event("signal").await["d"]["ring"].is_string());
+    assert_eq!(browser.open(&service.next("/bob", 0).await.body)["kind"], "signal");
+    a.send(&bob.conv(), "m1", "hello").await;
+    assert_eq!(browser.open(&service.next("/bob", 1).await.body)["kind"], "message");
+}

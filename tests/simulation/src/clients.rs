@@ -324,7 +324,7 @@ impl Client {
             Output::Unavailable | Output::Close(_) => self.hang_up(env),
             Output::Refused(refusal) => panic!("{} was refused: {refusal}", self.user),
             Output::CaughtUp { .. } => self.is_live = true,
-            Output::Changed(_) => {}
+            Output::Changed(_) | Output::ProfileTag(..) => {}
             Output::Answered { request, answer } if self.watches.remove(&request) => match answer {
                 Ok(Answer::Presence(told)) => {
                     self.friends.extend(told.into_iter().map(|(user, it)| (user, it.online)));

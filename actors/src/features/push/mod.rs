@@ -60,6 +60,11 @@ impl Features {
         self.subscriptions.get(device)
     }
 
+    /// Returns whether any device has a push subscription.
+    pub(crate) const fn has_subscriptions(&self) -> bool {
+        !self.subscriptions.0.is_empty()
+    }
+
     /// Replaces the push subscription of a device. `None` ends it.
     pub(crate) fn subscribe(
         &mut self,

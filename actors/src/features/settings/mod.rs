@@ -202,6 +202,13 @@ impl Features {
         }
     }
 
+    /// Returns a hash of the profile that a user may see.
+    pub(crate) fn profile_tag(&self, user: &UserId) -> u32 {
+        let mut bytes = Vec::new();
+        crate::codec::append(&mut bytes, &self.profile_for(user));
+        crc32fast::hash(&bytes)
+    }
+
     /// Returns all privacy settings.
     pub(crate) fn privacy(&self) -> (Settings, Options) {
         (self.settings(), self.settings.options)

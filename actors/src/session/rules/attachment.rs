@@ -32,6 +32,7 @@ impl Session {
             since: self.since,
             grant: grant.clone(),
         };
+        self.report_attention(now, out);
         self.ask(ask, out);
     }
 

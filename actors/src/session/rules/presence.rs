@@ -34,6 +34,8 @@ struct Watch {
     /// Whether the client got the answer to its `watch` request. Changes are reported only
     /// afterwards.
     answered: bool,
+    /// Profile tag that the client was told last.
+    profile_tag: Option<u32>,
 }
 
 /// Client request that waits for replies from leaders.
@@ -98,7 +100,8 @@ impl Session {
         for user in &open {
             let watched = watching.users.entry(user.clone()).or_insert_with(|| {
                 new.push(user.clone());
-                Watch { shard: shard_of(user, shards), until: now, reported: None, answered: false }
+                let shard = shard_of(user, shards);
+                Watch { shard, until: now, reported: None, answered: false, profile_tag: None }
             });
             watched.until = now + lasts;
         }
@@ -108,6 +111,11 @@ impl Session {
         watching.requests.push(Request { request, users, open, since: now });
         self.ask_of_presence(&all, now, out);
         self.answer_watches(out);
+    }
+
+    /// Reports the profile tags of watched users from now on.
+    pub const fn follow_profiles(&mut self) {
+        self.follows_profiles = true;
     }
 
     /// Checks that these users can be watched in addition to the current ones.
@@ -208,6 +216,16 @@ impl Session {
             request.open.remove(&user);
         }
         self.answer_watches(out);
+    }
+
+    /// Handles the profile tag of a user, reported by the leader of their shard.
+    pub(super) fn profile_tag_reported(&mut self, user: UserId, tag: u32, out: &mut Vec<Output>) {
+        let watched = self.watching.as_mut().and_then(|watching| watching.users.get_mut(&user));
+        if self.follows_profiles
+            && watched.is_some_and(|it| it.profile_tag.replace(tag) != Some(tag))
+        {
+            out.push(Output::ProfileTag(user, tag));
+        }
     }
 
     /// Handles a report about a user who is not watched: tells the leader to end the subscription.

@@ -78,8 +78,10 @@ use search::SearchQueue;
 
 pub use group_fetch::Source;
 pub use outputs::{Output, PageRequest, RunPurpose};
+pub(in crate::shard) use presence::last_attended;
 pub use presence::{presence_of, was_there_lately};
-pub use push::{Notice, Services};
+pub(in crate::shard) use push::Ring;
+pub use push::{ConnectedDevice, Notice, Services};
 pub use quota::Quota;
 
 /// Minimum time since a device was last recorded as seen before an attachment records it again.
@@ -201,6 +203,8 @@ impl ShardLeader {
                 out.push(Output::Attached(user.clone(), *session, input));
             }
             ShardRequest::Alive => out.push(Output::Alive(user.clone(), *session)),
+            // The worker handles these, because they need no mailbox.
+            ShardRequest::Attention(_) | ShardRequest::ConfirmRing { .. } => {}
             ShardRequest::Read { conv, seq } => {
                 out.push(Output::HasRead(ask.user, ask.session, conv, seq));
             }
@@ -451,7 +455,7 @@ impl ShardLeader {
             }
         }
         for (user, entries) in logged {
-            self.push.note_senders(replica.state(), &user, &entries, &self.group_messages, now);
+            self.push.note_entries(replica.state(), &user, &entries, &self.group_messages, now);
             out.push(Output::Logged(user, entries));
         }
         for (from, upto) in received {

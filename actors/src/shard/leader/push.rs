@@ -5,13 +5,17 @@
 //!           notification. While the conversation stays unread, more notifications follow after
 //!           growing pauses. Notifications are never early, and late by at most an eighth of that
 //!           time plus one tick, unless `block_filter` must fetch messages. Urgent messages do not
-//!           wait (`urgent`). Browsers hear of newer messages without these pauses.
+//!           wait (`urgent`), nor do calls (`rings`). Browsers hear of newer messages without these
+//!           pauses, and before the configured time if nobody is present (`prompt`).
 //! Never     names a sender, contains message text, or reports a blocked user (`block_filter`).
 //! Fails by  forgetting. The next leader checks the users with unacknowledged messages. A repeated
 //!           notification has the same entry number.
 
 mod block_filter;
 mod notices;
+mod prompt;
+mod rings;
+mod shown;
 mod urgent;
 
 use std::collections::BTreeMap;
@@ -24,11 +28,15 @@ use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
 use crate::message::{DeviceInfo, Entry, EntryKind};
 use crate::packet::Fetch;
-use crate::router::group_message_cache::GroupMessageCache;
+use crate::router::group_message_cache::{GroupMessageCache, MessageRange};
 use crate::shard::state::{PUSH_LOOK_BACK as LOOK_BACK, State};
 
 pub use notices::{Notice, Services};
+pub use prompt::ConnectedDevice;
+pub(in crate::shard) use rings::Ring;
 
+/// Time in which a running client acknowledges a message or confirms a ring.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// Pause after the first notification of a conversation. It doubles with each further notification
 /// until the device acknowledges the messages.
 const FIRST_PAUSE: Duration = Duration::from_secs(60);
@@ -57,6 +65,13 @@ struct Span {
     last: Number,
 }
 
+impl Span {
+    /// Extends the span to include another one.
+    fn include(&mut self, other: Self) {
+        *self = Self { after: self.after.min(other.after), last: self.last.max(other.last) };
+    }
+}
+
 /// Part of a user's log to check: everything if `None`, otherwise one conversation of one device.
 /// The other entries in its span were checked before, and the record of their notifications may
 /// have expired.
@@ -77,8 +92,6 @@ struct LastNotice {
     n: Number,
     /// Newest message that it covered.
     upto: Number,
-    /// Newest message of which a browser has heard, also during the pause.
-    shown: Number,
     at: Duration,
     /// Number of notifications since the device last acknowledged the conversation.
     count: u32,
@@ -115,7 +128,11 @@ pub(super) struct PushScheduler {
     scan: Option<Option<UserId>>,
     scan_due: Duration,
     forget_due: Duration,
+    /// Pending checks for prompt notifications. `None` if browsers wait for `after`, too.
+    prompt: Option<prompt::PromptChecks>,
+    shown: shown::Shown,
     urgent: urgent::UrgentLimiter,
+    unconfirmed: rings::Unconfirmed,
     waits: block_filter::Waits,
     senders: block_filter::Senders,
 }
@@ -134,9 +151,7 @@ impl PushScheduler {
         let step = self.step().as_millis();
         let due = u64::try_from(at.as_millis().div_ceil(step)).unwrap_or(u64::MAX);
         let Check { scope, span } = check;
-        let known = self.marks.entry((due, user, scope)).or_insert(span);
-        known.after = known.after.min(span.after);
-        known.last = known.last.max(span.last);
+        self.marks.entry((due, user, scope)).or_insert(span).include(span);
     }
 
     /// Schedules a check for a new entry. Returns whether it can cause notifications: a message
@@ -144,11 +159,7 @@ impl PushScheduler {
     pub(super) fn logged(&mut self, user: &UserId, entry: &Entry, now: Duration) -> bool {
         let Some(after) = self.after else { return false };
         // Groups have mailboxes, too, but no devices.
-        let is_message = matches!(
-            entry.what,
-            EntryKind::Message { .. } | EntryKind::GroupMessage { .. } | EntryKind::Referred { .. }
-        );
-        let wakes = is_message && !entry.what.is_silent() && user.is_user();
+        let wakes = can_notify(entry) && user.is_user();
         if wakes {
             let span = Span { after: Number(entry.n.0 - 1), last: entry.last() };
             // Due times are whole milliseconds. One more millisecond keeps the check from being
@@ -159,8 +170,9 @@ impl PushScheduler {
         wakes
     }
 
-    /// Shows new entries to the block filter while they are in memory.
-    pub(super) fn note_senders(
+    /// Shows new entries to the block filter while they are in memory, and schedules their prompt
+    /// notifications.
+    pub(super) fn note_entries(
         &mut self,
         state: &State,
         user: &UserId,
@@ -174,6 +186,12 @@ impl PushScheduler {
         {
             let span = Span { after: Number(first.n.0 - 1), last: last.last() };
             self.senders.note(user, mailbox, cache, span, now);
+            if let Some(checks) = &mut self.prompt
+                && mailbox.has_subscriptions()
+                && let Some(newest) = entries.iter().rfind(|entry| can_notify(entry))
+            {
+                checks.logged(user, Span { last: newest.last(), ..span }, now);
+            }
         }
     }
 
@@ -200,11 +218,7 @@ impl PushScheduler {
                     send(mailbox, cache, notices, out);
                     continue;
                 }
-                for (group, first, last) in missing {
-                    // No reader has this ticket, so the reply only fills the cache.
-                    let fetch = Fetch { from: state.shard(), ticket: 0, group, first, last };
-                    out.push(Output::Fetch(fetch, Source::Leader));
-                }
+                fetch(state, missing, out);
                 self.mark(user, check, now + self.step());
             } else if let Some(chunks) = state.cold(&user) {
                 out.push(Output::Load(user.clone(), chunks));
@@ -276,7 +290,7 @@ impl PushScheduler {
     ) -> Vec<Notice> {
         let mut notices = Vec::new();
         self.senders.note(user, mailbox, cache, span, now);
-        for device in cursors.devices(user, mailbox) {
+        for device in cursors.reachable(user, mailbox) {
             let acked = device.acked;
             let open = Span { after: span.after.max(acked), ..span };
             let mut found = self.senders.theirs(user, mailbox, cache, open);
@@ -297,7 +311,11 @@ impl PushScheduler {
                     Verdict::Nothing => continue,
                     Verdict::Later(at) => {
                         let early = notice(user, mailbox, &device, conv, newest);
-                        notices.extend(self.for_browser(&key, early));
+                        if early.subscription.is_some()
+                            && self.shown.record(key.clone(), newest, now)
+                        {
+                            notices.push(Notice { services: Services::Browser, ..early });
+                        }
                         let span = Span { after: upto.max(span.after), last: newest };
                         let scope = Some((key.1, key.2));
                         self.mark(user.clone(), Check { scope, span }, at);
@@ -307,24 +325,18 @@ impl PushScheduler {
                 }
                 let n = if first > upto { first } else { newest };
                 let count = last_notice.filter(|last| acked < last.upto).map_or(0, |l| l.count);
-                let shown = last_notice.map_or(Number(0), |last| last.shown);
-                let services = if newest > shown { Services::Both } else { Services::Operator };
-                let shown = shown.max(newest);
-                let last =
-                    LastNotice { n, upto: newest, shown, at: now, count: count + 1, reminders: 0 };
-                self.note(key, last);
-                notices.push(Notice { services, ..notice(user, mailbox, &device, conv, n) });
+                let mut notice = notice(user, mailbox, &device, conv, n);
+                if notice.subscription.is_some() && !self.shown.record(key.clone(), newest, now) {
+                    notice.services = Services::Operator;
+                }
+                self.note(
+                    key,
+                    LastNotice { n, upto: newest, at: now, count: count + 1, reminders: 0 },
+                );
+                notices.push(notice);
             }
         }
         notices
-    }
-
-    /// Returns a notification during a pause, if the device is a browser that has not heard of it.
-    fn for_browser(&mut self, key: &Key, notice: Notice) -> Option<Notice> {
-        let last = self.last_notices.get_mut(key).filter(|_| notice.subscription.is_some())?;
-        let is_new = notice.n > last.shown;
-        last.shown = last.shown.max(notice.n);
-        is_new.then_some(Notice { services: Services::Browser, ..notice })
     }
 
     /// Records a notification, and schedules the check whether the conversation stays unread.
@@ -379,6 +391,7 @@ impl PushScheduler {
             self.forget_due = now + FORGOTTEN_AFTER / 20;
             self.last_notices.retain(|_, last| now < last.at + FORGOTTEN_AFTER);
             self.urgent.forget(now);
+            self.shown.forget(now.saturating_sub(FORGOTTEN_AFTER));
             let kept_for = self.after.unwrap_or_default() + LONGEST_PAUSE * (REMINDERS_MAX + 2);
             self.senders.forget(now.saturating_sub(kept_for));
             self.waits.forget(now.saturating_sub(FORGOTTEN_AFTER));
@@ -392,6 +405,24 @@ impl ShardLeader {
     pub fn with_push(mut self, push_after: Option<Duration>) -> Self {
         self.push = PushScheduler::new(push_after);
         self
+    }
+}
+
+/// Returns whether an entry is a message that is not silent.
+fn can_notify(entry: &Entry) -> bool {
+    let is_message = matches!(
+        entry.what,
+        EntryKind::Message { .. } | EntryKind::GroupMessage { .. } | EntryKind::Referred { .. }
+    );
+    is_message && !entry.what.is_silent()
+}
+
+/// Requests the group messages that the block filter lacks.
+fn fetch(state: &State, missing: Vec<MessageRange>, out: &mut Vec<Output>) {
+    for (group, first, last) in missing {
+        // No reader has this ticket, so the reply only fills the cache.
+        let fetch = Fetch { from: state.shard(), ticket: 0, group, first, last };
+        out.push(Output::Fetch(fetch, Source::Leader));
     }
 }
 
@@ -419,13 +450,21 @@ fn notice(
         acked: device.acked,
         subscription: mailbox.subscription(&device.device).map(Into::into),
         muted_until: mailbox.muted_until(conv),
-        services: Services::Both,
+        services: if mailbox.is_dormant(&device.device) {
+            Services::Browser
+        } else {
+            Services::Both
+        },
     }
 }
 
 /// Adds the kinds of the messages to notifications, and sends them.
 fn send(mailbox: &Mailbox, cache: &GroupMessageCache, notices: Vec<Notice>, out: &mut Vec<Output>) {
     for mut notice in notices {
+        // The operator's service does not hear of dormant devices.
+        if notice.services == Services::Operator && mailbox.is_dormant(&notice.device) {
+            continue;
+        }
         let before = Number(notice.n.0.saturating_sub(1));
         if let ReadResult::Entries(mut entries) = mailbox.log().read(before, 1, 0) {
             cache.fill(&mut entries);

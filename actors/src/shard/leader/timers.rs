@@ -29,6 +29,7 @@ impl ShardLeader {
         self.retry_fetches(replica, now, out);
         self.release_group_messages(replica, now, out);
         self.push.tick(replica.state(), &self.cursors, &self.group_messages, now, out);
+        self.push_unconfirmed_rings(replica.state(), now, out);
         replica.tick_piggyback(now);
         let batches = self.outbox_sender.resend(replica.state().outbox(), now);
         out.extend(batches.into_iter().map(Output::Envelopes));

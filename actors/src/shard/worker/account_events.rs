@@ -9,8 +9,11 @@ use crate::packet::{Answer, Requester, ShardEvent, Signal};
 
 impl WorkerCore {
     /// Tells the sessions of a user, except on the device `by`, that a part of the account has
-    /// changed.
+    /// changed. Watchers hear of a changed profile, too.
     pub(super) fn tell_changed(&mut self, user: &UserId, part: AccountPart, by: Option<&DeviceId>) {
+        if part == AccountPart::Profile {
+            self.tell_profile_watchers(user);
+        }
         for session in self.users.sessions_at(user) {
             let device = self.users.device_of(user, session);
             if device.as_ref() != by {

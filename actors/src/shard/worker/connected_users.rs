@@ -10,8 +10,10 @@ use ractor::ActorId;
 use super::child_actors::WorkerPort;
 use super::{Child, Host};
 use crate::ids::{DeviceId, NodeId, Number, SessionId, ShardId, UserId};
-use crate::packet::{DetachReason, ShardEvent};
+use crate::packet::{AttentionReport, DetachReason, ShardEvent};
+use crate::shard::leader::ConnectedDevice;
 use crate::supervision::{ActorKind, ActorStatus};
+use crate::user::attention::{Attention, Reports};
 use crate::user::{self, rules};
 
 /// Idle time after which a user's actor may stop.
@@ -28,7 +30,8 @@ pub(super) struct ConnectedUsers {
     limits: rules::Limits,
     by_user: HashMap<UserId, ConnectedUser>,
     owner_of: HashMap<ActorId, UserId>,
-    /// Users with sessions attached or detached since the last `take_changed`.
+    attention: Reports,
+    /// Users whose sessions or attention have changed since the last `take_changed`.
     changed: Vec<UserId>,
     /// Sessions that have ended since the last `take_departures`.
     departures: Vec<Departure>,
@@ -109,6 +112,7 @@ impl ConnectedUsers {
             limits,
             by_user: HashMap::new(),
             owner_of: HashMap::new(),
+            attention: Reports::default(),
             changed: Vec::new(),
             departures: Vec::new(),
         }
@@ -180,9 +184,9 @@ impl ConnectedUsers {
             let at = connected.sessions.iter().position(|known| known.session == *session);
             let gone = at.map(|at| connected.sessions.remove(at));
             self.departures.extend(gone.as_ref().map(|gone| gone.departure(user)));
+            self.changed.push(user.clone());
             if connected.sessions.is_empty() {
                 last = gone.map(|gone| gone.device);
-                self.changed.push(user.clone());
                 if matches!(connected.state, ActorState::Stopped(_)) {
                     self.by_user.remove(user);
                     return last;
@@ -330,10 +334,11 @@ impl ConnectedUsers {
         }
     }
 
-    /// Returns the users whose sessions have changed since the last call, in the order of their
-    /// names.
-    pub(super) fn take_changed(&mut self) -> Vec<UserId> {
+    /// Returns the users whose sessions or attention have changed since the last call, in the order
+    /// of their names.
+    pub(super) fn take_changed(&mut self, now: Duration) -> Vec<UserId> {
         let mut changed = std::mem::take(&mut self.changed);
+        changed.append(&mut self.attention.take_expired(now));
         changed.sort_unstable();
         changed.dedup();
         changed
@@ -376,6 +381,44 @@ impl ConnectedUsers {
     /// Whether a user has an attached session.
     pub(super) fn is_attached(&self, user: &UserId) -> bool {
         self.by_user.get(user).is_some_and(|connected| !connected.sessions.is_empty())
+    }
+
+    /// Records whether a person attends to a session, which need not be attached yet.
+    pub(super) fn record_attention(
+        &mut self,
+        user: UserId,
+        session: SessionId,
+        report: AttentionReport,
+        now: Duration,
+    ) {
+        self.changed.push(user.clone());
+        self.attention.record(user, session, report, now);
+    }
+
+    /// Forgets the attention of the sessions that have ended.
+    pub(super) fn forget_attention(&mut self, now: Duration) {
+        self.attention.forget(now, |user, session| {
+            self.by_user
+                .get(user)
+                .is_some_and(|it| it.sessions.iter().any(|it| it.session == session))
+        });
+    }
+
+    /// Returns the attention of a session.
+    pub(super) fn attention(&self, session: SessionId, now: Duration) -> Attention {
+        self.attention.of(session, now)
+    }
+
+    /// Returns the device and the attention of each session of a user.
+    pub(super) fn connected_devices(&self, user: &UserId, now: Duration) -> Vec<ConnectedDevice> {
+        let sessions = self.by_user.get(user).into_iter().flat_map(|it| &it.sessions);
+        sessions.map(|it| (it.device.clone(), self.attention(it.session, now))).collect()
+    }
+
+    /// Whether a user has a session that counts as attended.
+    pub(super) fn is_present(&self, user: &UserId, now: Duration) -> bool {
+        self.sessions_at(user)
+            .any(|it| !matches!(self.attention(it, now), Attention::Unattended(_)))
     }
 
     /// Records a sign of life of a session.

@@ -23,6 +23,18 @@ impl WorkerCore {
             self.schedule();
             return;
         };
+        match ask.ask {
+            ShardRequest::Attention(report) => {
+                return self.users.record_attention(ask.user, ask.session, report, now);
+            }
+            ShardRequest::ConfirmRing { id } => {
+                if let Some(device) = self.users.device_of(&ask.user, ask.session) {
+                    hosted.leader.confirm_ring(&ask.user, id, &device);
+                }
+                return;
+            }
+            _ => {}
+        }
         if let ShardRequest::Question { request, question: Question::Backup(step) } = ask.ask {
             return self.backup_step(shard, Requester { session: ask.session, request }, *step);
         }
@@ -229,10 +241,12 @@ impl WorkerCore {
             tracing::debug!(%shard, term = new.term, "became leader");
             hosted.replica.state_mut().refresh_changed();
             let (quota, policy) = (self.settings.quota, self.settings.policy);
-            let push_after = self.settings.push.as_ref().map(|push| push.after);
+            let push = self.settings.push.as_ref();
             let leader = ShardLeader::new(self.router.shards(), quota, policy);
-            hosted.leader =
-                leader.with_push(push_after).sharing(self.router.group_messages().clone());
+            hosted.leader = leader
+                .with_push(push.map(|it| it.after))
+                .with_prompt_push(push.is_some_and(|it| it.is_prompt))
+                .sharing(self.router.group_messages().clone());
             self.announce = true;
         }
         self.router.serves(shard, new.term, new.serves);

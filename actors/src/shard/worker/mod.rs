@@ -383,6 +383,10 @@ impl WorkerCore {
                 .fold(false, |due, _| hosted.replica.tick() | due);
             let mut out = Vec::new();
             hosted.leader.tick(&mut hosted.replica, now, || policies(&self.router), &mut out);
+            if hosted.role.serves {
+                let connected = |user: &_| self.users.connected_devices(user, now);
+                hosted.leader.push_promptly(hosted.replica.state(), connected, now, &mut out);
+            }
             hosted.leader.end_messages(&mut hosted.replica, now, wall, &mut out);
             if ticked || hosted.replica.has_pending() {
                 self.touch(shard);

@@ -14,7 +14,7 @@ use crate::packet::{
     Answer, LeaderRequest, Packet, Presence, PresenceRequest, Requester, ShardEvent, ShardRequest,
     Typing,
 };
-use crate::shard::leader::{presence_of, was_there_lately};
+use crate::shard::leader::{last_attended, presence_of, was_there_lately};
 use crate::user::presence::{Change, Observation, TooManyWatchers};
 use crate::user::rules as user;
 pub(super) use deferred_events::DeferredEvents;
@@ -54,22 +54,20 @@ impl WorkerCore {
     pub(super) fn update_presence(&mut self, now: Duration) {
         self.detach_dead_sessions(now);
         self.store_departures();
-        let mut changes: BTreeMap<ShardId, Vec<Change>> = BTreeMap::new();
-        for user in self.users.take_changed() {
+        let mut changes = Vec::new();
+        for user in self.users.take_changed(now) {
             let shard = self.router.shard_of(&user);
-            let attached = self.users.is_attached(&user);
+            let attached = self.users.is_present(&user, now);
             if let Some(hosted) = self.shards.get_mut(&shard) {
-                hosted.watchers.look(&user, attached, now, changes.entry(shard).or_default());
+                hosted.watchers.look(&user, attached, now, &mut changes);
             }
         }
-        for (shard, hosted) in &mut self.shards {
+        for hosted in self.shards.values_mut() {
             if hosted.role.serves {
-                hosted.watchers.tick(now, changes.entry(*shard).or_default());
+                hosted.watchers.tick(now, &mut changes);
             }
         }
-        for (shard, changes) in changes {
-            self.tell_changes(shard, changes);
-        }
+        self.tell_changes(changes);
     }
 
     /// Detaches sessions that ended without a message: their node has stopped, or the message was
@@ -88,6 +86,7 @@ impl WorkerCore {
             }));
         }
         if self.ticks.is_multiple_of(SILENT_TICKS) {
+            self.users.forget_attention(now);
             dead.extend(
                 self.users.attachments_where(|_, heard| now.saturating_sub(heard) >= SILENT),
             );
@@ -167,22 +166,25 @@ impl WorkerCore {
         knows: Option<bool>,
     ) {
         let (wall, now) = (self.wall(), self.now());
-        let attached = self.users.is_attached(user);
+        let attached = self.users.is_present(user, now);
         let Some(hosted) = self.shards.get_mut(&shard) else { return };
         let Some(mailbox) = hosted.replica.state().mailbox(user) else { return };
         // `knows` is the state that the session saw last. It counts only if the viewer is allowed
         // to see this user.
         let knows = knows.filter(|_| mailbox.shows_itself_to(&by));
         let terms = hosted.replica.state().terms();
-        let lately = knows.unwrap_or_else(|| was_there_lately(mailbox, terms, wall));
+        let is_connected = self.users.is_attached(user);
+        let lately =
+            knows.unwrap_or_else(|| !is_connected && was_there_lately(mailbox, terms, wall));
         let (sight, mut changes) = (Observation { attached, lately, now }, Vec::new());
         let watched = hosted.watchers.watch(user, session, by.clone(), sight, &mut changes);
         let presence = match watched {
-            Ok(online) => Ok(presence_of(mailbox, terms, &by, online)),
+            Ok(online) => Ok(self.presence(user, &by, online)),
             Err(TooManyWatchers) => Err(Refusal::Overloaded),
         };
         self.outgoing.tell(session, ShardEvent::Presence(user.clone(), presence));
-        self.tell_changes(shard, changes);
+        self.tell_profile_tag(user, session, &by);
+        self.tell_changes(changes);
     }
 
     /// Answers whether a user is online.
@@ -197,32 +199,37 @@ impl WorkerCore {
         let Some(hosted) = self.shards.get(&shard) else { return };
         let Some(mailbox) = hosted.replica.state().mailbox(user) else { return };
         let terms = hosted.replica.state().terms();
-        let lately = was_there_lately(mailbox, terms, wall);
-        let sight = Observation { attached: self.users.is_attached(user), lately, now };
+        let lately = !self.users.is_attached(user) && was_there_lately(mailbox, terms, wall);
+        let sight = Observation { attached: self.users.is_present(user, now), lately, now };
         let online = hosted.watchers.is_online(user, sight);
-        let presence = presence_of(mailbox, terms, by, online);
+        let presence = self.presence(user, by, online);
         let answer = Ok(Answer::Presence(vec![(user.clone(), presence)]));
         self.outgoing.tell(session, ShardEvent::Answer { request, answer });
     }
 
-    fn tell_changes(&mut self, shard: ShardId, mut changes: Vec<Change>) {
-        changes.retain(|it| !self.defer_event(&it.user, || Event::Presence(it.clone())));
-        let Some(hosted) = self.shards.get(&shard) else { return };
-        let terms = hosted.replica.state().terms();
-        let mut events = Vec::new();
-        for Change { user, online, to } in changes {
-            let mailbox = hosted.replica.state().mailbox(&user);
-            for (session, by) in to {
-                // `presence_of` hides changes from viewers without permission. If the mailbox is
-                // not in memory, the user is offline, and the last-seen time is left out.
-                let presence =
-                    mailbox.map_or(Presence::default(), |m| presence_of(m, terms, &by, online));
-                events.push((session, ShardEvent::Presence(user.clone(), Ok(presence))));
-            }
+    /// Returns the presence of a user, as `by` may see it. If the mailbox is not in memory, the
+    /// user is offline, and the last-seen time is left out.
+    fn presence(&self, user: &UserId, by: &UserId, online: bool) -> Presence {
+        let state = self.shards.get(&self.router.shard_of(user)).map(|it| it.replica.state());
+        let Some((state, mailbox)) = state.and_then(|it| Some((it, it.mailbox(user)?))) else {
+            return Presence::default();
+        };
+        let mut presence = presence_of(mailbox, state.terms(), by, online);
+        if presence.last_seen.is_some() && self.users.is_attached(user) && !online {
+            let connected = self.users.connected_devices(user, self.now());
+            presence.last_seen = last_attended(mailbox, state.terms(), &connected, self.wall());
         }
-        for (session, tell) in events {
-            self.outgoing.tell(session, tell);
-            self.schedule();
+        presence
+    }
+
+    fn tell_changes(&mut self, mut changes: Vec<Change>) {
+        changes.retain(|it| !self.defer_event(&it.user, || Event::Presence(it.clone())));
+        for Change { user, online, to } in changes {
+            for (session, by) in to {
+                let presence = self.presence(&user, &by, online);
+                self.outgoing.tell(session, ShardEvent::Presence(user.clone(), Ok(presence)));
+                self.schedule();
+            }
         }
     }
 
@@ -310,7 +317,7 @@ impl WorkerCore {
         }
         if let Some(Change { online, to, .. }) = hosted.watchers.watching(user, now) {
             for (session, by) in to.into_iter().filter(|(_, by)| whom.is_none_or(|it| it == by)) {
-                let presence = presence_of(mailbox, hosted.replica.state().terms(), &by, online);
+                let presence = self.presence(user, &by, online);
                 events.push((session, ShardEvent::Presence(user.clone(), Ok(presence))));
             }
         }

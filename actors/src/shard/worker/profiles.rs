@@ -10,7 +10,7 @@ use super::{HostedShard, Msg, StateVersion, WorkerCore};
 use crate::ids::{SessionId, ShardId, UserId};
 use crate::mailbox::checkpoint;
 use crate::message::people::VisibleProfile;
-use crate::packet::{Packet, ProfileChange, ProfilesRequest, ShardEvent};
+use crate::packet::{ATTENTION_LEVEL, Packet, ProfileChange, ProfilesRequest, ShardEvent};
 use crate::store::StoreError;
 
 /// Approximate size limit of one answer, in bytes.
@@ -53,6 +53,24 @@ impl WorkerCore {
         self.router.profile_changed(&turned);
         for node in self.router.peers().into_keys() {
             self.outgoing.node(node, Packet::ProfileChanged(turned.clone()));
+        }
+    }
+
+    /// Sends the tag of a changed profile to the sessions that watch its user.
+    pub(super) fn tell_profile_watchers(&mut self, user: &UserId) {
+        let hosted = self.shards.get(&self.router.shard_of(user));
+        let watching = hosted.and_then(|it| it.watchers.watching(user, self.now()));
+        for (session, by) in watching.into_iter().flat_map(|it| it.to) {
+            self.tell_profile_tag(user, session, &by);
+        }
+    }
+
+    /// Sends the tag of a user's profile, as `by` may see it, to a session of `by`.
+    pub(super) fn tell_profile_tag(&mut self, user: &UserId, session: SessionId, by: &UserId) {
+        if self.router.levels().may_know(session.node, ATTENTION_LEVEL)
+            && let Some(tag) = self.loaded_mailbox(user).map(|it| it.profile_tag(by))
+        {
+            self.outgoing.tell(session, ShardEvent::ProfileTag(user.clone(), tag));
         }
     }
 

@@ -5,6 +5,8 @@ use std::collections::VecDeque;
 use super::WorkerCore;
 use crate::ids::{DeviceId, SessionId, ShardId, UserId};
 use crate::packet::{Answer, Requester, ShardEvent, Signal};
+use crate::shard::leader::Ring;
+use crate::user::attention::Attention;
 
 /// Number of signals remembered. A request is repeated after less than a second without an answer.
 const REMEMBERED: usize = 4_096;
@@ -48,10 +50,14 @@ impl WorkerCore {
 
     fn pass(&mut self, shard: ShardId, user: &UserId, signal: &Signal) -> u32 {
         let sessions: Vec<SessionId> = self.users.sessions_at(user).collect();
-        let (mut connected, mut told) = (Vec::<DeviceId>::new(), 0);
+        let (mut connected, mut confirming) = (Vec::<DeviceId>::new(), Vec::new());
+        let (now, mut told) = (self.now(), 0);
         for session in sessions {
             let Some(device) = self.users.device_of(user, session) else { continue };
             let is_sender = *user == signal.from && device == signal.device;
+            if !is_sender && self.users.attention(session, now) != Attention::Unreported {
+                confirming.push(device.clone());
+            }
             connected.push(device);
             // A node of level 1 does not know signals.
             if !is_sender && self.router.levels().may_know(session.node, 2) {
@@ -60,9 +66,10 @@ impl WorkerCore {
             }
         }
         if signal.urgent {
-            let (now, wall) = (self.now(), self.wall());
+            let ring = Ring::new(user, signal, self.wall());
             let Some(hosted) = self.shards.get_mut(&shard) else { return told };
-            let out = hosted.leader.ring(&hosted.replica, user, signal, &connected, now, wall);
+            let state = hosted.replica.state();
+            let out = hosted.leader.ring_until_confirmed(state, ring, &connected, confirming, now);
             self.carry_out(shard, out);
         }
         told

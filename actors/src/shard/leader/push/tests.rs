@@ -1,5 +1,8 @@
 //! Push notification tests: delays, pauses and reminders for one mailbox.
 
+mod device_states;
+mod dormant;
+
 use std::sync::Arc;
 
 use proptest::prelude::*;

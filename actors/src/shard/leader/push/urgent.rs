@@ -1,5 +1,5 @@
-//! Urgent messages and signals: devices without a connection get a notification at once, also if
-//! they got one shortly before.
+//! Urgent messages: devices without a connection get a notification at once, even if they
+//! got one shortly before.
 //!
 //! Connected devices have the usual time to acknowledge a message.
 
@@ -7,11 +7,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use super::{LastNotice, Notice, PushScheduler, notice, send, sender_of};
-use crate::ids::{DeviceId, Number, Timestamp, UserId};
+use crate::ids::{DeviceId, Number, UserId};
 use crate::mailbox::log::ReadResult;
 use crate::mailbox::rules::Mailbox;
 use crate::message::DeviceInfo;
-use crate::packet::Signal;
 use crate::shard::leader::{Output, ShardLeader};
 use crate::shard::replica::Replica;
 
@@ -28,7 +27,7 @@ pub(super) struct UrgentLimiter(BTreeMap<UserId, VecDeque<(Duration, UserId)>>);
 
 impl UrgentLimiter {
     /// Records an urgent message. Returns `false` if the user has had too many.
-    fn admit(&mut self, user: &UserId, sender: &UserId, now: Duration) -> bool {
+    pub(super) fn admit(&mut self, user: &UserId, sender: &UserId, now: Duration) -> bool {
         let times = self.0.entry(user.clone()).or_default();
         while times.pop_front_if(|(at, _)| now >= *at + PERIOD).is_some() {}
         let own = times.iter().filter(|(_, other)| other == sender).count();
@@ -72,67 +71,25 @@ impl PushScheduler {
             let key = (user.clone(), device.device.clone(), conv.clone());
             let before = self.last_notices.get(&key).filter(|last| device.acked < last.upto);
             let count = before.map_or(1, |last| last.count + 1);
-            self.note(key, LastNotice { n, upto: n, shown: n, at: now, count, reminders: 0 });
+            self.shown.record(key.clone(), n, now);
+            self.note(key, LastNotice { n, upto: n, at: now, count, reminders: 0 });
             notices.push(notice(user, mailbox, device, conv, n));
         }
         Some(notices)
-    }
-
-    /// Returns the notifications about an urgent signal, for these devices. `None` above the limit.
-    fn ring(
-        &mut self,
-        user: &UserId,
-        mailbox: &Mailbox,
-        signal: &Signal,
-        devices: &[DeviceInfo],
-        now: Duration,
-        wall: Timestamp,
-    ) -> Option<Vec<Notice>> {
-        if self.after.is_none() || devices.is_empty() {
-            return Some(Vec::new());
-        }
-        if !self.urgent.admit(user, &signal.from, now) {
-            return None;
-        }
-        let notice = |device: &DeviceInfo| {
-            let head = mailbox.log().head();
-            let notice = notice(user, mailbox, device, &signal.conv, head);
-            let sender = signal.from.clone();
-            Notice { sender, urgent: true, signal: Some(signal.id), since: wall, ..notice }
-        };
-        Some(devices.iter().map(notice).collect())
     }
 }
 
 impl ShardLeader {
     /// Returns a user's devices, except the connected ones.
-    fn unconnected_devices(
+    pub(super) fn unconnected_devices(
         &self,
         user: &UserId,
         mailbox: &Mailbox,
         connected: &[DeviceId],
     ) -> Vec<DeviceInfo> {
-        let mut devices = self.cursors.devices(user, mailbox);
+        let mut devices = self.cursors.reachable(user, mailbox);
         devices.retain(|device| !connected.contains(&device.device));
         devices
-    }
-
-    /// Returns the notifications about an urgent signal, except to connected devices.
-    pub fn ring(
-        &mut self,
-        replica: &Replica,
-        user: &UserId,
-        signal: &Signal,
-        connected: &[DeviceId],
-        now: Duration,
-        wall: Timestamp,
-    ) -> Vec<Output> {
-        let Some(mailbox) = replica.state().mailbox(user) else { return Vec::new() };
-        let devices = self.unconnected_devices(user, mailbox, connected);
-        let Some(notices) = self.push.ring(user, mailbox, signal, &devices, now, wall) else {
-            return vec![Output::UrgentRefused];
-        };
-        notices.into_iter().map(|notice| Output::Wake(Box::new(notice))).collect()
     }
 
     /// Sends the notifications about the urgent message in entry `n`, except to connected devices.

@@ -46,7 +46,7 @@ impl WorkerCore {
         for event in events {
             match event {
                 Event::Typing(typing) => self.forward_typing(typing),
-                Event::Presence(change) => self.tell_changes(shard, vec![change]),
+                Event::Presence(change) => self.tell_changes(vec![change]),
             }
         }
     }
