@@ -1,6 +1,7 @@
 // Chat: the object that an application uses. Holds the session, and connects its parts.
 
 import * as account from "./account.js";
+import { Attention } from "./attention.js";
 import { createGroup, joinGroup } from "./groups.js";
 import { Nodes, Refusal, offline } from "./http.js";
 import { Leader } from "./leader-tab.js";
@@ -88,6 +89,7 @@ export class Client {
         { signal: this.#lifecycle.signal },
       );
     }
+    this.attention = new Attention(this, this.#lifecycle.signal);
     this.link.subscribe(({ state }) => {
       const { failure } = this;
       if (failure) this.talks.rejectSends(failure);
@@ -246,6 +248,7 @@ export class Client {
       if (reloading) void this.leader?.dispatcher.waitFor(reloading);
     }
     if (frame) this.people.handleEvent(frame);
+    if (notice.attention) this.attention.handleReport(notice.attention);
     if (notice.opened) this.leader?.catchUp?.opened(notice.opened);
     if (notice.story) this.emit("story", notice.story);
     if (notice.delayed) this.emit("delayed", notice.delayed.conv, new Refusal(notice.delayed.fault));
@@ -261,6 +264,8 @@ export class Client {
         this.privacyState.refresh();
         if (!this.leader) remindLeader(this);
       } else if (link.state === "catching-up") this.talks.reportOpen();
+      // The tab with the socket can be newer than the last report.
+      if (link.state === "live" && !this.leader) this.attention.report();
     }
     if (nodes && !this.leader) {
       this.nodes.replace(nodes.urls);
@@ -464,8 +469,9 @@ export class Client {
     return this.privacyState.block(user, on);
   }
 
-  devices() {
-    return account.listDevices(this);
+  /** @param {{ dormant?: boolean }} [options] */
+  devices(options) {
+    return account.listDevices(this, options);
   }
 
   /** @param {string} device */

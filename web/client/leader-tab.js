@@ -31,7 +31,7 @@ import { TimerKeeper } from "./timer-keeper.js";
 /**
  * Part of the chat that this module uses.
  *
- * @typedef {Pick<Client, "call" | "data" | "emit" | "history" | "leader" | "link" | "messages" | "name"
+ * @typedef {Pick<Client, "attention" | "call" | "data" | "emit" | "history" | "leader" | "link" | "messages" | "name"
  *   | "nodes" | "options" | "post" | "replaced" | "requestFromLeader" | "requestWithRetry" | "requests" | "revoked"
  *   | "session" | "share" | "signedIn" | "signedOut" | "storageState" | "tables" | "tabs" | "talk" | "talks"
  *   | "unseal" | "user">} Host
@@ -135,7 +135,14 @@ export class Leader {
     if (this.#storing) await Promise.allSettled([this.#storing]);
     if (this.#isOver || this.#isLost || !session) return;
     this.#wire = new Wire(session, { ...options, resume: this.#data.position }, (effect) => this.#handleEffect(effect));
+    this.reportAttention();
     this.dispatcher.attach(this.#wire);
+  }
+
+  /** Tells the node whether a person attends to any tab. */
+  reportAttention() {
+    const { isAttended } = this.#chat.attention;
+    if (isAttended !== undefined) this.#wire?.run((rules) => rules.attend(isAttended));
   }
 
   /** Follows the writes of all tabs. @param {Change[]} changes */
@@ -279,9 +286,16 @@ export class Leader {
   #receive(frame) {
     if (orderIn(frame)) return void (this.#order = orderIn(frame));
     // Calls go on while the numbered events wait for space.
-    if (this.#chat.storageState.isBlocked && !frame.n && frame.ev !== "caught_up") return this.#chat.share({ frame });
+    if (this.#chat.storageState.isBlocked && !frame.n && frame.ev !== "caught_up") return this.#pass(frame);
     this.#queue.push(this.dispatcher.complete(frame));
     this.#drain();
+  }
+
+  /** Gives an event without a number to all tabs. Only a ring that has got this far needs no push. @param {Frame} frame */
+  #pass(frame) {
+    this.#chat.share({ frame });
+    const ring = frame.ev === "signal" && frame.d.ring;
+    if (ring) this.#wire?.run((rules) => rules.tell("signal.confirm", { ring }));
   }
 
   /** @param {Extract<Effect, { do: "disconnected" }>} event */
@@ -357,7 +371,7 @@ export class Leader {
     /** @type {Promise<Row[] | undefined>} */
     const storing = storeEvents(chat, received, {
       signal: this.#end.signal,
-      pass: (frame) => chat.share({ frame }),
+      pass: (frame) => this.#pass(frame),
       more: (rows) => {
         // From here on, the position in memory is ahead of the stored one.
         this.#storing = storing;

@@ -15,8 +15,16 @@ export type AckRequest = {
   n: number;
 };
 
+/** Attention of the client. */
+export type AttentionRequest = {
+  /** Whether a person attends to the client. */
+  attended: boolean;
+};
+
 /** Access token, device name and position of a client that logs in. */
 export type AuthRequest = {
+  /** Whether a person attends to the client. With this field, the client must report its attention by `attention`, and confirm urgent signals by `signal.confirm`. */
+  attended?: boolean | null;
   /** Name of the client's device. Each device of a user needs its own name. */
   device: DeviceId;
   /** Maximum time between two frames of the client, in milliseconds. Replaces the value from the event `hello`. */
@@ -29,6 +37,8 @@ export type AuthRequest = {
 
 /** Identity of the client, and position at which delivery starts. */
 export type AuthResponse = {
+  /** Time for which a report of attention lasts, in milliseconds. Missing if the client has sent no report, or if the node is too old for them. */
+  attention_ms?: number;
   /** Name of the client's device, from the request. */
   device: DeviceId;
   /** Epoch of the user's log. Send the value in `resume` at the next login. */
@@ -63,6 +73,12 @@ export type CatchUpPosition = {
 export type ClusterNodes = {
   /** Client addresses of all nodes, also of those that are down at present. */
   urls: string[];
+};
+
+/** Urgent signal that the client has received. */
+export type ConfirmSignalRequest = {
+  /** Field `ring` of the event `signal`. */
+  ring: string;
 };
 
 /** Server version, and limits of the connection. */
@@ -122,6 +138,8 @@ export type DeviceSignal = {
   device: DeviceId;
   /** User who has sent the signal. */
   from: UserId;
+  /** Id of an urgent signal, for `signal.confirm`. Only for clients that report their attention. */
+  ring?: string;
 };
 
 /** Device with its last activity and its position in the user's log. */
@@ -142,7 +160,7 @@ export type DeviceStatus = {
 
 /** Devices of the caller. */
 export type DevicesResponse = {
-  /** All devices of the caller, at most 8. */
+  /** All devices of the caller except dormant ones, at most 8. */
   devices: DeviceStatus[];
 };
 
@@ -514,6 +532,14 @@ export type ProfileResponse = {
   name?: string;
 };
 
+/** Version of a watched user's profile. */
+export type ProfileVersion = {
+  /** Opaque text that changes with the profile, as the caller may see it. */
+  tag: string;
+  /** Name of the user. */
+  user: UserId;
+};
+
 /** Range of log entries to send again. */
 export type PullRequest = {
   /** Number of the entry before the first requested entry; 0 for the start of the log. */
@@ -734,7 +760,7 @@ export type UpdateGroupRequest = {
 /** Name of a user: 1 to 64 characters of `a-z`, `0-9`, `.`, `_` and `-`. */
 export type UserId = string;
 
-/** Users whose online status is requested, or no longer needed. */
+/** Users whose online status is no longer needed. */
 export type UserListRequest = {
   /** Names of the users, at most 100. */
   users: UserId[];
@@ -744,7 +770,7 @@ export type UserListRequest = {
 export type UserPresence = {
   /** Time at which a device of the user was last connected, in milliseconds since the Unix epoch, exact to 30 seconds even after failures, or to `heartbeat_ms` if that is longer. `null` if the time is hidden from the caller, or if the cluster remembers no device. */
   last_seen_ms: number | null;
-  /** Whether a device of the user is connected. */
+  /** Whether a device of the user is connected, and counts as attended. */
   online: boolean;
   /** Name of the user. */
   user: UserId;
@@ -754,6 +780,14 @@ export type UserPresence = {
 export type UserReference = {
   /** Name of the user. */
   user: UserId;
+};
+
+/** Users whose online status is requested. */
+export type WatchRequest = {
+  /** With `true`, this connection gets the event `profile` for the users whom it watches from then on. */
+  profiles?: boolean | null;
+  /** Names of the users, at most 100. */
+  users: UserId[];
 };
 
 /** Users to add to a group. */
@@ -1069,6 +1103,14 @@ export type DeviceKey = {
   long?: string;
   /** The package, in Base64. */
   package: string;
+};
+
+/** Devices of the caller. */
+export type HttpDevicesResponse = {
+  /** All devices of the caller except dormant ones, at most 8. */
+  devices: DeviceStatus[];
+  /** Dormant devices, at most 8: browsers that were silent for too long, but still get push notifications. Missing if there are none. */
+  dormant?: DeviceStatus[];
 };
 
 /** Person in the directory. */
@@ -2053,6 +2095,8 @@ export type Codes = ErrorCode;
 export interface Ops {
   /** Acknowledges all log entries up to and including `n`. */
   "ack": { d: AckRequest; ok: EmptyResponse };
+  /** Reports whether a person attends to the client. */
+  "attention": { d: AttentionRequest; ok: EmptyResponse };
   /** Authenticates the connection. Every client sends this request first. */
   "auth": { d: AuthRequest; ok: AuthResponse };
   /** Blocks a user. */
@@ -2103,6 +2147,8 @@ export interface Ops {
   "settings": { d: SettingsRequest; ok: SettingsResponse };
   /** Sends a short message to the connected devices of a user, or of the other members of a group. */
   "signal": { d: SignalRequest; ok: SignalResponse };
+  /** Confirms that the client has received an urgent signal. */
+  "signal.confirm": { d: ConfirmSignalRequest; ok: EmptyResponse };
   /** Reports that the user types a message, or has stopped. */
   "typing": { d: TypingRequest; ok: EmptyResponse };
   /** Unblocks a user. */
@@ -2110,7 +2156,7 @@ export interface Ops {
   /** Ends subscriptions to the online status of users. */
   "unwatch": { d: UserListRequest; ok: EmptyResponse };
   /** Subscribes to the online status of users, and returns their current status. */
-  "watch": { d: UserListRequest; ok: PresenceResponse };
+  "watch": { d: WatchRequest; ok: PresenceResponse };
 }
 
 /** Events on the WebSocket. */
@@ -2139,6 +2185,8 @@ export interface Events {
   pong: PongStatus;
   /** Reports a change in the online status of a watched user. */
   presence: UserPresence;
+  /** Reports the version of a watched user's profile: once at the start, and after each change. */
+  profile: ProfileVersion;
   /** Reports that another device of the user has read a conversation. */
   read: ReadPosition;
   /** Reports how far the user's messages in a conversation are delivered and read. */
@@ -2245,10 +2293,10 @@ export interface Calls {
     since_ms?: number;
   }; ok: MessagesResponse };
   /** Lists the caller's devices. */
-  "GET /v1/devices": { given: {}; ok: DevicesResponse };
+  "GET /v1/devices": { given: {}; ok: HttpDevicesResponse };
   /** Appends an entry to the caller's device chain. */
   "POST /v1/devices": { given: AppendToChainRequest; ok: void };
-  /** Removes a device of the caller. */
+  /** Removes a device of the caller, which can be dormant. */
   "DELETE /v1/devices/{device}": { given: {
     /** Name of the device. */
     device: DeviceId;

@@ -20,6 +20,7 @@ import { acquireLock } from "./storage/web-lock.js";
  *
  * @typedef {{ writing?: number, written?: number, changes?: Change[], frame?: Frame, link?: any, isNew?: boolean, isEnd?: boolean, isReload?: boolean, claim?: boolean,
  *   delayed?: ConvFault, undone?: ConvFault, story?: object, nodes?: { urls: string[], silent: string[] },
+ *   attention?: import("./attention.js").TabReport,
  *   opened?: import("./rookery.js").Conv, storage?: { failure?: import("./storage/write-queue.js").Failure }, ask?: number,
  *   request?: Request, answer?: number, ok?: unknown, err?: any }} Notice
  */

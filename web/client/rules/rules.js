@@ -81,6 +81,10 @@ export class Rules {
   /** @type {Map<string, Report>} */
   #reports = new Map();
   #heartbeat = 0;
+  /** Whether a person attends to the client. Undefined if it sends no reports. @type {boolean | undefined} */
+  #isAttended;
+  /** Whether the node of this connection knows such reports. */
+  #takesAttention = false;
 
   /**
    * @param {Settings} settings
@@ -246,6 +250,13 @@ export class Rules {
     if (this.isLive) this.effects.push({ do: "write", frame: { op, d } });
   }
 
+  /** Reports whether a person attends to the client, now and at each login. The node's `true` expires unless it is repeated. */
+  attend(/** @type {boolean} */ isAttended) {
+    const isNews = isAttended || this.#isAttended !== false;
+    this.#isAttended = isAttended;
+    if (isNews && this.#takesAttention) this.tell("attention", { attended: isAttended });
+  }
+
   /** Handles that the application has stored all events up to `n`, and this position. An acknowledgement follows. */
   ack(/** @type {number} */ n) {
     this.#events.store(n);
@@ -316,8 +327,9 @@ export class Rules {
     this.#node = node;
     this.#isAuthenticating = true;
     if (nodes?.length) this.effects.push({ do: "learn", urls: nodes });
+    const wasAttended = this.#isAttended;
     this.#authenticate(this.#skipResume ? undefined : this.position, ({ ok, err: fault }) => {
-      if (ok) this.#loggedIn(ok);
+      if (ok) this.#loggedIn(ok, wasAttended);
       else if (fault?.retry) this.#disconnect({ is: "refused", fault });
       else if (fault?.code === "bad_request") {
         // The client sent a wrong field. The same `auth` would fail again.
@@ -331,10 +343,12 @@ export class Rules {
 
   /** @param {Position | undefined} resume @param {(reply: Frame) => void} listener */
   #authenticate(resume, listener) {
-    this.#requests.write("auth", { token: this.#token, device: this.#settings.device, resume }, listener);
+    const attention = this.#isAttended === undefined ? {} : { attended: this.#isAttended };
+    this.#requests.write("auth", { token: this.#token, device: this.#settings.device, resume, ...attention }, listener);
   }
 
-  #loggedIn(/** @type {any} */ welcome) {
+  /** @param {any} welcome @param {boolean | undefined} wasAttended State that the login has reported. */
+  #loggedIn(welcome, wasAttended) {
     const { n, head, epoch, resumed, reason = "unknown_epoch", heartbeat_ms } = welcome;
     const { now } = this;
     this.isLive = true;
@@ -343,6 +357,9 @@ export class Rules {
     this.#skipResume = false;
     this.#alive(heartbeat_ms);
     this.#pingAt = now + this.#pingInterval();
+    this.#takesAttention = !!welcome.attention_ms;
+    if (this.#takesAttention && this.#isAttended !== wasAttended)
+      this.tell("attention", { attended: this.#isAttended });
     const isFresh = this.#events.attach(welcome);
     this.effects.push({ do: "connected", node: this.#node, n, head, epoch, resumed });
     if (isFresh) this.effects.push({ do: "fresh", n, reason });
