@@ -68,10 +68,11 @@ export async function updateProfile(chat, changes) {
   return present;
 }
 
-/** @param {Host} chat @returns {ReturnType<Chat["devices"]>} */
-export async function listDevices(chat) {
-  const answer = await chat.call("GET /v1/devices", {});
-  return answer.devices.map(({ last_seen_ms: lastSeen, ...device }) => ({
+/** @param {Host} chat @param {{ dormant?: boolean }} [options] @returns {ReturnType<Chat["devices"]>} */
+export async function listDevices(chat, options) {
+  const { devices, dormant = [] } = await chat.call("GET /v1/devices", {});
+  const added = options?.dormant ? dormant.map((device) => ({ ...device, dormant: true })) : [];
+  return [...devices, ...added].map(({ last_seen_ms: lastSeen, ...device }) => ({
     ...device,
     lastSeen,
     current: device.device === chat.me.value?.device,

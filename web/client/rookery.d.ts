@@ -154,8 +154,8 @@ export interface Chat {
   readonly privacy: Live<Settings>;
   readonly blocked: Live<ReadonlySet<string>>;
   block(user: string, on?: boolean): Promise<void>;
-  /** Devices of the user: at most eight. */
-  devices(): Promise<readonly Device[]>;
+  /** Devices of the user: at most eight. With `dormant`, up to eight dormant ones follow. */
+  devices(options?: { dormant?: boolean }): Promise<readonly Device[]>;
   /**
    * Frees the place of a device. Within ten minutes of a login, a connected device also deletes its messages and keys: warn
    * the user before. With encryption, both devices must be approved for that.
@@ -661,6 +661,8 @@ export interface Device {
   readonly connected: boolean;
   /** Whether this is the current device. */
   readonly current: boolean;
+  /** Whether the device was silent for so long that it only gets push notifications. It takes none of the eight places. */
+  readonly dormant?: boolean;
 }
 export interface Group {
   readonly title: string;

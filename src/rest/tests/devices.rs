@@ -1,7 +1,8 @@
-//! Tests: tokens that are bound to a device, and revoked tokens.
+//! Tests: tokens that are bound to a device, revoked tokens, and dormant devices.
 
-use actors::message::Refusal;
+use actors::ids::{DeviceId, Number, Timestamp};
 use actors::message::access::{LoginId, Revocation};
+use actors::message::{DeviceInfo, Refusal};
 use axum::body::Body;
 use axum::http::{Request, header};
 use serde_json::{Value, json};
@@ -111,4 +112,30 @@ async fn a_user_without_a_mailbox_has_no_devices() {
         stage_with(FakeBackend { asks: Err(Refusal::NotFound), ..FakeBackend::default() }, |_| {});
     let reply = stage.get("/v1/devices", &stage.token).await;
     assert_eq!((reply.status, &reply.body), (200, &json!({"devices": []})));
+}
+
+#[tokio::test]
+async fn a_dormant_device_is_listed_apart_until_it_leaves_the_device_chain() {
+    let recorded: Value =
+        serde_json::from_str(include_str!("../../../tests/e2ee/chains.json")).unwrap();
+    let mut chain: Vec<Box<str>> = serde_json::from_value(recorded["chain"].clone()).unwrap();
+    let at = chain.iter().position(|entry| entry.contains("\nremove ")).unwrap();
+    let removal = chain.split_off(at).remove(0);
+    let name = removal.lines().find_map(|line| line.strip_prefix("remove ")).unwrap();
+    let dormant = vec![DeviceInfo {
+        device: DeviceId::parse(name).unwrap(),
+        last_seen: Timestamp(5),
+        acked: Number(3),
+        label: None,
+        connected: false,
+    }];
+    let backend =
+        FakeBackend { dormant: dormant.into(), chain: Some(chain), ..FakeBackend::default() };
+    let stage = stage_with(backend, |_| {});
+    let token = token(&stage, "/v1/register", json!({"user": "ann"})).await;
+    let listed = stage.get("/v1/devices", &token).await.body;
+    assert_eq!((&listed["devices"], &listed["dormant"][0]["device"]), (&json!([]), &json!(name)));
+    let removed = stage.post_as(&token, "/v1/devices", json!({"entry": removal}).to_string()).await;
+    assert_eq!(removed.status, 204, "{}", removed.body);
+    assert_eq!(stage.get("/v1/devices", &token).await.body, json!({"devices": []}));
 }

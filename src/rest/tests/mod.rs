@@ -25,10 +25,11 @@ use actors::message::access::{Access, Revocation};
 use actors::message::history::{ConversationPage, HistoryPage};
 use actors::message::moderation::OwnerKind;
 use actors::message::people::ProfileSummary;
-use actors::message::{self, Accepted, Refusal};
+use actors::message::{self, Accepted, DeviceInfo, Refusal};
 use actors::packet::{
-    Answer, GetAccess, GetExpired, GetPassword, GetPresence, ListContacts, ListConversations,
-    ListDevices, ListGroups, ListReports, ListSessions, Presence, Question, ReadHistory,
+    Answer, GetAccess, GetChain, GetExpired, GetPassword, GetPresence, ListContacts,
+    ListConversations, ListDevices, ListDormantDevices, ListGroups, ListReports, ListSessions,
+    Presence, Question, ReadHistory,
 };
 use actors::router::{Addition, NotAdded, ProfilePurpose, UserPage};
 use axum::Router;
@@ -65,6 +66,10 @@ struct FakeBackend {
     list: ConversationPage,
     /// Applies a registration but refuses it as taken, as after a lost answer.
     forgetful: bool,
+    /// Dormant devices of each user.
+    dormant: Mutex<Vec<DeviceInfo>>,
+    /// Device chain of each user, if there is one.
+    chain: Option<Vec<Box<str>>>,
 }
 
 impl Default for FakeBackend {
@@ -86,6 +91,8 @@ impl Default for FakeBackend {
                 more: None,
             },
             forgetful: false,
+            dormant: Mutex::default(),
+            chain: None,
         }
     }
 }
@@ -115,12 +122,10 @@ fn fixed_answer(question: Question) -> Result<Answer, Refusal> {
         | Question::KeptInvitations(_)
         | Question::Chains
         | Question::Digests(_)
-        | Question::DormantDevices
         | Question::Provisional => Err(Refusal::Upgrading),
         Question::Groups => reply::<ListGroups>(Vec::new()),
         Question::Contacts(_) => reply::<ListContacts>(Vec::new()),
         Question::Uploaders(_)
-        | Question::DeviceChain
         | Question::FileUsage
         | Question::Directory(directory::Request::Entry) => Err(Refusal::NotFound),
         _ => done(),
@@ -183,6 +188,16 @@ impl Backend for FakeBackend {
             }
             (Ok(()), Question::Conversations { .. }) => {
                 reply::<ListConversations>(self.list.clone())
+            }
+            (Ok(()), Question::DormantDevices) => {
+                reply::<ListDormantDevices>(self.dormant.lock().unwrap().clone())
+            }
+            (Ok(()), Question::Subscribe { device, subscription: None }) => {
+                self.dormant.lock().unwrap().retain(|info| info.device != device);
+                done()
+            }
+            (Ok(()), Question::DeviceChain) => {
+                self.chain.clone().map_or(Err(Refusal::NotFound), reply::<GetChain>)
             }
             (Ok(()), question) => fixed_answer(question),
         };

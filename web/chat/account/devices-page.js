@@ -20,7 +20,7 @@ export function openDevicesPage(sheet) {
   const page = el("div", {}, skeleton());
   const show = async () => {
     // The list has at least this device, so an empty one shows the failure.
-    const devices = [...(await sheet.chat.devices().catch(() => []))];
+    const devices = [...(await sheet.chat.devices({ dormant: true }).catch(() => []))];
     if (!devices.length)
       return refill(page, el("p", { class: "note padded", text: t("This list needs a connection.") }));
     devices.sort((a, b) => Number(b.current) - Number(a.current) || b.lastSeen - a.lastSeen);
@@ -37,12 +37,13 @@ export function openDevicesPage(sheet) {
           ),
           el(
             "span",
-            { class: "item-text" },
+            { class: device.dormant ? "item-text wrap" : "item-text" },
             el("b", {}, bdi(device.label || device.device)),
             el("small", {
               class: device.current ? "online" : "",
               text: device.current ? t("This device") : presence({ ...device, online: device.connected }),
             }),
+            device.dormant ? el("small", { text: t("Inactive, but still gets notifications") }) : null,
           ),
           device.current
             ? null

@@ -130,7 +130,7 @@ export function recoverByCode(chat, running) {
 
 /** @param {Chat} chat @param {Encryption} running */
 export async function offerRemoval(chat, running) {
-  const others = (await chat.devices()).filter(({ current }) => !current);
+  const others = (await chat.devices({ dormant: true })).filter(({ current }) => !current);
   if (!others.length) return;
   const boxes = others.map(() => el("input", { type: "checkbox", class: "pick" }));
   const rows = others.map(({ device, label, lastSeen, connected }, index) =>

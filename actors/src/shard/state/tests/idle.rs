@@ -1,5 +1,7 @@
 //! Tests of idle mailboxes: schedule, last-seen times and eviction.
 
+mod dormant;
+
 use std::time::Duration;
 
 use super::*;
