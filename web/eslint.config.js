@@ -11,7 +11,7 @@ const CLIENT = fileURLToPath(new URL("client", import.meta.url));
 /** Folders of `chat/`, from top to bottom. A module imports only those of its own folder and of lower rows. */
 const ROWS = [
   ["shares"],
-  ["conversation"],
+  ["conversation", "prompts"],
   ["list", "requests"],
   ["emoji", "cards"],
   ["recovery"],

@@ -21,7 +21,10 @@ pub(super) fn of(nodes: &[String]) -> HeaderValue {
 }
 
 /// Returns the policy of the service worker. A browser keeps it until the script changes, so it
-/// cannot name the nodes: later ones would be missing. The worker shows no content of users.
+/// cannot name the nodes: later ones would be missing. The worker shows content of users only
+/// in notifications.
 pub(super) const fn of_service_worker() -> HeaderValue {
-    HeaderValue::from_static("default-src 'none'; connect-src 'self' https: http:")
+    HeaderValue::from_static(
+        "default-src 'none'; img-src 'self' data:; connect-src 'self' https: http: wss: ws:",
+    )
 }

@@ -26,7 +26,7 @@ const SESSION = [
     "conversation/message-menu",
     "notifications/notifications",
     "recovery/backup-line",
-    "recovery/backup-offer",
+    "prompts/prompt-owner",
     "ui/sheet",
     "list/storage-line",
     "stories/strip",

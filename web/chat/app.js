@@ -2,6 +2,7 @@
 
 import { loadFiles, openChat } from "../client/internal.js";
 import { t } from "./i18n/translation.js";
+import { attention } from "./ui/attention.js";
 import { forgetSmallAvatars } from "./ui/avatar.js";
 import { demoLogin } from "./demo/demo.js";
 import { bdi, el } from "./ui/element.js";
@@ -92,6 +93,7 @@ const chat = openChat({
   login,
   requests: true,
   keepOrder: true,
+  attention,
   compressVideo: async (file, options) => {
     // The service worker does not store this module, and browsers remember a failed import.
     await untilNodeAnswers(options.signal);
@@ -138,9 +140,11 @@ function layout() {
     add(viewing.then(() => import("./encryption/device-line.js")).then(({ DeviceLine }) => notice(DeviceLine))),
     add(viewing.then(() => import("./recovery/backup-line.js")).then(({ BackupLine }) => new BackupLine())),
     viewing.then(() => import("./list/moved-line.js")).then(({ showMove }) => void showMove(line)),
-    viewing
-      .then(() => import("./recovery/backup-offer.js"))
-      .then(({ BackupOffer }) => list.offer.append(notice(BackupOffer))),
+    add(
+      viewing
+        .then(() => import("./prompts/prompt-owner.js"))
+        .then(({ PromptOwner }) => Object.assign(notice(PromptOwner), { list })),
+    ),
   ]).then(() => true, notLoaded);
   return { list, place, lines, app: el("div", { class: "app" }, line, list, place) };
 }

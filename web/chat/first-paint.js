@@ -108,6 +108,12 @@ async function applyLanguage() {
   text.textContent = t("Loading Rookery …");
 }
 
+// The chat shows the browser's question in its turn. The event can come before `ui/installation.js` is loaded.
+addEventListener("beforeinstallprompt", (installPrompt) => {
+  installPrompt.preventDefault();
+  Object.assign(window, { installPrompt });
+});
+
 const hasLanguage = applyLanguage();
 let isShown = false;
 try {

@@ -3,6 +3,7 @@
 import { ADDRESSES } from "./i18n/language.js";
 import { showPush } from "./notifications/push-notification.js";
 import { renewSubscription } from "./notifications/subscription-renewal.js";
+import { performAction } from "./notifications/worker-actions.js";
 import { keepShared, SHARE_ADDRESS, takeShared } from "./shares/share-target.js";
 
 /* Paths and hashes of the files. The node writes them above this script when it serves it, so each version of the page
@@ -34,7 +35,15 @@ const CACHE = `files ${checksum(JSON.stringify(FILES))}`;
 const worker = /** @type {{ addEventListener(name: string, listener: (event: any) => void): void, clients: any,
   registration: any, skipWaiting(): Promise<void> }} */ (/** @type {unknown} */ (self));
 
-/** Last click on a notification. iOS first starts a closed app, whose page then listens too late. @type {{ tab: string, conv?: string } | undefined} */
+/** Time in which the page answers a call after a click on *Answer*, in milliseconds. */
+const ANSWER_WITHIN = 25_000;
+
+/**
+ * Last click on a notification, for a page that listens too late: one that the click opens, which has no `tab` yet, or that
+ * of a closed app, which iOS starts first.
+ *
+ * @type {{ tab?: string, request: object } | undefined}
+ */
 let clicked;
 
 worker.addEventListener("install", (event) => {
@@ -69,7 +78,10 @@ worker.addEventListener("message", (event) => {
         // The device is offline, or the node has another version. The next visit tries again.
       }),
     );
-  if (data.isStarted && clicked?.tab === event.source.id) event.source.postMessage({ open: clicked?.conv });
+  if (data.isStarted && clicked && (clicked.tab ?? event.source.id) === event.source.id) {
+    event.source.postMessage(clicked.request);
+    clicked = undefined;
+  }
   if (data === "films") event.ports[0].postMessage(VIDEOS);
   if (data.shared) event.ports[0].postMessage(takeShared(data.shared));
 });
@@ -216,36 +228,51 @@ async function streamVideo({ clientId, request }, video) {
   });
 }
 
-// Notifications. Their `data` has the conversation, and the message whose text they show: `{ conv: "u:bob", mid }`.
+// Notifications. `notifications/tray-rules.js` describes their `data`.
 
-worker.addEventListener("push", (event) => event.waitUntil(showPush(worker.registration, event.data.json())));
+worker.addEventListener("push", (event) => event.waitUntil(handlePush(event.data.json())));
 
 worker.addEventListener("pushsubscriptionchange", (event) =>
-  event.waitUntil(chatWindow().then((tab) => renewSubscription(worker.registration, tab))),
+  event.waitUntil(chatWindows().then(([tab]) => renewSubscription(worker.registration, tab))),
 );
 
 worker.addEventListener("notificationclick", (event) => {
-  event.notification.close();
-  event.waitUntil(showConversation(event.notification.data?.conv));
+  const { action, notification } = event;
+  notification.close();
+  event.waitUntil(
+    action === "read" || action === "decline"
+      ? performAction(worker.registration, action, notification, chatWindows)
+      : showConversation(notification.data ?? {}, action === "answer"),
+  );
 });
 
+/** An open tab may be frozen, so the push never waits for it. @param {import("./notifications/push-notification.js").Push} push */
+async function handlePush(push) {
+  const tabs = await chatWindows();
+  await showPush(worker.registration, push, tabs.length > 0);
+  // The user may have read the message in a tab meanwhile.
+  for (const tab of tabs) tab.postMessage({ isPushed: true });
+}
+
 /**
- * Shows a conversation in an open window, or else in another one.
+ * Shows a conversation in an open window, or else in another one. The wish to answer is no part of the address, because a
+ * link must not turn the microphone on.
  *
- * @param {string | undefined} conv
+ * @param {import("./notifications/tray-rules.js").TrayData} data @param {boolean} answers Whether to answer its call.
  */
-async function showConversation(conv) {
-  const address = `/chat/#${conv ?? ""}`;
-  const chat = await chatWindow();
-  if (!chat) return void (await worker.clients.openWindow(address));
-  clicked = { tab: chat.id, conv };
-  chat.postMessage({ open: conv });
+async function showConversation({ user, conv, isVideo }, answers) {
+  const answer = answers ? { user, withCamera: !!isVideo, until: Date.now() + ANSWER_WITHIN } : undefined;
+  const request = { open: conv, answer };
+  const [chat] = await chatWindows();
+  clicked = chat || answer ? { tab: chat?.id, request } : undefined;
+  if (!chat) return void (await worker.clients.openWindow(`/chat/#${conv ?? ""}`));
+  chat.postMessage(request);
   // iOS refuses this for an app that it has just started.
   await chat.focus().catch(console.warn);
 }
 
-/** Returns an open window of the chat. */
-async function chatWindow() {
+/** Returns the open windows of the chat, the last used one first. */
+async function chatWindows() {
   const windows = await worker.clients.matchAll({ type: "window", includeUncontrolled: true });
-  return windows.find((/** @type {{ url: string }} */ { url }) => new URL(url).pathname === "/chat/");
+  return windows.filter((/** @type {{ url: string }} */ { url }) => new URL(url).pathname === "/chat/");
 }

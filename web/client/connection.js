@@ -398,6 +398,7 @@ export function openConnection(options) {
     }
     wake();
   });
+  if (options.attended === false) wire.run((rules) => rules.attend(false));
   return {
     send: (to, draft) => wire.send(sendRequestOf(to, draft, draft.cid)),
     ack(n) {

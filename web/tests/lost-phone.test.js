@@ -47,7 +47,7 @@ async function signUp(page, name) {
 async function read(page, text) {
   await page.getByText(text).last().waitFor();
   // A word that goes by itself is a fault, too, so this check does not repeat.
-  const shown = await page.locator("sign-in, dialog[open], backup-offer, .link-place").allInnerTexts();
+  const shown = await page.locator("sign-in, dialog[open], talk-list > .offer, .link-place").allInnerTexts();
   assert.doesNotMatch(shown.join(" "), /\bkeys?\b|chain|crypt/i);
 }
 
@@ -246,7 +246,7 @@ browserTest(
     await press(old, "Close");
     await read(old, "Have you saved your recovery code?");
     await press(old, "Not now");
-    await old.locator("backup-offer section").waitFor({ state: "detached" });
+    await old.getByRole("region", { name: "Backup" }).waitFor({ state: "detached" });
     const enterCode = async () => {
       await page.getByRole("textbox", { name: "Recovery code" }).fill(code.toLowerCase().replaceAll("0", "o"));
       await page.keyboard.press("Enter");

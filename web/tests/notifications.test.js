@@ -1,24 +1,48 @@
 // Browser tests of notifications. The browser's debugging protocol takes the place of the push service.
 
 import assert from "node:assert/strict";
-import { browserTest, makeContacts, messages, ready, talkTo } from "./support/browser.js";
-import { eventually } from "./support/eventually.js";
+import { storeFile } from "../client/rookery.js";
+import { photo } from "./support/attachments.js";
+import { browserTest, isStored, makeContacts, messages, ready, talkTo } from "./support/browser.js";
+import { becomes, eventually } from "./support/eventually.js";
+import { backdate } from "./support/tokens.js";
 
 /** @import { Page } from "playwright-core" */
 
-/** Returns the visible notification of a conversation. @param {Page} page @param {string} conv */
+/**
+ * Returns the visible notification with a tag. It takes the lock of the tray: Chromium forgets a notification that is listed
+ * between its storing and its display.
+ *
+ * @param {Page} page @param {string} conv
+ */
 const shown = (page, conv) =>
-  page.evaluate(
-    async (tag) =>
-      (await (await navigator.serviceWorker.ready).getNotifications({ tag })).map(
-        (/** @type {any} */ { title, body }) => ({ text: `${title} | ${body}` }),
-      )[0],
-    conv,
-  );
+  page.evaluate(async (tag) => {
+    const registration = await navigator.serviceWorker.ready;
+    const [found] = await navigator.locks.request("tray", () => registration.getNotifications({ tag }));
+    const { title, body, icon, actions } = found ?? {};
+    return found && { text: `${title} | ${body}`, icon, actions: actions.map((each) => each.title) };
+  }, conv);
+
+/** Presses a button of a notification. A test cannot open windows for the worker. @param {Page} page @param {string} conv @param {string} button */
+const press = (page, conv, button) =>
+  page
+    .context()
+    .serviceWorkers()
+    .at(-1)
+    .evaluate(
+      async ([tag, label]) => {
+        const [notification] = await globalThis.registration.getNotifications({ tag });
+        const { action } = notification.actions.find(({ title }) => title === label);
+        globalThis.clients.openWindow = async () => {};
+        await new Promise((waitUntil) =>
+          dispatchEvent(Object.assign(new Event("notificationclick"), { notification, action, waitUntil })),
+        );
+      },
+      [conv, button],
+    );
 
 /**
- * Returns a function that runs an action, and waits until it has shown a notification. Tests must not poll `shown` for this:
- * Chromium forgets a notification that is asked for between its storing and its display.
+ * Returns a function that runs an action, and waits until it has shown a notification.
  *
  * @param {Pick<Page, "evaluate">} scope Tab or service worker.
  */
@@ -56,9 +80,12 @@ async function pushesTo(page, user) {
     await notified(() =>
       session.send("ServiceWorker.deliverPushMessage", { origin: new URL(page.url()).origin, registrationId, data }),
     );
-    return (await eventually(() => shown(page, conv))).text;
+    const found = async () => (kind === "signal" && (await shown(page, `call ${conv}`))) || shown(page, conv);
+    return (await eventually(found)).text;
   };
 }
+
+const OPTIONS = { allowed: /favicon|Push API in incognito/, hasServiceWorker: true, isFullBrowser: true };
 
 browserTest(
   "notifications show the text of encrypted messages without a tab, unless the user hides it",
@@ -82,11 +109,12 @@ browserTest(
     await Promise.all(Array.from({ length: 20 }, (_, index) => toBob.send(`Number ${index}`)));
     await toBob.edit(await toBob.send("At six"), "At seven");
     await toBob.erase(await toBob.send("A mistake"));
-    assert.equal(await push(toAnn), "Ann | At seven");
+    assert.equal(await push(toAnn), "Ann | Number 17\nNumber 18\nNumber 19\nAt seven");
     await toBob.send({ body: "For an hour", ttl: 3_600 });
-    assert.equal(await push(toAnn), "Ann | Disappearing message");
+    assert.match(await push(toAnn), /\nAt seven\nDisappearing message$/);
     const swimming = await lake.send("Swimming?");
-    assert.equal(await push(group), "Lake | Ann: Swimming?");
+    const unread = /^Lake \| (.*\n)?Ann: Welcome\nAnn: Swimming\?$/;
+    assert.match(await push(group), unread);
 
     const [eve, toEve] = [await visit.plainClient("Eve"), `u:${visit.user("eve")}`];
     await eve.talk(`u:${visit.user("bob")}`).send("My new number");
@@ -108,28 +136,30 @@ browserTest(
     await ann.lead(false);
     const tab = await bob.context().newPage();
     const [racing] = await Promise.all([push(group), tab.goto(visit.url)]);
-    assert.equal(racing, "Lake | Ann: Swimming?");
+    assert.match(racing, unread);
     await ready(tab);
     await talkTo(tab, visit.user("ann"));
     for (const text of ["For an hour", "At seven", "Number 19"])
       await messages(tab).filter({ hasText: text }).waitFor();
     await tab.getByRole("link", { name: /Lake.*Swimming/ }).waitFor();
-    assert.equal(await push(group), "Lake | Ann: Swimming?");
+    assert.match(await push(group), unread);
     await ann.lead(true);
     await lake.erase(swimming);
-    await eventually(async () => !(await shown(bob, group)));
+    const endsWithWelcome = () => becomes(async () => (await shown(bob, group))?.text, /Ann: Welcome$/);
+    await endsWithWelcome();
 
     const rude = await lake.send("Rude");
     await tab.getByRole("link", { name: /Lake.*Rude/ }).waitFor();
-    assert.equal(await push(group), "Lake | Ann: Rude");
+    assert.match(await push(group), /Ann: Welcome\nAnn: Rude$/);
     await tab
       .locator("talk-list")
       .evaluate(({ chat }, message) => chat.talk(message.conv).deleteForMe(message), { mid: rude.mid, conv: group });
-    await eventually(async () => !(await shown(bob, group)));
+    await endsWithWelcome();
 
     await tab.getByRole("button", { name: "Settings" }).click();
     await tab.getByRole("button", { name: /^Notifications/ }).click();
     await tab.getByRole("checkbox", { name: /^Show message text/ }).uncheck();
+    await eventually(async () => !(await shown(bob, group)));
     await tab.evaluate(() => {
       document.hasFocus = () => false;
     });
@@ -137,7 +167,10 @@ browserTest(
     await notified(() => lake.send("Not for the screen"));
     assert.match((await eventually(() => shown(bob, group))).text, /^Lake \| \d new messages$/);
     await tab.close();
+    assert.doesNotMatch(await push(group, 7), /7/, "the tab has already told of these messages");
+    await lake.send("Nor this one");
     assert.equal(await push(group, 7), "Lake | 7 new messages");
+    assert.equal(await push(toEve), "Eve | New message");
 
     await bob.goto(visit.url);
     await ready(bob);
@@ -147,9 +180,94 @@ browserTest(
     await bob.locator("talk-list").evaluate((/** @type {any} */ { chat }) => chat.signOut({ evenUnsent: true }));
     await eventually(async () => !(await shown(bob, toEve)));
   },
-  {
-    allowed: /favicon|Push API in incognito/,
-    hasServiceWorker: true,
-    isFullBrowser: true,
+  OPTIONS,
+);
+
+browserTest(
+  "notifications have a picture and buttons that work without a tab, and appear with an expired token",
+  async (visit) => {
+    const [ann, bob] = await Promise.all([
+      visit.encryptedClient("Ann"),
+      visit.join("Bob", { options: { permissions: ["notifications"] } }),
+    ]);
+    const { buffer } = await photo(bob, "red", 64, 64);
+    await ann.profile({
+      avatar: `media:${JSON.stringify(await storeFile(ann, new Blob([buffer], { type: "image/png" }), { w: 64, h: 64 }))}`,
+    });
+    await makeContacts(ann, bob);
+    const [toBob, toAnn, ringing] = [ann.talk(`u:${visit.user("bob")}`), `u:${ann.user}`, `call u:${ann.user}`];
+    const isRead = () => becomes(() => toBob.messages.value.at(-1)?.state, "read");
+    const closeChat = () => bob.goto(`${visit.url}/chat/icon.svg`);
+    toBob.messages.subscribe(() => {});
+    const answers = [];
+    ann.on("signal", ({ body }) => answers.push(JSON.parse(body)));
+    /** Rings until the call has this answer. */
+    const ringUntil = (call, type) =>
+      eventually(async () => {
+        await ann.signal(toBob.conv, JSON.stringify({ call, leg: "ann", n: 1, type: "ring" }));
+        return answers.find((each) => each.call === call && each.type === type && each.to === "ann");
+      });
+    const push = await pushesTo(bob, visit.user("bob"));
+
+    // Nobody has touched the visible tab for minutes.
+    const notified = await notifiedBy(bob);
+    await bob.evaluate(() => {
+      const { now } = Date;
+      Date.now = () => now() + 125_000;
+    });
+    await notified(() => toBob.send("Are you there?"));
+    await press(bob, toAnn, "Mark as read");
+    await isRead();
+    await notified(() => ann.signal(toBob.conv, JSON.stringify({ call: "seen", leg: "ann", n: 1, type: "ring" })));
+    await press(bob, ringing, "Decline");
+    await ringUntil("seen", "decline");
+
+    // The worker takes the connection of a tab that does not answer, and the tab takes it back.
+    await notified(() => toBob.send("Still there?"));
+    await bob.evaluate(() =>
+      navigator.serviceWorker.addEventListener(
+        "message",
+        (event) => event.data.action && event.stopImmediatePropagation(),
+        true,
+      ),
+    );
+    await press(bob, toAnn, "Mark as read");
+    await isRead();
+    await becomes(() => bob.title(), "Rookery");
+
+    await eventually(() => isStored(bob, "data:image", "pictures"));
+    await closeChat();
+    await toBob.send("Hello?");
+    assert.equal(await push(toAnn), "Ann | Hello?");
+    assert.match((await shown(bob, toAnn)).icon, /^data:image/);
+    await press(bob, toAnn, "Mark as read");
+    await isRead();
+    await push(toAnn, 0, "signal");
+    await Promise.all([press(bob, ringing, "Decline"), ringUntil("first", "decline")]);
+
+    await push(toAnn, 0, "signal");
+    await press(bob, ringing, "Answer");
+    await bob.goto(`${visit.url}/chat/#${toAnn}`);
+    await ringUntil("second", "accept");
+    await bob.getByRole("button", { name: "Hang up" }).click();
+    await bob
+      .locator("talk-list")
+      .evaluate(
+        async ({ chat }, token) =>
+          chat.data.commit([{ table: "self", key: "session", row: { ...chat.data.session, token } }]),
+        await backdate(
+          visit.cluster,
+          await bob.locator("talk-list").evaluate(({ chat }) => chat.data.session.token),
+          400,
+        ),
+      );
+
+    await closeChat();
+    await toBob.send("After a year");
+    assert.equal(await push(toAnn), "Ann | New message");
+    assert.deepEqual((await shown(bob, toAnn)).actions, []);
+    assert.equal(await push(toAnn, 1, "signal"), "Ann | Incoming call");
+    assert.equal(await push("u:cem"), "@cem | New message");
   },
+  OPTIONS,
 );

@@ -39,7 +39,7 @@ browserTest("a new account has room for seven chats, one notice, and a button ne
   await ann.locator("talk-list").evaluate(async ({ chat }) => {
     for (let number = 1; number <= 7; number++) await chat.createGroup(`Group ${number}`, []);
   });
-  const notices = ann.locator("backup-offer > section, .link-place > .shown").filter({ visible: true });
+  const notices = ann.locator(".offer section, .link-place > .shown").filter({ visible: true });
   const rows = ann.locator("talk-row");
   for (const [text, answer] of [
     ["Keep your chats", "Not now"],

@@ -40,7 +40,8 @@ browserTest("a full storage loses no message, and an eviction is explained", asy
   await ann.goto(visit.url);
   const [bob] = await Promise.all([visit.encryptedClient("Bob"), visit.register(ann, "Ann")]);
   // Chromium does not promise to keep the storage of a new page.
-  await ann.getByRole("status").filter({ hasText: "install Rookery" }).getByRole("button", { name: "Got it" }).click();
+  await ann.getByRole("region", { name: "Backup" }).getByRole("button", { name: "Not now" }).click();
+  await ann.getByRole("region").filter({ hasText: "install Rookery" }).getByRole("button", { name: "Got it" }).click();
   await makeContacts(ann, bob);
   const toAnn = bob.talk(`u:${visit.user("ann")}`);
   const stateAtBob = (/** @type {string} */ text) => toAnn.messages.value.find(({ body }) => body === text)?.state;

@@ -2,17 +2,17 @@
 
 import { t } from "../i18n/translation.js";
 import {
-  installHint,
   ring,
   setSound,
   setTextShown,
   showPushError,
   soundIsOn,
   subscribeToPush,
-  textIsShown,
   turnOnNotifications,
   unsubscribe,
 } from "../notifications/notifications.js";
+import { checkReachability, reachability, REMEDIES } from "../notifications/reachability.js";
+import { textIsShown } from "../notifications/tab-notification.js";
 import { el } from "../ui/element.js";
 import { refill } from "../ui/sheet-page.js";
 import { icon } from "../ui/icon.js";
@@ -26,21 +26,21 @@ import { switchRow } from "./settings-controls.js";
 export function openNotificationsPage(sheet) {
   const page = el("div", {});
   const show = () => {
-    const state = "Notification" in window ? Notification.permission : "denied";
+    const state = reachability.value;
+    const isAllowed = window.Notification?.permission === "granted";
     const texts = {
-      granted: t("On for this browser. Its settings turn them off."),
-      denied: t("This browser does not allow them. Change this in its settings for this page."),
-      default: t("Messages show up while Rookery is in the background."),
+      on: t("On for this browser. Its settings turn them off."),
+      "not-asked": t("Messages show up while Rookery is in the background."),
     };
     const allowed = switchRow(
       "bell",
       t("Notifications"),
-      installHint() || texts[state],
-      state === "granted",
+      state === "on" || state === "not-asked" ? texts[state] : REMEDIES[state],
+      isAllowed,
       () => void turnOnNotifications(sheet.chat).then(show, show),
     );
     const box = /** @type {HTMLInputElement} */ (allowed.querySelector("input"));
-    box.disabled = state !== "default";
+    box.disabled = state !== "not-asked";
     const text = switchRow(
       "eye",
       t("Show message text"),
@@ -56,11 +56,12 @@ export function openNotificationsPage(sheet) {
         void setSound(sheet.chat, on);
         if (on) void ring();
       }),
-      ...(state === "granted" ? [testButton(sheet.chat)] : []),
+      ...(isAllowed ? [testButton(sheet.chat)] : []),
       el("p", { class: "note padded", text: t("To mute a chat, open its menu.") }),
     );
   };
-  show();
+  checkReachability();
+  sheet.watch(reachability, show);
   sheet.showPage(t("Notifications"), page);
 }
 
@@ -90,7 +91,7 @@ async function sendTest(chat) {
     ended: refused,
     refused,
     unreachable: t("This server cannot reach the push service of your browser. Tell its operator."),
-    off: t("Here, notifications appear only while Rookery is open."),
+    off: REMEDIES["no-push"],
   };
   toast(texts[result]);
 }

@@ -36,6 +36,17 @@ export function pageRow(image, label, text, run) {
   );
 }
 
+/** Returns an entry with a second line of text. @param {string} image @param {string} label @param {string} text @param {() => void} run */
+export function explainedRow(image, label, text, run) {
+  return el(
+    "button",
+    { type: "button", class: "item", "data-for": label, onclick: run },
+    icon(image),
+    el("span", { class: "item-text wrap" }, el("b", { text: label }), el("small", { text })),
+    icon("forward"),
+  );
+}
+
 /** Returns an entry that logs out. @param {string} label @param {() => void} run */
 export function logoutRow(label, run) {
   return el(

@@ -5,10 +5,12 @@ import { encryption } from "../encryption/encryption.js";
 import { languageName } from "../i18n/language.js";
 import { language, t } from "../i18n/translation.js";
 import { soundIsOn } from "../notifications/notifications.js";
+import { reachability, REMEDIES } from "../notifications/reachability.js";
 import { avatar } from "../ui/avatar.js";
 import { shortTime } from "../ui/dates.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { install, installPrompt } from "../ui/installation.js";
 import { sheetBar } from "../ui/sheet.js";
 import { refill, showPage } from "../ui/sheet-page.js";
 import { setTheme, theme } from "../ui/theme.js";
@@ -20,7 +22,7 @@ import { logOut } from "./logout.js";
 import { openNotificationsPage } from "./notifications-page.js";
 import { openPrivacyPage } from "./privacy-page.js";
 import { openProfilePage } from "./profile-page.js";
-import { logoutRow, pageRow } from "./settings-controls.js";
+import { explainedRow, logoutRow, pageRow } from "./settings-controls.js";
 import { SignIn } from "./sign-in.js";
 import { openStoragePage } from "./storage-page.js";
 
@@ -37,6 +39,8 @@ export class SettingsSheet extends LiveElement {
     const user = chat.me.value?.user;
     if (user) this.watch(chat.person(user), () => this.#show());
     this.watch(chat.blocked, () => this.#show());
+    this.watch(reachability, () => this.#show());
+    this.watch(installPrompt, () => this.#show());
     if (this.detail.page === "profile") openProfilePage(this);
     if (this.detail.page === "notifications") openNotificationsPage(this);
     if (this.detail.page === "devices") openDevicesPage(this);
@@ -72,7 +76,7 @@ export class SettingsSheet extends LiveElement {
       el(
         "section",
         { class: "card" },
-        pageRow("bell", t("Notifications"), soundIsOn() ? "" : t("Sound is off"), () => openNotificationsPage(this)),
+        this.#notificationsRow(),
         pageRow(
           "lock",
           t("Privacy"),
@@ -85,6 +89,7 @@ export class SettingsSheet extends LiveElement {
         pageRow("key", t("Account"), "", () => openAccountPage(this)),
         pageRow("bot", t("Bots"), "", () => emit(this, "open-sheet", { name: "bots" })),
         pageRow("globe", t("Language"), languageName(language), () => openLanguagePage(this)),
+        !!installPrompt.value && pageRow("save", t("Install Rookery"), "", () => void install().catch(toastError)),
       ),
       el("section", { class: "card" }, el("h3", { text: t("Appearance") }), this.#appearance()),
       el(
@@ -94,6 +99,14 @@ export class SettingsSheet extends LiveElement {
         logoutRow(t("Log out"), () => void logOut(this)),
       ),
     );
+  }
+
+  #notificationsRow() {
+    const state = reachability.value;
+    const open = () => openNotificationsPage(this);
+    if (state === "on") return pageRow("bell", t("Notifications"), soundIsOn() ? "" : t("Sound is off"), open);
+    const remedy = state === "not-asked" ? t("Off. Turn them on to hear of messages and calls.") : REMEDIES[state];
+    return explainedRow("bell", t("Notifications"), remedy, open);
   }
 
   /**

@@ -1,7 +1,8 @@
 // Saved settings: the choices in this browser that the backup brings to a new device.
 
 import { languageSetting, setLanguageSetting } from "../i18n/language.js";
-import { setSound, setTextShown, soundIsOn, textIsShown } from "../notifications/notifications.js";
+import { setSound, setTextShown, soundIsOn } from "../notifications/notifications.js";
+import { textIsShown } from "../notifications/tab-notification.js";
 import { emojiChoices, saveEmojiChoices } from "../ui/emoji-choices.js";
 import { setTheme, theme } from "../ui/theme.js";
 

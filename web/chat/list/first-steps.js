@@ -1,7 +1,6 @@
-// First steps of a new user: a photo, invitations and notifications. The card goes away when all are done.
+// First steps of a new user: a photo and invitations. The card goes away when both are done.
 
 import { t } from "../i18n/translation.js";
-import { turnOnNotifications } from "../notifications/notifications.js";
 import { inviteByLink } from "../people/invite-links.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -11,9 +10,12 @@ import { toastError } from "../ui/toast.js";
 /** @typedef {{ image: string, text: string, isDone: boolean, run: () => void }} Step */
 
 /** Name in the storage of the browser for the device on which the user has dismissed the card. */
-const DISMISSED = "first-steps-dismissed";
+const DISMISSED = "first-steps-closed";
+/** The same in version 0.5, whose card also offers notifications. */
+const DISMISSED_WITH_NOTIFICATIONS = "first-steps-dismissed";
 
-const permission = () => ("Notification" in window ? Notification.permission : "denied");
+/** @param {string} device */
+export const hasDismissedNotificationStep = (device) => localStorage.getItem(DISMISSED_WITH_NOTIFICATIONS) === device;
 
 export class FirstSteps extends LiveElement {
   #shown = "";
@@ -26,36 +28,24 @@ export class FirstSteps extends LiveElement {
     this.watch(chat.person(chat.me.value.user), show);
     this.watch(chat.conversations, show);
     this.watch(chat.link, show);
-    this.listen(window, "focus", show);
     this.listen(document, "first-steps-changed", show);
   }
 
   /** @param {Chat} chat @returns {Step[]} */
   #steps(chat) {
     const user = chat.me.value?.user ?? "";
-    const settings = (/** @type {string} */ page) => emit(this, "open-sheet", { name: "settings", page });
     return [
       {
         image: "camera",
         text: t("Choose a profile picture"),
         isDone: !!chat.person(user).value.avatar,
-        run: () => settings("profile"),
+        run: () => emit(this, "open-sheet", { name: "settings", page: "profile" }),
       },
       {
         image: "group",
         text: t("Invite friends"),
         isDone: chat.conversations.value.some(({ conv, request }) => conv !== `u:${user}` && !request),
         run: () => void inviteByLink(chat).catch(toastError),
-      },
-      {
-        image: "bell",
-        text: t("Get notified"),
-        isDone: permission() === "granted",
-        // The page explains why the browser does not ask.
-        run: () =>
-          permission() === "default"
-            ? void turnOnNotifications(chat).then(() => emit(this, "first-steps-changed"), toastError)
-            : settings("notifications"),
       },
     ];
   }
@@ -65,7 +55,8 @@ export class FirstSteps extends LiveElement {
     // A new device knows only later which steps are done.
     if (!this.#shown && chat.link.value.state !== "live") return;
     const device = chat.me.value?.device ?? "";
-    const steps = localStorage.getItem(DISMISSED) === device ? [] : this.#steps(chat);
+    const isDismissed = localStorage.getItem(DISMISSED) === device || hasDismissedNotificationStep(device);
+    const steps = isDismissed ? [] : this.#steps(chat);
     const shown = JSON.stringify(steps);
     if (shown === this.#shown) return;
     this.#shown = shown;

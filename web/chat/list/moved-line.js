@@ -10,5 +10,5 @@ export async function showMove(place) {
   if (!url) return;
   const address = el("a", { href: `${url}/chat/`, target: "_blank" }, bdi(new URL(url).host));
   const text = tNodes("This chat has moved to {address}. Sign in there, and approve the new device here.", { address });
-  place.append(el("p", { class: "moved-line", role: "status" }, ...text));
+  place.append(el("p", { class: "moved-line shown", role: "status" }, ...text));
 }

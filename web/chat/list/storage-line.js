@@ -1,19 +1,17 @@
-// A line above the conversations while the browser cannot store messages, is short of space, or may delete them.
-// Also asks the browser to keep them.
+// A line above the conversations while the browser cannot store messages, or is short of space.
+// Also asks the browser to keep the messages.
 
 import { t } from "../i18n/translation.js";
 import { isPublicAccount } from "../demo/demo.js";
 import { deviceFiles, freeSpace, hasSkippedFile } from "../media/file-space.js";
 import { el, emit, LiveElement } from "../ui/element.js";
-import { isInstalled, isIos } from "../ui/platform.js";
 import { toast } from "../ui/toast.js";
+import { askToKeep, isKept, keepingAdvice } from "./persistence.js";
 import { reloadAfterLostStorage } from "./storage-reload.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/internal.js" */
 
-/** Set when the user has read the advice to install the app. */
-const ADVISED = "install-advised";
 /** Interval in which the free space is checked, in milliseconds. */
 const CHECK_EVERY = 30_000;
 
@@ -29,10 +27,7 @@ const RISK = t("The browser may delete your chats to make room.");
 export class StorageLine extends LiveElement {
   /** Set before the element is connected. @type {Chat} */
   chat = /** @type {any} */ (undefined);
-  #advice = "";
   #isShort = false;
-  /** Whether the browser has agreed to keep the data on a full disk. */
-  #isKept = false;
 
   connectedCallback() {
     const { chat } = this;
@@ -43,8 +38,9 @@ export class StorageLine extends LiveElement {
       const { data } = /** @type {Client} */ (chat);
       if (chat.storage.value !== "ok" && (data.hasUnsaved || data.isUploading)) event.preventDefault();
     });
-    this.listen(window, "appinstalled", () => void this.#persist());
-    if (!isPublicAccount(chat.me.value?.user ?? "")) void this.#persist();
+    this.watch(isKept, () => this.#show());
+    this.listen(window, "appinstalled", () => void askToKeep());
+    if (!isPublicAccount(chat.me.value?.user ?? "")) void askToKeep();
     deviceFiles(chat).then(({ lacksSpace }) => this.#watchSpace(lacksSpace), console.warn);
   }
 
@@ -61,13 +57,9 @@ export class StorageLine extends LiveElement {
     this.repeat(CHECK_EVERY, () => void check());
   }
 
-  /** @param {boolean} [isAsked] Whether the user has asked for it. */
-  async #persist(isAsked = false) {
-    // A browser that cannot answer promises nothing.
-    this.#isKept = !!(await navigator.storage?.persist?.().catch(() => false));
-    this.#advice = localStorage.getItem(ADVISED) ? "" : adviceFor(this.#isKept);
-    if (isAsked) toast(this.#isKept ? t("This browser keeps your chats.") : adviceFor(false) || RISK);
-    this.#show();
+  async #protect() {
+    await askToKeep();
+    toast(isKept.value ? t("This browser keeps your chats.") : keepingAdvice() || RISK);
   }
 
   /** @param {string} page */
@@ -77,14 +69,13 @@ export class StorageLine extends LiveElement {
 
   #shortageText() {
     const text = t("This device is short of space, and cannot keep all files.");
-    return this.#isKept ? text : `${text} ${RISK}`;
+    return isKept.value ? text : `${text} ${RISK}`;
   }
 
   #show() {
     const failure = FAILURES[this.chat.storage.value];
-    const text = failure ?? (this.#isShort ? this.#shortageText() : this.#advice);
+    const text = failure ?? (this.#isShort ? this.#shortageText() : "");
     this.classList.toggle("shown", !!text);
-    this.classList.toggle("advice", !failure && !this.#isShort);
     this.replaceChildren(...(text ? [el("span", { text })] : []));
     const button = (/** @type {string} */ label, /** @type {() => unknown} */ onclick) =>
       el("button", { type: "button", text: label, onclick });
@@ -94,32 +85,11 @@ export class StorageLine extends LiveElement {
     else if (needsSpace) {
       const offers = [
         button(t("Free up space"), () => this.#openSettings("storage")),
-        !this.#isKept && button(t("Protect chats"), () => this.#persist(true)),
+        !isKept.value && button(t("Protect chats"), () => this.#protect()),
         button(t("Backup"), () => this.#openSettings("backup")),
       ];
       this.append(el("div", { class: "offers" }, ...offers));
-    } else if (text && !failure) this.append(button(t("Got it"), () => this.#dismissAdvice()));
-  }
-
-  #dismissAdvice() {
-    this.#advice = "";
-    this.#show();
-    localStorage.setItem(ADVISED, "yes");
+    }
   }
 }
 customElements.define("storage-line", StorageLine);
-
-/** Returns the way to keep the messages in this browser. Empty if there is nothing to do. @param {boolean} isKept */
-function adviceFor(isKept) {
-  if (isInstalled()) return "";
-  // All browsers on iOS delete the data of unused pages.
-  if (isIos()) {
-    return t(
-      "This browser may delete your chats after a week without a visit. Install Rookery: tap Share, then Add to Home Screen.",
-    );
-  }
-  if (isKept) return "";
-  return /Firefox/.test(navigator.userAgent)
-    ? t("This browser may delete your chats. To keep them, allow persistent storage for this page.")
-    : t("This browser may delete your chats. To keep them, install Rookery from the browser’s menu.");
-}

@@ -45,13 +45,15 @@ export class TalkList extends LiveElement {
   #more = el("div", { class: "more" });
   /** People of the directory, below an empty list. @type {HTMLElement | undefined} */
   #suggested;
-  /** Place below the conversations, and on a phone above them. */
+  /** Place of a prompt: below the conversations, and on a phone above them. */
   offer = el("div", { class: "offer" });
+  /** Place of the line that says that this device cannot be notified. */
+  statusLine = el("div", { class: "status-line" });
   #skeleton = skeleton("items", 8);
   /** Whether the list has been up to date once. Until then, an empty one may still get chats. */
   #isLoaded = false;
   /** The modules of these two load after the list. */
-  #steps = document.createElement("first-steps");
+  steps = document.createElement("first-steps");
   #stories = document.createElement("story-strip");
 
   connectedCallback() {
@@ -84,7 +86,15 @@ export class TalkList extends LiveElement {
     this.replaceChildren(
       header,
       el("search", {}, el("label", { class: "search-field" }, icon("search"), this.#search), this.#unread.element),
-      el("nav", { "aria-label": t("Conversations") }, this.#stories, this.#list, this.#more, this.#steps),
+      el(
+        "nav",
+        { "aria-label": t("Conversations") },
+        this.statusLine,
+        this.#stories,
+        this.#list,
+        this.#more,
+        this.steps,
+      ),
       this.offer,
     );
     this.#list.addEventListener("click", (event) => {

@@ -7,6 +7,7 @@ import { isUnreadable } from "../messages/message-text.js";
 
 /** @import { Message } from "../../client/rookery.js" */
 /** @import { NameOf } from "../messages/message-text.js" */
+/** Unread message with its number in the conversation. @typedef {{ seq: number, message: Message }} Unread */
 
 /** Key of the setting that hides the text, in the table `self` of the account. Service workers cannot read `localStorage`. */
 export const TEXT_HIDDEN = "notification-text-hidden";
@@ -17,6 +18,9 @@ export const LANGUAGE_SETTING = "language";
 /** Key of the copy of the sound setting, in the same table. */
 export const SOUND_OFF = "sound-off";
 
+/** Table with the small pictures of the chats, each as a pair of conversation and picture. No tab holds it in memory. */
+export const PICTURES = "pictures";
+
 /** Text of a notification that tells nothing of the content. @param {number} unread */
 export const countText = (unread) =>
   t("{count, plural, =1 {New message} other {{count, number, ::group-off} new messages}}", {
@@ -24,12 +28,21 @@ export const countText = (unread) =>
   });
 
 /**
- * Returns the text, in a group with the name of its author. Undefined if the message has none to show.
+ * Returns the lines of a notification. Empty if the newest message has no text to show: older ones would pass for it.
  *
- * @param {Message} message @param {NameOf} nameOf @param {string} me
+ * @param {readonly Unread[]} unread Oldest first. @param {NameOf} nameOf @param {string} me
+ * @returns {import("./tray-rules.js").Line[]}
  */
-export function notificationText(message, nameOf, me) {
-  if (message.erased || isUnreadable(message)) return undefined;
+export function linesOf(unread, nameOf, me) {
+  const isReadable = (/** @type {Unread} */ { message }) => !message.erased && !isUnreadable(message);
+  if (!unread.slice(-1).every(isReadable)) return [];
+  return unread
+    .filter(isReadable)
+    .map(({ seq, message }) => ({ mid: message.mid, seq, text: textOf(message, nameOf, me) }));
+}
+
+/** Returns the text, in a group with the name of its author. @param {Message} message @param {NameOf} nameOf @param {string} me */
+function textOf(message, nameOf, me) {
   // A notification can stay longer than its message.
   const content = message.expiresAt ? t("Disappearing message") : signEmoji(message) + preview(message, nameOf, me);
   const text = isUnencrypted(message) ? t("(not encrypted) {text}", { text: content }) : content;

@@ -2,31 +2,24 @@
 
 import { withLock } from "../../client/internal.js";
 import { languageSetting } from "../i18n/language.js";
-import { t } from "../i18n/translation.js";
-import { emit } from "../ui/element.js";
 import { callOf } from "../messages/kinds/call.js";
-import { reportMutes } from "./mutes.js";
-import { closeInTray, ICONS, showBadge, showInTray } from "./tray.js";
-import {
-  countText,
-  isSoundless,
-  LANGUAGE_SETTING,
-  notificationText,
-  SOUND_OFF,
-  TEXT_HIDDEN,
-} from "./notification-text.js";
-import { isInFront, isInstalled, isIos } from "../ui/platform.js";
+import { isAttended } from "../ui/attention.js";
+import { isRequest } from "../ui/names.js";
 import { playMelody, unlockSpeakerByTaps } from "../ui/speaker.js";
 import { toast, toastError } from "../ui/toast.js";
-import { fullName, fullTitle, isRequest } from "../ui/names.js";
+import { reportMutes } from "./mutes.js";
+import { isSoundless, LANGUAGE_SETTING, SOUND_OFF, TEXT_HIDDEN } from "./notification-text.js";
+import { copyPictures } from "./pictures.js";
+import { checkReachability, pushFaultOf, reachability, recordSubscription, REMEDIES } from "./reachability.js";
+import { showNotification, tidyTray } from "./tab-notification.js";
+import { closeInTray, READ_TAG, showBadge } from "./tray.js";
+import { serveWorker } from "./worker-requests.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/internal.js").Client} Client */
-/** @typedef {import("../../client/rookery.js").Message} Message */
 
-/** Settings of this browser, `off` or missing. */
+/** Setting of this browser, `off` or missing. */
 const SOUND = "sound";
-const ASKED = "notifications-offered";
 /** Device and server key of the browser's push subscription. */
 const SUBSCRIBED = "push-subscription";
 /** Length of the sound for a message, in milliseconds. */
@@ -51,19 +44,17 @@ export function setSound(chat, on) {
   return copySettings(/** @type {Client} */ (chat));
 }
 
-/** Whether notifications of this account show the text of messages in this browser. @param {Chat} chat */
-export function textIsShown(chat) {
-  return !(/** @type {Client} */ (chat).tables.self.get(TEXT_HIDDEN));
-}
-
 /** @param {Chat} chat @param {boolean} on */
-export function setTextShown(chat, on) {
-  return /** @type {Client} */ (chat).data.commit([{ table: "self", key: TEXT_HIDDEN, row: on ? undefined : true }]);
+export async function setTextShown(chat, on) {
+  const client = /** @type {Client} */ (chat);
+  await client.data.commit([{ table: "self", key: TEXT_HIDDEN, row: on ? undefined : true }]);
+  await tidyTray(client, false);
 }
 
 /** @param {Chat} chat */
 export function startNotifications(chat) {
-  const isFocused = focusOf(chat);
+  const client = /** @type {Client} */ (chat);
+  const isAnyAttended = attentionOf(chat);
   unlockSpeakerByTaps();
   let lastSound = { at: -Infinity, isHeard: Promise.resolve(false) };
   chat.on("message", async (message, talk) => {
@@ -79,30 +70,26 @@ export function startNotifications(chat) {
     if (isSoundWanted && performance.now() - lastSound.at > RING_MS)
       lastSound = { at: performance.now(), isHeard: ring() };
     const isSilent = !isSoundWanted || lastSound.isHeard;
-    if (!(await isFocused())) await showNotification(chat, message, await isSilent);
+    if (!(await isAnyAttended())) await showNotification(client, message, await isSilent);
   });
   chat.unread.subscribe(showUnread);
-  reportMutes(/** @type {Client} */ (chat));
-  let before = "";
-  chat.conversations.subscribe((conversations) => {
-    const read = conversations.filter(({ unread }) => !unread).map(({ conv }) => `${conv}`);
-    const all = [...read].sort().join();
-    if (all !== before) void closeNotifications(({ tag }) => read.includes(tag));
-    before = all;
+  reportMutes(client);
+  keepTrayCurrent(client);
+  serveWorker(client);
+  const checkPictures = copyPictures(client);
+  reachability.subscribe(checkPictures);
+  navigator.serviceWorker?.addEventListener("message", ({ data }) => data?.subscribe && subscribed());
+  // The user may have changed the permission in the settings of the system.
+  document.addEventListener("visibilitychange", () => {
+    if (!document.hidden && reachability.value !== "on") subscribed();
+    checkReachability();
   });
-  /** @type {Client} */ (chat).on("erased", (mid) => void closeNotifications(({ data }) => data?.mid === mid));
-  /** @type {Client} */ (chat).on("deleted", (mids) => void closeNotifications(({ data }) => mids.includes(data?.mid)));
-  navigator.serviceWorker?.addEventListener("message", ({ data }) => {
-    if (data?.open) emit(document.body, "open-talk", { conv: data.open });
-    if (data?.subscribe) subscribed();
-  });
-  document.addEventListener("visibilitychange", () => offerNotifications(chat));
   const subscribed = () => void subscribeToPush(chat).catch((error) => console.warn("no push subscription:", error));
   chat.link.subscribe(({ state }) => {
     if (state === "live") {
       subscribed();
       // A call that still rings does so in the tab.
-      void closeNotifications(({ tag, data }) => tag === "read" || data?.rangAt !== undefined);
+      void closeNotifications(({ tag, data }) => tag === READ_TAG || data?.rangAt !== undefined);
     }
     if (state === "signed-out") {
       void closeNotifications(() => true);
@@ -122,6 +109,19 @@ export function startNotifications(chat) {
   );
 }
 
+/** Removes messages from the notifications when they are read, here or on another device, or deleted. @param {Client} chat */
+function keepTrayCurrent(chat) {
+  /** Unread messages of each conversation. @type {Map<string, number>} */
+  let before = new Map();
+  chat.conversations.subscribe((conversations) => {
+    const hasFewer = conversations.some(({ conv, unread }) => unread < (before.get(conv) ?? Infinity));
+    before = new Map(conversations.map(({ conv, unread }) => [conv, unread]));
+    if (hasFewer) void tidyTray(chat, true);
+  });
+  chat.on("erased", () => void tidyTray(chat, false));
+  chat.on("deleted", () => void tidyTray(chat, false));
+}
+
 /** Copies the settings of this browser to the database, where the service worker can read them. @param {Client} chat */
 async function copySettings({ data, tables }) {
   const settings = { [LANGUAGE_SETTING]: languageSetting(), [SOUND_OFF]: soundIsOn() ? undefined : true };
@@ -137,16 +137,10 @@ export async function turnOnNotifications(chat) {
 
 /** @param {unknown} error */
 export function showPushError(error) {
-  if (error instanceof DOMException)
-    toast(t("This browser cannot notify you while Rookery is closed. Check its settings."));
-  else if (Object(error).code === "bad_request")
-    toast(t("This server does not permit the push service of your browser. Tell its operator."));
+  const fault = pushFaultOf(error);
+  if (fault) toast(REMEDIES[fault]);
   else toastError(error);
 }
-
-/** Returns the advice for a tab on an iPhone or iPad, where only installed apps have notifications. */
-export const installHint = () =>
-  isIos() && !isInstalled() ? t("To get notifications, install Rookery: tap Share, then Add to Home Screen.") : "";
 
 /** Ends the push subscription of this browser. */
 export async function unsubscribe() {
@@ -161,8 +155,16 @@ export async function unsubscribe() {
  * @param {Chat} chat
  */
 export async function subscribeToPush(chat) {
-  // Without the lock, one attempt could end the new subscription of another.
-  return navigator.locks && withLock(SUBSCRIBED, () => subscribe(chat));
+  checkReachability();
+  if (!navigator.locks || !navigator.serviceWorker) return void recordSubscription("no-push");
+  try {
+    // Without the lock, one attempt could end the new subscription of another.
+    return await withLock(SUBSCRIBED, () => subscribe(chat));
+  } catch (error) {
+    const fault = pushFaultOf(error);
+    if (fault) recordSubscription(fault);
+    throw error;
+  }
 }
 
 /** @param {Chat} chat */
@@ -170,8 +172,9 @@ async function subscribe(chat) {
   const device = chat.me.value?.device;
   if (!device || !("Notification" in window) || Notification.permission !== "granted") return;
   const { pushManager, active } = (await navigator.serviceWorker?.getRegistration()) ?? {};
-  const { key } = pushManager && active ? await chat.ask("device.push", {}) : {};
-  if (!pushManager || !key) return;
+  if (!active) return;
+  const { key } = pushManager ? await chat.ask("device.push", {}) : {};
+  if (!pushManager || !key) return void recordSubscription("no-push");
   await copySettings(/** @type {Client} */ (chat));
   // A subscription belongs to one account: the browser can have another one now.
   const owner = `${device} ${key}`;
@@ -180,25 +183,26 @@ async function subscribe(chat) {
   localStorage.setItem(SUBSCRIBED, owner);
   const text = JSON.stringify(subscription);
   await chat.ask("device.push", { subscription: text });
+  recordSubscription(undefined);
   return text;
 }
 
 /**
- * Returns a function that tells whether the user has one of their tabs in front. The tab that hears of a message can be
+ * Returns a function that tells whether the user attends to one of their tabs. The tab that hears of a message can be
  * another one.
  *
  * @param {Chat} chat
  */
-function focusOf(chat) {
+function attentionOf(chat) {
   const tabs = new BroadcastChannel("focus");
-  const isHere = (/** @type {string | undefined} */ user) => isInFront() && chat.me.value?.user === user;
+  const isHere = (/** @type {string | undefined} */ user) => isAttended() && chat.me.value?.user === user;
   let hear = () => {};
   tabs.addEventListener("message", ({ data: { ask, here } }) => {
     if (here) hear();
     else if (isHere(ask)) tabs.postMessage({ here: true });
   });
   return () =>
-    new Promise((/** @type {(isFocused: boolean) => void} */ resolve) => {
+    new Promise((/** @type {(isAttended: boolean) => void} */ resolve) => {
       const user = chat.me.value?.user;
       if (isHere(user)) return resolve(true);
       hear = () => resolve(true);
@@ -215,37 +219,7 @@ function showUnread(unread) {
 }
 
 /**
- * @param {Chat} chat
- * @param {Message} message
- * @param {boolean} silent
- */
-async function showNotification(chat, message, silent) {
-  if (!("Notification" in window) || Notification.permission !== "granted") return;
-  const { conv, from, mid } = message;
-  const conversation = chat.conversations.value.find((each) => each.conv === conv);
-  const nameOf = (/** @type {string} */ user) => fullName(chat, user);
-  // The author may have deleted the message since its arrival.
-  if (mid && (await /** @type {Client} */ (chat).messages.find(conv, mid))?.erased) return;
-  const text = textIsShown(chat) ? notificationText(message, nameOf, chat.me.value?.user ?? "") : undefined;
-  const title = conversation ? fullTitle(chat, conv) : nameOf(from);
-  const options = {
-    body: isRequest(chat, conv) ? t("Message request") : (text ?? countText(conversation?.unread ?? 1)),
-    tag: conv,
-    silent,
-    data: { conv, mid },
-  };
-  const registration = await navigator.serviceWorker?.getRegistration();
-  if (registration?.active) return showInTray(registration, title, options);
-  const notification = new Notification(title, { ...ICONS, ...options });
-  notification.addEventListener("click", () => {
-    window.focus();
-    notification.close();
-    emit(document.body, "open-talk", { conv });
-  });
-}
-
-/**
- * Removes notifications, for example those of conversations that were read here or on another device.
+ * Removes whole notifications.
  *
  * @param {(notification: Notification) => boolean} isOutdated
  */
@@ -255,16 +229,3 @@ async function closeNotifications(isOutdated) {
 
 /** Plays the sound of a message. Resolves with whether the browser allows it. */
 export const ring = () => playMelody(MESSAGE_MELODY);
-
-/** Offers notifications once, when the user comes back to this tab. @param {Chat} chat */
-function offerNotifications(chat) {
-  const hint = installHint();
-  if (document.hidden || (!hint && window.Notification?.permission !== "default")) return;
-  if (localStorage.getItem(ASKED) || document.querySelector("sign-in")) return;
-  localStorage.setItem(ASKED, "yes");
-  if (hint) return void toast(hint);
-  toast(t("Show a notification for new messages?"), {
-    label: t("Turn on"),
-    run: () => void turnOnNotifications(chat),
-  });
-}

@@ -1,4 +1,4 @@
-// Push notification: the service worker's notification for a message or a call that arrived while no tab was open. The push
+// Push notification: the service worker's notification for a message or a call that no tab has taken in time. The push
 // service knows no text and no names: they come from the node, or else from this device.
 
 import { isQuiet, isSilent, project, totalUnread, unreadOf } from "../../client/internal.js";
@@ -13,23 +13,29 @@ import {
   countText,
   isSoundless,
   LANGUAGE_SETTING,
-  notificationText,
+  linesOf,
+  PICTURES,
   SOUND_OFF,
   TEXT_HIDDEN,
 } from "./notification-text.js";
-import { callTag, closeInTray, showBadge, showInTray } from "./tray.js";
+import { storePushedRing } from "./pushed-rings.js";
+import { callActions, callTag, listTray, messageActions, READ_TAG, reviseTray, showBadge, showInTray } from "./tray.js";
+import { bodyOf, LINES_MAX } from "./tray-rules.js";
 import { cleanName, Namesakes, peopleIn, withUserName } from "../ui/namesakes.js";
 
-/** @import { Conv, Message } from "../../client/rookery.js" */
+/** @import { Conv } from "../../client/rookery.js" */
 /** @import { Cut, Nodes, Row, SessionRow, Summary } from "../../client/internal.js" */
 /** @import { InTime } from "./deadline.js" */
+/** @import { Line } from "./tray-rules.js" */
 
 /**
  * Time for all that a notification needs, in milliseconds. It appears within 7 seconds. Safari ends the worker 12 seconds
  * after a push, and ends the subscription after three pushes without a notification.
  */
 const LOAD_WITHIN = 6_500;
-/** Sizes of the pages in which the newest message and its invitation are looked for. */
+/** Time for a read of the database while a tab is open. A stopped tab can block the database for good. */
+const READ_WITHIN = 2_000;
+/** Sizes of the pages in which the newest messages and their invitation are looked for. */
 const PAGES = [20, 200, 200, 200, 200, 200];
 /** Number of the author's silent messages about a message that are read. One of them can be an edit. */
 const NOTES = 10;
@@ -40,93 +46,117 @@ const RING_SHOWN = 25_000;
 
 /** Content of a push. A test has only `user` and `kind`. @typedef {{ user: string, conv: Conv, unread: number, kind?: string, since_ms?: number }} Push */
 
+/** Access to the messages of the nodes, and to the keys of this device. @typedef {{ nodes: Nodes, session: SessionRow, inReadTime: InTime }} Source */
+
+/**
+ * Rows of this device that a push needs.
+ *
+ * @typedef {{ talks: Map<string, Summary>, people: Map<string, any>, session?: SessionRow, position?: { n: number },
+ *   language?: string, isSilenced?: boolean, isHidden?: boolean, isRequest?: boolean, picture?: { small: string } }} Stored
+ */
+
+/** Stands for a database that cannot be read. @type {Stored} */
+const NOTHING_STORED = { talks: new Map(), people: new Map() };
+
 /**
  * Shows a notification and leaves it visible: browsers end a subscription whose pushes show nothing.
  *
- * @param {ServiceWorkerRegistration} registration @param {Push} push
+ * @param {ServiceWorkerRegistration} registration @param {Push} push @param {boolean} hasTab Whether a tab is open.
  */
-export const showPush = (registration, push) =>
+export const showPush = (registration, push, hasTab) =>
   withDeadline(LOAD_WITHIN, async (inTime) => {
-    const settings = readRows(push.user, [
-      ["self", LANGUAGE_SETTING],
-      ["self", SOUND_OFF],
-    ]);
-    const [language, silent = false] = (await inTime(settings)) ?? [];
-    const hasLanguage = inTime(useLanguage(chooseLanguage(language)));
-    if (push.kind !== "test") return showMessages(registration, push, { isSilenced: silent, hasLanguage }, inTime);
-    await hasLanguage;
-    await showInTray(registration, "Rookery", { body: t("Notifications work on this device."), tag: "test", silent });
+    /** @template T @param {Promise<T>} read @returns {Promise<T | undefined>} */
+    const inReadTime = (read) => inTime(hasTab ? withDeadline(READ_WITHIN, (soon) => soon(read)) : read);
+    const stored = (await inReadTime(readDevice(push))) ?? NOTHING_STORED;
+    // The catalogue can come from a node.
+    await inTime(useLanguage(chooseLanguage(stored.language)));
+    if (push.kind !== "test") return showMessages(registration, push, stored, inTime, inReadTime);
+    const body = t("Notifications work on this device.");
+    await showInTray(registration, "Rookery", { body, tag: "test", silent: !!stored.isSilenced });
   });
 
 /**
- * @param {ServiceWorkerRegistration} registration @param {Push} push
- * @param {{ isSilenced: boolean, hasLanguage: Promise<unknown> }} settings @param {InTime} inTime
+ * @param {ServiceWorkerRegistration} registration @param {Push} push @param {Stored} stored
+ * @param {InTime} inTime @param {InTime} inReadTime
  */
-async function showMessages(registration, push, { isSilenced, hasLanguage }, inTime) {
+async function showMessages(registration, push, stored, inTime, inReadTime) {
   const { user, conv, unread, kind, since_ms: since = 0 } = push;
+  const { session, talks, people } = stored;
   const isCall = kind === "signal";
   const name = conv.slice(2);
-  const [session, position, isHidden, request] =
-    (await inTime(
-      readRows(user, [
-        ["self", "session"],
-        ["self", "position"],
-        ["self", TEXT_HIDDEN],
-        ["requests", conv],
-      ]),
-    )) ?? [];
-  const { talks = new Map(), people = new Map() } = (await inTime(readList(user))) ?? {};
-  // The catalogue can come from a node, so the rows of this device do not wait for it.
-  await hasLanguage;
   const [talk, person] = [talks.get(conv), people.get(conv[0] === "g" ? conv : name)];
   const nameOf = namesIn(user, talks, people);
   // Another device may have accepted a stored request.
-  const mayBeRequest = !!session && conv[0] === "u" && (!!request || !talk?.at);
-  const nodes = session && (mayBeRequest || !isCall) && (await inTime(reachNodes(session)));
-  const isRequest = mayBeRequest && (nodes && (await inTime(isStranger(nodes, session, name)))) !== false;
+  const mayBeRequest = !!session && conv[0] === "u" && (!!stored.isRequest || !talk?.at);
+  const nodes = session && (mayBeRequest || !isCall) ? await inTime(reachNodes(session)) : undefined;
+  const isConfirmed = mayBeRequest && nodes && (await inTime(isStranger(nodes, session, name)));
+  // Without an answer, as with an expired token, an unknown sender gets no sound either.
+  const isUnknown = mayBeRequest && isConfirmed !== false;
+  const isRequest = isUnknown && !!(isConfirmed || stored.isRequest);
   // The caller does not wait long, so a call does not load the conversation.
-  const isLoaded = nodes && !isCall;
-  const newest = (isLoaded ? await inTime(newestConversations(nodes, session)) : undefined) ?? [];
+  const source = session && nodes && !isCall ? { session, nodes, inReadTime } : undefined;
+  const newest = (source && (await inTime(newestConversations(source)))) ?? [];
   const present = newest.find((each) => each.conv === conv);
-  const updateBadge = async () =>
-    isCall || showBadge(await countUnread(registration, talks, [{ conv, unread }, ...newest]));
-  const closeOutdated = () =>
-    closeInTray(registration, ({ tag, data }) =>
-      // The message about a missed call follows its ring.
-      tag === callTag(data?.conv)
-        ? (data.conv === conv && !isCall && data.rangAt <= since) || data.shownAt + RING_LIFE < Date.now()
-        : newest.some((each) => each.conv === tag && !each.unread),
-    );
+  const tidy = async () => {
+    await removeOutdated(registration, push, newest);
+    if (!isCall) await showBadge(await countUnread(registration, talks, [{ conv, unread }, ...newest]));
+  };
   if (present?.unread === 0) {
     // The push has waited while this device was offline. All such pushes share one notification.
-    await showInTray(registration, "Rookery", {
-      body: t("Messages were read on another device, or deleted."),
-      tag: "read",
-      silent: true,
-    });
-    return Promise.all([closeOutdated(), updateBadge()]);
+    const body = t("Messages were read on another device, or deleted.");
+    await showInTray(registration, "Rookery", { body, tag: READ_TAG, silent: true });
+    return tidy();
   }
   // Nodes below level 3 know no mutes. Another device may also have ended this one, so the text is shown.
   const isMuted = (!isCall || conv[0] === "g") && isQuiet(settingsOf(talk));
-  const known = { n: position?.n ?? 0, readUpTo: present?.read_up_to ?? talk?.readUpTo ?? 0 };
-  const hasText = isLoaded && !isHidden && !isRequest;
-  const message = hasText ? await inTime(newestUnread(nodes, session, conv, known)) : undefined;
-  const isHushed = isLoaded && isSoundless(present?.last) && (await inTime(areSoundless(nodes, session, conv, since)));
-  const text = isCall
-    ? t("Incoming call")
-    : ((message && notificationText(message, nameOf, user)) ?? countText(unread));
+  const known = { n: stored.position?.n ?? 0, readUpTo: present?.read_up_to ?? talk?.readUpTo ?? 0 };
+  const isOpen = !stored.isHidden && !isUnknown;
+  const messages = (source && isOpen && (await inTime(newestUnread(source, conv, known)))) || [];
+  const lines = linesOf(messages, nameOf, user);
+  const isHushed = source && isSoundless(present?.last) && (await inTime(areSoundless(source, conv, since)));
+  const sender = conv[0] === "g" ? messages.at(-1)?.message.from : undefined;
+  const picture = stored.picture ?? (sender && (await inReadTime(readRows(user, [[PICTURES, `u:${sender}`]])))?.[0]);
   const title = present?.title ?? present?.name ?? talk?.title ?? person?.name ?? name;
-  await showInTray(registration, conv[0] === "g" ? title : (isRequest ? withUserName : nameOf)(name, title), {
-    body: isRequest ? t("Message request") : text,
-    requireInteraction: isCall && !isRequest,
+  const rings = isCall && !isUnknown;
+  await showInTray(registration, conv[0] === "g" ? title : (isUnknown ? withUserName : nameOf)(name, title), {
+    body: isRequest ? t("Message request") : isCall ? t("Incoming call") : bodyOf(lines) || countText(unread),
+    icon: isOpen ? picture?.small : undefined,
+    actions: rings ? callActions() : present && !isUnknown ? messageActions() : [],
+    requireInteraction: rings,
     tag: isCall && !isRequest ? callTag(conv) : conv,
-    data: { conv, mid: message?.mid, ...(isCall ? { rangAt: since } : { unread: present?.unread ?? unread }) },
-    silent: isSilenced || isMuted || isRequest || !!isHushed,
+    data: {
+      user,
+      conv,
+      isPush: true,
+      ...(isCall ? { rangAt: since } : { lines, seq: present?.received, unread: present?.unread ?? unread }),
+    },
+    silent: !!stored.isSilenced || isMuted || isUnknown || !!isHushed,
   });
+  if (isCall && !isRequest) await inReadTime(storePushedRing(databaseOf(user), conv, since || Date.now()));
   // The event must not wait for this timer: Chrome would hold back the next push.
   if (isCall) setTimeout(() => void endRing(registration, conv, since).catch(console.warn), RING_SHOWN);
-  await Promise.all([closeOutdated(), updateBadge()]);
+  await tidy();
 }
+
+/**
+ * Removes the rings that are over, and the messages that were read on another device.
+ *
+ * @param {ServiceWorkerRegistration} registration @param {Push} push
+ * @param {{ conv: string, unread: number, read_up_to: number }[]} newest Present state of some conversations.
+ */
+const removeOutdated = (registration, { user, conv, kind, since_ms: since = 0 }, newest) =>
+  reviseTray(registration, ({ tag, data }) => {
+    // The message about a missed call follows its ring.
+    if (tag === callTag(data?.conv))
+      return !(
+        (data.conv === conv && kind !== "signal" && data.rangAt <= since) ||
+        data.shownAt + RING_LIFE < Date.now()
+      );
+    const present = (data?.user ?? user) === user && newest.find((each) => each.conv === tag);
+    if (!present) return true;
+    if (!present.unread || !data.lines?.length) return present.unread > 0;
+    return data.lines.filter((/** @type {Line} */ { seq }) => seq > present.read_up_to);
+  });
 
 /** @param {Summary} [talk] */
 const settingsOf = (talk) => {
@@ -142,7 +172,7 @@ const settingsOf = (talk) => {
  */
 async function countUnread(registration, talks, fresh) {
   const counts = new Map([...talks].map(([conv, talk]) => [conv, talk.at ? unreadOf(talk) : 0]));
-  for (const { data } of await registration.getNotifications())
+  for (const { data } of await listTray(registration))
     if (data?.unread) counts.set(data.conv, Math.max(data.unread, counts.get(data.conv) ?? 0));
   for (const { conv, unread } of fresh) counts.set(conv, unread);
   return totalUnread([...counts].map(([conv, unread]) => ({ unread, ...settingsOf(talks.get(conv)) })));
@@ -154,9 +184,9 @@ async function countUnread(registration, talks, fresh) {
  * @param {ServiceWorkerRegistration} registration @param {Conv} conv @param {number} rangAt
  */
 async function endRing(registration, conv, rangAt) {
-  for (const { title, tag, data } of await registration.getNotifications({ tag: callTag(conv) }))
-    if (data.rangAt === rangAt)
-      await showInTray(registration, title, { body: t("Recent call"), tag, data, silent: true });
+  for (const { title, tag, icon, data } of await listTray(registration))
+    if (tag === callTag(conv) && data.rangAt === rangAt)
+      await showInTray(registration, title, { body: t("Recent call"), tag, icon, data, silent: true });
 }
 
 /** Name of the library's database. @param {string} user */
@@ -179,14 +209,14 @@ async function isDeleted(user, { conv, mid = "", n = 0, at }) {
   return !!single || cuts.some((/** @type {Cut} */ cut) => n <= cut.n && at <= cut.at);
 }
 
-/** @param {Nodes} nodes @param {SessionRow} session */
-async function newestConversations(nodes, { token }) {
+/** @param {Source} source */
+async function newestConversations({ nodes, session: { token } }) {
   const { conversations } = await nodes.call("GET /v1/conversations", { limit: 20 }, token);
   return conversations;
 }
 
-/** Whether no message of a push wants a sound. @param {Nodes} nodes @param {SessionRow} session @param {Conv} conv @param {number} since */
-async function areSoundless(nodes, { user, token }, conv, since) {
+/** Whether no message of a push wants a sound. @param {Source} source @param {Conv} conv @param {number} since */
+async function areSoundless({ nodes, session: { user, token } }, conv, since) {
   const page = await nodes.call("GET /v1/conversations/{conv}/messages", { conv, limit: PAGES[0] }, token);
   const rows = /** @type {Row[]} */ (page.messages);
   const isWhole = !page.more || rows.some(({ at }) => at < since);
@@ -200,6 +230,24 @@ async function isStranger(nodes, { token }, sender) {
     if (error.code !== "not_found") throw error;
   });
   return !!answer?.users.length;
+}
+
+/** @param {Push} push @returns {Promise<Stored>} */
+async function readDevice({ user, conv = "u:" }) {
+  const rows = readRows(user, [
+    ["self", "session"],
+    ["self", "position"],
+    ["self", LANGUAGE_SETTING],
+    ["self", SOUND_OFF],
+    ["self", TEXT_HIDDEN],
+    ["requests", conv],
+    [PICTURES, conv],
+  ]);
+  const [[session, position, language, isSilenced, isHidden, isRequest, picture], list] = await Promise.all([
+    rows,
+    readList(user),
+  ]);
+  return { ...list, session, position, language, isSilenced, isHidden, isRequest, picture };
 }
 
 /** Reads the stored conversations and profiles. @param {string} user */
@@ -219,15 +267,19 @@ function namesIn(me, talks, people) {
 }
 
 /**
- * Returns the newest unread message of a conversation, decrypted if possible.
+ * Returns the newest unread messages of a conversation, oldest first. Empty unless the newest one can be decrypted.
  *
- * @param {Nodes} nodes @param {SessionRow} session @param {Conv} conv
+ * @param {Source} source @param {Conv} conv
  * @param {{ n: number, readUpTo: number }} known `n`: position in the log up to which a tab has opened all messages.
- * @returns {Promise<Message | undefined>}
+ * @returns {Promise<import("./notification-text.js").Unread[]>}
  */
-async function newestUnread(nodes, session, conv, { n, readUpTo }) {
+async function newestUnread({ nodes, session, inReadTime }, conv, { n, readUpTo }) {
   const { user, token } = session;
-  const preview = new Preview(session, nodes, (prefixes) => readSnapshot(`${databaseOf(user)} seal`, prefixes));
+  const preview = new Preview(session, nodes, async (prefixes) => {
+    const copy = await inReadTime(readSnapshot(`${databaseOf(user)} seal`, prefixes));
+    if (!copy) throw new Error("the keys cannot be read");
+    return copy;
+  });
   const context = { me: user, delivered: 0, read: 0, starred: [] };
   const blocked = conv[0] === "g" ? (await nodes.call("GET /v1/blocked", {}, token)).users : [];
   const isUnread = (/** @type {Row} */ row) =>
@@ -243,15 +295,22 @@ async function newestUnread(nodes, session, conv, { n, readUpTo }) {
   for (const limit of PAGES) {
     const page = await nodes.call("GET /v1/conversations/{conv}/messages", { conv, limit, before }, token);
     rows.unshift(.../** @type {Row[]} */ (page.messages));
-    const newest = rows.findLast(isUnread);
-    if (newest) {
-      if (await isDeleted(user, newest)) return undefined;
-      const notes = rows.filter((row) => isSilent(row) && row.reply_to === newest.mid && row.from === newest.from);
-      const [row, ...opened] = await preview.open(conv, [newest, ...notes.slice(-NOTES)], rows);
-      if (!isUnreadable({ kind: row.kind ?? "", erased: false })) return project(row, opened, context);
+    const newest = rows.filter(isUnread).slice(-LINES_MAX);
+    if (newest.length) {
+      const deleted = await inReadTime(Promise.all(newest.map((row) => isDeleted(user, row))));
+      const wanted = newest.filter((_, index) => deleted?.[index] === false);
+      const notes = wanted.flatMap(({ mid, from }) =>
+        rows.filter((row) => isSilent(row) && row.reply_to === mid && row.from === from).slice(-NOTES),
+      );
+      const opened = await preview.open(conv, [...wanted, ...notes], rows);
+      const unread = wanted.map(({ seq, mid }, index) => {
+        const relations = opened.slice(wanted.length).filter((note) => note.reply_to === mid);
+        return { seq, message: project(opened[index], relations, context) };
+      });
+      if (!unread.slice(-1).some(({ message }) => isUnreadable(message))) return unread;
     }
     before = page.next;
     if (!page.more || (before ?? 0) <= n) break;
   }
-  return undefined;
+  return [];
 }

@@ -14,7 +14,8 @@ export async function renewSubscription({ pushManager }, tab) {
   if (tab) return tab.postMessage({ subscribe: true });
   const session = await storedSession();
   if (!session) return;
-  const connection = openConnection({ url: urlsOf(session), device: session.device, login: { token: session.token } });
+  const { device, token } = session;
+  const connection = openConnection({ url: urlsOf(session), device, login: { token }, attended: false });
   const renew = async () => {
     const { key } = await connection.ask("device.push", {});
     const subscription = await pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key });

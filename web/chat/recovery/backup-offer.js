@@ -1,11 +1,14 @@
-// Backup offer: a card beside the conversations. It covers nothing and takes no focus.
+// Backup offer: tells the owner of the prompts whether the backup needs a question, and its words.
 
 import { encryption } from "../encryption/encryption.js";
 import { isUnsaved, takesBackups, unsavedCodes } from "../encryption/recovery-state.js";
 import { t } from "../i18n/translation.js";
-import { el, emit, LiveElement } from "../ui/element.js";
+import { emit } from "../ui/element.js";
 import { delayOf, offerOf } from "./offer-rules.js";
 
+/** @import { Chat } from "../../client/rookery.js" */
+/** @import { Encryption } from "../../e2ee/seal.js" */
+/** @import { LiveElement } from "../ui/element.js" */
 /** @import { Delay, Offer } from "./offer-rules.js" */
 
 /** @type {Record<Offer, [question: string, text: string, label: string]>} */
@@ -25,54 +28,71 @@ const TEXTS = {
   unsaved: [t("Have you saved your recovery code?"), t("You need it to get your chats back."), t("Check")],
 };
 
-export class BackupOffer extends LiveElement {
-  /** Set before the element is connected. @type {import("../../client/rookery.js").Chat} */
-  chat = /** @type {any} */ (undefined);
+export class BackupOffer {
+  /** `put-off` also stands for a backup that is not possible. @type {"unknown" | "due" | "put-off" | "kept"} */
+  state = "unknown";
+  #owner;
+  #chat;
+  #onChange;
   /** @type {Offer | undefined} */
-  #shown;
+  #offer;
 
-  connectedCallback() {
-    // The stored list of the first paint has no chat.
-    if (!this.chat) return;
-    this.watch(encryption, (running) => {
+  /** @param {LiveElement} owner The offer follows the backup while this element is connected. @param {Chat} chat @param {() => void} onChange */
+  constructor(owner, chat, onChange) {
+    this.#owner = owner;
+    this.#chat = chat;
+    this.#onChange = onChange;
+    owner.watch(encryption, (running) => {
       if (!running) return;
-      const show = () => void this.#show(running);
-      this.watch(running.spares, show);
-      this.watch(running.backup, show);
-      this.watch(unsavedCodes, show);
-      this.repeat(3_600_000, show);
+      const check = () => void this.#check(running);
+      owner.watch(running.spares, check);
+      owner.watch(running.backup, check);
+      owner.watch(unsavedCodes, check);
+      owner.repeat(3_600_000, check);
     });
   }
 
-  /** @param {import("../../e2ee/seal.js").Encryption} running */
-  async #show(running) {
-    const key = `backup-offer ${this.chat.me.value?.device}`;
-    /** @type {Delay | undefined} */
-    const delay = JSON.parse(localStorage.getItem(key) ?? "null") ?? undefined;
-    const spares = running.spares.value;
-    const offer = /^(off|unknown)$/.test(running.backup.value.state)
-      ? undefined
-      : offerOf(spares, { hasUnsaved: spares.list.some(isUnsaved), delay, now: Date.now() });
-    if (offer === this.#shown) return;
-    this.#shown = offer;
-    if (!offer) return this.replaceChildren();
-    if (!(await takesBackups(this.chat)) || offer !== this.#shown) return;
-    const [question, text, label] = TEXTS[offer];
+  /** Words and choices of the due offer. */
+  get content() {
+    const offer = this.#offer;
+    if (!offer) return undefined;
+    const [title, text, label] = TEXTS[offer];
     const putOff = () => {
-      localStorage.setItem(key, JSON.stringify(delayOf(offer, delay, Date.now())));
-      void this.#show(running);
+      localStorage.setItem(this.#key, JSON.stringify(delayOf(offer, this.#delay, Date.now())));
+      if (encryption.value) void this.#check(encryption.value);
     };
-    const open = () => emit(this, "open-sheet", { name: "settings", page: "backup" });
-    this.replaceChildren(
-      el(
-        "section",
-        { "aria-label": t("Backup") },
-        el("b", { text: question }),
-        el("p", { text }),
-        el("button", { type: "button", class: "button plain", text: t("Not now"), onclick: putOff }),
-        el("button", { type: "button", class: "button primary", text: label, onclick: open }),
-      ),
-    );
+    const open = () => emit(this.#owner, "open-sheet", { name: "settings", page: "backup" });
+    return {
+      name: t("Backup"),
+      title,
+      text,
+      accept: { label, run: open },
+      decline: { label: t("Not now"), run: putOff },
+    };
+  }
+
+  get #key() {
+    return `backup-offer ${this.#chat.me.value?.device}`;
+  }
+
+  /** @returns {Delay | undefined} */
+  get #delay() {
+    return JSON.parse(localStorage.getItem(this.#key) ?? "null") ?? undefined;
+  }
+
+  /** @param {Encryption} running */
+  async #check(running) {
+    const spares = running.spares.value;
+    const { state } = running.backup.value;
+    const offer = /^(off|unknown)$/.test(state)
+      ? undefined
+      : offerOf(spares, { hasUnsaved: spares.list.some(isUnsaved), delay: this.#delay, now: Date.now() });
+    if (offer && offer === this.#offer) return;
+    this.#offer = offer;
+    const isDue = !!offer && (await takesBackups(this.#chat));
+    if (offer !== this.#offer) return;
+    const isKept = spares.list.length > 0 && state !== "off";
+    this.state = isDue ? "due" : state === "unknown" ? "unknown" : isKept ? "kept" : "put-off";
+    this.#onChange();
   }
 }
-customElements.define("backup-offer", BackupOffer);

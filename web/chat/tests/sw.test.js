@@ -60,7 +60,7 @@ function browser(languages = ["en-GB"], proxy = (answer) => answer) {
     },
     getNotifications: async ({ tag = "" } = {}) => [...tray].filter((each) => !tag || each.tag === tag),
   };
-  const clients = { claim: async () => {} };
+  const clients = { claim: async () => {}, matchAll: async () => [] };
   /** Numbers that the icon has shown. @type {number[]} */
   const badges = [];
   /** Starts the worker of a version. @param {Record<string, string>} files @param {object} [globals] */
@@ -106,7 +106,7 @@ function browser(languages = ["en-GB"], proxy = (answer) => answer) {
       return answer;
     };
   };
-  return { served, fetched, start, stored, notices, tray, badges, clients };
+  return { served, fetched, start, stored, notices, tray, badges, clients, registration };
 }
 
 /** @param {string} path */
@@ -277,6 +277,7 @@ test("a push shows its notification within 7 seconds, however many of its steps 
   const { start, notices } = browser(["de"]);
   const tell = start({}, { indexedDB: { open: () => ({}) }, fetch: () => new Promise(() => {}) });
   const pushed = tell("push", { data: { json: () => ({ user: "bob", conv: "u:ann", unread: 2, kind: "message" }) } });
+  await new Promise(setImmediate);
   mock.timers.tick(6_900);
   await new Promise(setImmediate);
   assert.deepEqual(
@@ -284,6 +285,32 @@ test("a push shows its notification within 7 seconds, however many of its steps 
     [["ann", "2 new messages"]],
   );
   await pushed;
+});
+
+test("a call rings within two seconds, although a stopped tab blocks the database", async ({ mock }) => {
+  mock.timers.enable({ apis: ["setTimeout"] });
+  const { start, notices, clients } = browser();
+  clients.matchAll = async () => [{ url: `${origin}/chat/`, postMessage() {} }];
+  const tell = start({}, { indexedDB: { open: () => ({}) } });
+  const pushed = tell("push", { data: { json: () => ({ user: "bob", conv: "u:ann", kind: "signal" }) } });
+  await new Promise(setImmediate);
+  mock.timers.tick(2_000);
+  await new Promise(setImmediate);
+  const [[, { body, silent, actions }]] = notices;
+  assert.deepEqual([body, silent, actions.length], ["Incoming call", false, 2]);
+  mock.timers.tick(2_000);
+  await pushed;
+});
+
+test("a push that races a tab leaves the tab's notification, without a second sound", async () => {
+  const { start, tray, registration } = browser();
+  const data = { conv: "u:ann", unread: 1, shownAt: Date.now() };
+  await registration.showNotification("Ann", { tag: "u:ann", body: "Hello", data });
+  await start({})("push", { data: { json: () => ({ user: "bob", conv: "u:ann", unread: 1, kind: "message" }) } });
+  assert.deepEqual(
+    [...tray].map(({ body, silent, renotify }) => [body, silent, renotify]),
+    [["Hello", true, false]],
+  );
 });
 
 test("the icon counts the messages of all pushes, and no call", async () => {

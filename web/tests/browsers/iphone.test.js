@@ -98,5 +98,5 @@ browserTest("a notification makes the sound that the page may not make", async (
   await ready(ann);
   await ann.evaluate(() => (globalThis.isForbidden = true));
   await toAnn.send("Not heard");
-  await becomes(() => ann.evaluate(() => globalThis.notified), [["Not heard", false]]);
+  await becomes(() => ann.evaluate(() => globalThis.notified), [["Heard\nNot heard", false]]);
 });

@@ -42,6 +42,8 @@ const DESKTOP = { width: 1280, height: 720 };
 let browser;
 /** @type {Awaited<ReturnType<typeof start>> | undefined} */
 let cluster;
+/** Whether `browser` is the headless shell. */
+let isShell = false;
 let count = 0;
 /** People whom the tests of this file share. Their own visit collects the faults. @type {Map<string, { visit: Visit, page?: Page }>} */
 const people = new Map();
@@ -52,6 +54,12 @@ after(async () => {
   await browser?.close();
   await cluster?.stop();
 });
+
+/** Runs in a page. The headless shell blocks notifications, and a full browser must lead to the same prompts. */
+function blockNotifications() {
+  if (globalThis.Notification?.permission === "default")
+    Object.defineProperty(Notification, "permission", { value: "denied", configurable: true });
+}
 
 /** Separate users of the browser, for one test. */
 export class Visit {
@@ -99,6 +107,7 @@ export class Visit {
     this.contexts.push(context);
     if (serviceWorkers === "allow") withServiceWorker.add(context);
     await delayRequests(context);
+    if (!isShell) await context.addInitScript(blockNotifications);
     // Passkeys need a name. The operator's page and the files have ports of their own.
     const hosts = new Set(
       this.cluster.urls.flatMap((url) => {
@@ -235,6 +244,7 @@ export function browserTest(name, run, options = {}) {
     cluster ??= await start(nodes, settings, how);
     // An earlier test can have failed while the nodes were stopped.
     await cluster.up();
+    if (!browser) isShell = !isFullBrowser && shell !== program;
     browser ??= await chromium.launch({
       executablePath: isFullBrowser ? program : shell,
       args: [...QUIET, ...MICROPHONE],

@@ -1,0 +1,98 @@
+// Tab notification: the notification of an open tab about a message, and the removal of read and deleted messages from the tray.
+
+import { t } from "../i18n/translation.js";
+import { emit } from "../ui/element.js";
+import { fullName, fullTitle, isRequest } from "../ui/names.js";
+import { countText, linesOf, TEXT_HIDDEN } from "./notification-text.js";
+import { smallPicture } from "./pictures.js";
+import { ICONS, messageActions, READ_TAG, reviseTray, showInTray } from "./tray.js";
+import { bodyOf, LINES_MAX } from "./tray-rules.js";
+
+/** @import { Client } from "../../client/internal.js" */
+/** @import { Chat, Conv, Message } from "../../client/rookery.js" */
+/** @import { Line } from "./tray-rules.js" */
+
+/** Number of stored messages among which the unread ones are looked for. */
+const SEARCHED = 25;
+
+/** Whether notifications of this account show the text of messages in this browser. @param {Chat} chat */
+export function textIsShown(chat) {
+  return !(/** @type {Client} */ (chat).tables.self.get(TEXT_HIDDEN));
+}
+
+/** Returns the picture of a chat, or else that of the sender. @param {Chat} chat @param {Conv} conv @param {string} [from] */
+export function pictureOf(chat, conv, from) {
+  if (!textIsShown(chat) || isRequest(chat, conv)) return undefined;
+  const { avatar } = chat.conversations.value.find((each) => each.conv === conv) ?? {};
+  return smallPicture(avatar) ?? (from && smallPicture(chat.person(from).value.avatar));
+}
+
+/** @param {Client} chat @param {Message} message @param {boolean} silent */
+export async function showNotification(chat, { conv, from, mid }, silent) {
+  if (!("Notification" in window) || Notification.permission !== "granted") return;
+  const nameOf = (/** @type {string} */ user) => fullName(chat, user);
+  const { user } = chat;
+  const isStranger = isRequest(chat, conv);
+  const lines = textIsShown(chat) && !isStranger ? linesOf(await unreadMessages(chat, conv), nameOf, user) : [];
+  // The author may have deleted the message since its arrival.
+  if (mid && (await chat.messages.find(conv, mid))?.erased) return;
+  const conversation = chat.conversations.value.find((each) => each.conv === conv);
+  const unread = conversation?.unread ?? 1;
+  const title = conversation ? fullTitle(chat, conv) : nameOf(from);
+  const options = {
+    body: isStranger ? t("Message request") : bodyOf(lines) || countText(unread),
+    icon: pictureOf(chat, conv, from) || ICONS.icon,
+    tag: conv,
+    silent,
+    data: { user, conv, lines, unread, seq: chat.messages.summary(conv).received },
+  };
+  const registration = await navigator.serviceWorker?.getRegistration();
+  if (registration?.active) {
+    await showInTray(registration, title, { ...options, actions: isStranger ? [] : messageActions() });
+    return tidyTray(chat, false);
+  }
+  const notification = new Notification(title, { ...ICONS, ...options });
+  notification.addEventListener("click", () => {
+    window.focus();
+    notification.close();
+    emit(document.body, "open-talk", { conv });
+  });
+}
+
+/**
+ * Removes the read and deleted messages from the notifications.
+ *
+ * @param {Client} chat
+ * @param {boolean} isCurrent Whether this tab knows all messages in the tray. After a push, its socket can be dead.
+ */
+export async function tidyTray(chat, isCurrent) {
+  await reviseTray(await navigator.serviceWorker?.getRegistration(), async ({ tag, data }) => {
+    if (tag === READ_TAG) return false;
+    if (tag !== data?.conv || (data.user ?? chat.user) !== chat.user) return true;
+    const { conv, seq, lines = [] } = data;
+    const { readUpTo } = chat.messages.summary(conv);
+    const isRead = isCurrent && chat.conversations.value.some((each) => each.conv === conv && !each.unread);
+    if (isRead || seq <= readUpTo) return false;
+    if (!lines.length) return true;
+    if (!textIsShown(chat)) return false;
+    const left = [];
+    for (const line of /** @type {Line[]} */ (lines))
+      if (line.seq > readUpTo && !(line.mid && (await chat.messages.isGone(conv, line.mid)))) left.push(line);
+    return left;
+  });
+}
+
+/** Returns the newest unread messages, oldest first. @param {Client} chat @param {Conv} conv */
+async function unreadMessages(chat, conv) {
+  const { messages, user, data } = chat;
+  const { recent } = messages.summary(conv);
+  const rows = (await messages.before(conv, SEARCHED)).filter(
+    ({ from, seq, era = 0 }) => from !== user && era === data.era && recent.includes(seq),
+  );
+  const talk = chat.talk(conv);
+  return (await messages.withRelations(rows))
+    .map(({ row, relations }) => ({ seq: row.seq, message: talk.project(row, relations) }))
+    .filter(({ message }) => !message.erased && !message.blocked)
+    .slice(0, LINES_MAX)
+    .reverse();
+}

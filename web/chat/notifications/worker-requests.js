@@ -1,0 +1,39 @@
+// Worker requests: a tab carries out what the service worker asks for, after a push or a click on a notification.
+
+import { emit } from "../ui/element.js";
+import { tidyTray } from "./tab-notification.js";
+
+/** @import { Client } from "../../client/internal.js" */
+/** @import { TabAction } from "./worker-actions.js" */
+
+/** Time in which a tab notices that the service worker has replaced its connection, in milliseconds. */
+const REPLACED_WITHIN = 10_000;
+
+/** @param {Client} chat */
+export function serveWorker(chat) {
+  navigator.serviceWorker?.addEventListener("message", ({ data, ports: [port] }) => {
+    if (!data) return;
+    const isOwn = !!data.user && data.user === chat.me.value?.user;
+    const done = () => port?.postMessage(true);
+    if (data.open) emit(document.body, "open-talk", { conv: data.open });
+    if (data.isPushed) void tidyTray(chat, false);
+    if (data.replaced && data.replaced === chat.me.value?.user) reclaimConnection(chat);
+    // The page can still be loading its account.
+    if (data.answer) emit(document.body, "answer-call", { conv: data.open, ...data.answer });
+    if (isOwn && data.action === "decline") emit(document.body, "decline-call", { conv: data.conv, done });
+    if (isOwn && data.action === "read") markRead(chat, data).then(done, console.warn);
+  });
+}
+
+/** @param {Client} chat @param {TabAction} request */
+async function markRead(chat, { conv, seq }) {
+  // The outbox keeps this report while the device is offline.
+  if (chat.messages.summary(conv).received <= seq) chat.talk(conv).read();
+  await chat.ask("read", { conv, seq });
+}
+
+/** @param {Client} chat */
+function reclaimConnection(chat) {
+  const end = chat.link.subscribe(({ state }) => state === "elsewhere" && queueMicrotask(() => chat.takeOver()));
+  setTimeout(end, REPLACED_WITHIN);
+}

@@ -1,0 +1,56 @@
+// Browser test of the prompts after joining. `chat/tests/prompts.test.js` has their order on each platform.
+
+import { AXE, checkAccessibility } from "./support/axe.js";
+import { assertAbsent, browserTest, ready } from "./support/browser.js";
+import { becomes } from "./support/eventually.js";
+
+/** Plays a browser whose user blocks notifications, and that offers the installation before the chat has loaded. */
+function playBrowser() {
+  Object.defineProperty(Notification, "permission", { get: () => sessionStorage.getItem("permission") ?? "default" });
+  Notification.requestPermission = async () => sessionStorage.setItem("permission", "denied");
+  const prompt = async () => void Object.assign(globalThis, { isAskedToInstall: true });
+  addEventListener("load", () => dispatchEvent(Object.assign(new Event("beforeinstallprompt"), { prompt })));
+}
+
+browserTest("a newcomer is led to notifications, installation and the backup, one at a time", async (visit) => {
+  const context = await visit.profile({ viewport: { width: 390, height: 844 }, hasTouch: true });
+  await context.addInitScript({ path: AXE });
+  await context.addInitScript(playBrowser);
+  const ann = await context.newPage();
+  await ann.goto(visit.url);
+  await visit.register(ann, "Ann");
+  const press = (name) => ann.getByRole("button", { name, exact: true }).click();
+  const shows = (...titles) => becomes(() => ann.locator("talk-list .offer b").allInnerTexts(), titles);
+  const remedy = ann.getByText("Allow them in the browser’s settings");
+
+  await shows("Get notified of messages and calls?");
+  await ann.evaluate((user) => void (location.hash = `u:${user}`), visit.user("ann"));
+  await ann.locator("prompt-owner").getByText("Get notified").waitFor();
+  await checkAccessibility(ann, "prompt in a conversation");
+  await press("Turn on");
+  await press("Back to the list");
+  await shows("Install Rookery on this device?");
+  await remedy.waitFor();
+  await checkAccessibility(ann, "prompt and line in the list");
+  await press("Install");
+  await becomes(() => ann.evaluate(() => globalThis.isAskedToInstall), true);
+  await shows("Keep your chats if you lose this phone?");
+  await press("Dismiss");
+
+  await ann.reload();
+  await ready(ann);
+  await shows("Keep your chats if you lose this phone?");
+  await assertAbsent(remedy);
+  await press("Settings");
+  await remedy.waitFor();
+  await ann.getByRole("button", { name: "Install Rookery" }).waitFor();
+
+  // Version 0.5 stores these answers.
+  await ann.evaluate(() => {
+    sessionStorage.removeItem("permission");
+    for (const key of ["notifications-offered", "install-advised"]) localStorage.setItem(key, "yes");
+  });
+  await ann.reload();
+  await shows("Keep your chats if you lose this phone?");
+  await ann.locator(".status-line").getByRole("button", { name: "Turn on" }).waitFor();
+});
