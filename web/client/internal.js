@@ -20,6 +20,7 @@ export { keepFile } from "./media/send.js";
 export { renamed, visualTypeOf } from "./media/visual-type.js";
 export { startWorker } from "./media/workers.js";
 export { isDeletion } from "./messages/notices.js";
+export { hasDisappeared } from "./model/call-record.js";
 export { PREVIEW_PICTURE_MAX } from "./model/content-fields.js";
 export { newCid } from "./model/draft.js";
 export { fileOf } from "./model/file.js";
@@ -40,6 +41,7 @@ export { findMessages, firstMessageFrom } from "./views/query.js";
 /** @typedef {import("./storage/data.js").Change} Change */
 /** @typedef {import("./storage/data.js").SessionRow} SessionRow */
 /** @typedef {import("./model/summary.js").Summary} Summary */
+/** @typedef {import("./model/call-record.js").CallRecord} CallRecord */
 /** @typedef {import("./model/deletion.js").Cut} Cut */
 /** @typedef {import("./model/row.js").Row} Row */
 /** @template T @typedef {import("./live.js").Live<T>} Live */

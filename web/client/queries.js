@@ -3,6 +3,8 @@
 import { progressOf } from "./model/projection.js";
 import { expiredRanges, includes } from "./model/ranges.js";
 import { isSameEra } from "./model/row.js";
+import { callLineOf, shownCalls } from "./views/call-lines.js";
+import { Projector } from "./views/projector.js";
 
 /** @import { Chat, Message } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -39,6 +41,8 @@ export async function recentCalls(given, count) {
       if (!isHidden) calls.push(call);
     }
   }
+  calls.push(...shownCalls(chat).map((record) => callLineOf(record, new Projector(chat, record.conv).context)));
+  calls.sort((a, b) => b.at - a.at);
   return { messages: calls.slice(0, count), hasMore: calls.length > count };
 }
 

@@ -74,6 +74,11 @@ export interface ChatOptions {
    * kinds, calls and urgent messages never wait. Default: false.
    */
   keepOrder?: boolean;
+  /**
+   * Whether a person attends to this page. While no tab is attended, the user does not appear online, and the user's other devices
+   * get their push notifications at once. Call the listener after each change. Default: attended while connected.
+   */
+  attention?: { readonly value: boolean; subscribe(listener: () => void): () => void };
   /** Compresses each video of `sendFile` before its upload. The library itself has no codecs. */
   compressVideo?: CompressVideo;
   /**
@@ -137,8 +142,8 @@ export interface Chat {
   talk(conv: `g:${string}`): GroupTalk;
   talk(conv: Conv): Talk;
   /**
-   * Name, picture and presence of a user. The presence is updated while there is a subscription. The first subscription
-   * also loads name and picture again, if they are older than ten minutes.
+   * Name, picture and presence of a user. All are updated while there is a subscription. Without one, and with nodes
+   * before 0.6.0, name and picture are loaded again if they are older than ten minutes.
    */
   person(user: string): Live<Person>;
   /** Creates a group. The request is repeated until it is answered, and the group is created once. */
@@ -419,7 +424,7 @@ export interface Message extends Readonly<ContentFields> {
   /** Reason, if refused. */
   readonly refusal?: Refusal;
   /** Change of the group or of the timer, or a gap, to be shown as a line. Set when this is not a message. */
-  readonly change?: Events["group"] | TimerChange | HistoryChange | ReaderChange | Gap;
+  readonly change?: Events["group"] | TimerChange | HistoryChange | ReaderChange | Gap | MissedCall;
   /** Admin who has passed on this message from before the user joined. Show it: only this admin vouches for author and text. */
   readonly sharedBy?: string;
 
@@ -485,6 +490,11 @@ export interface ReaderChange extends Pick<Events["group"], "conv" | "seq" | "at
  */
 export interface Gap extends Pick<Events["group"], "conv" | "seq" | "at" | "by"> {
   readonly change: "gap";
+}
+
+/** Missed call of a group whose caller this device does not know. Only the web chat has such lines. They have no `mid`. */
+export interface MissedCall extends Pick<Events["group"], "conv" | "seq" | "at" | "by"> {
+  readonly change: "call";
 }
 
 /** Optional parts of a content. Only encrypted messages carry them. Invalid parts are left out. */
@@ -807,6 +817,8 @@ export interface ConnectionOptions extends Pick<ChatOptions, "url" | "WebSocket"
   device: string;
   /** Position at which an earlier connection ended. */
   resume?: Position;
+  /** With `false`, the connection neither shows its user as online nor holds back push notifications. */
+  attended?: false;
 }
 export interface Position {
   readonly n: number;

@@ -13,6 +13,7 @@ import { isWithdrawalChange } from "./model/withdrawal.js";
 import { waitsForFiles } from "./outbox/order.js";
 import { remove, reportRead, unreportedRead } from "./outbox/rows.js";
 import { press } from "./presses.js";
+import { deleteCallLine, readCallLines } from "./views/call-lines.js";
 import { MessageList } from "./views/message-list.js";
 import { Pins } from "./views/pins.js";
 import { Projector } from "./views/projector.js";
@@ -263,6 +264,7 @@ export class Talk {
   /** @param {Message} message */
   discard(message) {
     if (isExpired(message)) return this.deleteForMe(message).then(() => false);
+    if (deleteCallLine(this.chat, message)) return Promise.resolve(true);
     return actions.discard(this, message);
   }
 
@@ -322,6 +324,7 @@ export class Talk {
     const { received, readUpTo, pastUnread } = this.summary;
     const seq = upTo ? this.view.seqReadAt(upTo) : received;
     const reported = Math.max(readUpTo, unreportedRead(this.chat.data, this.conv));
+    readCallLines(this.chat, this.conv);
     if (seq > reported || pastUnread) void reportRead(this.chat, this.conv, Math.max(seq, reported));
   }
 

@@ -1,7 +1,8 @@
 // Call: state, media and signals of this device, for calls with one person and in groups.
 // `docs/protocol/message-kinds.md` describes the signals.
 
-import { live, newCid, sendOnce } from "../../client/internal.js";
+import { live } from "../../client/internal.js";
+import { clusterTime } from "./journal.js";
 import { PreparedLine } from "./prepared-line.js";
 import { CallKeys } from "./keys.js";
 import { CallMedia } from "./local-media.js";
@@ -9,6 +10,7 @@ import { CallPair } from "./pair.js";
 import { t } from "../i18n/translation.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
+/** @import { CallJournal } from "./journal.js" */
 /** @import { PairState } from "./pair.js" */
 
 /**
@@ -22,6 +24,7 @@ import { t } from "../i18n/translation.js";
  * @property {string} [to]
  * @property {string} [key] Id of the message with the key of the sending device.
  * @property {boolean} [video]
+ * @property {number} [at] Time of a ring, by the cluster's clock.
  * @property {Record<string, string>} [people] Legs and users that take part in the call of a group.
  * @property {unknown} [setup] A `Setup`, encrypted in an encrypted conversation.
  * @property {boolean} [camera]
@@ -82,8 +85,8 @@ export class Call {
   leg = crypto.randomUUID();
   /** Addresses of the relay. @type {Promise<RTCIceServer[]>} */
   servers;
-  /** Whether the caller has vanished during the ringing, and so has written no line. */
-  isAbandoned = false;
+  /** Whether the camera stays off at first, because the user has answered without knowing of the video. */
+  startsWithoutCamera = false;
   #sent = 0;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #deadline;
@@ -91,9 +94,10 @@ export class Call {
   /**
    * @param {Chat} chat
    * @param {Conv} conv
-   * @param {{ video: boolean, id?: string, from?: string }} options `id` and `from` are those of a received ring.
+   * @param {{ journal: CallJournal, video: boolean, id?: string, from?: string }} options `id` and `from` are those of a received ring.
    */
-  constructor(chat, conv, { video, id, from }) {
+  constructor(chat, conv, { journal, video, id, from }) {
+    this.journal = journal;
     this.from = from;
     this.chat = chat;
     this.conv = conv;
@@ -148,7 +152,8 @@ export class Call {
    * @param {CallSignal["type"]} type @param {Partial<CallSignal>} [more] @param {{ conv?: Conv, urgent?: boolean }} [options]
    */
   signal(type, more, { conv = this.conv, urgent = false } = {}) {
-    const signal = { call: this.id, leg: this.leg, n: this.nextNumber(), type, ...more };
+    const at = type === "ring" ? clusterTime(this.chat) : undefined;
+    const signal = { call: this.id, leg: this.leg, n: this.nextNumber(), type, at, ...more };
     return this.chat.signal(conv, JSON.stringify(signal), { urgent });
   }
 
@@ -228,7 +233,7 @@ export class Call {
   /** Opens the microphone. Without one, the call ends, and this rejects with a text for the user. */
   async openMedia() {
     try {
-      await this.media.open(this.video);
+      await this.media.open(this.video && !this.startsWithoutCamera);
     } catch (error) {
       this.finish("refused", true);
       const { name } = /** @type {Error} */ (error);
@@ -270,12 +275,6 @@ export class Call {
 
   /** Writes the line about the call in the conversation. @param {{ outcome: string, ms: number, video?: boolean }} line */
   writeLine({ outcome, ms, video = this.video }) {
-    if (this.preparedLine.isSent) return;
-    // `send` of the conversation would delete its draft.
-    sendOnce(this.chat.talk(this.conv), { kind: "call", body: JSON.stringify({ outcome, video, ms }) }, newCid()).catch(
-      () => {
-        // The row of the message shows a refusal.
-      },
-    );
+    if (!this.preparedLine.isSent) this.journal.send(this, { outcome, video, ms });
   }
 }

@@ -1,15 +1,17 @@
 // Control of calls: a tab has at most one. Starts and answers calls, and refuses others meanwhile.
 
 import { beginBusy } from "../ui/busy-tabs.js";
+import { RING_EVERY, RING_FOR } from "./call.js";
 import { GroupCall } from "./group-call.js";
 import { HandledCalls } from "./handled-calls.js";
 import { forget, running } from "./running-calls.js";
 import { CallSession } from "./direct-call.js";
 import { ring } from "./sounds.js";
-import { isInFront } from "../ui/platform.js";
+import { isAttended } from "../ui/attention.js";
 import { CallView } from "./view.js";
 import { soundIsOn } from "../notifications/notifications.js";
-import { callTag, ICONS, showInTray } from "../notifications/tray.js";
+import { pictureOf } from "../notifications/tab-notification.js";
+import { callActions, callTag, closeInTray, showInTray } from "../notifications/tray.js";
 import { takeSoundForCall } from "../ui/sound-owner.js";
 import { keepScreenAwake } from "../ui/wake-lock.js";
 import { toast, toastError } from "../ui/toast.js";
@@ -18,7 +20,9 @@ import { t, tNodes } from "../i18n/translation.js";
 import { fullName } from "../ui/names.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
+/** @import { CallRecord } from "../../client/internal.js" */
 /** @import { CallSignal } from "./call.js" */
+/** @import { CallJournal } from "./journal.js" */
 
 export class CallControl {
   #chat;
@@ -27,10 +31,12 @@ export class CallControl {
   /** @type {CallView | undefined} */
   #view;
   #handled;
+  #journal;
 
-  /** @param {Chat} chat */
-  constructor(chat) {
+  /** @param {Chat} chat @param {CallJournal} journal */
+  constructor(chat, journal) {
     this.#chat = chat;
+    this.#journal = journal;
     this.#handled = new HandledCalls(chat, () => {
       const call = this.#call;
       if (call?.phase === "incoming" && this.#handled.has(call.id)) call.finish("elsewhere", false);
@@ -62,15 +68,21 @@ export class CallControl {
     const present = this.#call;
     if (present?.conv === conv) return present.phase === "incoming" ? present.accept() : this.#view?.enlarge();
     if (present) return toast(t("You are in a call."));
+    const journal = this.#journal;
     const known = running.value.get(conv);
     if (known) {
       return this.#open(
-        new GroupCall(this.#chat, conv, { video: known.video, id: known.call, people: known.people }),
+        new GroupCall(this.#chat, conv, { journal, video: known.video, id: known.call, people: known.people }),
       ).accept();
     }
-    await this.#open(
-      conv.startsWith("g:") ? new GroupCall(this.#chat, conv, { video }) : new CallSession(this.#chat, conv, { video }),
-    ).call();
+    const call = new (conv.startsWith("g:") ? GroupCall : CallSession)(this.#chat, conv, { journal, video });
+    journal.add(call, this.#chat.me.value?.user ?? "");
+    await this.#open(call).call();
+  }
+
+  /** Returns the call that rings in a conversation. @param {Conv} conv */
+  ringingIn(conv) {
+    return this.#call?.conv === conv && this.#call.phase === "incoming" ? this.#call : undefined;
   }
 
   /** @template {CallSession | GroupCall} T @param {T} call */
@@ -80,6 +92,7 @@ export class CallControl {
     this.#view = new CallView(call);
     const quiet = call.isCaller ? () => {} : this.#announce(call);
     const endBusy = beginBusy();
+    this.#journal.holdUntil(call.conv, this.#record(call));
     /** Functions that give back the sound and the screen. @type {(() => void)[]} */
     const taken = [];
     call.shown.subscribe(({ phase, others }) => {
@@ -91,16 +104,35 @@ export class CallControl {
       }
       // Its last participant has left.
       if (phase === "ended" && call.shown.peek().since && !others.length) forget(call.conv, call.id);
-      if (phase !== "ended" || this.#call !== call) return;
-      this.#call = undefined;
-      if (call.isAbandoned) this.#reportMissed(call).catch(console.warn);
+      if (phase === "ended" && this.#call === call) this.#call = undefined;
     });
     return call;
   }
 
-  /** Tells of a missed call whose line comes only when the caller returns. @param {CallSession | GroupCall} call */
-  async #reportMissed({ conv, video }) {
-    const name = fullName(this.#chat, conv.slice(2));
+  /** Notes the course of a call in the journal. Resolves at its end. @param {CallSession | GroupCall} call */
+  async #record(call) {
+    const journal = this.#journal;
+    for await (const { phase, since } of call.shown) {
+      if (phase === "ended") break;
+      if (since) journal.update(call, { outcome: "started" });
+    }
+    const { since, outcome } = call.shown.peek();
+    if (since && !call.isGroup) journal.update(call, { outcome: "answered", ms: Date.now() - since });
+    else if (call.isCaller && (outcome === "elsewhere" || outcome === "refused")) journal.remove(call);
+    else if (outcome === "elsewhere") journal.update(call, { outcome: "started" });
+    else if (outcome === "declined") journal.update(call, { outcome });
+  }
+
+  /** @param {Conv} conv */
+  #titleOf(conv) {
+    return conv.startsWith("g:")
+      ? this.#chat.talk(/** @type {`g:${string}`} */ (conv)).group.value.title
+      : fullName(this.#chat, conv.slice(2));
+  }
+
+  /** Tells of a missed call whose caller has sent no message. @param {CallRecord} record */
+  async reportMissed({ conv, video = false }) {
+    const name = this.#titleOf(conv);
     const body = video ? t("Missed video call") : t("Missed voice call");
     const run = () => void this.start(conv, video).catch(toastError);
     toast(tNodes("{name}: {text}", { name: bdi(name), text: body }), { label: t("Call back"), run });
@@ -110,7 +142,7 @@ export class CallControl {
 
   /** @param {Conv} conv @param {string} from @param {CallSignal} signal */
   hear(conv, from, signal) {
-    const { call: id, leg, type, video, people } = signal;
+    const { call: id, leg, n, type, people } = signal;
     const isOwn = from === this.#chat.me.value?.user;
     const isGroup = conv.startsWith("g:");
     const current = this.#call;
@@ -125,9 +157,13 @@ export class CallControl {
     if (isMutual && current.id < id) return;
     // A user in another call can still join the one of a group later.
     if (current && isGroup && !isMutual) return;
+    const options = { journal: this.#journal, video: signal.video === true, id };
     const call = isGroup
-      ? new GroupCall(this.#chat, conv, { video: video === true, id, from, people })
-      : new CallSession(this.#chat, conv, { video: video === true, id, leg });
+      ? new GroupCall(this.#chat, conv, { ...options, from, people })
+      : new CallSession(this.#chat, conv, { ...options, leg });
+    // The ring of a call that has given way to the present one can still arrive. A slow caller rings less often.
+    if (isMutual || current?.conv !== conv)
+      this.#journal.add(call, from, n > 1 ? Math.min((n - 1) * RING_EVERY * 1.5, RING_FOR) : 0);
     if (!current) return void this.#open(call);
     if (!isMutual) {
       this.#handled.add(id);
@@ -142,34 +178,35 @@ export class CallControl {
     const isMuted = (this.#chat.conversations.value.find((each) => each.conv === conv)?.mutedUntil ?? 0) > Date.now();
     const end = new AbortController();
     const isSilent = !soundIsOn() || (isGroup && isMuted) || ring(end.signal);
-    const title = isGroup
-      ? this.#chat.talk(/** @type {`g:${string}`} */ (conv)).group.value.title
-      : fullName(this.#chat, conv.slice(2));
+    const title = this.#titleOf(conv);
+    const tag = callTag(conv);
     const showing = trayIfAway()
       ?.then(async (registration) => {
-        await registration?.showNotification(title, {
+        if (!registration) return;
+        await showInTray(registration, title, {
           body: video ? t("Incoming video call") : t("Incoming voice call"),
-          tag: callTag(conv),
+          icon: pictureOf(this.#chat, conv),
+          actions: callActions(),
+          tag,
           silent: await isSilent,
           requireInteraction: true,
-          data: { conv },
-          ...ICONS,
+          data: { user: this.#chat.me.value?.user, conv, isVideo: video },
         });
-        return registration;
       })
       .catch(console.warn);
     return () => {
       if (end.signal.aborted) return;
       end.abort();
-      void showing?.then(async (registration) => {
-        for (const shown of (await registration?.getNotifications({ tag: callTag(conv) })) ?? []) shown.close();
-      });
+      // A push can have shown the ring, too.
+      void Promise.all([navigator.serviceWorker?.getRegistration(), showing]).then(([registration]) =>
+        closeInTray(registration, (each) => each.tag === tag),
+      );
     };
   }
 }
 
 /** Returns the registration for notifications, if they are allowed and the user does not look at the page. */
 function trayIfAway() {
-  const isWanted = !isInFront() && "Notification" in window && Notification.permission === "granted";
+  const isWanted = !isAttended() && "Notification" in window && Notification.permission === "granted";
   return isWanted ? navigator.serviceWorker?.getRegistration() : undefined;
 }

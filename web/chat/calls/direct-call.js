@@ -4,6 +4,7 @@ import { Call, RING_EVERY, RING_FOR, RING_LOST } from "./call.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
 /** @import { CallSignal, Outcome } from "./call.js" */
+/** @import { CallJournal } from "./journal.js" */
 /** @import { CallPair } from "./pair.js" */
 
 export class CallSession extends Call {
@@ -16,7 +17,7 @@ export class CallSession extends Call {
   /**
    * @param {Chat} chat
    * @param {Conv} conv
-   * @param {{ video: boolean, id?: string, leg?: string }} options `id` and `leg` are those of a received ring.
+   * @param {{ journal: CallJournal, video: boolean, id?: string, leg?: string }} options `id` and `leg` are those of a received ring.
    */
   constructor(chat, conv, options) {
     super(chat, conv, options);
@@ -151,7 +152,6 @@ export class CallSession extends Call {
     const { phase, since } = this.shown.peek();
     if (phase === "ended") return;
     clearTimeout(this.#repeat);
-    this.isAbandoned = phase === "incoming" && outcome === "missed" && tells;
     super.finish(outcome, tells, { ...(this.#other && { to: this.#other }), outcome });
     if (!this.isCaller || outcome === "elsewhere" || outcome === "refused") return;
     const shown = outcome === "insecure" ? "lost" : outcome === "answered" && !since ? "missed" : outcome;

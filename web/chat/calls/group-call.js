@@ -5,6 +5,7 @@ import { t } from "../i18n/translation.js";
 
 /** @import { Chat, Conv, GroupTalk } from "../../client/rookery.js" */
 /** @import { CallSignal, Outcome } from "./call.js" */
+/** @import { CallJournal } from "./journal.js" */
 /** @import { CallPair } from "./pair.js" */
 
 /** Each device sends its picture to each other one, so more people need too much of the network. */
@@ -34,8 +35,8 @@ export class GroupCall extends Call {
   /**
    * @param {Chat} chat
    * @param {Conv} conv
-   * @param {{ video: boolean, id?: string, from?: string, people?: Record<string, string> }} options All but `video` are
-   *   those of a call that goes on.
+   * @param {{ journal: CallJournal, video: boolean, id?: string, from?: string, people?: Record<string, string> }} options
+   *   The optional ones are those of a call that goes on.
    */
   constructor(chat, conv, options) {
     super(chat, conv, options);

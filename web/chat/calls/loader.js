@@ -1,5 +1,8 @@
 // Loader of calls: imports the other modules with the first call or ring.
 
+import { CallJournal, clusterTime } from "./journal.js";
+import { LateRings } from "./late-rings.js";
+import { followCallButtons } from "./notification-buttons.js";
 import { follow } from "./running-calls.js";
 import { t } from "../i18n/translation.js";
 import { canCall } from "../ui/platform.js";
@@ -14,10 +17,15 @@ import { toast, toastError } from "../ui/toast.js";
 export function receiveCalls(chat) {
   // The line of a missed call still has its button.
   if (!canCall()) return document.addEventListener("start-call", () => toast(t("This browser cannot make calls.")));
+  const journal = new CallJournal(chat, (record) =>
+    load()
+      .then((control) => control.reportMissed(record))
+      .catch(console.warn),
+  );
   /** @type {Promise<CallControl> | undefined} */
   let loading;
   const load = () => {
-    loading ??= import("./current-call.js").then(({ CallControl }) => new CallControl(chat));
+    loading ??= import("./current-call.js").then(({ CallControl }) => new CallControl(chat, journal));
     loading.catch(() => {
       // The callers report the failure. The next call tries again.
       loading = undefined;
@@ -33,12 +41,15 @@ export function receiveCalls(chat) {
       .then((control) => control.start(conv, video))
       .catch(toastError);
   });
+  const answerIfWished = followCallButtons(chat, () => loading);
   /** Running checks of callers. Later signals wait for them, so that an end cannot overtake its ring. @type {Map<Conv, Promise<boolean>>} */
   const checks = new Map();
+  const lateRings = new LateRings();
+  document.addEventListener("resume", () => lateRings.resumed(clusterTime(chat)));
   chat.on("signal", async ({ conv: name, from, body }) => {
     const conv = /** @type {Conv} */ (name);
     const signal = parseSignal(body);
-    if (!signal) return;
+    if (!signal || (signal.type === "ring" && lateRings.isLate(conv, signal, clusterTime(chat)))) return;
     if (conv.startsWith("g:")) follow(conv, signal);
     if (signal.type === "ring" && !checks.has(conv))
       checks.set(
@@ -51,6 +62,7 @@ export function receiveCalls(chat) {
     if (loading || signal.type === "ring")
       load()
         .then((control) => control.hear(conv, from, signal))
+        .then(answerIfWished)
         .catch(console.warn);
   });
 }

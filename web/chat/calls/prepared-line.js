@@ -1,6 +1,7 @@
 // Prepared line: the message about a missed call, encrypted while the call rings. A closing page has no time to encrypt.
 
 import { notify } from "../../client/internal.js";
+import { cidOf } from "./journal-rules.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/internal.js" */
@@ -31,7 +32,7 @@ export class PreparedLine {
     const { link, nodes, data } = this.#chat;
     if (!this.#content || link.value.state !== "live") return;
     const ttl = this.#chat.talk(this.#conv).timer.value || undefined;
-    const letter = { to: this.#conv, cid: `missed-${this.#call}`, ttl_s: ttl, ...this.#content };
+    const letter = { to: this.#conv, cid: cidOf(this.#call), ttl_s: ttl, ...this.#content };
     this.isSent = true;
     nodes.call("POST /v1/messages", letter, data.session?.token, { keepalive: true }).catch(console.warn);
   }

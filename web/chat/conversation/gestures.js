@@ -49,7 +49,9 @@ export function gestures(list, actions) {
 /** The message below the pointer, if it can be answered. @param {{ target: EventTarget | null }} event */
 function rowOf(event) {
   const row = menuRowOf(event);
-  return row && !row.message.erased && !isUnreadable(row.message) ? row : undefined;
+  // The line of a call can exist on this device alone.
+  const isLocal = row?.message.state === "received" && !row.message.mid;
+  return row && !isLocal && !row.message.erased && !isUnreadable(row.message) ? row : undefined;
 }
 
 /**

@@ -52,7 +52,8 @@ class CollectionSheet extends LiveElement {
     const chat = /** @type {Client} */ (this.chat);
     this.watch({ subscribe: (listener) => chat.on("changed", listener) }, (/** @type {Change[]} */ changes) => {
       const isRelevant =
-        changes.some(isDeletion) || changes.some(({ row }) => row?.erased || KINDS.includes(row?.kind));
+        changes.some(isDeletion) ||
+        changes.some(({ table, row }) => table === "calls" || row?.erased || KINDS.includes(row?.kind));
       // Changes are announced before their write begins.
       if (isRelevant) queueMicrotask(() => this.#refresh());
     });
@@ -97,7 +98,7 @@ class CollectionSheet extends LiveElement {
     const nameOf = (/** @type {string} */ user) => (user.startsWith("~") ? importedName(user) : fullName(chat, user));
     const title = conv === `u:${me}` ? t("Notes to yourself") : fullTitle(chat, conv);
     const picture = chat.conversations.value.find((each) => each.conv === conv)?.avatar;
-    const author = conv === `u:${from}` ? [] : authorPrefix(from === me ? t("You") : nameOf(from));
+    const author = conv === `u:${from}` || message.change ? [] : authorPrefix(from === me ? t("You") : nameOf(from));
     const { icon: name, label, run } = this.#collection.action(message);
     const open = () => {
       closeSheet(this);

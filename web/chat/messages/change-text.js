@@ -80,6 +80,8 @@ export function changeNodes(change, nameOf, me) {
         "Some messages are missing here. They appear if your backup or another device of yours has them.",
         {},
       );
+    case "call":
+      return [t("Missed call")];
     case "updated":
       return updateNodes(author, change);
     default:

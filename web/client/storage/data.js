@@ -4,6 +4,7 @@ import { isWritten } from "./side-store.js";
 import { WriteQueue } from "./write-queue.js";
 
 /** @import { BotProfile, Conv, Key, Position, Profile, Store } from "../rookery.js" */
+/** @import { CallRecord } from "../model/call-record.js" */
 /** @import { Cut, Purge } from "../model/deletion.js" */
 /** @import { Row } from "../model/row.js" */
 /** @import { Summary } from "../model/summary.js" */
@@ -44,20 +45,21 @@ import { WriteQueue } from "./write-queue.js";
 
 export class Data {
   /**
-   * - `people`: profiles, with the time of their request. Groups are stored by their conversation.
+   * - `people`: profiles, with their tag and the time of their request. Groups are stored by their conversation.
    * - `requests`: conversations that are message requests.
    * - `drafts`: unsent text of each conversation.
    * - `replies`: `mid` of the message that the draft of a conversation answers.
    * - `edits`: begun edit of each conversation.
+   * - `calls`: records of calls.
    * - `self`: `session`, `position`, `log`, `holes`, `expiring`, `settings`, `blocked`, `clockAhead`, `streamAfter`, `deletionHints`, the marks of migrations,
    *   and the records of `model/withdrawal.js`.
    * - `talks`, `floors`, `revisions`, `deleted`, `cuts`, `purges`: see `messages/tables.js`.
    *
    * @type {{ talks: Map<string, Summary>, outbox: Map<string, OutboxRow>,
-   *   people: Map<string, Profile & { at: number, icon?: string, bot?: BotProfile }>,
+   *   people: Map<string, Profile & { at: number, tag?: string, icon?: string, bot?: BotProfile }>,
    *   drafts: Map<string, string>, floors: Map<string, number>, requests: Map<Conv, true>, self: Map<string, any>,
    *   deleted: Map<string, Conv>, cuts: Map<string, Cut[]>, purges: Map<string, Purge>, replies: Map<string, string>,
-   *   revisions: Map<string, number>, edits: Map<string, { mid: string, body: string }> }}
+   *   revisions: Map<string, number>, edits: Map<string, { mid: string, body: string }>, calls: Map<string, CallRecord> }}
    */
   tables = {
     talks: new Map(),
@@ -73,6 +75,7 @@ export class Data {
     cuts: new Map(),
     purges: new Map(),
     revisions: new Map(),
+    calls: new Map(),
   };
   /** Changes that are shown, but not stored yet, oldest first. @type {Set<Change[]>} */
   unstored = new Set();

@@ -3,9 +3,11 @@
 import { live } from "../live.js";
 import { isBlocked, isSilent } from "../model/row.js";
 import { isMentioned, unreadOf } from "../model/summary.js";
+import { callLineOf, shownCalls } from "./call-lines.js";
 import { Projector } from "./projector.js";
 
 /** @import { Conv, Conversation } from "../rookery.js" */
+/** @import { CallRecord } from "../model/call-record.js" */
 /** @import { Row } from "../model/row.js" */
 /** @import { Summary } from "../model/summary.js" */
 /** @import { Local } from "./projector.js" */
@@ -22,21 +24,22 @@ export class List {
     this.#host = host;
   }
 
-  /** @param {Conv} conv @param {Row} [unsent] @returns {Conversation} */
-  #item(conv, unsent) {
+  /** @param {Conv} conv @param {Row | undefined} unsent @param {CallRecord[]} calls Those with a line. @returns {Conversation} */
+  #item(conv, unsent, calls) {
     const { data } = this.#host;
     const { people, drafts } = data.tables;
     const projector = new Projector(this.#host, conv);
     const { summary, state } = projector;
     const last = unsent ?? summary.last;
+    const call = unsent ? undefined : calls.findLast(({ at }) => at >= (last?.at ?? 0));
     const { muted_until: mutedUntil = 0, pinned = false, archived = false } = state;
-    const reaction = unsent ? undefined : shownReaction(summary, data);
+    const reaction = unsent || call ? undefined : shownReaction(summary, data);
     const name = conv.slice(2);
     const person = people.get(conv[0] === "g" ? conv : name);
     return {
       conv,
       title: summary.title ?? person?.name ?? name,
-      unread: unreadOf(summary),
+      unread: unreadOf(summary) + calls.filter(({ isUnread }) => isUnread).length,
       ...(isMentioned(summary) && { mentioned: true }),
       typing: this.#host.talk(conv).typing.peek(),
       draft: drafts.get(conv) ?? "",
@@ -45,7 +48,7 @@ export class List {
       archived,
       ...(state.unread && { markedUnread: true }),
       avatar: person?.avatar ?? person?.icon,
-      last: last && projector.project(last),
+      last: call ? callLineOf(call, projector.context) : last && projector.project(last),
       ...(reaction && { reaction }),
       ...(this.#host.requests.has(conv) && { request: true, avatar: undefined }),
     };
@@ -59,12 +62,15 @@ export class List {
     const unsent = new Map();
     for (const row of data.tables.outbox.values())
       if (!isSilent(row) && !deletions.hasId(row.mid ?? "")) unsent.set(row.conv, row);
+    const allCalls = shownCalls(this.#host);
     if (!convs) {
       this.#items.clear();
-      convs = [...messages.conversations, ...unsent.keys()];
+      convs = [...messages.conversations, ...unsent.keys(), ...allCalls.map(({ conv }) => conv)];
     }
     for (const conv of convs) {
-      if (messages.summary(conv).at || unsent.has(conv)) this.#items.set(conv, this.#item(conv, unsent.get(conv)));
+      const calls = allCalls.filter((call) => call.conv === conv);
+      if (messages.summary(conv).at || unsent.has(conv) || calls.length)
+        this.#items.set(conv, this.#item(conv, unsent.get(conv), calls));
       else this.#items.delete(conv);
     }
     const items = [...this.#items.values()];

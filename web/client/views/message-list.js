@@ -5,6 +5,7 @@ import { live } from "../live.js";
 import { isStarred, project, stateOf } from "../model/projection.js";
 import { hasReceivedSeq, isContent, isSameEra, isSilent, sharedBy } from "../model/row.js";
 import { unreadOf } from "../model/summary.js";
+import { callLineOf, shownCalls, withCallLines } from "./call-lines.js";
 import { GapLines } from "./gap-lines.js";
 import { unsentRelations } from "./projector.js";
 import { PAGE, Timeline } from "./timeline.js";
@@ -150,12 +151,14 @@ export class MessageList {
   }
 
   /** Returns the `seq` up to which the user has read, after reading up to a message. @param {Message} message */
-  seqReadAt({ mid }) {
+  seqReadAt({ mid, state, at }) {
     const { user, data } = this.#host;
     const { last, received } = this.#projector.summary;
     const { timeline } = this;
     const rows = timeline?.entries.map(({ row }) => row) ?? [];
-    const end = rows.findIndex((row) => row.mid === mid) + 1;
+    // The line of a call can be no stored message.
+    const isCallLine = !mid && state === "received";
+    const end = (isCallLine ? rows.findLastIndex((row) => row.at <= at) : rows.findIndex((row) => row.mid === mid)) + 1;
     // The timeline can be loading anew.
     if (!end && mid && mid === last?.mid) return received;
     const isCounted = (/** @type {Row} */ row) => isSameEra(row, data) && hasReceivedSeq(row, user);
@@ -191,8 +194,10 @@ export class MessageList {
     const written = waiting.filter(isShown).map((row) => project(row, unsentRelations(relations, row), context));
     const { summary } = this.#projector;
     const cleared = summary.gaps && deletions.presentCut(this.#conv)?.n;
+    const withGaps = timeline ? this.#gapLines.addTo(stored, timeline, summary, context, cleared) : stored;
+    const calls = shownCalls(this.#host, this.#conv).map((record) => callLineOf(record, context));
     const all = [
-      ...(timeline ? this.#gapLines.addTo(stored, timeline, summary, context, cleared) : stored),
+      ...withCallLines(withGaps, calls, !!timeline?.isAtStart),
       ...new Map(written.flatMap((each) => (keys.has(each.key) ? [] : [[each.key, each]]))).values(),
     ];
     const old = this.messages.peek();

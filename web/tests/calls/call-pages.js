@@ -1,7 +1,7 @@
 // Pages for tests of calls: they keep their connections, so that tests can see whether sound and pictures arrive.
 
 import { makeContacts, talkTo } from "../support/browser.js";
-import { becomes } from "../support/eventually.js";
+import { becomes, eventually } from "../support/eventually.js";
 
 /** @import { BrowserContext, Page } from "playwright-core" */
 /** @import { Visit } from "../support/browser.js" */
@@ -125,3 +125,11 @@ export const hears = (page) =>
         .evaluate(({ currentTime, paused }) => currentTime > 0 && !paused),
     true,
   );
+
+/** Advances the installed clock of a page until an element appears. @param {Page} page @param {import("playwright-core").Locator} element */
+export const skipUntil = (page, element) =>
+  eventually(async () => {
+    if (await element.isVisible()) return true;
+    await page.clock.fastForward(4_000);
+    return false;
+  });

@@ -2,12 +2,9 @@
 
 import { assertAbsent, browserTest, isStored, messages, ready, say, signIn, talkTo } from "../support/browser.js";
 import { becomes, eventually } from "../support/eventually.js";
-import { call, ended, flows, hears, open, pair, press, sharedPerson } from "./call-pages.js";
+import { call, ended, flows, hears, open, pair, press, sharedPerson, skipUntil } from "./call-pages.js";
 
 /** @import { Page } from "playwright-core" */
-
-/** Time without a ring after which the caller counts as gone, in milliseconds. */
-const RING_LOST = 12_000;
 
 /** Ann has the conversation with Bob open. It can have the lines of earlier calls. */
 const annAndBob = (visit) => pair(sharedPerson(visit, "Ann"), sharedPerson(visit, "Bob"));
@@ -138,8 +135,18 @@ browserTest("declined and missed calls are told apart, and can be answered later
       visit.user("dora"),
     );
   await dora.getByText("Incoming voice call").waitFor();
-  await context.clock.fastForward(RING_LOST);
-  await dora.getByRole("status").getByText("Ann: Missed voice call").waitFor();
+  await skipUntil(dora, dora.getByRole("status").getByText("Ann: Missed voice call"));
+  const missed = messages(dora).getByText("Missed voice call");
+  await becomes(() => missed.count(), 2);
+  // A caller of 0.5.0 returns. Its line names no call, and takes the place of Dora's own.
+  await ann
+    .locator("talk-list")
+    .evaluate(
+      ({ chat }, user) => chat.talk(`u:${user}`).send({ kind: "call", body: '{"outcome":"missed","video":true}' }),
+      visit.user("dora"),
+    );
+  await messages(dora).getByText("Missed video call").waitFor();
+  await becomes(() => missed.count(), 1);
 });
 
 browserTest("a caller who closes the tab leaves one line on both sides", async (visit) => {
@@ -160,6 +167,25 @@ browserTest("a caller who closes the tab leaves one line on both sides", async (
   const lines = messages(ann).getByText("Missed voice call");
   await lines.first().waitFor();
   await assertAbsent(lines.nth(1));
+});
+
+browserTest("a caller who crashes just after the first ring leaves one line on both sides", async (visit) => {
+  const [eli, bob] = await pair(visit.join("Eli"), sharedPerson(visit, "Bob"));
+  // A page that crashes sends nothing more.
+  await eli.evaluate(() => addEventListener("pagehide", (event) => event.stopImmediatePropagation()));
+  await voiceCall(eli).click();
+  await bob.getByText("Incoming voice call").waitFor();
+  const address = eli.url();
+  await eli.close();
+  await eli.context().clock.install();
+  const again = await eli.context().newPage();
+  await again.goto(address);
+  await skipUntil(again, messages(again).getByText("Voice call, no answer"));
+  await ended(bob);
+  await bob.getByRole("link", { name: /Eli.*Missed voice call/ }).click();
+  await say(again, "Sorry");
+  await messages(bob).getByText("Sorry").waitFor();
+  await becomes(() => messages(bob).getByText("Missed voice call").count(), 1);
 });
 
 browserTest("two people who call each other are connected, and a third one hears that they are busy", async (visit) => {

@@ -31,6 +31,8 @@ export function callOf({ kind, body, erased, state }) {
   // The call of a group. Its members can have joined it.
   if (outcome === "started") return result(video ? t("Video call") : t("Voice call"));
   if (outcome === "declined") return result(video ? t("Video call, declined") : t("Voice call, declined"));
+  // A push does not tell the kind of its call.
+  if (call.video === null) return result(t("Missed call"), true);
   if (state === "received") return result(video ? t("Missed video call") : t("Missed voice call"), true);
   if (outcome === "busy") return result(video ? t("Video call, busy") : t("Voice call, busy"));
   if (outcome === "lost") return result(video ? t("Video call, not connected") : t("Voice call, not connected"));
