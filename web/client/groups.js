@@ -100,6 +100,14 @@ export class GroupTalk extends Talk {
     this.changes++;
     if (this.group.isWatched) this.load();
   }
+
+  /** Shows the name in a loaded profile. No event of a group reports it. @param {string} user @param {string} [name] */
+  showName(user, name) {
+    const group = this.group.peek();
+    if (!group.members.some((member) => member.user === user && member.name !== name)) return;
+    const members = group.members.map((member) => (member.user === user ? { ...member, name } : member));
+    this.group.set({ ...group, members });
+  }
 }
 
 /** @param {Host} chat @param {string} title @param {readonly string[]} members @returns {Promise<GroupTalk>} */

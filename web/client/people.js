@@ -13,7 +13,7 @@ import { live } from "./live.js";
  *   | "tables" | "talk">} Host
  */
 
-/** Time for which a profile is not loaded again, in milliseconds. */
+/** Time for which a profile without a current tag is not loaded again, in milliseconds. */
 const PROFILE_FOR = 600_000;
 /** Interval for the renewal of watches. A watch ends after 10 minutes. */
 const WATCH_EVERY = 540_000;
@@ -24,6 +24,8 @@ export class People {
   #people = new Map();
   /** Users whose profiles were requested without an answer so far. `watchAll` allows another attempt. @type {Set<string>} */
   #requested = new Set();
+  /** Tags of the profiles, as the watches have reported them. @type {Map<string, string>} */
+  #tags = new Map();
   /** Calls of `load` that wait for a login, by their arguments. @type {Set<string>} */
   #deferred = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -40,7 +42,11 @@ export class People {
     if (!person) {
       person = live(/** @type {Person} */ ({ user, online: false }), (isWatched) => {
         if (isWatched) this.#watch(user);
-        this.load(user, isWatched ? PROFILE_FOR : Infinity);
+        // A view reads a person just before it subscribes.
+        queueMicrotask(() => {
+          const isFollowed = person?.isWatched && this.#chat.tables.people.get(user)?.tag;
+          void this.load(user, isFollowed ? Infinity : PROFILE_FOR);
+        });
       });
       this.#people.set(user, person);
       this.show(user);
@@ -54,7 +60,7 @@ export class People {
     person?.set({ ...person.peek(), ...this.#chat.tables.people.get(user), ...presence });
   }
 
-  /** Loads a profile that is missing, or older than `maxAge`. @param {string} user @param {number} maxAge */
+  /** Loads a profile that is missing, is older than `maxAge`, or has another tag. @param {string} user @param {number} maxAge @returns {Promise<void>} */
   async load(user, maxAge) {
     const chat = this.#chat;
     // A view reads a person often. Before a login, only one of these calls has to wait.
@@ -64,15 +70,19 @@ export class People {
     await chat.ready;
     this.#deferred.delete(key);
     const known = chat.tables.people.get(user);
-    if (this.#requested.has(user) || (known && known.at > Date.now() - maxAge)) return;
+    const tag = this.#tags.get(user);
+    const isCurrent = known && known.at > Date.now() - maxAge && (tag ?? known.tag) === known.tag;
+    if (this.#requested.has(user) || isCurrent) return;
     this.#requested.add(user);
     const loaded = await chat.call("GET /v1/users/{user}/profile", { user }).catch(() => {
       // The user name stands in for the profile, until `watchAll` repeats the request.
     });
     if (!loaded) return;
     const { name, about, avatar, bot } = loaded;
-    await chat.data.commit([{ table: "people", key: user, row: { name, about, avatar, bot, at: Date.now() } }]);
+    await chat.data.commit([{ table: "people", key: user, row: { name, about, avatar, bot, tag, at: Date.now() } }]);
     this.#requested.delete(user);
+    // The profile can have changed during the request.
+    if (this.#tags.get(user) !== tag) await this.load(user, Infinity);
   }
 
   /** Watches all people with a subscriber, on a new connection and from time to time. Repeats failed requests for profiles. */
@@ -81,17 +91,20 @@ export class People {
     this.#timer = setTimeout(() => this.watchAll(), WATCH_EVERY);
     for (const [user, person] of this.#people) {
       if (person.isWatched) this.#watch(user);
-      if (this.#requested.delete(user)) this.load(user, PROFILE_FOR);
+      // Nodes before 0.6.0 send no tags.
+      const lacksTag = person.isWatched && !this.#tags.has(user);
+      if (this.#requested.delete(user) || lacksTag) this.load(user, PROFILE_FOR);
     }
   }
 
   /** @param {string} user */
   #watch(user) {
     if (this.#chat.link.value.state !== "live") return;
-    this.#chat.request("watch", { users: [user] }).then(
+    this.#chat.request("watch", { users: [user], profiles: true }).then(
       ({ presence }) => this.#showPresence(presence[0]),
       () => {
         // The next connection or renewal repeats the watch.
+        void this.load(user, PROFILE_FOR);
       },
     );
   }
@@ -105,12 +118,19 @@ export class People {
     this.show(user, { online, lastSeen: last_seen_ms ?? undefined });
   }
 
+  /** @param {{ user: string, tag: string }} version */
+  #followProfile({ user, tag }) {
+    this.#tags.set(user, tag);
+    if (this.#people.has(user)) void this.load(user, Infinity);
+  }
+
   /** Handles an event without a number. @param {Frame} frame */
   handleEvent(frame) {
     const { ev, d } = frame;
     if (ev === "signal") this.#chat.emit(ev, d);
     else if (ev === "typing") this.#chat.talk(d.conv).setTyping(d.from, d.on);
     else if (ev === "presence") this.#showPresence(d);
+    else if (ev === "profile") this.#followProfile(d);
     else if (ev === "changed") {
       if (d.what === "blocked" || d.what === "settings") this.#chat.privacyState.refresh();
       if (d.what === "profile") this.#chat.profile();

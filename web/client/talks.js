@@ -64,6 +64,7 @@ export class Talks {
       const name = /** @type {string} */ (key);
       if (table === "people") {
         people.show(name);
+        for (const talk of this.#talks.values()) if (row && talk instanceof GroupTalk) talk.showName(name, row.name);
         convs.add(/** @type {Conv} */ (name.startsWith("g:") ? name : `u:${name}`));
       } else if (table === "drafts") convs.add(/** @type {Conv} */ (name));
       else if (conv) convs.add(conv);

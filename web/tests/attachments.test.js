@@ -66,6 +66,21 @@ browserTest("a photo that is deleted for everyone leaves the device of its reade
   await keeps(emil, "copies", 0);
 });
 
+/** Counts the layouts of a page during some frames. @param {import("playwright-core").Page} page @param {number} frames */
+async function countLayouts(page, frames) {
+  const session = await page.context().newCDPSession(page);
+  await session.send("Performance.enable");
+  const count = async () =>
+    (await session.send("Performance.getMetrics")).metrics.find(({ name }) => name === "LayoutCount")?.value ?? NaN;
+  const before = await count();
+  await page.evaluate(async (left) => {
+    while (left--) await new Promise(requestAnimationFrame);
+  }, frames);
+  const layouts = (await count()) - before;
+  await session.detach();
+  return { frames, layouts };
+}
+
 browserTest("a voice message is recorded and played", async (visit) => {
   const [ann, bob] = await Promise.all([visit.person("Ann"), visit.person("Bob")]);
   await makeContacts(ann, bob);
@@ -91,6 +106,8 @@ browserTest("a voice message is recorded and played", async (visit) => {
     () => position.inputValue().then(Number),
     (ms) => ms > 300,
   );
+  const { frames, layouts } = await countLayouts(bob, 20);
+  assert.ok(layouts < frames / 4, `${layouts} layouts in ${frames} frames`);
 
   await ann.evaluate(() => {
     navigator.mediaDevices.getUserMedia = () => {
@@ -142,8 +159,10 @@ browserTest("files are pasted and dropped, and a refused one tells the reason an
   await messages(bob).filter({ hasText: "drop.txt" }).waitFor();
 });
 
-browserTest("others see a new profile picture", async (visit) => {
+browserTest("an open page shows the new name and picture of a contact", async (visit) => {
   const [cleo, bob] = await Promise.all([visit.join("Cleo"), visit.person("Bob")]);
+  await makeContacts(cleo, bob);
+  await talkTo(bob, visit.user("cleo"));
   await cleo.getByRole("button", { name: "Settings" }).click();
   await cleo.getByRole("button", { name: /@cleo/ }).click();
   const chooser = cleo.waitForEvent("filechooser");
@@ -151,7 +170,6 @@ browserTest("others see a new profile picture", async (visit) => {
   await (await chooser).setFiles([await photo(cleo, "red")]);
   await cleo.getByRole("dialog", { name: "Move and scale" }).getByRole("button", { name: "Use photo" }).click();
   await cleo.getByText("Photo changed").waitFor();
-  await talkTo(bob, visit.user("cleo"));
   const face = bob.locator("talk-view .face img");
   const color = () =>
     face.evaluate(async (/** @type {HTMLImageElement} */ image) => {
@@ -161,4 +179,14 @@ browserTest("others see a new profile picture", async (visit) => {
       return [...context.getImageData(4, 4, 1, 1).data];
     });
   await becomes(color, ([red, green]) => red > 200 && green < 60, "the colour of the picture");
+
+  const list = cleo.locator("talk-list");
+  await list.evaluate(async ({ chat }, user) => {
+    await (await chat.createGroup("Garden", [user])).send("Tulips");
+  }, visit.user("bob"));
+  await bob.getByRole("link", { name: /Garden.*Cleo: Tulips/ }).click();
+  await messages(bob).getByText("Cleo", { exact: true }).first().waitFor();
+  await list.evaluate(({ chat }) => chat.profile({ name: "Clea" }));
+  await messages(bob).getByText("Clea", { exact: true }).first().waitFor();
+  await bob.getByRole("link", { name: /Garden.*Clea: Tulips/ }).waitFor();
 });

@@ -150,6 +150,8 @@ export class TalkView extends LiveElement {
     });
     this.onNewDay(() => (this.#list.context = { ...this.#compose.context }));
     this.repeat(60_000, () => this.#showStatus());
+    // The library renews the old profiles that a view reads.
+    this.repeat(60_000, () => document.hidden || update());
 
     this.addEventListener("reply-to", (event) => this.#compose.reply(/** @type {CustomEvent} */ (event).detail));
     this.addEventListener("edit-message", (event) => this.#compose.correct(/** @type {CustomEvent} */ (event).detail));

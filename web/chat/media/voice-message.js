@@ -26,6 +26,8 @@ export class VoiceMessage extends LiveElement {
   #rate = el("button", { type: "button", class: "rate", "data-for": "rate", onclick: () => player.changeRate() });
   /** Icon of the button. */
   #icon = "";
+  /** Position that the slider shows, as a text. */
+  #time = "";
 
   connectedCallback() {
     this.listen(player, "change", () => this.#update());
@@ -51,6 +53,8 @@ export class VoiceMessage extends LiveElement {
         "input",
         () => void player.play(this.#message, this.#context, this.#place.valueAsNumber),
       );
+      // The keys move the slider from its value, which can be a second behind.
+      this.#place.addEventListener("keydown", () => this.#showTime());
       this.#wave.append(waveform(bytesOf(file.wave ?? ""), BARS), this.#place);
       const name = formOf(file) === "audio" && file.name;
       this.replaceChildren(
@@ -96,6 +100,7 @@ export class VoiceMessage extends LiveElement {
     this.#rate.hidden = !isHere;
     this.#rate.textContent = `${formatNumber(player.rate)}×`;
     this.#rate.ariaLabel = t("Speed {rate}", { rate: player.rate });
+    this.#showTime();
     this.#move();
   }
 
@@ -104,16 +109,26 @@ export class VoiceMessage extends LiveElement {
     return mediaOf(this.#message)?.ms ?? (player.isAt(this.#message) ? player.length : 0);
   }
 
-  /** Shows the position. */
+  /** Position in milliseconds. */
+  get #at() {
+    return player.isAt(this.#message) && !player.isLoading ? Math.min(player.at, this.#length) : 0;
+  }
+
+  /** Shows the position in each frame. The slider and the clock cause a layout, so they follow once a second. */
   #move() {
-    const ms = this.#length;
-    const at = player.isAt(this.#message) && !player.isLoading ? Math.min(player.at, ms) : 0;
+    const [at, ms] = [this.#at, this.#length];
     this.#wave.style.setProperty("--played", `${ms ? (at / ms) * 100 : 0}%`);
+    if (lengthOf(at) !== this.#time) this.#showTime();
+  }
+
+  #showTime() {
+    const [at, ms] = [this.#at, this.#length];
+    this.#time = lengthOf(at);
     this.#place.max = String(ms);
     this.#place.value = String(at);
     const text = at || ms ? lengthOf(at || ms) : "";
     if (this.#clock.textContent !== text) this.#clock.textContent = text;
-    this.#place.ariaValueText = t("{position} of {length}", { position: lengthOf(at), length: lengthOf(ms) });
+    this.#place.ariaValueText = t("{position} of {length}", { position: this.#time, length: lengthOf(ms) });
   }
 }
 customElements.define("voice-message", VoiceMessage);
