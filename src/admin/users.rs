@@ -294,7 +294,10 @@ async fn account(api: &Api, user: UserId) -> Result<Account, Problem> {
     };
     let devices = match api.accounts.ask(&user, ListDevices).await {
         Err(Refusal::Gone) => Vec::new(),
-        devices => devices.map_err(not_found)?,
+        devices => {
+            let active = devices.map_err(not_found)?;
+            [active, api.accounts.dormant_devices(&user).await.map_err(not_found)?].concat()
+        }
     };
     let devices = devices.into_iter().map(|device| AccountDevice {
         device: device.device.to_string(),

@@ -264,8 +264,8 @@ export class Client {
         this.privacyState.refresh();
         if (!this.leader) remindLeader(this);
       } else if (link.state === "catching-up") this.talks.reportOpen();
-      // The tab with the socket can be newer than the last report.
-      if (link.state === "live" && !this.leader) this.attention.report();
+      // The tab with the socket can be newer than the last report, or know an expired one.
+      if (link.state === "live") this.attention.report();
     }
     if (nodes && !this.leader) {
       this.nodes.replace(nodes.urls);

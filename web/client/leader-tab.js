@@ -447,7 +447,11 @@ export class Leader {
     // A failed renewal is repeated at the next check.
     const token = await session?.get("ends").catch(() => old);
     if (!token || this.#isOver) return;
-    if (token !== old) this.#wire?.run((rules) => rules.renewToken(token));
+    if (token !== old) {
+      // The login repeats the last report, which can have expired.
+      this.reportAttention();
+      this.#wire?.run((rules) => rules.renewToken(token));
+    }
     const row = this.#data.session;
     const next = { ...row, token, urls: nodes.urls, clockAhead: session?.clockAhead };
     if (row?.token !== token) this.#data.commit([{ table: "self", key: "session", row: next }]);

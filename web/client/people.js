@@ -71,7 +71,9 @@ export class People {
     this.#deferred.delete(key);
     const known = chat.tables.people.get(user);
     const tag = this.#tags.get(user);
-    const isCurrent = known && known.at > Date.now() - maxAge && (tag ?? known.tag) === known.tag;
+    // The tag does not cover the commands of a bot.
+    const oldest = Date.now() - (known?.bot ? Math.min(maxAge, PROFILE_FOR) : maxAge);
+    const isCurrent = known && known.at > oldest && (tag ?? known.tag) === known.tag;
     if (this.#requested.has(user) || isCurrent) return;
     this.#requested.add(user);
     const loaded = await chat.call("GET /v1/users/{user}/profile", { user }).catch(() => {

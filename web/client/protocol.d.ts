@@ -768,7 +768,7 @@ export type UserListRequest = {
 
 /** Online status of a user, as the caller may see it. */
 export type UserPresence = {
-  /** Time at which a device of the user was last connected, in milliseconds since the Unix epoch, exact to 30 seconds even after failures, or to `heartbeat_ms` if that is longer. `null` if the time is hidden from the caller, or if the cluster remembers no device. */
+  /** Time at which a device of the user was last connected, in milliseconds since the Unix epoch, exact to 30 seconds even after failures, or to `heartbeat_ms` if that is longer. An open connection that is unattended counts until the end of its attention. `null` if the time is hidden from the caller, or if the cluster remembers no device. */
   last_seen_ms: number | null;
   /** Whether a device of the user is connected, and counts as attended. */
   online: boolean;

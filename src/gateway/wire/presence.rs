@@ -78,6 +78,7 @@ outgoing! {
         online: bool,
         /// Time at which a device of the user was last connected, in milliseconds since the Unix
         /// epoch, exact to 30 seconds even after failures, or to `heartbeat_ms` if that is longer.
+        /// An open connection that is unattended counts until the end of its attention.
         /// `null` if the time is hidden from the caller, or if the cluster remembers no device.
         #[schema(required = true)]
         last_seen_ms: Nullable<u64> as Option<u64>,

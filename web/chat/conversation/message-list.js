@@ -2,9 +2,9 @@
 
 import { backupProgress } from "../encryption/backup-progress.js";
 import { formatNumber, t } from "../i18n/translation.js";
+import { attention, isAttended } from "../ui/attention.js";
 import { clockTime, sameDay } from "../ui/dates.js";
 import { el, emit, LiveElement } from "../ui/element.js";
-import { isInFront } from "../ui/platform.js";
 import { Announcer } from "./announcer.js";
 import { gestures } from "./gestures.js";
 import { icon } from "../ui/icon.js";
@@ -116,8 +116,7 @@ export class MessageList extends LiveElement {
       this.#complete = false;
       this.#more("up");
     });
-    this.listen(document, "visibilitychange", () => this.#look());
-    this.listen(window, "focus", () => this.#look());
+    this.watch(attention, () => this.#look());
     // The input grows, the keyboard of a phone appears, the window gets another width.
     const resize = new ResizeObserver(() => {
       this.#height = this.#scroll.clientHeight;
@@ -276,7 +275,7 @@ export class MessageList extends LiveElement {
     }
     const newest = list.at(-1);
     const arrived = newest && this.#opened && newest.key !== before.at(-1)?.key;
-    if (arrived && countsAsUnread(newest) && !isInFront()) {
+    if (arrived && countsAsUnread(newest) && !isAttended()) {
       this.#line =
         this.#line && !this.#isSeen(this.#line.key)
           ? { key: this.#line.key, count: this.#line.count + 1 }
@@ -442,7 +441,7 @@ export class MessageList extends LiveElement {
 
   /** Reports visible messages as read, if the user is looking. */
   #look() {
-    if (!isInFront() || !this.#opened) return;
+    if (!isAttended() || !this.#opened) return;
     const row = this.#place.last;
     const { list } = this.#window;
     const key = row instanceof MessageRow && !this.#isSeen(row.message.key) ? row.message.key : undefined;

@@ -20,18 +20,16 @@ export const isAttended = () => isInFront() && Math.abs(Date.now() - lastInput) 
 /** Last value that the listeners got. */
 let announced = isAttended();
 
-/** Reports each change of `isAttended`. Returns the function that unsubscribes. @param {(isAttended: boolean) => void} listener */
-export function onAttention(listener) {
-  listeners.add(listener);
-  return () => void listeners.delete(listener);
-}
-
-/** The same, as the library's option `attention`. @type {NonNullable<import("../../client/rookery.js").ChatOptions["attention"]>} */
+/** `isAttended` as an observable value. Listeners hear only of changes. */
 export const attention = {
   get value() {
     return isAttended();
   },
-  subscribe: onAttention,
+  /** @param {(isAttended: boolean) => void} listener */
+  subscribe(listener) {
+    listeners.add(listener);
+    return () => void listeners.delete(listener);
+  },
 };
 
 function update() {

@@ -56,12 +56,15 @@ impl WorkerCore {
         }
     }
 
-    /// Sends the tag of a changed profile to the sessions that watch its user.
+    /// Sends the tag of a changed profile to the sessions that watch its user. The moment would
+    /// reveal a hidden presence, so such sessions get the tag when they renew their watch.
     pub(super) fn tell_profile_watchers(&mut self, user: &UserId) {
         let hosted = self.shards.get(&self.router.shard_of(user));
         let watching = hosted.and_then(|it| it.watchers.watching(user, self.now()));
         for (session, by) in watching.into_iter().flat_map(|it| it.to) {
-            self.tell_profile_tag(user, session, &by);
+            if self.loaded_mailbox(user).is_some_and(|it| it.shows_itself_to(&by)) {
+                self.tell_profile_tag(user, session, &by);
+            }
         }
     }
 
