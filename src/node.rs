@@ -100,6 +100,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
             return Ok(());
         }
     };
+    node.router().set_prompt_push(config.pushes_promptly());
     let tokens = with_cluster_clock(tokens, node.router().clone());
     let started = clock::monotonic();
     let registry = ConnectionRegistry::new(started);

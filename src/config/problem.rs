@@ -214,15 +214,20 @@ impl<'a> Page<'a> {
         1 + self.text.bytes().take(offset).filter(|b| *b == b'\n').count()
     }
 
-    /// Returns the number that the text sets for a key. Negative numbers are reported as wrong
-    /// types.
-    pub(super) fn number(&self, key: &str) -> Option<u64> {
+    /// Returns the value that the text sets for a key.
+    pub(super) fn value(&self, key: &str) -> Option<&DeValue<'a>> {
         let (sections, name) = key.rsplit_once('.')?;
         let mut table = self.document.as_ref().ok()?.get_ref();
         for section in sections.split('.') {
             table = table.get(section)?.get_ref().as_table()?;
         }
-        let number = table.get(name)?.get_ref().as_integer()?;
+        table.get(name).map(Spanned::get_ref)
+    }
+
+    /// Returns the number that the text sets for a key. Negative numbers are reported as wrong
+    /// types.
+    pub(super) fn number(&self, key: &str) -> Option<u64> {
+        let number = self.value(key)?.as_integer()?;
         u64::from_str_radix(number.as_str(), number.radix()).ok()
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
 
 use super::{Config, Secret, units};
 
@@ -15,23 +15,20 @@ const BROWSERS: [&str; 5] = [
     "*.notify.windows.com",
 ];
 
-/// Default of `push_after`.
-const AFTER: Duration = Duration::from_secs(20);
+/// Key of the time that a device has to acknowledge a message.
+pub(super) const AFTER_KEY: &str = "push.push_after";
 
 /// Notifications for devices that have not acknowledged a message.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default, remote = "Self")]
+#[serde(deny_unknown_fields, default)]
 pub struct Push {
     /// Address of the operator's push service, `http://…`; `None` without such a service.
     pub url: Option<String>,
     /// Secret that signs the requests to that service, 16 to 1024 bytes.
     pub secret: Option<Secret>,
     /// Time that a device has to acknowledge a message, 100 ms to 1 h.
-    #[serde(skip)]
+    #[serde(rename = "push_after", deserialize_with = "units::span")]
     pub after: Duration,
-    /// Value of `push_after`, if the operator has set one.
-    #[serde(rename = "push_after", deserialize_with = "units::optional_span")]
-    pub chosen_after: Option<Duration>,
     /// Time that a push service has to answer, 100 ms to 60 s.
     #[serde(deserialize_with = "units::span")]
     pub timeout: Duration,
@@ -48,8 +45,7 @@ impl Default for Push {
         Self {
             url: None,
             secret: None,
-            after: AFTER,
-            chosen_after: None,
+            after: Duration::from_secs(20),
             timeout: Duration::from_secs(5),
             web: None,
             web_hosts: BROWSERS.map(str::to_owned).to_vec(),
@@ -58,27 +54,19 @@ impl Default for Push {
     }
 }
 
-impl<'de> Deserialize<'de> for Push {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        // With `remote`, the derived code is an inherent function.
-        let push = Self::deserialize(from)?;
-        Ok(Self { after: push.chosen_after.unwrap_or(AFTER), ..push })
-    }
-}
-
-impl Push {
-    /// Returns whether browsers can be notified before `after`. A chosen time holds for them, too.
-    #[must_use]
-    pub fn is_prompt(&self) -> bool {
-        self.chosen_after.is_none() && self.after == AFTER
-    }
-}
-
 impl Config {
     /// Returns whether the nodes notify browsers (Web Push).
     #[must_use]
     pub fn notifies_browsers(&self) -> bool {
         self.push.web.unwrap_or(self.http.chat)
+    }
+
+    /// Returns whether browsers can be notified before `push_after`. A time that the operator has
+    /// set holds for them, too. If it equals the default, only its warning shows that it is set.
+    pub(crate) fn pushes_promptly(&self) -> bool {
+        let is_set = self.push.after != Push::default().after
+            || self.warnings.iter().any(|warning| warning.key == AFTER_KEY);
+        self.notifies_browsers() && !is_set
     }
 
     /// Returns the address of the operator for the push services of browsers. Default: the first

@@ -47,13 +47,6 @@ pub(super) fn mebibytes<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Er
     number(from).map(|n| n << 20)
 }
 
-/// Reads an optional time with its unit.
-pub(super) fn optional_span<'de, D: Deserializer<'de>>(
-    from: D,
-) -> Result<Option<Duration>, D::Error> {
-    span(from).map(Some)
-}
-
 /// Reads a whole number with its unit: `500ms`, `20s`, `2m`, `1h`.
 pub(super) fn span<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
     let text = String::deserialize(from)?;

@@ -40,8 +40,7 @@ impl Senders {
             (service, browsers) => service.or(browsers),
         };
         let refused = || crate::traffic_metrics::limit_reached("urgent_notifications");
-        let (after, is_prompt) = (config.push.after, web.is_some() && config.push.is_prompt());
-        let push = tell.map(|tell| worker::Push { after, is_prompt, tell, refused });
+        let push = tell.map(|tell| worker::Push { after: config.push.after, tell, refused });
         Ok(Self { push, web, ended })
     }
 

@@ -115,7 +115,7 @@ impl Mailbox {
 
     /// Returns whether a device is dormant: silent for too long, but with a push subscription.
     #[must_use]
-    pub fn is_dormant(&self, device: &DeviceId) -> bool {
+    pub(crate) fn is_dormant(&self, device: &DeviceId) -> bool {
         self.features.dormant.has(device)
     }
 

@@ -107,6 +107,7 @@ struct RouterState {
     next_session: AtomicU64,
     connected: AtomicU32,
     draining: AtomicBool,
+    pushes_promptly: AtomicBool,
     fitness: Fitness,
     /// Nodes with too little disk space.
     short_disks: RwLock<BTreeMap<NodeId, DiskSpace>>,
@@ -170,6 +171,7 @@ impl Router {
             next_session: AtomicU64::new(1),
             connected: AtomicU32::new(0),
             draining: AtomicBool::new(false),
+            pushes_promptly: AtomicBool::new(false),
             fitness: Fitness::new(me),
             short_disks: RwLock::default(),
             alert_sender: RwLock::default(),
@@ -202,6 +204,16 @@ impl Router {
     /// Connects the incarnation service. Events before this call are lost.
     pub fn set_incarnations(&self, incarnations: ActorRef<incarnation::Msg>) {
         let _set_once = self.0.incarnations.set(incarnations);
+    }
+
+    /// Lets the leaders of this node notify browsers before `push_after`, if no device of their
+    /// user is attended.
+    pub fn set_prompt_push(&self, is_prompt: bool) {
+        self.0.pushes_promptly.store(is_prompt, Ordering::Relaxed);
+    }
+
+    pub(crate) fn pushes_promptly(&self) -> bool {
+        self.0.pushes_promptly.load(Ordering::Relaxed)
     }
 
     fn tell_incarnations(&self, message: incarnation::Msg) {

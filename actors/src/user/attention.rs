@@ -20,7 +20,7 @@ const ATTACHED_WITHIN: Duration = Duration::from_secs(30);
 
 /// State of one session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Attention {
+pub(crate) enum Attention {
     /// The client sends no reports.
     Unreported,
     /// A person attends to the client.
@@ -48,7 +48,7 @@ impl Report {
 
 /// Latest report of each session, for the users whose shards a worker leads.
 #[derive(Debug, Default)]
-pub struct Reports {
+pub(crate) struct Reports {
     sessions: BTreeMap<SessionId, Report>,
     /// Attended sessions, ordered by the end of their attention.
     ends: BTreeSet<(Duration, SessionId)>,
@@ -56,7 +56,7 @@ pub struct Reports {
 
 impl Reports {
     /// Replaces the report of a session.
-    pub fn record(
+    pub(crate) fn record(
         &mut self,
         user: UserId,
         session: SessionId,
@@ -73,7 +73,7 @@ impl Reports {
 
     /// Returns the state of a session.
     #[must_use]
-    pub fn of(&self, session: SessionId, now: Duration) -> Attention {
+    pub(crate) fn of(&self, session: SessionId, now: Duration) -> Attention {
         let Some(report) = self.sessions.get(&session) else { return Attention::Unreported };
         let age = now.saturating_sub(report.received);
         match report.state {
@@ -84,7 +84,7 @@ impl Reports {
     }
 
     /// Returns the users of the sessions whose attention has expired since the last call.
-    pub fn take_expired(&mut self, now: Duration) -> Vec<UserId> {
+    pub(crate) fn take_expired(&mut self, now: Duration) -> Vec<UserId> {
         let mut users = Vec::new();
         while let Some(&(_, session)) = self.ends.first().filter(|(end, _)| *end <= now) {
             self.ends.pop_first();
@@ -94,7 +94,11 @@ impl Reports {
     }
 
     /// Forgets the sessions that have ended, or have never attached.
-    pub fn forget(&mut self, now: Duration, is_attached: impl Fn(&UserId, SessionId) -> bool) {
+    pub(crate) fn forget(
+        &mut self,
+        now: Duration,
+        is_attached: impl Fn(&UserId, SessionId) -> bool,
+    ) {
         self.sessions.retain(|session, report| {
             now < report.received + ATTACHED_WITHIN || is_attached(&report.user, *session)
         });

@@ -147,8 +147,8 @@ impl Node {
         let notices = Arc::new(Mutex::new(Vec::new()));
         let told = Arc::clone(&notices);
         let tell = move |notice| told.lock().unwrap_or_else(PoisonError::into_inner).push(notice);
-        let push =
-            Push { after: PUSH_AFTER, is_prompt: true, tell: Arc::new(tell), refused: || {} };
+        let push = Push { after: PUSH_AFTER, tell: Arc::new(tell), refused: || {} };
+        router.set_prompt_push(true);
         let levels = KnownLevels::new(program, []).steady_after(STEADY);
         let (drive, settings) =
             (env.disks[index].clone(), settings(env, clock.clone(), levels.clone(), push));

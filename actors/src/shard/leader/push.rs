@@ -32,7 +32,7 @@ use crate::router::group_message_cache::{GroupMessageCache, MessageRange};
 use crate::shard::state::{PUSH_LOOK_BACK as LOOK_BACK, State};
 
 pub use notices::{Notice, Services};
-pub use prompt::ConnectedDevice;
+pub(crate) use prompt::ConnectedDevice;
 pub(in crate::shard) use rings::Ring;
 
 /// Time in which a running client acknowledges a message or confirms a ring.
@@ -311,11 +311,7 @@ impl PushScheduler {
                     Verdict::Nothing => continue,
                     Verdict::Later(at) => {
                         let early = notice(user, mailbox, &device, conv, newest);
-                        if early.subscription.is_some()
-                            && self.shown.record(key.clone(), newest, now)
-                        {
-                            notices.push(Notice { services: Services::Browser, ..early });
-                        }
+                        notices.extend(self.for_browser(&key, early, now));
                         let span = Span { after: upto.max(span.after), last: newest };
                         let scope = Some((key.1, key.2));
                         self.mark(user.clone(), Check { scope, span }, at);
@@ -337,6 +333,12 @@ impl PushScheduler {
             }
         }
         notices
+    }
+
+    /// Returns a notification during a pause, if the device is a browser that has not heard of it.
+    fn for_browser(&mut self, key: &Key, notice: Notice, now: Duration) -> Option<Notice> {
+        let is_new = notice.subscription.is_some() && self.shown.record(key.clone(), notice.n, now);
+        is_new.then_some(Notice { services: Services::Browser, ..notice })
     }
 
     /// Records a notification, and schedules the check whether the conversation stays unread.

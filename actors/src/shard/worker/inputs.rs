@@ -241,12 +241,11 @@ impl WorkerCore {
             tracing::debug!(%shard, term = new.term, "became leader");
             hosted.replica.state_mut().refresh_changed();
             let (quota, policy) = (self.settings.quota, self.settings.policy);
-            let push = self.settings.push.as_ref();
+            let push_after = self.settings.push.as_ref().map(|push| push.after);
             let leader = ShardLeader::new(self.router.shards(), quota, policy);
-            hosted.leader = leader
-                .with_push(push.map(|it| it.after))
-                .with_prompt_push(push.is_some_and(|it| it.is_prompt))
-                .sharing(self.router.group_messages().clone());
+            hosted.leader =
+                leader.with_push(push_after).sharing(self.router.group_messages().clone());
+            hosted.leader.set_prompt_push(self.router.pushes_promptly());
             self.announce = true;
         }
         self.router.serves(shard, new.term, new.serves);

@@ -57,8 +57,6 @@ pub struct Settings {
 pub struct Push {
     /// Time in which a device must acknowledge a message before a notification is sent.
     pub after: Duration,
-    /// Whether browsers are notified before `after`, if no device of their user is attended.
-    pub is_prompt: bool,
     /// Sends a notification. Runs on the worker's thread and must not block.
     pub tell: Arc<dyn Fn(Notice) + Send + Sync>,
     /// Counts an urgent notification that is above its limit.

@@ -385,6 +385,8 @@ impl WorkerCore {
             hosted.leader.tick(&mut hosted.replica, now, || policies(&self.router), &mut out);
             if hosted.role.serves {
                 let connected = |user: &_| self.users.connected_devices(user, now);
+                // The first leaders can serve before the node has set this.
+                hosted.leader.set_prompt_push(self.router.pushes_promptly());
                 hosted.leader.push_promptly(hosted.replica.state(), connected, now, &mut out);
             }
             hosted.leader.end_messages(&mut hosted.replica, now, wall, &mut out);

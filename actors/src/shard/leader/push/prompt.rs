@@ -25,7 +25,7 @@ use crate::user::attention::Attention;
 const STEP: Duration = Duration::from_millis(250);
 
 /// Connected device of a user, with the state of its session.
-pub type ConnectedDevice = (DeviceId, Attention);
+pub(crate) type ConnectedDevice = (DeviceId, Attention);
 
 /// Age of the messages in a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -127,14 +127,14 @@ impl PushScheduler {
 
 impl ShardLeader {
     /// Lets browsers have their notifications before `push_after`, if nobody is present.
-    #[must_use]
-    pub fn with_prompt_push(mut self, is_prompt: bool) -> Self {
-        self.push.prompt = is_prompt.then(PromptChecks::default);
-        self
+    pub(crate) fn set_prompt_push(&mut self, is_prompt: bool) {
+        if is_prompt != self.push.prompt.is_some() {
+            self.push.prompt = is_prompt.then(PromptChecks::default);
+        }
     }
 
     /// Sends the prompt notifications that are due. `connected` returns the sessions of a user.
-    pub fn push_promptly(
+    pub(crate) fn push_promptly(
         &mut self,
         state: &State,
         connected: impl Fn(&UserId) -> Vec<ConnectedDevice>,

@@ -147,7 +147,7 @@ impl ShardLeader {
     }
 
     /// Records that a device has received the urgent signal with this id.
-    pub fn confirm_ring(&mut self, user: &UserId, id: u64, device: &DeviceId) {
+    pub(crate) fn confirm_ring(&mut self, user: &UserId, id: u64, device: &DeviceId) {
         self.push.unconfirmed.confirm(user, id, device);
     }
 
