@@ -154,6 +154,8 @@ export class Call {
   signal(type, more, { conv = this.conv, urgent = false } = {}) {
     const at = type === "ring" ? clusterTime(this.chat) : undefined;
     const signal = { call: this.id, leg: this.leg, n: this.nextNumber(), type, at, ...more };
+    // Only the first ring is urgent. A call that has never rung leaves no line.
+    if (urgent) this.journal.add(this, this.chat.me.value?.user ?? "");
     return this.chat.signal(conv, JSON.stringify(signal), { urgent });
   }
 

@@ -76,7 +76,6 @@ export class CallControl {
       ).accept();
     }
     const call = new (conv.startsWith("g:") ? GroupCall : CallSession)(this.#chat, conv, { journal, video });
-    journal.add(call, this.#chat.me.value?.user ?? "");
     await this.#open(call).call();
   }
 

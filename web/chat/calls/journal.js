@@ -59,6 +59,10 @@ export class CallJournal {
     return !!this.#chat.leader && this.#chat.link.value.state === "live";
   }
 
+  get #newestFirst() {
+    return [...this.#chat.tables.calls.values()].sort((a, b) => b.at - a.at);
+  }
+
   /** A push has its own notification. @param {CallRecord} record */
   #isNews({ conv, state, call, at }) {
     const item = this.#chat.conversations.value.find((each) => each.conv === conv) ?? {};
@@ -82,7 +86,10 @@ export class CallJournal {
     const key = keyOf(conv, id);
     if (this.#chat.tables.calls.has(key)) return;
     const record = this.#newRecord(key, conv, clusterTime(this.#chat));
-    void this.#write([{ ...record, since: record.since - age, call: id, from, video }]);
+    void this.#write(
+      [{ ...record, since: record.since - age, call: id, from, video }],
+      this.#newestFirst.slice(KEPT - 1),
+    );
   }
 
   /** Keeps the records of a conversation open until a call has ended. @param {Conv} conv @param {Promise<unknown>} end */
@@ -151,7 +158,7 @@ export class CallJournal {
         ...this.#newRecord(`${conv} push ${at}`, conv, at),
         from: conv.startsWith("u:") ? conv.slice(2) : undefined,
       }));
-    const stored = [...data.tables.calls.values()].sort((a, b) => b.at - a.at);
+    const stored = this.#newestFirst;
     const taken = pushed.map(({ conv, at }) => ({ table: PUSHED_RINGS, key: [conv, `${at}`] }));
     const unknown = added.filter(({ key }) => !data.tables.calls.has(key));
     await this.#write(unknown, stored.slice(KEPT), taken);

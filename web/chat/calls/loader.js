@@ -13,6 +13,9 @@ import { toast, toastError } from "../ui/toast.js";
 /** @typedef {import("./call.js").CallSignal} CallSignal */
 /** @typedef {import("./current-call.js").CallControl} CallControl */
 
+/** Maximum length of the ids in a signal. The journal stores them. */
+const ID_MAX = 64;
+
 /** Handles calls of the user, and rings of others. @param {Chat} chat */
 export function receiveCalls(chat) {
   // The line of a missed call still has its button.
@@ -41,7 +44,7 @@ export function receiveCalls(chat) {
       .then((control) => control.start(conv, video))
       .catch(toastError);
   });
-  const answerIfWished = followCallButtons(chat, () => loading);
+  const followWishes = followCallButtons(chat, () => loading);
   /** Running checks of callers. Later signals wait for them, so that an end cannot overtake its ring. @type {Map<Conv, Promise<boolean>>} */
   const checks = new Map();
   const lateRings = new LateRings();
@@ -62,7 +65,7 @@ export function receiveCalls(chat) {
     if (loading || signal.type === "ring")
       load()
         .then((control) => control.hear(conv, from, signal))
-        .then(answerIfWished)
+        .then(followWishes)
         .catch(console.warn);
   });
 }
@@ -73,7 +76,7 @@ function parseSignal(body) {
     const signal = Object(JSON.parse(body));
     const { call, leg, type, people = {} } = signal;
     const isCall =
-      [call, leg, type].every((text) => typeof text === "string") &&
+      [call, leg, type].every((text) => typeof text === "string" && text.length <= ID_MAX) &&
       Object.values(Object(people)).every((user) => typeof user === "string");
     return isCall ? signal : undefined;
   } catch {

@@ -5,8 +5,11 @@ import { toastError } from "../ui/toast.js";
 /** @import { Chat, Conv } from "../../client/rookery.js" */
 /** @import { CallControl } from "./current-call.js" */
 
+/** Time for which *Decline* waits for the next ring, in milliseconds. A caller rings every 3 seconds. */
+const NEXT_RING_WITHIN = 5_000;
+
 /**
- * Returns the function to call after each signal. A tab that *Answer* has opened must wait for the next ring.
+ * Returns the function to call after each signal. A tab that a button has opened or woken must wait for the next ring.
  *
  * @param {Chat} chat @param {() => Promise<CallControl> | undefined} controlOf Undefined before the first call or ring.
  */
@@ -22,16 +25,26 @@ export function followCallButtons(chat, controlOf) {
     wish = undefined;
     await call.accept();
   };
-  const answerIfWished = () => void answer().catch(toastError);
+  /** @type {{ conv: Conv, until: number } | undefined} */
+  let refusal;
+  const decline = async () => {
+    const control = await controlOf();
+    const call = refusal && Date.now() < refusal.until ? control?.ringingIn(refusal.conv) : undefined;
+    if (call) refusal = undefined;
+    call?.hangUp();
+  };
+  const followWishes = () => void decline().then(answer).catch(toastError);
   document.addEventListener("answer-call", (event) => {
     wish = /** @type {CustomEvent} */ (event).detail;
-    answerIfWished();
+    followWishes();
   });
-  document.addEventListener("decline-call", async (event) => {
+  document.addEventListener("decline-call", (event) => {
     const { conv, done } = /** @type {CustomEvent} */ (event).detail;
-    const call = (await controlOf())?.ringingIn(conv);
-    call?.hangUp();
-    if (call) done();
+    refusal = { conv, until: Date.now() + NEXT_RING_WITHIN };
+    // Without `done`, the service worker replaces the socket of this tab. So any answer of a node shows that it works.
+    decline()
+      .then(() => chat.ask("blocked", {}))
+      .then(done, console.warn);
   });
-  return answerIfWished;
+  return followWishes;
 }
