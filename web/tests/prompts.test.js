@@ -53,4 +53,13 @@ browserTest("a newcomer is led to notifications, installation and the backup, on
   await ann.reload();
   await shows("Keep your chats if you lose this phone?");
   await ann.locator(".status-line").getByRole("button", { name: "Turn on" }).waitFor();
+
+  // A prompt that stays unanswered for a day gives way.
+  await ann.evaluate(() => {
+    localStorage.removeItem("notifications-offered");
+    localStorage.setItem("notifications-offered since", `${Date.now() - 86_500_000}`);
+  });
+  await ann.reload();
+  await becomes(() => ann.evaluate(() => localStorage.getItem("notifications-offered")), "yes");
+  await shows("Keep your chats if you lose this phone?");
 });

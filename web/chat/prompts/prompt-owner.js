@@ -10,7 +10,7 @@ import { LiveElement } from "../ui/element.js";
 import { install, installPrompt } from "../ui/installation.js";
 import { toastError } from "../ui/toast.js";
 import { promptCard, promptLine } from "./cards.js";
-import { dismiss, dismissalsOf, restoreLine } from "./dismissals.js";
+import { dismiss, dismissalsOf, dismissIfIgnored, restoreLine } from "./dismissals.js";
 import { planOf } from "./rules.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
@@ -77,11 +77,14 @@ export class PromptOwner extends LiveElement {
     };
   }
 
+  /** @returns {void} */
   #show() {
     if (!this.isConnected) return;
     const alerts = /** @type {HTMLElement[]} */ ([...this.#alertPlace.querySelectorAll(":scope > .shown")]);
     const facts = this.#facts(alerts);
     const { prompt, hasLine, hasFirstSteps, alerts: visible } = planOf(facts, this.#shown);
+    const precedesBackup = prompt && prompt !== "backup" && prompt !== "storage";
+    if (precedesBackup && dismissIfIgnored(prompt === "notifications" ? prompt : "install")) return this.#show();
     this.#shown = prompt;
     for (const alert of alerts) alert.toggleAttribute("data-waiting", !visible.includes(alert.localName));
     const content = prompt && this.#contentOf(prompt);
