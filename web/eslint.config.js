@@ -60,7 +60,7 @@ const LAYERS = [
   ["chat.js"],
   ["lifecycle.js", "leader-tab.js", "talks.js"],
   ["groups.js", "tabs.js", "account.js", "people.js", "privacy.js", "message-requests.js", "timer-keeper.js"],
-  ["file-keeper.js"],
+  ["file-keeper.js", "attention.js"],
   ["talk.js", "connection.js", "archive.js", "queries.js", "report.js", "search.js", "message-port.js"],
   ["deletion-actions.js", "addressed-messages.js", "edit-drafts.js"],
   ["message-actions.js", "presses.js", "seal.js", "sign-in.js", "erasure.js", "group-readers.js"],

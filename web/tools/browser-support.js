@@ -15,7 +15,7 @@ import { SOURCES, WEB } from "../bundler/bundle.js";
 const OPTIONAL = [
   ...["contentHint", "createWritable", "getDisplayMedia", "imageSmoothingQuality", "share", "sinkId"],
   // Only an installed app on iOS has notifications.
-  ...["silent", "tag"],
+  ...["icon", "silent", "tag"],
 ];
 
 /** @type {CompatData} */

@@ -65,7 +65,7 @@ const NOTHING_STORED = { talks: new Map(), people: new Map() };
  */
 export const showPush = (registration, push, hasTab) =>
   withDeadline(LOAD_WITHIN, async (inTime) => {
-    /** @template T @param {Promise<T>} read @returns {Promise<T | undefined>} */
+    /** @template T @param {Promise<T>} read */
     const inReadTime = (read) => inTime(hasTab ? withDeadline(READ_WITHIN, (soon) => soon(read)) : read);
     const stored = (await inReadTime(readDevice(push))) ?? NOTHING_STORED;
     // The catalogue can come from a node.
