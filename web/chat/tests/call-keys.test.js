@@ -4,7 +4,10 @@ import assert from "node:assert/strict";
 import { createCipheriv, randomBytes } from "node:crypto";
 import { test } from "node:test";
 
-Object.assign(globalThis, { HTMLElement: class {} });
+// The encryption of the chat also loads its settings, which expect a page.
+const document = Object.assign(new EventTarget(), { hidden: true });
+Object.assign(globalThis, { HTMLElement: class {}, document, window: {}, addEventListener() {} });
+globalThis.navigator ??= { userAgent: "" };
 const { CallKeys, InsecureError } = await import("../calls/keys.js");
 const { encryption } = await import("../encryption/encryption.js");
 
