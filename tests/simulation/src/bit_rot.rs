@@ -1,6 +1,8 @@
 //! Bit rot: values of a settled cluster become unreadable while its clients write.
 
+use actors::damage::Finding;
 use actors::ids::ShardId;
+use raft::Storage;
 
 use super::disk::Drive;
 use super::node::index_of;
@@ -10,8 +12,9 @@ use super::world::{MS, SECOND, World};
 const REPAIRED_WITHIN: u64 = 120 * SECOND;
 
 impl World {
-    /// Damages all replicas of each shard but one, and crashes a node. Panics unless all are repaired.
-    pub(crate) fn rot(&mut self) {
+    /// Damages all replicas of each shard but one, and crashes a node. Returns whether all are
+    /// repaired. Panics if damage remains although a good copy is within reach.
+    pub(crate) fn rot(&mut self) -> bool {
         (self.is_quiet, self.env.has_rot, self.env.has_probes) = (false, true, true);
         let map = self.env.newest_map();
         for shard in (0..self.env.shards).map(ShardId) {
@@ -30,11 +33,41 @@ impl World {
         self.start(node);
         self.pass_some_time();
         (self.is_quiet, self.env.has_probes) = (true, false);
-        let is_whole = |world: &mut Self| world.env.disks.iter().all(Drive::is_whole);
-        if !self.until(self.env.now + REPAIRED_WITHIN, is_whole) {
+        let is_whole =
+            |world: &mut Self| (0..world.env.shards).all(|it| world.is_whole(ShardId(it)));
+        let is_repaired = self.until(self.env.now + REPAIRED_WITHIN, is_whole);
+        if !is_repaired
+            && let Some(fault) = (0..self.env.shards).find_map(|it| self.fault_of(ShardId(it)))
+        {
             self.explain();
-            panic!("the damage was not repaired in time");
+            panic!("{fault}");
         }
+        is_repaired
+    }
+
+    fn is_whole(&self, shard: ShardId) -> bool {
+        self.env.disks.iter().all(|disk| disk.is_whole(shard))
+    }
+
+    /// Judges a shard after the time for repairs. It may keep its damage only if the whole replica
+    /// has missed entries that the others have dropped. They must then continue as far as they can.
+    fn fault_of(&self, shard: ShardId) -> Option<String> {
+        if self.is_whole(shard) {
+            return None;
+        }
+        let replicas = self.nodes.iter().flatten().filter_map(|node| {
+            let finding = self.env.disks[node.index].report().shards.remove(&shard);
+            Some((node.replica(shard)?, finding))
+        });
+        let (damaged, whole): (Vec<_>, Vec<_>) = replicas.partition(|(_, it)| it.is_some());
+        let first = damaged.iter().filter_map(|(it, _)| it.log().first_index().ok()).max();
+        if whole.iter().any(|(it, _)| first.is_none_or(|first| first <= it.last_index() + 1)) {
+            return Some(format!("the damage of {shard} was not repaired in time"));
+        }
+        let waits = damaged.iter().any(|(replica, finding)| {
+            replica.lacks_state() && matches!(finding, Some(Finding::Unreadable(_)))
+        });
+        waits.then(|| format!("{shard} waits for a state that no replica can send"))
     }
 
     fn pass_some_time(&mut self) {

@@ -214,10 +214,10 @@ impl Drive {
         damage_report(&self.damage())
     }
 
-    /// Returns whether all values are readable, and the node knows it.
-    pub(crate) fn is_whole(&self) -> bool {
-        self.report().shards.is_empty()
-            && self.disk().images.values().all(|it| it.rotten.is_empty())
+    /// Returns whether all values of a shard are readable, and the node knows it.
+    pub(crate) fn is_whole(&self, shard: ShardId) -> bool {
+        !self.report().shards.contains_key(&shard)
+            && self.disk().images.get(&shard).is_none_or(|it| it.rotten.is_empty())
     }
 
     /// Copies the durable contents.

@@ -112,9 +112,10 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         world.heal();
         drained = world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
     }
+    let mut is_repaired = true;
     if drained && scenario.plant == Plant::Nothing && scenario.seed % 3 == 1 {
-        world.rot();
-        drained = world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
+        is_repaired = world.rot();
+        drained = !is_repaired || world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
     }
     if !drained {
         if scenario.plant == Plant::Nothing {
@@ -122,7 +123,9 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         }
         panic!("the cluster did not settle in time");
     }
-    world.env.oracle.at_the_end();
+    if is_repaired {
+        world.env.oracle.at_the_end();
+    }
     if begins_old(scenario.seed) {
         world.env.counts.risen += u64::from(world.env.shards);
     }

@@ -34,6 +34,9 @@ pub(crate) use findings::describe_value;
 pub(super) const ROUND_TICKS: u64 = 5;
 /// Time without a repaired run after which the shard needs a new state.
 const FETCH_WITHIN: Duration = Duration::from_secs(10);
+/// Time for which a suspended replica waits for a whole leader. If it resumed at once, two damaged
+/// replicas could hand the leadership back and forth.
+const HANDOVER_WITHIN: Duration = Duration::from_secs(5);
 
 /// Repairs in progress for one state of a shard.
 #[derive(Default)]
@@ -44,6 +47,8 @@ pub(super) struct Repairs {
     since: Option<Duration>,
     /// Whether the replica has stopped using its state, which is still in memory.
     is_suspended: bool,
+    /// Time until which a suspended replica expects a state.
+    expects_until: Duration,
     /// Pages that wait for the run with this key.
     pages: BTreeMap<(SessionId, bool), (UserId, Vec<u8>, PageRequest)>,
     comparisons: divergence::Comparisons,
@@ -228,8 +233,21 @@ impl WorkerCore {
                 Some(_) => *node < self.router.me() || !report.working.contains(&shard),
             })
         };
-        let is_next = repairs.is_suspended || replica.role().leads || !peers.iter().any(goes_first);
-        let suspends = stalled_by.is_some() || needs_state && is_next && peers.iter().any(is_whole);
+        // Only a leader sends states. A whole replica that is too far behind never becomes one,
+        // because it would need the damaged state first.
+        let role = replica.role();
+        let is_next = match &role.leader {
+            _ if role.leads => peers.iter().any(|node| is_whole(node) && replica.could_lead(*node)),
+            Some(leader) => {
+                is_whole(leader) && (repairs.is_suspended || !peers.iter().any(goes_first))
+            }
+            None => repairs.is_suspended,
+        };
+        if is_next {
+            repairs.expects_until = now + HANDOVER_WITHIN;
+        }
+        let waits = is_next || repairs.is_suspended && now < repairs.expects_until;
+        let suspends = stalled_by.is_some() || needs_state && waits && peers.iter().any(is_whole);
         self.damage.change(shard, |damage| damage.stalled_by = stalled_by);
         if suspends && !replica.lacks_state() {
             tracing::warn!(%shard, "damaged replica suspended until it gets a new state");
