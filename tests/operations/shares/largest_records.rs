@@ -35,6 +35,14 @@ fn long(start: impl std::fmt::Display, bytes: usize) -> String {
     format!("{start:x<bytes$}")
 }
 
+fn clear_varying_fields(answer: &mut Value) {
+    // The end of the log moves with late receipts.
+    answer["n"] = Value::Null;
+    // A member's name is missing if its profile could not be read in time.
+    let members = answer.get_mut("members").and_then(Value::as_array_mut);
+    members.into_iter().flatten().for_each(|member| member["name"] = Value::Null);
+}
+
 #[tokio::test]
 async fn records_at_their_limits_survive_eviction_restart_transfer_and_restore() {
     let _share = capacity::reserve(Load::Heavy);
@@ -70,11 +78,7 @@ async fn records_at_their_limits_survive_eviction_restart_transfer_and_restore()
     let read_all = async |cluster: &Cluster| {
         let reader = Owner { url: cluster.first_url(), user: owner.user.clone() };
         let mut all = join_all(paths.map(|path| reader.get(path))).await;
-        // The end of the log moves with late receipts.
-        all.iter_mut().for_each(|answer| answer["n"] = Value::Null);
-        // A member's name is missing if its profile could not be read in time.
-        let members = all.iter_mut().filter_map(|answer| answer.get_mut("members")?.as_array_mut());
-        members.flatten().for_each(|member| member["name"] = Value::Null);
+        all.iter_mut().for_each(clear_varying_fields);
         (all, cluster.run(&["reports", "--json"]))
     };
     let written = read_all(cluster).await;
