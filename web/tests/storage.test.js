@@ -92,8 +92,9 @@ browserTest("a failed write of a file stops the downloads, and the chat offers r
     const { put } = IDBObjectStore.prototype;
     IDBObjectStore.prototype.put = function (row, key) {
       // Chromium reports a full disk like this, while its estimate still has space.
-      if (row?.content instanceof Blob) throw new DOMException("Failed to write blobs (IOError)", "DataError");
-      return put.call(this, row, key);
+      if (!(row?.content instanceof Blob)) return put.call(this, row, key);
+      window.failedWrites = (window.failedWrites ?? 0) + 1;
+      throw new DOMException("Failed to write blobs (IOError)", "DataError");
     };
   });
   const downloads = new Set();
@@ -109,7 +110,7 @@ browserTest("a failed write of a file stops the downloads, and the chat offers r
   await ann.getByRole("link", { name: /Both sent/ }).waitFor();
   await line.getByRole("button", { name: "Protect chats" }).click();
   await ann.getByText("To keep them, install Rookery").waitFor();
-  assert.equal(downloads.size, 1);
+  assert.deepEqual([downloads.size, await ann.evaluate(() => window.failedWrites)], [1, 1]);
 });
 
 browserTest(

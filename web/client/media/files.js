@@ -267,6 +267,8 @@ class Files {
     // No event could delete the file of a message that has no id yet.
     if (!this.#store || (message && !message.mid)) return;
     if (message && (await this.keepCopy(id, content, message))) return;
+    // Each further attempt fills the disk for a moment, and a browser can then delete all its data.
+    if (this.lacksSpace.value) return;
     const { quota = 0 } = (await navigator.storage?.estimate?.()) ?? {};
     const limit = Math.min(KEPT_MAX, quota * SPACE_SHARE);
     const { size } = content;

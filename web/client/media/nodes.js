@@ -46,15 +46,16 @@ export class Node {
    *
    * @param {string} method
    * @param {string} path
-   * @param {{ headers?: Record<string, string>, body?: Uint8Array, signal?: AbortSignal }} [options]
+   * @param {{ headers?: Record<string, string>, body?: Uint8Array, signal?: AbortSignal, cache?: RequestCache }} [options]
    */
-  async ask(method, path, { headers, body, signal } = {}) {
+  async ask(method, path, { headers, body, signal, cache } = {}) {
     // The time ends with the headers of the answer. A download may take longer.
     const late = new AbortController();
     const timer = setTimeout(() => late.abort(), TIMEOUT);
     try {
       const response = await fetch(this.service.url + path, {
         method,
+        cache,
         headers: { ...(this.#token && { authorization: `Bearer ${this.#token}` }), ...headers },
         body: /** @type {Uint8Array<ArrayBuffer>} */ (body),
         signal: AbortSignal.any([late.signal, signal ?? [], this.left ?? []].flat()),

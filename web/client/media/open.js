@@ -117,8 +117,10 @@ function start(chat, file) {
   const read = async () => {
     const parts = [];
     let size = 0;
+    // A kept file would otherwise take its space twice.
+    const cache = chat.options.keepFiles && "no-store";
     // The browser can move a blob out of the memory, but not the bytes of a script.
-    for await (const part of contentOf(chat, info, { signal: stop.signal })) {
+    for await (const part of contentOf(chat, info, { signal: stop.signal, cache })) {
       parts.push(new Blob([part]));
       size += part.length;
       for (const listener of listeners) listener(size / info.size);
@@ -154,9 +156,9 @@ export async function fileUrl(chat, file) {
  * Loads a part of the content, and decrypts it as it arrives. Continues after a broken connection.
  *
  * @param {Host} chat @param {MediaFile} file
- * @param {{ from?: number, to?: number, signal?: AbortSignal }} range Bytes of the content, without the end.
+ * @param {{ from?: number, to?: number, signal?: AbortSignal, cache?: RequestCache }} range Bytes of the content, without the end.
  */
-export async function* contentOf(chat, file, { from = 0, to = file.size, signal }) {
+export async function* contentOf(chat, file, { from = 0, to = file.size, signal, cache }) {
   const { id = "", size } = file;
   // Another user has written the id. It must give a valid request, and must not lead to another address.
   if (!/^[ -~]{0,256}$/.test(id)) refuse();
@@ -169,7 +171,7 @@ export async function* contentOf(chat, file, { from = 0, to = file.size, signal 
     const headers = { range: `bytes=${at}-${stored.to - 1}` };
     const { response, left } = await atNode(
       chat,
-      async (node) => ({ response: await node.ask("GET", path, { headers, signal }), left: node.left }),
+      async (node) => ({ response: await node.ask("GET", path, { headers, signal, cache }), left: node.left }),
       { signal },
     );
     if (response.status !== 206 && at)
