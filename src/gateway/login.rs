@@ -5,9 +5,8 @@ use std::time::Duration;
 use actors::ids::millis;
 use actors::message::access::Grant;
 use actors::message::{Position, Refusal};
-use actors::packet::{Answer, GetAccess, Wire};
+use actors::packet::{Answer, AttentionReport, GetAccess, Wire};
 use actors::session::{Identity, Output, RequestRef};
-use actors::user::attention;
 
 use super::action::{Action, refuse};
 use super::close_reason::{CloseReason, NotAdmitted};
@@ -144,7 +143,8 @@ impl Connection {
         let user = self.session.user()?.clone();
         let device = self.session.device()?.clone();
         let mut reply = AuthResponse::new(user, device, position, self.heartbeat.interval());
-        reply.attention_ms = self.session.reports_attention().then(|| millis(attention::LEASE));
+        reply.attention_ms =
+            self.session.reports_attention().then(|| millis(AttentionReport::LEASE));
         Some(Body::Auth(reply.into()))
     }
 

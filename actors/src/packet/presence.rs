@@ -27,6 +27,11 @@ pub enum AttentionReport {
     NotFor(Duration),
 }
 
+impl AttentionReport {
+    /// Time for which a client counts as attended after its report.
+    pub const LEASE: Duration = Duration::from_secs(45);
+}
+
 /// Request of a session that concerns the presence of a mailbox owner, or a typing notification to
 /// them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -13,8 +13,6 @@ use std::time::Duration;
 use crate::ids::{SessionId, UserId};
 use crate::packet::AttentionReport;
 
-/// Time for which a client counts as attended after its report.
-pub const LEASE: Duration = Duration::from_secs(45);
 /// Time for which a report waits for the attachment of its session.
 const ATTACHED_WITHIN: Duration = Duration::from_secs(30);
 

@@ -28,7 +28,7 @@ use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef};
 use crate::ids::UserId;
 use crate::supervision::{ActorKind, Running};
 
-pub mod attention;
+pub(crate) mod attention;
 pub mod presence;
 pub mod rules;
 

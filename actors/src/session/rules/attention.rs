@@ -5,14 +5,13 @@ use std::time::Duration;
 use super::{Session, Stage};
 use crate::packet::{AttentionReport, ShardRequest};
 use crate::session::Output;
-use crate::user::attention::LEASE;
 
 impl Session {
     /// Handles a report whether a person attends to the client. One before `authenticate` reaches
     /// the leader ahead of the attachment, so an unattended client never appears online.
     pub fn attend(&mut self, is_attended: bool, now: Duration, out: &mut Vec<Output>) {
         let end = match self.attended_until {
-            _ if is_attended => now + LEASE,
+            _ if is_attended => now + AttentionReport::LEASE,
             Some(end) => end.min(now),
             None => now,
         };
@@ -72,7 +71,7 @@ mod tests {
         let (bob, secs) = (Identity::new(user, device, Grant::default()), Duration::from_secs);
         session.attend(true, secs(1), &mut out);
         session.authenticate(bob, None, Timestamp(1), secs(1), &mut out);
-        assert_eq!(requests(&mut out), [Some(AttentionReport::For(LEASE)), None]);
+        assert_eq!(requests(&mut out), [Some(AttentionReport::For(AttentionReport::LEASE)), None]);
         session.attend(false, secs(2), &mut out);
         session.attend(false, secs(3), &mut out);
         assert_eq!(requests(&mut out), [Some(AttentionReport::NotFor(secs(0)))]);
