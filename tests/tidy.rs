@@ -153,6 +153,9 @@ const SERVER: &[(&str, &[&str])] = &[
     ("config", &[]),
 ];
 
+/// Modules of `src/cli` that are no commands. Each may import only the later ones.
+const CLI_LAYERS: &[&str] = &["backups", "admin", "installation", "output", "signals"];
+
 /// Modules of crate `e2ee`, from top to bottom, and the modules that each may import.
 const E2EE: &[(&str, &[&str])] = &[
     ("store", &["rules"]),
@@ -490,6 +493,29 @@ fn modules_import_no_module_above_them() {
     complaints.extend(violations(BOT, BOT_SHARED, "bot/src"));
     complaints.extend(violations(SERVER, &[], "src"));
     check(complaints, "move the shared part to a lower module, or pass it in through a trait");
+}
+
+#[test]
+fn commands_import_no_commands() {
+    let mut complaints = Vec::new();
+    let is_module = |name: &str| {
+        let path = root().join("src/cli").join(name);
+        path.is_dir() || path.with_extension("rs").exists()
+    };
+    for (name, text) in files("src/cli").into_iter().filter(|(name, _)| name != "src/cli/mod.rs") {
+        let path: Vec<&str> = name.trim_end_matches("/mod.rs").split('/').skip(2).collect();
+        let module = path[0].trim_end_matches(".rs");
+        let below = CLI_LAYERS.iter().position(|layer| *layer == module).map_or(0, |at| at + 1);
+        let text = without_tests(&text)
+            .replace("crate::cli::", "crate::")
+            .replace(&"super::".repeat(path.len()), "crate::");
+        let is_refused = |other: &String| {
+            is_module(other) && other != module && !CLI_LAYERS[below..].contains(&other.as_str())
+        };
+        let refused = imports(&text).into_iter().filter(is_refused);
+        complaints.extend(refused.map(|other| format!("{name} must not import `{other}`")));
+    }
+    check(complaints, "move the shared part to a lower layer of `src/cli`");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use hyper::Method;
 use rookery::admin::{ActorBranch, ActorTrees, ActorView, NodeActors, NodeState, OwnerActors};
 
 use super::admin::{AdminClient, AdminOptions, parse};
-use super::status::align;
+use super::output::align;
 use super::{Failure, Outcome, say};
 
 /// Time between two looks for the successors of crashed actors, and the number of looks.

@@ -11,10 +11,11 @@ use bytes::Bytes;
 use clap::Args;
 use rookery::media::Listing;
 
-use super::check::plural;
-use super::file_copy::{self, FileSource, LocalPool};
-use super::place::Place;
-use super::{Failure, Outcome, progress, say, snapshots};
+use super::backups::file_copy::{self, FileSource, LocalPool};
+use super::backups::place::Place;
+use super::backups::snapshots;
+use super::output::{plural, progress};
+use super::{Failure, Outcome, say};
 
 /// Arguments of `rookery archive`.
 #[derive(Args)]

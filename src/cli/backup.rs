@@ -6,7 +6,6 @@ mod cluster;
 mod job;
 mod owner;
 mod report;
-pub(crate) mod schedule;
 mod shards;
 
 use std::path::{Path, PathBuf};
@@ -20,11 +19,14 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::admin::{AdminClient, AdminOptions};
-use super::backup_source::Source;
-use super::bucket::{Purpose, access};
-use super::place::Place;
+use super::backups::bucket::{Purpose, access};
+use super::backups::place::Place;
+use super::backups::source::Source;
+use super::backups::{audit_logs, schedule, snapshots};
+use super::installation::{config_file, paths};
+use super::output::{Date, progress};
 use super::signals::StopSignals;
-use super::{Failure, Outcome, audit_logs, check, progress, say, setup, snapshots};
+use super::{Failure, Outcome, say};
 use cluster::Cluster;
 use job::Job;
 use report::Saved;
@@ -122,7 +124,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     // Each listener gets each signal, so this one also learns of a signal that has ended a backup.
     let (mut stop, mut pause) = (listen()?, until_night());
     loop {
-        let at = snapshots::Date(clock::wall().after(pause));
+        let at = Date(clock::wall().after(pause));
         options.tell(&format!("next backup: {at}"), json!({"next_at": at.0.0}));
         tokio::select! { waited = wait(&options.admin, pause) => waited?,
             () = stop.received() => return Ok(()),
@@ -231,7 +233,7 @@ fn destination(
                     "the cluster has no bucket in use\n  to do: add --to DIR, or --config FILE",
                 )
             })?;
-            Ok(Destination::Directory(setup::backups_of(&file)))
+            Ok(Destination::Directory(paths::backups_of(&file)))
         }
     }
 }
@@ -243,7 +245,7 @@ async fn save_in(
     options: &Options,
     stop: &mut StopSignals,
 ) -> Result<Option<Saved>, Failure> {
-    let config = options.admin.config().and_then(|file| check::load(&file).ok());
+    let config = options.admin.config().and_then(|file| config_file::load(&file).ok());
     let mut job = Job { cluster, config, keep: options.keep, verifies: options.verify.is_some() };
     match destination {
         Destination::Directory(dir) => {

@@ -5,8 +5,9 @@ use hyper::Method;
 use rookery::rest::NewLink;
 use serde_json::json;
 
+use super::admin::user_name::typed_user;
 use super::admin::{AdminClient, AdminOptions, parse};
-use super::invite::{time_left, typed_user};
+use super::output::time_left;
 use super::{Outcome, say};
 
 /// Arguments of `rookery bot`.

@@ -1,27 +1,19 @@
 //! `rookery check`: validates a configuration file.
 
-use std::io::ErrorKind;
 use std::path::Path;
 
 use rookery::auth::Tokens;
-use rookery::config::Config;
 use rookery::http::tls;
 use rookery::pages;
 use serde_json::json;
 
+use super::installation::config_file;
+use super::output::plural;
 use super::{Failure, Outcome, say};
-
-/// Reads a configuration as a node does. Errors name file, line and key.
-pub(crate) fn load(path: &Path) -> Result<Config, Failure> {
-    let is_private =
-        std::fs::File::open(path).is_err_and(|it| it.kind() == ErrorKind::PermissionDenied);
-    let remedy = if is_private { "\n  to do: run the command with sudo" } else { "" };
-    Config::load(path).map_err(|error| Failure::configuration(format!("{error}{remedy}")))
-}
 
 /// Prints warnings and a summary of the configuration, or fails with its errors.
 pub(crate) fn run(path: &Path, json: bool) -> Outcome {
-    let config = load(path)?;
+    let config = config_file::load(path)?;
     // Reads the key file of the issuer, as the start of a node does.
     if let Err(refused) = Tokens::of(&config) {
         return Err(Failure::configuration(format!("{}: {refused}", path.display())));
@@ -47,17 +39,4 @@ pub(crate) fn run(path: &Path, json: bool) -> Outcome {
         names.join(", "),
     ));
     Ok(())
-}
-
-/// Returns a count with its noun: `1 node`, `3 nodes`.
-pub(crate) fn plural(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
-/// Returns a size in bytes as `12 MiB` or `40 GiB`.
-pub(crate) fn size(bytes: u64) -> String {
-    match bytes.div_ceil(1 << 20) {
-        mib @ ..10_240 => format!("{mib} MiB"),
-        mib => format!("{} GiB", mib >> 10),
-    }
 }

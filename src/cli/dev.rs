@@ -6,17 +6,21 @@
 
 mod demo;
 mod layout;
+mod processes;
 
 use std::time::Duration;
 
+use rookery::admin::leaderless;
 use rookery::config::{Config, Node};
 use rustix::process::Signal;
 
 pub(crate) use layout::DevLayout;
 
-use super::processes::{Exit, Processes, ending};
+use super::admin::{cluster_view, http};
+use super::output::plural;
 use super::signals::StopSignals;
-use super::{Failure, Outcome, block_on, http, node, say, status};
+use super::{Failure, Outcome, block_on, say};
+use processes::{Exit, Processes, ending};
 
 /// Time between two readiness checks.
 const POLL: Duration = Duration::from_millis(50);
@@ -51,12 +55,6 @@ pub(crate) fn run(layout: &DevLayout, nodes: Option<u16>, fresh: bool, empty: bo
         cluster.report_others().await;
         ended
     })
-}
-
-/// Runs one node of an existing development cluster in the foreground.
-pub(crate) fn start(layout: &DevLayout, name: &str) -> Outcome {
-    layout.check_started_before()?;
-    node::run(&layout.config_file(), name, false)
 }
 
 struct DevCluster<'a> {
@@ -164,7 +162,7 @@ impl<'a> DevCluster<'a> {
     /// Reports the nodes that keep running because they were started with `dev start`.
     async fn report_others(&self) {
         for node in &self.config.nodes {
-            if let Ok((_, view)) = status::ask(&node.admin_url(), None, POLL_WITHIN).await {
+            if let Ok((_, view)) = cluster_view::ask(&node.admin_url(), None, POLL_WITHIN).await {
                 let known = view.nodes.iter().find(|known| known.name == node.name);
                 let pid = known.and_then(|known| known.pid);
                 let pid = pid.map_or_else(String::new, |pid| format!(" (pid {pid})"));
@@ -178,7 +176,7 @@ impl<'a> DevCluster<'a> {
         if self.processes.count() == 0 {
             return;
         }
-        eprintln!("stopping {}", super::check::plural(self.processes.count(), "node"));
+        eprintln!("stopping {}", plural(self.processes.count(), "node"));
         self.processes.signal(Signal::TERM);
         let deadline = tokio::time::sleep(self.config.process.drain_timeout + STOP_GRACE);
         tokio::pin!(deadline);
@@ -190,7 +188,7 @@ impl<'a> DevCluster<'a> {
                 () = &mut deadline, if !forced => forced = true,
             }
             if forced && self.processes.count() > 0 {
-                eprintln!("killing {}", super::check::plural(self.processes.count(), "node"));
+                eprintln!("killing {}", plural(self.processes.count(), "node"));
                 self.processes.signal(Signal::KILL);
             }
         }
@@ -203,10 +201,10 @@ async fn not_ready_reason(running: &[&Node]) -> Option<String> {
     let mut unled = None;
     let mut silent = Vec::new();
     for node in running {
-        match status::ask(&node.admin_url(), None, POLL_WITHIN).await {
+        match cluster_view::ask(&node.admin_url(), None, POLL_WITHIN).await {
             Ok((_, view)) if view.shards.is_empty() => silent.push(node.name.as_str()),
-            Ok((_, view)) if status::leaderless(&view) == 0 => {}
-            Ok((_, view)) => unled = Some((&node.name, status::leaderless(&view))),
+            Ok((_, view)) if leaderless(&view) == 0 => {}
+            Ok((_, view)) => unled = Some((&node.name, leaderless(&view))),
             Err(_) => silent.push(node.name.as_str()),
         }
     }

@@ -10,7 +10,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::admin::{AdminClient, AdminOptions};
-use super::check::plural;
+use super::output::plural;
 use super::{Failure, Outcome, say};
 
 /// Time between two looks at the node.

@@ -10,8 +10,7 @@ use rookery::rest::{Explanation, Reached, SenderKnows};
 use serde_json::json;
 
 use super::admin::{AdminClient, AdminOptions, parse};
-use super::status::align;
-use super::user::ago;
+use super::output::{ago, align};
 use super::{Failure, Outcome, say};
 
 /// Arguments of `rookery explain`.

@@ -7,8 +7,7 @@ use rookery::media::LostFiles;
 use serde_json::json;
 
 use super::admin::{ANSWER_WITHIN, AdminClient, AdminOptions, parse};
-use super::check::plural;
-use super::user::confirm;
+use super::output::{confirm, plural};
 use super::{Failure, Outcome, say};
 
 /// Arguments of `rookery files`.

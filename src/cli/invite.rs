@@ -1,22 +1,16 @@
 //! `rookery invite`: creates, lists and revokes invitations, and creates reset links.
 
-use std::io::IsTerminal;
-
-use actors::clock;
-use actors::ids::Timestamp;
 use actors::message::invitation::InvitationId;
 use clap::{ArgGroup, Args};
 use hyper::Method;
-use qrcode::render::unicode::Dense1x2;
-use qrcode::{EcLevel, QrCode};
 use rookery::rest::{InvitationList, InvitationState, InvitationSummary, NewLink};
 use serde_json::{Value, json};
 
+use super::admin::user_name::{path_of, typed_user};
 use super::admin::{AdminClient, AdminOptions, parse};
-use super::check::{self, plural};
-use super::moderation::escaped;
-use super::status::align;
-use super::{Failure, Outcome, say, user};
+use super::installation::config_file;
+use super::output::{align, escaped, plural, show_qr_code, time_left};
+use super::{Failure, Outcome, say};
 
 /// Path of the invitations in the admin API.
 const INVITATIONS: &str = "/admin/invitations";
@@ -67,7 +61,7 @@ pub(crate) async fn run(invite: Invite) -> Outcome {
     }
     let Invite { group, uses, days, note, .. } = &invite;
     let (path, body) = match &invite.reset {
-        Some(user) => (format!("{}/reset", user::path_of(user)?), json!({"days": days})),
+        Some(user) => (format!("{}/reset", path_of(user)?), json!({"days": days})),
         None => {
             (INVITATIONS.into(), json!({"groups": group, "uses": uses, "days": days, "note": note}))
         }
@@ -78,23 +72,6 @@ pub(crate) async fn run(invite: Invite) -> Outcome {
         return Ok(());
     }
     show(&invite, created)
-}
-
-/// Creates an invitation with the settings in `body`, and returns its link.
-pub(crate) async fn create(client: &AdminClient, body: Value) -> Result<NewLink, Failure> {
-    parse(client.call(Method::POST, INVITATIONS, Some(body)).await?)
-}
-
-/// Draws the QR code of a link on standard error, if that is a terminal.
-pub(crate) fn show_qr_code(link: &NewLink) {
-    if std::io::stderr().is_terminal()
-        && let Ok(code) = QrCode::with_error_correction_level(&link.url, EcLevel::L)
-    {
-        // Scanners need black on white, also in a dark terminal.
-        for line in code.render::<Dense1x2>().build().lines() {
-            eprintln!("\x1b[38;5;16;48;5;231m{line}\x1b[0m");
-        }
-    }
 }
 
 /// Prints a new link. Standard output gets only its address.
@@ -113,7 +90,7 @@ fn show(invite: &Invite, created: Value) -> Outcome {
         .admin
         .config()
         .as_deref()
-        .map(check::load)
+        .map(config_file::load)
         .transpose()?
         .is_some_and(|it| !it.http.chat)
     {
@@ -173,22 +150,4 @@ fn row(invitation: InvitationSummary) -> [String; 7] {
     let note = escaped(&invitation.note.unwrap_or_default());
     let by = invitation.by.unwrap_or_else(|| "(operator)".to_owned());
     [invitation.id, state, used, titles.join(", "), note, by, invitation.used_by.join(", ")]
-}
-
-/// Returns the rounded time until a moment, such as `7 days`.
-pub(super) fn time_left(until_ms: u64) -> String {
-    match Timestamp(until_ms).since(clock::wall()).as_secs() / 60 {
-        minutes @ 0..120 => format!("{minutes} min"),
-        minutes @ 120..2_160 => format!("{} hours", (minutes + 30) / 60),
-        minutes => format!("{} days", (minutes + 720) / 1_440),
-    }
-}
-
-/// Accepts a user name as pages show it and people type it, such as `@Ann`.
-pub(super) fn typed_user(text: &str) -> Result<String, String> {
-    let name = text.trim().trim_start_matches('@').to_lowercase();
-    match actors::ids::UserId::parse(&name) {
-        Ok(_) => Ok(name),
-        Err(error) => Err(format!("{error}; `rookery user list NAME` finds the user name")),
-    }
 }

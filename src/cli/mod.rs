@@ -6,48 +6,39 @@
 //!           to correct it.
 //! Never     contains chat logic: it starts nodes, queries them and prints.
 //! Fails by  exiting; `dev` stops its nodes, and a node whose `dev` was killed stops by itself.
+//!
+//! Each command has a module, and imports no other command. Shared code is in the layers below them,
+//! from top to bottom: `backups`, `admin`, `installation`, `output` and `signals`.
 
 mod actor_tree;
 mod admin;
 mod archive;
-mod audit_logs;
 mod backup;
-mod backup_source;
+mod backups;
 mod bot;
-mod bucket;
 mod check;
-mod default_config;
 mod dev;
 mod drain;
 mod explain;
-mod file_copy;
 mod files;
-mod http;
+mod installation;
 mod invite;
-mod logging;
 mod manual;
 mod moderation;
 mod node;
 mod nodes;
-mod parallel;
-mod place;
+mod output;
 mod probe;
-mod processes;
-mod progress;
 mod restore;
 mod restore_data;
-mod room;
-mod scratch;
 mod secrets;
 mod setup;
 mod signals;
-mod snapshots;
 mod status;
 mod token;
 mod upgrade;
 mod user;
 mod verify;
-mod watch;
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -56,7 +47,7 @@ use std::process::ExitCode;
 use clap::{Args, Parser, Subcommand};
 use tokio::runtime::Builder;
 
-use default_config::or_default;
+use installation::config_file::or_default;
 
 /// Failure of a command: error message and exit code.
 #[derive(Debug)]
@@ -495,7 +486,9 @@ fn run_dev(dev: Dev) -> Outcome {
             dev.empty,
         ),
         Some(DevCommand::Start { node, layout }) => {
-            dev::start(&dev::DevLayout::new(layout.port, &layout.data), &node)
+            let layout = dev::DevLayout::new(layout.port, &layout.data);
+            layout.check_started_before()?;
+            node::run(&layout.config_file(), &node, false)
         }
     }
 }

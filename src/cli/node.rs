@@ -1,5 +1,7 @@
 //! `rookery node`: runs one node in the foreground.
 
+mod logging;
+
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
@@ -9,8 +11,9 @@ use rookery::node::{Control, NodeError};
 use rookery::{audit, pages};
 use tokio::sync::mpsc;
 
-use super::logging::Log;
-use super::{Failure, Outcome, check, signals};
+use super::installation::config_file;
+use super::{Failure, Outcome, signals};
+use logging::Log;
 
 /// Environment variable that a node sets for itself after it has found a running cluster.
 const JOINS: &str = "ROOKERY_JOINS";
@@ -20,7 +23,7 @@ pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
     // Must run before other threads start: the system-call filter applies to the whole process.
     let fsync = actors::store::install_real_fsync();
     let file = config.to_owned();
-    let config = check::load(config)?;
+    let config = config_file::load(config)?;
     let log = Log::start(config.process.log_format)?;
     log.configure(&config.process.log);
     let (_, own) = config.node(name).map_err(|error| Failure::configuration(error.to_string()))?;

@@ -1,30 +1,18 @@
 //! `rookery nodes`: lists the nodes of a running cluster, and changes them after a plan.
 
+mod invitation;
 mod text;
 
 use std::io::{IsTerminal, Write};
-use std::time::Duration;
 
-use actors::clock;
 use clap::{Args, Subcommand};
 use hyper::Method;
-use rookery::admin::{MemberState, NodesChange, NodesView, PlanView};
+use rookery::admin::{NodesChange, PlanView};
 use serde_json::json;
-use tokio::time::sleep;
 
+use super::admin::node_change::{follow, view};
 use super::admin::{AdminClient, AdminOptions, parse};
-use super::check::plural;
-use super::setup::node_invitation;
 use super::{Failure, Outcome, say};
-
-/// Time between two looks at a running change.
-const POLL: Duration = Duration::from_millis(300);
-/// Time without an answer of any node after which the command stops following a change.
-const SILENT_FOR: Duration = Duration::from_secs(30);
-/// Time without a copied file after which a command stops waiting for the files.
-const STALLED_FOR: Duration = Duration::from_secs(600);
-const STALLED: &str =
-    "the nodes have changed, but files do not get their copies; run `rookery status`";
 
 /// Arguments of `rookery nodes`.
 #[derive(Args)]
@@ -48,7 +36,7 @@ enum Command {
     /// The command works for an hour, on one machine. The first invitation needs root: it makes the
     /// node on this machine listen for others, and restarts it.
     #[command(after_help = "Examples:\n  rookery nodes invite\n  rookery nodes invite b")]
-    Invite(node_invitation::Options),
+    Invite(invitation::Options),
     /// Add nodes that wait for it.
     ///
     /// First start each new node with an empty data directory. Its cluster.toml needs the same
@@ -147,7 +135,7 @@ pub(crate) async fn run(Options { command, json, admin }: Options) -> Outcome {
     let none = NodesChange::default();
     let (change, how) = match command {
         None | Some(Command::List) => return list(&client, json).await,
-        Some(Command::Invite(options)) => return node_invitation::run(options, &admin, json).await,
+        Some(Command::Invite(options)) => return invitation::run(options, &admin, json).await,
         Some(Command::Wait) => return follow(client, 0, print, json).await,
         Some(Command::Add { nodes, how }) => (NodesChange { add: nodes, ..none }, how),
         Some(Command::Remove { nodes, how }) => (NodesChange { remove: nodes, ..none }, how),
@@ -184,10 +172,6 @@ pub(crate) async fn run(Options { command, json, admin }: Options) -> Outcome {
     }
 }
 
-async fn view(client: &AdminClient) -> Result<NodesView, Failure> {
-    parse(client.call(Method::GET, "/admin/nodes", None).await?)
-}
-
 async fn post(client: &AdminClient, path: &str, change: &NodesChange) -> Result<PlanView, Failure> {
     // A conflict ends by itself. Only for accounts does it have an exit code of its own.
     let refused =
@@ -214,84 +198,5 @@ fn confirm() -> Outcome {
     match std::io::stdin().read_line(&mut answer) {
         Ok(_) if ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()) => Ok(()),
         _ => Err(Failure::new("cancelled: nothing changed")),
-    }
-}
-
-/// Highest number of shards in place under one version of the map. Only leaders report their
-/// shards, so a shard is missing in the count while it changes its leader.
-#[derive(Default)]
-struct PeakProgress {
-    version: u64,
-    shards: usize,
-}
-
-impl PeakProgress {
-    /// Takes a reported count, and returns the count to show.
-    fn update(&mut self, version: u64, shards: usize) -> usize {
-        let before = if version == self.version { self.shards } else { 0 };
-        *self = Self { version, shards: shards.max(before) };
-        self.shards
-    }
-}
-
-/// Shows the progress until the map has this version, no change is running, and all files have
-/// their copies. Asks the other nodes if the first one stops.
-pub(crate) async fn follow(
-    mut client: AdminClient,
-    version: u64,
-    print: impl Fn(&str),
-    json: bool,
-) -> Outcome {
-    let (mut urls, mut shown, mut heard) = (Vec::new(), String::new(), clock::monotonic());
-    let (mut furthest, mut moved) = (PeakProgress::default(), clock::monotonic());
-    loop {
-        match view(&client).await {
-            Ok(mut view) => {
-                view.shards_in_place = furthest.update(view.version, view.shards_in_place);
-                let line = if json { json!(view).to_string() } else { text::progress(&view) };
-                if view.version >= version && line != shown {
-                    print(&line);
-                    moved = clock::monotonic();
-                }
-                if view.version >= version && !view.is_unfinished() {
-                    warn_of_lost_files(&view);
-                    return Ok(());
-                }
-                if !view.changing && moved.elapsed() > STALLED_FOR {
-                    return Err(Failure::new(STALLED));
-                }
-                let members =
-                    view.nodes.into_iter().filter(|node| node.state != MemberState::Waiting);
-                urls =
-                    members.map(|node| node.admin_url).chain([client.url().to_owned()]).collect();
-                (shown, heard) = (line, clock::monotonic());
-            }
-            Err(failure) if urls.is_empty() || heard.elapsed() > SILENT_FOR => return Err(failure),
-            Err(_) => {
-                client = client.at(urls[0].clone());
-                urls.rotate_left(1);
-            }
-        }
-        sleep(POLL).await;
-    }
-}
-
-fn warn_of_lost_files(view: &NodesView) {
-    if let Some(files) = view.files.as_ref().filter(|files| files.lost > 0) {
-        let files = plural(files.lost as usize, "file");
-        eprintln!("warning: no node has a copy of {files}: see `rookery files lost --help`");
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn progress_goes_back_only_when_another_change_begins() {
-        let mut furthest = PeakProgress::default();
-        let reported = [(2, 3), (2, 8), (2, 6), (2, 9), (3, 1), (3, 0)];
-        let shown = reported.map(|(version, shards)| furthest.update(version, shards));
-        assert_eq!(shown, [3, 8, 8, 9, 1, 1]);
     }
 }

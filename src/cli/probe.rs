@@ -20,7 +20,9 @@ use serde::Serialize;
 use serde_json::json;
 use url::Host;
 
-use super::{Failure, Outcome, check, default_config, say};
+use super::installation::config_file;
+use super::output::plural;
+use super::{Failure, Outcome, say};
 use site::{Origin, Site};
 
 /// Maximum number of addresses of a name that are tried.
@@ -150,7 +152,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     match (passed, failed) {
         (0, 0) => Err(Failure::new("no test could run; check the network of this machine")),
         (_, 0) => Ok(()),
-        _ => Err(Failure::new(format!("{} failed", check::plural(failed, "test")))),
+        _ => Err(Failure::new(format!("{} failed", plural(failed, "test")))),
     }
 }
 
@@ -184,8 +186,8 @@ fn given_relay(options: &Options) -> Result<Option<Vec<String>>, Failure> {
         return Ok(Some(["udp", "tcp"].map(|by| format!("turn:{relay}?transport={by}")).into()));
     }
     let config = match &options.config {
-        Some(file) => Some(check::load(file)?),
-        None => default_config::find().and_then(|file| Config::load(&file).ok()),
+        Some(file) => Some(config_file::load(file)?),
+        None => config_file::find().and_then(|file| Config::load(&file).ok()),
     };
     Ok(config.filter(Config::is_behind_proxy).and_then(|config| {
         let own = config.nodes.iter().find(|node| options.origin.is(&node.url))?;

@@ -5,7 +5,8 @@ use std::path::Path;
 use actors::store::{DamagedData, RestoreOutcome, StoreError, data_set_aside, restore_data};
 use serde_json::{Value, json};
 
-use super::{Failure, Outcome, check, say};
+use super::installation::config_file;
+use super::{Failure, Outcome, say};
 
 /// Lists the data that a node has set aside, and puts the newest back, or the one with this name.
 pub(crate) fn run(
@@ -15,7 +16,7 @@ pub(crate) fn run(
     list: bool,
     json: bool,
 ) -> Outcome {
-    let config = check::load(config)?;
+    let config = config_file::load(config)?;
     let (_, own) = config.node(node).map_err(|error| Failure::configuration(error.to_string()))?;
     let failed = |error: StoreError| {
         Failure::with_code(rookery::node::store_exit_code(&error), error.to_string())

@@ -1,14 +1,12 @@
 //! `rookery secrets`: replaces the published secrets of the example in a configuration file.
 
 use std::fs;
-use std::io;
-use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::Path;
 
-use rand::RngCore;
 use rookery::config::{PUBLISHED_BUCKET_SECRET, PUBLISHED_SECRETS};
 use serde_json::json;
 
+use super::installation::{config_file, secret};
 use super::{Failure, Outcome, say};
 
 /// Gives each published secret in a file a random value, and prints the changed lines.
@@ -19,7 +17,7 @@ pub(crate) fn run(file: &Path, json: bool) -> Outcome {
     })?;
     let (text, lines) = replaced(&text);
     if !lines.is_empty() {
-        write(file, &text)
+        config_file::write(file, &text)
             .map_err(|error| Failure::new(format!("{name}: cannot replace the file: {error}")))?;
     }
     if json {
@@ -31,13 +29,6 @@ pub(crate) fn run(file: &Path, json: bool) -> Outcome {
         say("all nodes need the same secrets: copy this file to the other machines");
     }
     Ok(())
-}
-
-/// Returns a new secret of 256 bits.
-pub(crate) fn secret() -> String {
-    let mut bytes = [0_u8; 32];
-    rand::rng().fill_bytes(&mut bytes);
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Returns the text with new secrets, and the numbers of the changed lines. Comments stay.
@@ -55,14 +46,4 @@ fn replaced(text: &str) -> (String, Vec<usize>) {
         new.push_str(&line);
     }
     (new, changed)
-}
-
-/// Replaces a file atomically. Keeps its owner and its permissions.
-pub(crate) fn write(file: &Path, text: &str) -> io::Result<()> {
-    let file = fs::canonicalize(file)?;
-    let before = fs::metadata(&file)?;
-    rookery::private_file::replace_with(&file, text.as_bytes(), |new| {
-        fchown(new, Some(before.uid()), Some(before.gid()))?;
-        new.set_permissions(before.permissions())
-    })
 }

@@ -8,17 +8,14 @@ mod address;
 mod changes;
 mod checks;
 mod configuration;
-mod domain;
 mod first_start;
 mod heartbeat;
 mod join;
 mod layout;
 mod nightly_backup;
-pub(crate) mod node_invitation;
 mod port_test;
 mod proxy;
 mod restoration;
-pub(crate) mod service;
 
 use std::fmt::Display;
 use std::net::{IpAddr, SocketAddr};
@@ -29,17 +26,16 @@ use rookery::admin::join::JoinToken;
 use serde::Serialize;
 use serde_json::json;
 
-use super::admin::AdminClient;
-use super::{Failure, Outcome, invite, say};
+use super::admin::{AdminClient, readiness};
+use super::installation::domain::Domain;
+use super::installation::paths::{Layout, quoted};
+use super::installation::service;
+use super::output::{plural, show_qr_code};
+use super::{Failure, Outcome, say};
 use checks::Circumstances;
 use configuration::Configuration;
-use domain::Domain;
 use first_start::GROUP;
-use layout::{Layout, quoted};
 use restoration::Restoration;
-
-pub(crate) use changes::has_outdated_units;
-pub(crate) use layout::{backups_of, root_of, write};
 
 /// Arguments of `rookery setup`.
 #[derive(Args)]
@@ -207,7 +203,7 @@ async fn first_node(
     if !start(options, layout, &configuration, was_running)? {
         return Ok(Report::default());
     }
-    let admin = first_start::wait_for("/readyz", &layout.config, configuration.node()).await?;
+    let admin = readiness::wait_for("/readyz", &layout.config, configuration.node()).await?;
     let backup_key =
         nightly_backup::schedule(options, layout.root.as_deref(), &admin, destination).await?;
     finish(options, layout, &configuration, &admin, was_running).await?;
@@ -304,9 +300,9 @@ async fn invite_first(options: &Options, admin: &AdminClient) -> Result<Option<S
         options.tell(format!("invite more people: rookery invite --group {GROUP}"));
         return Ok(None);
     };
-    invite::show_qr_code(&link);
+    show_qr_code(&link);
     options.tell(format!("open {}", link.url));
-    let accounts = super::check::plural(options.uses.into(), "account");
+    let accounts = plural(options.uses.into(), "account");
     options.tell(format!(
         "make your own account first, then pass the link on: it creates {accounts} within 7 days"
     ));

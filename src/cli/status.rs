@@ -1,24 +1,22 @@
 //! `rookery status`: shows nodes, shards, leaders, replication lag and client sockets of a cluster.
 
 mod safety;
+mod watch;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use actors::ids::Timestamp;
 use bytes::Bytes;
-use hyper::{Method, StatusCode};
-pub(crate) use rookery::admin::leaderless;
 use rookery::admin::{
-    ClusterView, LevelView, MissingView, NextLevelView, NodeState, NodeView, ReplicaView,
-    ShardView, UsageView, joining, lost_without, missing, needed, zone_lines,
+    ClusterView, MissingView, NodeState, NodeView, ReplicaView, ShardView, UsageView, joining,
+    leaderless, lost_without, missing, needed, zone_lines,
 };
 
 use super::admin::Access;
-use super::check::plural;
-use super::http::NodeRequest;
-use super::snapshots::Date;
-use super::{Failure, Outcome, Status, check, default_config, http, say, setup, upgrade, watch};
+use super::admin::cluster_view::ask;
+use super::installation::{config_file, service};
+use super::output::{align, is_up, level_line, plural};
+use super::{Failure, Outcome, Status, say};
 
 /// Admin addresses of the nodes of `rookery dev`.
 const DEV_URLS: [&str; 3] =
@@ -52,7 +50,7 @@ impl Answer {
 pub(crate) async fn run(options: Status) -> Outcome {
     // Without a readable file, the default addresses still answer.
     let default = || {
-        default_config::find().filter(|file| options.url.is_empty() && check::load(file).is_ok())
+        config_file::find().filter(|file| options.url.is_empty() && config_file::load(file).is_ok())
     };
     let config = options.config.clone().or_else(default);
     let Access { urls, token } = Access::of(config.as_deref(), &options.url)?;
@@ -79,12 +77,12 @@ pub(crate) async fn run(options: Status) -> Outcome {
     } else {
         let usage = safety::usage(&answer.view, &answer.url, token).await;
         answer.table(token, usage.as_ref()).await.into_iter().for_each(say);
-        if config.as_deref().is_some_and(upgrade::is_unfinished) {
+        if config.as_deref().is_some_and(service::has_unfinished_upgrade) {
             say(
                 "hint: an upgrade of this machine has not ended\n  to do: unless it is running, repeat its command",
             );
         }
-        if config.is_some_and(|file| setup::has_outdated_units(&file)) {
+        if config.is_some_and(|file| service::has_outdated_units(&file)) {
             say(
                 "hint: the backup unit is from an earlier version\n  to do: `sudo rookery setup --update-units`",
             );
@@ -93,26 +91,6 @@ pub(crate) async fn run(options: Status) -> Outcome {
     match complaints(&answer.view).as_slice() {
         [] => Ok(()),
         complaints => Err(Failure::new(complaints.join("\n"))),
-    }
-}
-
-/// Requests the status of the cluster from one node.
-pub(crate) async fn ask(
-    url: &str,
-    token: Option<&str>,
-    within: Duration,
-) -> Result<(Bytes, ClusterView), String> {
-    let call = NodeRequest { method: Method::GET, path: "/admin/cluster", token, body: None };
-    let (status, body) = http::send(url, call, within).await.map_err(|error| error.to_string())?;
-    if status == StatusCode::UNAUTHORIZED {
-        return Err("the node needs its admin token; add --config cluster.toml".to_owned());
-    }
-    if !status.is_success() {
-        return Err(format!("HTTP status {status}; use the `admin_listen` address of the node"));
-    }
-    match serde_json::from_slice(&body) {
-        Ok(view) => Ok((body, view)),
-        Err(error) => Err(format!("the response is not from a rookery node: {error}")),
     }
 }
 
@@ -297,64 +275,12 @@ fn file_lines(view: &ClusterView) -> Vec<String> {
     lines
 }
 
-fn is_up(view: &ClusterView, name: &str) -> bool {
-    view.nodes.iter().any(|node| node.name == name && node.state != NodeState::Down)
-}
-
-/// Returns the level of the stored data, and what delays the next one.
-pub(crate) fn level_line(view: &ClusterView, level: &LevelView) -> String {
-    let current = format!("level {}", level.current);
-    let Some(next) = level.next else { return current };
-    let delaying: Vec<String> = level
-        .waits_for
-        .iter()
-        .map(|name| match is_up(view, name) {
-            false => format!("{name} (down)"),
-            true => format!("{name} (older version or cluster.level_max)"),
-        })
-        .collect();
-    let NextLevelView { features, is_held, held_until } =
-        view.next_level.clone().unwrap_or_default();
-    let wait = match delaying.as_slice() {
-        [] if is_held => {
-            let end = held_until
-                .map_or("in a week".to_owned(), |end| format!("on {}", Date(Timestamp(end))));
-            format!("follows {end}, or with `rookery upgrade --finish`")
-        }
-        [] => "follows ten minutes after the last restart of a node".to_owned(),
-        delaying => format!("waits for {}", delaying.join(", ")),
-    };
-    match features.as_slice() {
-        [] => format!("{current}; {next} {wait}"),
-        features => {
-            format!("{current}; {next} {wait}\n  not available until then: {}", features.join(", "))
-        }
-    }
-}
-
-/// Returns the rows of a table as lines.
-pub(crate) fn align<const COLUMNS: usize>(rows: &[[String; COLUMNS]]) -> Vec<String> {
-    let mut widths = [0; COLUMNS];
-    for row in rows {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = cell.chars().count().max(*width);
-        }
-    }
-    let line = |row: &[String; COLUMNS]| {
-        let cells: Vec<String> =
-            row.iter().zip(widths).map(|(cell, width)| format!("{cell:<width$}")).collect();
-        cells.join("  ").trim_end().to_owned()
-    };
-    rows.iter().map(line).collect()
-}
-
 #[cfg(test)]
 mod tests {
+    use rookery::admin::LevelView;
     use serde_json::{Value, json};
 
-    use super::{
-        ClusterView, LevelView, ShardView, behind, complaints, leaderless, table, take_own_shards,
-    };
+    use super::{ClusterView, ShardView, behind, complaints, leaderless, table, take_own_shards};
 
     fn cluster(state_of_c: &str, leader: Value, behind_of_c: Value) -> ClusterView {
         let node = |name: &str, state: &str| {

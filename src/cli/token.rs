@@ -7,13 +7,14 @@ use actors::ids::UserId;
 use rookery::auth::Tokens;
 use serde_json::json;
 
-use super::{Failure, Outcome, check, say};
+use super::installation::config_file;
+use super::{Failure, Outcome, say};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Prints a token that is signed with the `auth.token_secret` of a configuration.
 pub(crate) fn run(config: &Path, user: &str, days: u32, json: bool) -> Outcome {
-    let config = check::load(config)?;
+    let config = config_file::load(config)?;
     if !config.auth.own_tokens {
         let what = "the cluster would refuse the token, because auth.own_tokens is false; get one from the issuer in [auth.issuer]";
         return Err(Failure::configuration(what.to_owned()));

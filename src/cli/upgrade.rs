@@ -31,12 +31,12 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::admin::{AdminClient, AdminOptions};
-use super::{Failure, Outcome, cannot, default_config, say, status};
+use super::installation::{config_file, paths, service};
+use super::output::level_line;
+use super::{Failure, Outcome, cannot, say};
 use installation::Installation;
 use release::Release;
 use saved_version::{Direction, SavedVersion};
-
-pub(crate) use fallback::is_unfinished;
 
 /// Path of the wait for the next level, in the admin API.
 const LEVEL_WAIT: &str = "/admin/level/wait";
@@ -71,7 +71,7 @@ pub(crate) struct Options {
 
 /// Takes the requested step. Standard output has only the result.
 pub(crate) async fn run(options: Options) -> Outcome {
-    let config = default_config::or_default(options.config.as_deref())?;
+    let config = config_file::or_default(options.config.as_deref())?;
     let config = std::path::absolute(&config).map_err(cannot("find", &config))?;
     let patience = Duration::from_mins(options.wait.into());
     let view = match options.finish {
@@ -216,7 +216,7 @@ fn undo(here: &Installation, present: &SavedVersion) -> Outcome {
 
 /// Undoes a step that a power cut or `kill -9` has interrupted. Returns its direction.
 async fn undo_interrupted(here: &Installation) -> Result<Option<Direction>, Failure> {
-    if !is_unfinished(&here.config) {
+    if !service::has_unfinished_upgrade(&here.config) {
         return Ok(None);
     }
     let view = here.node.view().await.ok();
@@ -243,9 +243,8 @@ async fn undo_interrupted(here: &Installation) -> Result<Option<Direction>, Fail
 }
 
 async fn finish(config: &Path, patience: Duration) -> Result<ClusterView, Failure> {
-    let here =
-        super::setup::root_of(config).map(|_| Installation::open(config, patience)).transpose()?;
-    if is_unfinished(config) {
+    let here = paths::root_of(config).map(|_| Installation::open(config, patience)).transpose()?;
+    if service::has_unfinished_upgrade(config) {
         return Err(Failure::new(
             "an upgrade of this machine was interrupted\n  to do: repeat its command first",
         ));
@@ -303,6 +302,6 @@ fn conclude(view: &ClusterView, json: bool) {
         say(format_args!("next: run the same command on the machine of node {name}{address}"));
     } else {
         say(format_args!("all nodes run version {version}"));
-        view.level.iter().for_each(|level| say(status::level_line(view, level)));
+        view.level.iter().for_each(|level| say(level_line(view, level)));
     }
 }

@@ -5,11 +5,7 @@ mod export;
 mod password;
 mod theft;
 
-use std::io::{BufRead, IsTerminal, Write};
-use std::time::Duration;
-
-use actors::clock;
-use actors::ids::{DeviceId, Timestamp, UserId};
+use actors::ids::DeviceId;
 use clap::{Args, Subcommand};
 use hyper::Method;
 use rookery::admin::AlertsView;
@@ -17,9 +13,9 @@ use rookery::rest::{Account, AccountBot, AccountDevice, AccountList, AccountStat
 use serde_json::json;
 
 use self::password::{NewPassword, PasswordOptions};
+use super::admin::user_name::{path_of, typed_user, valid};
 use super::admin::{AdminClient, AdminOptions, parse};
-use super::check::size;
-use super::status::align;
+use super::output::{ago, align, size, time_left};
 use super::{Failure, Outcome, say};
 
 /// Arguments of `rookery user`.
@@ -82,14 +78,14 @@ enum UserCommand {
     #[command(after_help = "Example: rookery user stolen alice")]
     Stolen {
         /// Name of the user.
-        #[arg(value_parser = super::invite::typed_user)]
+        #[arg(value_parser = typed_user)]
         user: String,
     },
     /// Take the right to invite from a user, or give it back.
     #[command(after_help = "Example: rookery user invitations alice off")]
     Invitations {
         /// Name of the user.
-        #[arg(value_parser = super::invite::typed_user)]
+        #[arg(value_parser = typed_user)]
         user: String,
         /// `off` also revokes all invitations of the user.
         #[arg(value_parser = ["on", "off"])]
@@ -136,7 +132,7 @@ enum UserCommand {
     #[command(after_help = "Example: rookery user alerts alice")]
     Alerts {
         /// Name of the user.
-        #[arg(value_parser = super::invite::typed_user)]
+        #[arg(value_parser = typed_user)]
         user: Option<String>,
         /// End the alerts for this user.
         #[arg(long, requires = "user")]
@@ -240,15 +236,6 @@ async fn alerts(client: &AdminClient, user: Option<String>, off: bool, json: boo
     Ok(())
 }
 
-/// Returns the path of a user in the admin API. Names need no percent encoding.
-pub(super) fn path_of(user: &str) -> Result<String, Failure> {
-    Ok(format!("/admin/users/{}", valid(user)?))
-}
-
-fn valid(user: &str) -> Result<UserId, Failure> {
-    UserId::parse(user).map_err(|error| Failure::configuration(error.to_string()))
-}
-
 /// Reports a change of an account, with the password if it was generated.
 fn report(json: bool, user: &str, done: &str, password: Option<&String>) {
     if json {
@@ -337,7 +324,7 @@ fn describe(account: &Account) {
     if let Some(mail) = &account.mail {
         say(format_args!("mail     {mail}"));
     }
-    let left = account.erased_at.map(super::invite::time_left);
+    let left = account.erased_at.map(time_left);
     let unlock = if account.also_locked { "you unlock it and " } else { "" };
     let end = left.map(|left| format!("; deleted in {left}, unless {unlock}the user signs in"));
     say(format_args!("state    {}{}", state(account), end.unwrap_or_default()));
@@ -365,31 +352,4 @@ fn devices(devices: &[AccountDevice]) -> Vec<String> {
         .iter()
         .map(|device| [device.device.clone(), format!("last seen {}", ago(device.last_seen_ms))]);
     align(&rows.collect::<Vec<_>>())
-}
-
-/// Returns the time since a moment, such as `3 h ago`.
-pub(crate) fn ago(at_ms: u64) -> String {
-    let passed: Duration = clock::wall().since(Timestamp(at_ms));
-    let seconds = passed.as_secs();
-    match seconds {
-        0..60 => "just now".to_owned(),
-        60..3_600 => format!("{} min ago", seconds / 60),
-        3_600..172_800 => format!("{} h ago", seconds / 3_600),
-        _ => format!("{} days ago", seconds / 86_400),
-    }
-}
-
-/// Lets the operator confirm an action, such as `delete the account`, by typing a word.
-pub(super) fn confirm(action: &str, word: &str) -> Outcome {
-    if !std::io::stdin().is_terminal() {
-        return Err(Failure::configuration(format!("add --yes to {action}")));
-    }
-    eprint!("Type {word} to {action}: ");
-    let _shown = std::io::stderr().flush();
-    let mut answer = String::new();
-    let read = std::io::stdin().lock().read_line(&mut answer);
-    match read {
-        Ok(_) if answer.trim() == word => Ok(()),
-        _ => Err(Failure::new("nothing changed")),
-    }
 }

@@ -10,8 +10,8 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::admin::{AdminClient, AdminOptions, parse};
-use super::check::plural;
-use super::{Failure, Outcome, progress, say};
+use super::output::{plural, progress};
+use super::{Failure, Outcome, say};
 
 const PATH: &str = "/admin/verify";
 /// Time between two looks at the progress.

@@ -59,7 +59,7 @@
 //! | `actors/src/archive/file_pool.rs` | files in a backup |
 //! | `src/node/files.rs` | start and stop of this service |
 //! | `src/node/status/files.rs` | files in the status of the cluster |
-//! | `src/cli/file_copy.rs` | copy of the files for `rookery backup` and `rookery archive` |
+//! | `src/cli/backups/file_copy.rs` | copy of the files for `rookery backup` and `rookery archive` |
 //! | `client/core/src/media/` | Rust client: encryption, upload and download |
 //! | `web/client/media/` | JavaScript client: the same, and the files kept on the device |
 //! | `web/chat/media/` | web chat: attachments, viewer and voice messages |

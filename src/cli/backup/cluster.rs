@@ -16,7 +16,7 @@ use tokio::time::{sleep, sleep_until};
 
 use crate::cli::Failure;
 use crate::cli::admin::{AdminClient, AdminOptions, other_version};
-use crate::cli::file_copy::FileSource;
+use crate::cli::backups::file_copy::FileSource;
 
 /// Time for which a request is repeated, while nodes restart or shards elect a leader.
 const PATIENCE: Duration = Duration::from_secs(45);

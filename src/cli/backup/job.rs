@@ -9,12 +9,13 @@ use rookery::config::Config;
 use super::cluster::Cluster;
 use super::report::Saved;
 use super::shards;
-use crate::cli::bucket::{LockedBucket, Purpose};
-use crate::cli::file_copy::{self, CopyReport, FileStore, LocalPool};
-use crate::cli::room::Room;
+use crate::cli::backups::audit_logs;
+use crate::cli::backups::bucket::{LockedBucket, Purpose};
+use crate::cli::backups::file_copy::{self, CopyReport, FileStore, LocalPool};
+use crate::cli::backups::room::Room;
+use crate::cli::output::{Date, progress};
 use crate::cli::signals::StopSignals;
-use crate::cli::snapshots::Date;
-use crate::cli::{Failure, audit_logs, cannot, progress};
+use crate::cli::{Failure, cannot};
 
 /// Number of times that a backup begins again, after an outage of the bucket has ended its lock.
 const RESTARTS_MAX: usize = 3;

@@ -11,7 +11,8 @@ use std::process::Command;
 
 use rookery::config::Config;
 
-use crate::cli::{Failure, Outcome, cannot, setup};
+use crate::cli::installation::paths;
+use crate::cli::{Failure, Outcome, cannot};
 
 /// Starts the command anew as the user of the node, if root runs it for a directory of that user.
 /// Returns otherwise. The usual directory is first created for that user.
@@ -21,7 +22,7 @@ pub(super) fn continue_as_node(dir: &Path, config: &Config) -> Outcome {
     let Some(node) = data.filter(|data| is_root && data.uid() != 0) else { return Ok(()) };
     let dir = std::path::absolute(dir).map_err(cannot("find", dir))?;
     let owner = || dir.ancestors().find_map(|dir| fs::metadata(dir).ok()).map(|found| found.uid());
-    let is_usual = config.file.as_deref().is_some_and(|file| setup::backups_of(file) == dir);
+    let is_usual = config.file.as_deref().is_some_and(|file| paths::backups_of(file) == dir);
     if is_usual && !dir.exists() && owner() == Some(0) {
         create_for(&dir, &node).map_err(cannot("create", &dir))?;
     }

@@ -2,9 +2,10 @@
 
 use actors::archive::{PruneReport, Snapshot};
 
-use crate::cli::check::plural;
-use crate::cli::file_copy::CopyReport;
-use crate::cli::{say, snapshots};
+use crate::cli::backups::file_copy::CopyReport;
+use crate::cli::backups::snapshots;
+use crate::cli::output::plural;
+use crate::cli::say;
 
 /// Number of missing files whose ids are printed.
 const NAMED_MAX: usize = 5;

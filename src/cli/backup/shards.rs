@@ -10,9 +10,10 @@ use actors::ids::ShardId;
 use actors::packet::backup::{Reply, Step};
 
 use super::cluster::Cluster;
+use crate::cli::Failure;
 use crate::cli::admin::other_version;
-use crate::cli::room::Room;
-use crate::cli::{Failure, progress};
+use crate::cli::backups::room::Room;
+use crate::cli::output::progress;
 
 /// Time between two reads of all logs. The leaders keep the entries in memory meanwhile.
 const FOLLOW_EVERY: Duration = Duration::from_secs(2);

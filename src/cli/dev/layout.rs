@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 
 use rookery::config::{Config, DemoAccount};
 
-use super::super::check;
-use super::super::secrets::secret;
 use super::{Failure, Outcome};
+use crate::cli::installation::{config_file, secret};
+use crate::cli::output::plural;
 
 /// Number of nodes of a new cluster without `--nodes`.
 const NODES: u16 = 3;
@@ -107,16 +107,16 @@ impl DevLayout {
         let file = self.config_file();
         if !file.exists() {
             self.write(nodes.unwrap_or(NODES), &secret(), &secret(), demo)?;
-            return check::load(&file);
+            return config_file::load(&file);
         }
         self.add_chat(&file)?;
-        let config = check::load(&file)?;
+        let config = config_file::load(&file)?;
         let there = u16::try_from(config.nodes.len()).unwrap_or(u16::MAX);
         if nodes.is_some_and(|nodes| nodes != there) {
             return Err(Failure::configuration(format!(
                 "the cluster in {} has {}; omit --nodes, delete the cluster with --fresh, or choose another --data",
                 self.data.display(),
-                check::plural(there.into(), "node"),
+                plural(there.into(), "node"),
             )));
         }
         if self.matches(&config)? {
@@ -124,7 +124,7 @@ impl DevLayout {
         }
         let (secret, cookie) = (config.auth.token_secret.reveal(), config.cluster.cookie.reveal());
         self.write(there, secret, cookie, &config.http.demo_accounts)?;
-        check::load(&file)
+        config_file::load(&file)
     }
 
     /// Adds the web chat to a configuration that an earlier version of `dev` has written.
@@ -145,7 +145,7 @@ impl DevLayout {
                 file.display()
             )));
         }
-        let config = check::load(&file)?;
+        let config = config_file::load(&file)?;
         if self.matches(&config)? {
             return Ok(());
         }

@@ -6,12 +6,10 @@ use hyper::Method;
 use rookery::rest::{GroupDetails, GroupMember, GroupOverview};
 use serde_json::json;
 
-use super::{all_pages, escaped, show};
+use super::{all_pages, show};
+use crate::cli::admin::user_name::typed_user;
 use crate::cli::admin::{AdminClient, AdminOptions, parse};
-use crate::cli::check::plural;
-use crate::cli::invite::typed_user;
-use crate::cli::status::align;
-use crate::cli::user::{ago, confirm};
+use crate::cli::output::{ago, align, confirm, escaped, plural};
 use crate::cli::{Failure, Outcome};
 
 /// Arguments of `rookery groups`.

@@ -13,6 +13,7 @@ use rookery::rest::ListPage;
 use serde::de::DeserializeOwned;
 
 use super::admin::{AdminClient, parse};
+use super::output::escaped;
 use super::{Failure, say};
 
 /// Returns the items of all pages of a list. `path` ends with its query, or with `?`.
@@ -32,16 +33,4 @@ async fn all_pages<T: DeserializeOwned>(
 /// Prints one line that cannot control the terminal.
 fn show(line: impl Display) {
     say(escaped(&line.to_string()));
-}
-
-/// Escapes control characters, line breaks, and characters that reorder a line. The escapes are
-/// those of JSON, so a line of JSON keeps its meaning.
-pub(super) fn escaped(text: &str) -> String {
-    let escape = |c: char| match c {
-        '\0'..='\x1f' | '\x7f'..='\u{9f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {
-            format!("\\u{:04x}", u32::from(c))
-        }
-        _ => c.to_string(),
-    };
-    text.chars().map(escape).collect()
 }

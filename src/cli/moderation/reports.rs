@@ -10,11 +10,9 @@ use rookery::rest::{ReportDetails, ReportSummary, ReportedMessage};
 use serde_json::json;
 
 use super::{all_pages, report_files, show};
+use crate::cli::admin::user_name::typed_user;
 use crate::cli::admin::{AdminClient, AdminOptions, parse};
-use crate::cli::check::plural;
-use crate::cli::invite::typed_user;
-use crate::cli::status::align;
-use crate::cli::user::ago;
+use crate::cli::output::{ago, align, plural};
 use crate::cli::{Failure, Outcome};
 
 /// Arguments of `rookery reports`.

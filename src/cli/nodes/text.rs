@@ -1,9 +1,9 @@
-//! Text of `rookery nodes`: the list, a plan, and the progress of a change.
+//! Text of `rookery nodes`: the list and a plan.
 
 use rookery::admin::{MemberState, MemberView, NodesView, PlanView};
 
-use crate::cli::check::{plural, size};
-use crate::cli::status::align;
+use crate::cli::admin::node_change::{names, progress};
+use crate::cli::output::{align, plural, size};
 
 /// Returns the table of the nodes, and the state of the cluster.
 pub(super) fn list(view: &NodesView) -> Vec<String> {
@@ -121,49 +121,6 @@ fn file_warnings(plan: &PlanView) -> Vec<String> {
         lines.push(warning.to_owned());
     }
     lines
-}
-
-/// Returns what the photos and files still need, if anything.
-fn files_progress(view: &NodesView) -> Option<String> {
-    let files = view.files.as_ref()?;
-    if files.counting {
-        return Some("counting the photos and files".to_owned());
-    }
-    let short = files.short.max(files.in_one_zone.unwrap_or_default());
-    (short > 0).then(|| format!("waiting for the copies of {}", plural(short as usize, "file")))
-}
-
-/// Returns one line about the running change, or about the cluster without one.
-pub(super) fn progress(view: &NodesView) -> String {
-    if !view.changing {
-        let nodes = plural(names(view, |node| node.state != MemberState::Waiting).len(), "node");
-        let copies = if view.copies == 1 { "copy" } else { "copies" };
-        let state = files_progress(view).unwrap_or_else(|| "no change is running".to_owned());
-        return format!("{nodes} with {} {copies} of each shard; {state}", view.copies);
-    }
-    let line = format!("{} of {} shards are in place", view.shards_in_place, view.shards);
-    let named = |is_wanted: fn(&MemberView) -> bool| {
-        Some(names(view, is_wanted).join(" ")).filter(|names| !names.is_empty())
-    };
-    if let Some(down) = named(|node| node.state == MemberState::Leaving && !node.up) {
-        format!(
-            "{line}; start {down} again, or continue without its files: rookery nodes remove {down}"
-        )
-    } else if let Some(down) = named(|node| node.state != MemberState::Lost && !node.up) {
-        format!("{line}; waiting for a connection to {down}")
-    } else if let Some(leaving) = named(|node| node.state == MemberState::Leaving)
-        .filter(|_| view.shards_in_place == view.shards)
-    {
-        format!("{line}; waiting for the files and clients of {leaving}")
-    } else if let Some(files) = files_progress(view) {
-        format!("{line}; {files}")
-    } else {
-        line
-    }
-}
-
-fn names(view: &NodesView, is_wanted: impl Fn(&MemberView) -> bool) -> Vec<&str> {
-    view.nodes.iter().filter(|node| is_wanted(node)).map(|node| node.name.as_str()).collect()
 }
 
 fn state(node: &MemberView) -> String {

@@ -14,7 +14,7 @@ use hyper::{Method, Request, Response};
 use url::{Host, Url};
 
 use crate::cli::Failure;
-use crate::cli::http::{self, Pool, RequestError};
+use crate::cli::admin::http::{self, Pool, RequestError};
 
 /// Time for the answer to a small request.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(15);

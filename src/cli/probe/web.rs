@@ -19,7 +19,7 @@ use tokio_tungstenite::tungstenite::protocol::Role;
 
 use super::site::{ANSWER_WITHIN, Origin, Site};
 use super::{Verdict, addresses_of};
-use crate::cli::http::{self, RequestError};
+use crate::cli::admin::http::{self, RequestError};
 
 /// Subprotocol that browsers ask for.
 const PROTOCOL: &str = "rookery.v1.json";

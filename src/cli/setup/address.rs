@@ -11,9 +11,11 @@ use rookery::config::{Config, Node};
 use rookery::relay::is_of_this_machine;
 use toml_edit::{DocumentMut, value};
 
-use super::{Domain, Options, configuration, first_start, layout, service};
-use crate::cli::admin::{AdminClient, AdminOptions};
-use crate::cli::{Failure, Outcome, cannot, check};
+use super::{Options, configuration};
+use crate::cli::admin::{AdminClient, AdminOptions, readiness};
+use crate::cli::installation::domain::Domain;
+use crate::cli::installation::{config_file, paths, service};
+use crate::cli::{Failure, Outcome, cannot};
 
 /// Settings with an address at which a node listens.
 const LISTENERS: [&str; 5] =
@@ -32,7 +34,7 @@ pub(super) fn is_changed(options: &Options, file: &Path) -> bool {
 
 /// Writes the address into each setting of the node, and restarts it.
 pub(super) async fn change(options: &Options, file: &Path, new: IpAddr) -> Outcome {
-    let config = check::load(file)?;
+    let config = config_file::load(file)?;
     let [node] = &config.nodes[..] else {
         return Err(Failure::configuration(format!(
             "{} has several [[node]] sections\n  to do: see \"Rename or move a node\" in docs/operate/nodes.md",
@@ -47,11 +49,11 @@ pub(super) async fn change(options: &Options, file: &Path, new: IpAddr) -> Outco
     let text = fs::read_to_string(file).map_err(cannot("read", file))?;
     let text =
         changed(&text, node, new).ok_or_else(|| Failure::new("the configuration has changed"))?;
-    configuration::replace(file, &text)?;
+    config_file::replace(file, &text)?;
     options.tell(format!("ok  {} has the address {new}", file.display()));
-    if layout::root_of(file).is_some() {
+    if paths::root_of(file).is_some() {
         service::restart(&node.name)?;
-        first_start::wait_for("/healthz", file, &check::load(file)?.nodes[0]).await?;
+        readiness::wait_for("/healthz", file, &config_file::load(file)?.nodes[0]).await?;
         options.tell(format!("ok  restarted node {}", node.name));
     } else {
         options.tell("to do: restart the node");

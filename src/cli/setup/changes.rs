@@ -4,14 +4,15 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use super::{Options, address, heartbeat, layout, nightly_backup, service};
+use super::{Options, address, heartbeat, nightly_backup};
 use crate::cli::admin::{AdminClient, AdminOptions};
-use crate::cli::backup::schedule;
-use crate::cli::{Failure, Outcome, cannot, default_config, say};
+use crate::cli::backups::schedule;
+use crate::cli::installation::{config_file, paths, service};
+use crate::cli::{Failure, Outcome, cannot, say};
 
 /// Makes each requested change.
 pub(super) async fn run(options: &Options, config: &Path) -> Outcome {
-    let root = layout::root_of(config);
+    let root = paths::root_of(config);
     if options.update_units {
         update_units(options, root)?;
     }
@@ -46,10 +47,10 @@ pub(super) async fn run(options: &Options, config: &Path) -> Outcome {
 /// Returns the configuration of a command without a domain.
 pub(super) fn config(options: &Options) -> Result<PathBuf, Failure> {
     let given = match (&options.root, &options.dir) {
-        (Some(root), _) => Some(root.join(layout::SERVICE_CONFIG)),
+        (Some(root), _) => Some(root.join(paths::SERVICE_CONFIG)),
         (None, dir) => dir.as_ref().map(|dir| dir.join("cluster.toml")),
     };
-    let config = default_config::or_default(given.as_deref())?;
+    let config = config_file::or_default(given.as_deref())?;
     std::path::absolute(&config).map_err(cannot("find", &config))
 }
 
@@ -62,9 +63,4 @@ fn update_units(options: &Options, root: Option<&Path>) -> Outcome {
         Some(_) => service::update_units(root).map(|()| "ok  updated rookery-backup.service")?,
     });
     Ok(())
-}
-
-/// Returns whether the service of a configuration has a unit of an earlier version.
-pub(crate) fn has_outdated_units(config: &Path) -> bool {
-    layout::root_of(config).and_then(service::updated_unit).is_some()
 }

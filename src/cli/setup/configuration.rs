@@ -12,11 +12,12 @@ use rustls::pki_types::pem::PemObject;
 use socket2::{Domain, Socket, Type};
 use toml_edit::{Array, DocumentMut, Item, TomlError, value};
 
-use super::Options;
-use super::domain::HTTPS;
-use super::layout::{self, Layout};
-use crate::cli::secrets::{self, secret};
-use crate::cli::{Failure, Outcome, cannot, check};
+use super::{Layout, Options};
+use crate::cli::installation::config_file::{self, item};
+use crate::cli::installation::domain::HTTPS;
+use crate::cli::installation::peers::peer_settings;
+use crate::cli::installation::{paths, secret};
+use crate::cli::{Failure, Outcome, cannot};
 
 /// Settings that name a file, each with the name of its copy beside the configuration.
 const COPIES: [(&str, &str); 3] = [
@@ -27,8 +28,6 @@ const COPIES: [(&str, &str); 3] = [
 const ROOT_CERTIFICATE: &str = "acme.root_certificate";
 /// Name of the first node.
 pub(super) const FIRST: &str = "a";
-/// Difference between the ports of `listen` and `cluster_listen`.
-const LINK_PORT: u16 = 200;
 /// Difference between the ports of `listen` and `media_listen`.
 const MEDIA_PORT: u16 = 300;
 /// Address for a proxy on the same machine.
@@ -70,7 +69,8 @@ impl Configuration {
     pub(super) fn find(options: &Options, layout: &Layout) -> Result<Option<Self>, Failure> {
         let (file, url) = (layout.config.display(), options.domain.url());
         let root_certificate = options.acme_root.as_deref().map(read_certificate).transpose()?;
-        let found = layout.config.exists().then(|| check::load(&layout.config)).transpose()?;
+        let found =
+            layout.config.exists().then(|| config_file::load(&layout.config)).transpose()?;
         let Some(config) = found.filter(|config| !is_unused_example(config)) else {
             return Ok(None);
         };
@@ -193,9 +193,9 @@ impl Configuration {
         }
         // The service cannot read home directories.
         for (name, content) in &self.copies {
-            layout::write(&file.with_file_name(name), content, 0o644)?;
+            paths::write(&file.with_file_name(name), content, 0o644)?;
         }
-        layout::write(file, text.as_bytes(), 0o600)?;
+        paths::write(file, text.as_bytes(), 0o600)?;
         options.tell(format!("ok  wrote {}", file.display()));
         Ok(())
     }
@@ -225,18 +225,6 @@ impl Front {
         }
         Ok(Self { listen, is_proxy })
     }
-}
-
-/// Replaces an existing file by a valid text. Its owner and its permissions stay.
-pub(super) fn replace(file: &Path, text: &str) -> Outcome {
-    Config::parse("the changed configuration", text)
-        .map_err(|it| Failure::configuration(it.to_string()))?;
-    secrets::write(file, text).map_err(|error| {
-        Failure::new(format!(
-            "cannot change {}: {error}\n  to do: run the command as root",
-            file.display()
-        ))
-    })
 }
 
 fn read_certificate(path: &Path) -> Result<Vec<u8>, Failure> {
@@ -322,32 +310,6 @@ fn node_section(options: &Options, layout: &Layout, own: &Membership<'_>, front:
         &for_peers.into_iter().flatten().map(|(key, text)| setting(key, text)).collect::<String>(),
     ]
     .concat()
-}
-
-pub(super) const fn link_port(listen: SocketAddr) -> u16 {
-    listen.port().saturating_add(LINK_PORT)
-}
-
-/// Returns the settings with which a node shares its domain with others.
-pub(super) fn peer_settings(
-    name: &str,
-    domain: &super::Domain,
-    listen: SocketAddr,
-    address: IpAddr,
-) -> [(&'static str, String); 4] {
-    let port = link_port(listen);
-    let own = super::Domain { name: format!("{name}.{}", domain.name), port: domain.port };
-    [
-        ("node_url", own.url()),
-        ("turn_address", address.to_string()),
-        ("cluster_listen", SocketAddr::new(listen.ip(), port).to_string()),
-        ("cluster_dial", SocketAddr::new(address, port).to_string()),
-    ]
-}
-
-/// Returns the place of a setting such as `admin.token`. `Item::None` removes the setting.
-pub(super) fn item<'a>(file: &'a mut DocumentMut, key: &str) -> &'a mut Item {
-    key.split('.').fold(file.as_item_mut(), |table, name| &mut table[name])
 }
 
 fn setting(key: &str, value: impl ToString) -> String {

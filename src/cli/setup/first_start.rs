@@ -1,31 +1,27 @@
-//! First start: waits for the node and its certificate, and creates the first invitation.
+//! First start: waits for the certificate of the node, and creates the first invitation.
 
-use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
 use actors::clock;
 use hyper::Method;
 use rookery::admin::{AdminTokens, CertificateView};
-use rookery::config::Node;
 use rookery::rest::NewLink;
 use serde_json::json;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-use super::{Configuration, service};
-use crate::cli::admin::{AdminClient, AdminOptions};
-use crate::cli::{Failure, http, invite};
+use super::Configuration;
+use crate::cli::Failure;
+use crate::cli::admin::readiness::{ANSWER_WITHIN, PAUSE};
+use crate::cli::admin::{AdminClient, http, parse};
+use crate::cli::installation::service;
 
 /// Title of the group that the first invitation leads into.
 pub(super) const GROUP: &str = "Everyone";
 
 /// Note that marks the invitations of this command.
 const NOTE: &str = "rookery setup";
-/// Time for the start of the node, and again for its certificate.
+/// Time for the first certificate.
 const DEADLINE: Duration = Duration::from_secs(120);
-/// Time in which a running node answers.
-const ANSWER_WITHIN: Duration = Duration::from_secs(10);
-/// Time between two questions to the node.
-const PAUSE: Duration = Duration::from_millis(200);
 /// Longest wait for the repetition of a failed order, in milliseconds.
 const RETRY_WITHIN_MS: u64 = 15_000;
 
@@ -43,34 +39,6 @@ pub(super) async fn is_running(configuration: &Configuration) -> bool {
     };
     let answer = http::send(&configuration.node().admin_url(), call, ANSWER_WITHIN).await;
     answer.is_ok_and(|(status, _)| !status.is_client_error())
-}
-
-/// Returns whether the node passes a health check, such as `/readyz`.
-pub(super) async fn passes(node: &Node, check: &str) -> bool {
-    http::get(&node.admin_url(), check, ANSWER_WITHIN)
-        .await
-        .is_ok_and(|(status, _)| status.is_success())
-}
-
-/// Waits until the node of a configuration file passes a health check.
-pub(super) async fn wait_for(
-    check: &str,
-    config: &Path,
-    node: &Node,
-) -> Result<AdminClient, Failure> {
-    let wait = async {
-        while !passes(node, check).await {
-            sleep(PAUSE).await;
-        }
-    };
-    timeout(DEADLINE, wait).await.map_err(|_| {
-        Failure::new(format!(
-            "the node is not ready\n  to do: read its log, for the service with `journalctl -u \
-             rookery@{}`, and repeat the command",
-            node.name
-        ))
-    })?;
-    AdminClient::connect(&AdminOptions::of_file(config)).await
 }
 
 /// Waits for the certificate, and returns its end. `service` names a node that has run as a service
@@ -125,5 +93,5 @@ pub(super) async fn invitation(admin: &AdminClient, uses: u16) -> Result<Option<
         admin.call(Method::DELETE, &format!("/admin/invitations/{id}"), None).await?;
     }
     let request = json!({"groups": [GROUP], "uses": uses, "days": 7, "note": NOTE});
-    invite::create(admin, request).await.map(Some)
+    parse(admin.call(Method::POST, "/admin/invitations", Some(request)).await?).map(Some)
 }

@@ -21,11 +21,11 @@ use tokio::time::sleep;
 
 use super::checks::{self, Circumstances};
 use super::configuration::{FIRST, Membership, new_cluster};
-use super::{Configuration, Layout, Options, Report, first_start, layout, port_test};
-use crate::cli::admin::{AdminClient, other_version};
-use crate::cli::http::{self, NodeRequest, Pool};
-use crate::cli::secrets::secret;
-use crate::cli::{Failure, Outcome, nodes};
+use super::{Configuration, Layout, Options, Report, port_test};
+use crate::cli::admin::http::{self, NodeRequest, Pool};
+use crate::cli::admin::{AdminClient, node_change, other_version, readiness};
+use crate::cli::installation::{paths, secret};
+use crate::cli::{Failure, Outcome};
 
 /// File beside the configuration with the key of this machine, until it has joined.
 const KEY_FILE: &str = "join.key";
@@ -138,10 +138,9 @@ pub(super) async fn run(
         )));
     }
     let (was_running, is_member) = match found.as_ref().map(Configuration::node) {
-        Some(node) => (
-            first_start::passes(node, "/healthz").await,
-            first_start::passes(node, "/readyz").await,
-        ),
+        Some(node) => {
+            (readiness::passes(node, "/healthz").await, readiness::passes(node, "/readyz").await)
+        }
         None => (false, false),
     };
     let (configuration, inviter) = match found {
@@ -161,12 +160,12 @@ pub(super) async fn run(
         return Ok(Report::default());
     }
     let node = configuration.node();
-    let admin = first_start::wait_for("/healthz", &layout.config, node).await?;
+    let admin = readiness::wait_for("/healthz", &layout.config, node).await?;
     if let Some(inviter) = inviter {
         inviter.add().await?;
     }
-    nodes::follow(admin, 0, |line| options.tell(format!("    {line}")), false).await?;
-    let admin = first_start::wait_for("/readyz", &layout.config, node).await?;
+    node_change::follow(admin, 0, |line| options.tell(format!("    {line}")), false).await?;
+    let admin = readiness::wait_for("/readyz", &layout.config, node).await?;
     let _missing_after_a_repetition = fs::remove_file(layout.config.with_file_name(KEY_FILE));
     options.tell(format!("ok  this machine is node {} of the cluster", node.name));
     super::finish(options, layout, &configuration, &admin, was_running).await?;
@@ -207,7 +206,7 @@ async fn prepare(
     if options.dry_run {
         return Ok((draft, inviter));
     }
-    layout::write(&key_file, inviter.machine.as_bytes(), 0o600)?;
+    paths::write(&key_file, inviter.machine.as_bytes(), 0o600)?;
     let earlier_name = (!draft.is_new()).then(|| draft.node().name.clone());
     let JoinSettings { name, config, files, peers } =
         inviter.ask(JoinStep::Claim(earlier_name)).await?;

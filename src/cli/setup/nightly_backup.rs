@@ -4,13 +4,13 @@ use std::path::Path;
 
 use rookery::admin::BackupBucket;
 
-use super::{Options, service};
+use super::Options;
 use crate::cli::Failure;
-use crate::cli::admin::{AdminClient, AdminOptions};
-use crate::cli::backup::schedule;
-use crate::cli::bucket::{self, access};
-use crate::cli::place::Place;
-use crate::cli::secrets::secret;
+use crate::cli::admin::{AdminClient, AdminOptions, earlier_version};
+use crate::cli::backups::bucket::{self, access};
+use crate::cli::backups::place::Place;
+use crate::cli::backups::schedule;
+use crate::cli::installation::{secret, service};
 
 /// Destination that the command sets.
 pub(super) enum Destination {
@@ -59,7 +59,7 @@ pub(super) async fn schedule(
     let present = match (schedule::read(admin).await?, &destination) {
         (Some(present), _) => present,
         (None, Destination::Unchanged) => return Ok(None),
-        (None, _) => return Err(super::node_invitation::earlier_version()),
+        (None, _) => return Err(earlier_version()),
     };
     root.map(service::update_units).transpose()?;
     let bucket = match &destination {

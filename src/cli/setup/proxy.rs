@@ -4,7 +4,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use clap::ValueEnum;
 
-use super::{Domain, Options};
+use super::Options;
+use crate::cli::installation::domain::Domain;
 
 /// Name of the server in the examples.
 const NAME: &str = "chat.example.org";

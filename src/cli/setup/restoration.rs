@@ -7,9 +7,12 @@ use rookery::admin::BackupBucket;
 use rookery::config::{Config, Node};
 
 use super::configuration::Membership;
-use super::{Configuration, Domain, Layout, Options, first_start, layout, service};
-use crate::cli::backup_source::Source;
-use crate::cli::{Failure, Outcome, restore, snapshots};
+use super::{Configuration, Layout, Options, first_start};
+use crate::cli::backups::source::Source;
+use crate::cli::backups::{restore, snapshots};
+use crate::cli::installation::domain::Domain;
+use crate::cli::installation::{paths, service};
+use crate::cli::{Failure, Outcome};
 
 /// File beside the configuration that describes the restored backup.
 const MARK: &str = "restored-backup";
@@ -141,7 +144,7 @@ impl Restoration {
             self.source.verify(&self.backup, options.without_damaged_files).await?;
             options.tell("ok  the backup is checked");
             configuration.store(options, layout)?;
-            layout::write(&mark, summary.as_bytes(), 0o600)?;
+            paths::write(&mark, summary.as_bytes(), 0o600)?;
             if layout.root.is_some() && !data.exists() {
                 service::take_over(&layout.data)?;
             }

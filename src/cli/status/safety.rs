@@ -5,9 +5,8 @@ use rookery::admin::{
     BackupRun, BackupStatus, ClusterView, LossView, NodeView, UsageView, leaderless,
 };
 
-use crate::cli::check::{plural, size};
-use crate::cli::http::{self, NodeRequest};
-use crate::cli::user::ago;
+use crate::cli::admin::http::{self, NodeRequest};
+use crate::cli::output::{ago, plural, size};
 
 /// Time for the search of the largest accounts.
 const USAGE_WITHIN: std::time::Duration = std::time::Duration::from_secs(5);

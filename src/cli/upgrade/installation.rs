@@ -9,7 +9,7 @@ use rookery::admin::ClusterView;
 
 use super::node::Node;
 use super::saved_version::{CONFIG, EARLIER};
-use crate::cli::setup::{self, service};
+use crate::cli::installation::{paths, service};
 use crate::cli::{Failure, cannot};
 
 /// Folder of the upgrades, below the root of the system. The user of the node must not write there,
@@ -31,7 +31,7 @@ pub(super) struct Installation {
 impl Installation {
     /// Finds the service of a configuration. `patience` limits each wait for its node.
     pub(super) fn open(config: &Path, patience: Duration) -> Result<Self, Failure> {
-        let service = setup::root_of(config).and_then(|root| Some((root, service::program(root)?)));
+        let service = paths::root_of(config).and_then(|root| Some((root, service::program(root)?)));
         let (root, program) = service.ok_or_else(|| {
             Failure::configuration(format!(
                 "{} belongs to no service of systemd\n  to do: see \"By hand\" in docs/operate/upgrade.md",
@@ -86,7 +86,7 @@ pub(super) fn clear(folder: &Path) -> Result<(), Failure> {
 
 /// Copies a file atomically and durably.
 pub(super) fn copy(from: &Path, to: &Path, mode: u32) -> Result<(), Failure> {
-    setup::write(to, &fs::read(from).map_err(cannot("read", from))?, mode)
+    paths::write(to, &fs::read(from).map_err(cannot("read", from))?, mode)
 }
 
 /// Makes the present names in the folder of a file durable.

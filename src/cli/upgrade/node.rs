@@ -8,9 +8,9 @@ use rookery::admin::{ClusterView, NodeState, Part, is_stopped_by_damage, needed}
 use rookery::config::Config;
 use tokio::time::sleep;
 
-use crate::cli::admin::{AdminClient, AdminOptions};
-use crate::cli::setup::service;
-use crate::cli::{Failure, Outcome, check, http};
+use crate::cli::admin::{AdminClient, AdminOptions, http};
+use crate::cli::installation::{config_file, service};
+use crate::cli::{Failure, Outcome};
 
 /// Time between two questions to the node.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -160,9 +160,9 @@ impl Node {
 }
 
 fn first_valid([present, earlier]: &[PathBuf; 2]) -> Result<(&Path, Config), Failure> {
-    match check::load(present) {
+    match config_file::load(present) {
         Ok(config) => Ok((present, config)),
-        Err(failure) => Ok((earlier, check::load(earlier).or(Err(failure))?)),
+        Err(failure) => Ok((earlier, config_file::load(earlier).or(Err(failure))?)),
     }
 }
 

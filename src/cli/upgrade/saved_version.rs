@@ -13,8 +13,8 @@ use serde_json::json;
 
 use super::installation::{Installation, clear, copy, flush_folder_of};
 use super::release;
-use crate::cli::setup::{self, service};
-use crate::cli::{Failure, Outcome, cannot, secrets};
+use crate::cli::installation::{config_file, paths, service};
+use crate::cli::{Failure, Outcome, cannot};
 
 const PRESENT: &str = "present";
 pub(super) const EARLIER: &str = "earlier";
@@ -63,7 +63,7 @@ impl SavedVersion {
         let level =
             view.and_then(|view| view.level.as_ref()).map(|it| it.next.unwrap_or(it.current));
         let saved = Self { folder, version, level, left };
-        setup::write(&saved.folder.join(DESCRIPTION), json!(saved).to_string().as_bytes(), 0o600)?;
+        paths::write(&saved.folder.join(DESCRIPTION), json!(saved).to_string().as_bytes(), 0o600)?;
         flush_folder_of(&saved.folder)?;
         Ok(saved)
     }
@@ -127,8 +127,8 @@ impl SavedVersion {
             return Ok(());
         }
         let aside = here.config.with_extension("toml.replaced");
-        setup::write(&aside, edited.as_bytes(), 0o600)?;
-        secrets::write(&here.config, &saved).map_err(cannot("write", &here.config))?;
+        paths::write(&aside, edited.as_bytes(), 0o600)?;
+        config_file::write(&here.config, &saved).map_err(cannot("write", &here.config))?;
         tell!(
             "{} is as version {} had it. The replaced file is {}; it differs in: {}",
             here.config.display(),

@@ -4,10 +4,10 @@ use hyper::{Method, StatusCode};
 use rookery::rest::{Account, AccountState, FileState, Offboarded, UserFile, UserFiles};
 use serde_json::json;
 
-use super::super::admin::{ANSWER_WITHIN, AdminClient, other_version, parse};
-use super::super::check::plural;
-use super::super::{Failure, Outcome, say};
-use super::{confirm, path_of, valid};
+use crate::cli::admin::user_name::{path_of, valid};
+use crate::cli::admin::{ANSWER_WITHIN, AdminClient, other_version, parse};
+use crate::cli::output::{confirm, plural};
+use crate::cli::{Failure, Outcome, say};
 
 /// Note about the files that no command can assign to a user.
 pub(super) const WITHOUT_OWNER: &str = "files from version 0.2.0, or from before the cluster had \

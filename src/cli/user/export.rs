@@ -10,11 +10,11 @@ use hyper::{Method, StatusCode};
 use rookery::rest::{FileState, UserFile};
 use serde_json::json;
 
-use super::super::admin::{ANSWER_WITHIN, AdminClient, other_version};
-use super::super::check::plural;
-use super::super::{Failure, Outcome, say};
 use super::departure::{self, WITHOUT_OWNER};
-use super::path_of;
+use crate::cli::admin::user_name::path_of;
+use crate::cli::admin::{ANSWER_WITHIN, AdminClient, other_version};
+use crate::cli::output::plural;
+use crate::cli::{Failure, Outcome, say};
 
 /// Arguments of `rookery user export`.
 #[derive(clap::Args)]

@@ -5,7 +5,7 @@ use std::io::{BufRead, IsTerminal};
 use clap::Args;
 use rand::seq::IndexedRandom;
 
-use super::super::Failure;
+use crate::cli::Failure;
 
 /// Letters and digits that cannot be mistaken for each other.
 const CHARACTERS: &[u8] = b"abcdefghjkmnpqrstuvwxyz23456789";

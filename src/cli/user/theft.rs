@@ -4,10 +4,10 @@ use hyper::Method;
 use rookery::rest::{Account, AccountState, NewLink};
 use serde_json::json;
 
-use super::super::admin::{AdminClient, parse};
-use super::super::invite::{show_qr_code, time_left};
-use super::super::{Outcome, say};
-use super::path_of;
+use crate::cli::admin::user_name::path_of;
+use crate::cli::admin::{AdminClient, parse};
+use crate::cli::output::{show_qr_code, time_left};
+use crate::cli::{Outcome, say};
 
 /// Locks the thief out. Standard output gets only the address of the reset link.
 pub(super) async fn end(client: &AdminClient, user: &str, json: bool) -> Outcome {

@@ -13,7 +13,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Registry, fmt, reload};
 
-use super::Failure;
+use crate::cli::Failure;
 
 /// Crates of this project. Their log lines contain names, but no contents.
 const OWN: [&str; 4] = ["rookery", "rookery_client", "rookery_client_core", "actors"];

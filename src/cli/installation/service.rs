@@ -5,9 +5,11 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::layout::{self, Layout};
+use super::paths::{self, Layout};
 use crate::cli::{Failure, Outcome, cannot};
 
+/// Drop-in that exists from before the swap of an upgrade to the end of its step.
+pub(crate) const UPGRADE_DROP_IN: &str = "etc/systemd/system/rookery@.service.d/upgrade.conf";
 /// Path of the program in the packages and in their units.
 const PACKAGED: &str = "/usr/bin/rookery";
 /// Unit of the node, with its path. The packages have their own.
@@ -54,7 +56,7 @@ const FILES: [(&str, &str); 5] = [
 ];
 
 /// Installs the missing parts below `root`, and starts the node and the timer.
-pub(super) fn install(root: &Path, layout: &Layout, node: &str, is_running: bool) -> Outcome {
+pub(crate) fn install(root: &Path, layout: &Layout, node: &str, is_running: bool) -> Outcome {
     if run("id", &["rookery"]).is_err() {
         run(
             "useradd",
@@ -83,7 +85,7 @@ pub(super) fn install(root: &Path, layout: &Layout, node: &str, is_running: bool
     for (path, text) in FILES.into_iter().chain((!has_unit).then_some(NODE_UNIT)) {
         let (path, text) = (root.join(path), text.replace(PACKAGED, &program.to_string_lossy()));
         if !path.exists() {
-            layout::write(&path, text.as_bytes(), 0o644)?;
+            paths::write(&path, text.as_bytes(), 0o644)?;
         }
     }
     reload_units()?;
@@ -125,7 +127,7 @@ pub(crate) fn reload_units() -> Outcome {
 }
 
 /// Returns the new text of the installed backup unit, if it is from an earlier version.
-pub(super) fn updated_unit(root: &Path) -> Option<String> {
+pub(crate) fn updated_unit(root: &Path) -> Option<String> {
     let old = fs::read_to_string(root.join(BACKUP_UNIT)).ok()?;
     Some(updated(&old)).filter(|new| *new != old)
 }
@@ -145,19 +147,19 @@ fn updated(unit: &str) -> String {
 }
 
 /// Brings the units below `root` up to date.
-pub(super) fn update_units(root: &Path) -> Outcome {
+pub(crate) fn update_units(root: &Path) -> Outcome {
     if root.join(BACKUP_UNIT).exists() && !root.join(NEEDRESTART.0).exists() {
-        layout::write(&root.join(NEEDRESTART.0), NEEDRESTART.1.as_bytes(), 0o644)?;
+        paths::write(&root.join(NEEDRESTART.0), NEEDRESTART.1.as_bytes(), 0o644)?;
     }
     let Some(text) = updated_unit(root) else { return Ok(()) };
     for (path, text) in [RETRY_TIMER, (BACKUP_UNIT, &text)] {
-        layout::write(&root.join(path), text.as_bytes(), 0o644)?;
+        paths::write(&root.join(path), text.as_bytes(), 0o644)?;
     }
     reload_units()
 }
 
 /// Makes root the owner of a directory, so that it can restore data below it.
-pub(super) fn take_over(dir: &Path) -> Outcome {
+pub(crate) fn take_over(dir: &Path) -> Outcome {
     if dir.exists() { run("chown", &["root", &dir.to_string_lossy()]) } else { Ok(()) }
 }
 
@@ -166,7 +168,7 @@ pub(crate) fn restart(node: &str) -> Outcome {
 }
 
 /// Makes a node repeat a failed order of its certificate.
-pub(super) fn reload(node: &str) -> Outcome {
+pub(crate) fn reload(node: &str) -> Outcome {
     run("systemctl", &["reload", &format!("rookery@{node}")])
 }
 
@@ -186,7 +188,7 @@ fn install_program(root: &Path, own: &Path, is_running: bool) -> Result<PathBuf,
         return Ok(own.to_owned());
     }
     if !(is_running && copy.exists()) {
-        layout::write(&copy, &fs::read(own).map_err(cannot("read", own))?, 0o755)?;
+        paths::write(&copy, &fs::read(own).map_err(cannot("read", own))?, 0o755)?;
     }
     Ok(copy)
 }
@@ -206,6 +208,16 @@ fn run(program: &str, arguments: &[&str]) -> Outcome {
         "`{program} {}` failed: {cause}\n  to do: correct this, and repeat the command",
         arguments.join(" ")
     )))
+}
+
+/// Returns whether the service of a configuration has a unit of an earlier version.
+pub(crate) fn has_outdated_units(config: &Path) -> bool {
+    paths::root_of(config).and_then(updated_unit).is_some()
+}
+
+/// Returns whether an upgrade has begun to change the service of a configuration, and has not ended.
+pub(crate) fn has_unfinished_upgrade(config: &Path) -> bool {
+    paths::root_of(config).is_some_and(|root| root.join(UPGRADE_DROP_IN).exists())
 }
 
 #[cfg(test)]

@@ -1,5 +1,11 @@
 //! Admin client: finds a running node and the admin token for the commands of operators.
 
+pub(crate) mod cluster_view;
+pub(crate) mod http;
+pub(crate) mod node_change;
+pub(crate) mod readiness;
+pub(crate) mod user_name;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -10,9 +16,9 @@ use rookery::admin::{AdminTokens, ClusterView};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::default_config::{self, OF_DEV};
-use super::http::{self, NodeRequest};
-use super::{Failure, check};
+use super::Failure;
+use super::admin::http::NodeRequest;
+use super::installation::config_file::{self, OF_DEV};
 
 /// Environment variable with the admin token, for machines without the configuration file.
 const TOKEN: &str = "ROOKERY_ADMIN_TOKEN";
@@ -49,7 +55,7 @@ impl AdminOptions {
     /// sent to a given URL unasked.
     pub(crate) fn config(&self) -> Option<PathBuf> {
         let fits = |file: &PathBuf| self.url.is_empty() || file == Path::new(OF_DEV);
-        self.config.clone().or_else(|| default_config::find().filter(fits))
+        self.config.clone().or_else(|| config_file::find().filter(fits))
     }
 }
 
@@ -66,7 +72,7 @@ impl Access {
         let mut access = Self { urls: urls.to_vec(), token: None };
         access.token = std::env::var(TOKEN).ok().filter(|token| !token.is_empty());
         let Some(config) = config else { return Ok(access) };
-        let config = check::load(config)?;
+        let config = config_file::load(config)?;
         if access.urls.is_empty() {
             access.urls = config.nodes.iter().map(rookery::config::Node::admin_url).collect();
             // Nodes on different machines often have the same loopback address.
@@ -261,4 +267,12 @@ pub(crate) fn parse<T: DeserializeOwned>(answer: Value) -> Result<T, Failure> {
 /// Returns the failure for an answer that this program does not understand.
 pub(crate) fn other_version(why: impl std::fmt::Display) -> Failure {
     Failure::new(format!("the node has another version than this program: {why}"))
+}
+
+/// Returns the failure for a node that lacks a call.
+pub(crate) fn earlier_version() -> Failure {
+    Failure::new(
+        "the node runs an earlier version\n  to do: install this program for the node, restart it, and \
+         repeat the command: see docs/operate/upgrade.md",
+    )
 }

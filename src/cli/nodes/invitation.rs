@@ -15,10 +15,12 @@ use rookery::relay::is_of_this_machine;
 use serde_json::json;
 use toml_edit::{Array, DocumentMut, value};
 
-use super::configuration::{self, item, link_port, peer_settings};
-use super::{Domain, first_start, layout, service};
-use crate::cli::admin::{AdminClient, AdminOptions, parse};
-use crate::cli::{Failure, Outcome, cannot, check, say};
+use crate::cli::admin::{AdminClient, AdminOptions, earlier_version, parse, readiness};
+use crate::cli::installation::config_file::{self, item};
+use crate::cli::installation::domain::Domain;
+use crate::cli::installation::peers::{link_port, peer_settings};
+use crate::cli::installation::{paths, service};
+use crate::cli::{Failure, Outcome, cannot, say};
 
 /// Names that the next machines get.
 const NEXT_NAMES: [&str; 2] = ["b", "c"];
@@ -31,13 +33,6 @@ pub(crate) struct Options {
     /// Fixed public address of this machine [default: that of the domain].
     #[arg(long, value_name = "IP")]
     address: Option<IpAddr>,
-}
-
-pub(super) fn earlier_version() -> Failure {
-    Failure::new(
-        "the node runs an earlier version\n  to do: install this program for the node, restart it, and \
-         repeat the command: see docs/operate/upgrade.md",
-    )
 }
 
 /// Prepares the node if necessary, and prints the command.
@@ -80,7 +75,7 @@ async fn prepare(
     name: &str,
     domain: &Domain,
 ) -> Result<AdminClient, Failure> {
-    let config = check::load(file)?;
+    let config = config_file::load(file)?;
     let (id, node) =
         config.node(name).map_err(|error| Failure::configuration(error.to_string()))?;
     if node.node_url.is_none() {
@@ -90,7 +85,7 @@ async fn prepare(
         };
         edit(file, &config, (id.0 - 1) as usize, domain, address)?;
     }
-    let config = check::load(file)?;
+    let config = config_file::load(file)?;
     let node = &config.nodes[(id.0 - 1) as usize];
     let ports: Vec<String> = Port::all_of(node).iter().map(|port| format!("\n  {port}")).collect();
     eprintln!(
@@ -98,14 +93,14 @@ async fn prepare(
         file.display(),
         ports.concat()
     );
-    if config.file.as_deref().and_then(layout::root_of).is_none() {
+    if config.file.as_deref().and_then(paths::root_of).is_none() {
         return Err(Failure::new(
             "the node still has its old settings\n  to do: restart it, and repeat the command",
         ));
     }
     eprintln!("restarting node {name}; the chat pauses for a moment");
     service::restart(name)?;
-    first_start::wait_for("/readyz", file, node).await
+    readiness::wait_for("/readyz", file, node).await
 }
 
 /// Returns the address of the domain that leads to this machine.
@@ -146,5 +141,5 @@ fn edit(file: &Path, config: &Config, index: usize, domain: &Domain, address: Ip
             document["node"][index][key] = value(text);
         }
     }
-    configuration::replace(file, &document.to_string())
+    config_file::replace(file, &document.to_string())
 }

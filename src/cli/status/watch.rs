@@ -7,8 +7,9 @@ use std::time::Duration;
 use rookery::admin::{ClusterView, MetricsView};
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::status::{align, first_answer};
-use super::{Outcome, say};
+use super::first_answer;
+use crate::cli::output::align;
+use crate::cli::{Outcome, say};
 
 /// Time between two tables.
 const EVERY: Duration = Duration::from_secs(1);

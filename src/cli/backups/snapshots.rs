@@ -1,19 +1,13 @@
 //! Snapshots: finds and describes archives and backups, for the commands that write or read them.
 
-use std::fmt;
 use std::path::{Path, PathBuf};
 
 use actors::archive::{self, ArchiveError, Contents, Snapshot};
 use actors::ids::Timestamp;
 use serde_json::{Value, json};
-use time::OffsetDateTime;
 
-use super::Failure;
-use super::check::plural;
-
-/// Moment of a snapshot, shown in UTC.
-#[derive(Clone, Copy)]
-pub(crate) struct Date(pub(crate) Timestamp);
+use crate::cli::Failure;
+use crate::cli::output::{Date, plural};
 
 impl From<ArchiveError> for Failure {
     fn from(error: ArchiveError) -> Self {
@@ -36,16 +30,6 @@ impl Date {
         let day = time::Date::from_calendar_date(year, month, two(8)?).ok()?;
         let at = day.with_hms(two(11)?, two(13)?, two(15)?).ok()?.assume_utc();
         Some(Self(Timestamp(u64::try_from(at.unix_timestamp()).ok()? * 1_000)))
-    }
-}
-
-impl fmt::Display for Date {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let seconds = i64::try_from(self.0.0 / 1_000).unwrap_or_default();
-        let at = OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH);
-        let (year, month, day) = (at.year(), u8::from(at.month()), at.day());
-        let (hour, minute, second) = at.to_hms();
-        write!(f, "{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02} UTC")
     }
 }
 

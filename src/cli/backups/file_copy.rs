@@ -10,7 +10,8 @@ use rookery::media::Listing;
 use tokio::sync::Mutex;
 
 use super::room::Room;
-use super::{Failure, Outcome, progress};
+use crate::cli::output::progress;
+use crate::cli::{Failure, Outcome};
 
 /// Number of listed files from which they are copied. Few files share a placement prefix.
 const BATCH: usize = 256;

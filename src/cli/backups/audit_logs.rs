@@ -12,9 +12,9 @@ use hyper::Method;
 use rookery::admin::NodeState;
 use rookery::private_file;
 
-use super::admin::{ANSWER_WITHIN, AdminClient};
 use super::room::Room;
-use super::{Failure, Outcome, cannot};
+use crate::cli::admin::{ANSWER_WITHIN, AdminClient};
+use crate::cli::{Failure, Outcome, cannot};
 
 /// Saves the logs of all running nodes in a directory. A node that gives none causes a warning.
 pub(crate) async fn save(admin: &AdminClient, dir: &Path, room: &Room) -> Outcome {

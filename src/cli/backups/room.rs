@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use actors::store::free_bytes;
 use rookery::config::{Config, Storage, disk_size};
 
-use super::check::size;
-use super::{Failure, Outcome};
+use crate::cli::output::size;
+use crate::cli::{Failure, Outcome};
 
 /// Space on the disk of one directory.
 #[derive(Debug, Clone)]

@@ -12,8 +12,8 @@ use aws_lc_rs::digest::{Context, SHA256};
 use super::lock::Lock;
 use super::objects::{Objects, PIECE, pieces};
 use super::pool_index::{POOL, PoolIndex};
-use crate::cli::file_copy::{FileStore, Piece};
-use crate::cli::parallel::{self, AT_ONCE};
+use crate::cli::backups::file_copy::{FileStore, Piece};
+use crate::cli::backups::parallel::{self, AT_ONCE};
 use crate::cli::{Failure, Outcome};
 
 /// Pool of a locked bucket.

@@ -34,9 +34,11 @@ use rookery::admin::BackupBucket;
 use rookery::private_file;
 use tokio::time::timeout;
 
+use super::parallel;
 use super::scratch::Scratch;
-use super::secrets::secret;
-use super::{Failure, Outcome, cannot, parallel, progress};
+use crate::cli::installation::secret;
+use crate::cli::output::progress;
+use crate::cli::{Failure, Outcome, cannot};
 use head::{Head, Unreadable};
 use lock::Lock;
 use objects::{Objects, PIECE, pieces};

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::Failure;
+use crate::cli::Failure;
 
 /// Schemes of buckets.
 const SCHEMES: [&str; 3] = ["s3", "gs", "az"];

@@ -6,7 +6,7 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::secrets::secret;
+use crate::cli::installation::secret;
 
 const PREFIX: &str = "rookery-scratch-";
 /// Age from which a directory without a lock has lost its process.

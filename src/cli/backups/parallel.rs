@@ -2,7 +2,7 @@
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::{Failure, Outcome};
+use crate::cli::{Failure, Outcome};
 
 /// Number of steps that are under way. They mostly wait for a bucket or for a flush.
 pub(crate) const AT_ONCE: usize = 16;

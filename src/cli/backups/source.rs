@@ -10,7 +10,9 @@ use rookery::admin::BackupBucket;
 
 use super::bucket::{Bucket, access};
 use super::place::Place;
-use super::{Failure, Outcome, audit_logs, parallel, progress, snapshots};
+use super::{audit_logs, parallel, snapshots};
+use crate::cli::output::progress;
+use crate::cli::{Failure, Outcome};
 
 /// Backups, one backup, or an archive. Nothing is written there.
 pub(crate) struct Source {

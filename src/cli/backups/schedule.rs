@@ -29,12 +29,12 @@ pub(crate) async fn set(admin: &AdminClient, bucket: Option<BackupBucket>) -> Ou
     admin.call(Method::PUT, PATH, Some(json!(NewBackupSchedule { bucket }))).await.map(drop)
 }
 
-pub(super) async fn end(admin: &AdminClient) -> Outcome {
+pub(crate) async fn end(admin: &AdminClient) -> Outcome {
     admin.call(Method::DELETE, PATH, None).await.map(drop)
 }
 
 /// Records a result for `rookery status`. Without the record, a nightly backup becomes overdue.
-pub(super) async fn report(admin: &AdminClient, run: BackupRun, outcome: &Outcome) {
+pub(crate) async fn report(admin: &AdminClient, run: BackupRun, outcome: &Outcome) {
     let first_line = |text: &String| text.lines().next().map(str::to_owned);
     let error = outcome.as_ref().err().and_then(|failure| first_line(&failure.message));
     let cleanup_error = run.cleanup_error.as_ref().and_then(first_line);
@@ -44,7 +44,7 @@ pub(super) async fn report(admin: &AdminClient, run: BackupRun, outcome: &Outcom
 }
 
 /// Returns the other running node that has made this night's backup to the bucket.
-pub(super) async fn done_by(admin: &AdminClient, schedule: &BackupSchedule) -> Option<String> {
+pub(crate) async fn done_by(admin: &AdminClient, schedule: &BackupSchedule) -> Option<String> {
     let last = schedule.active_bucket().and(schedule.last.as_ref())?;
     let view = admin.cluster().await.ok()?;
     let is_running =

@@ -7,24 +7,24 @@ use std::str::FromStr;
 use rookery::admin::record_type;
 
 /// Default port of https.
-pub(super) const HTTPS: u16 = 443;
+pub(crate) const HTTPS: u16 = 443;
 
 /// DNS name in lower case, and the port that browsers use.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Domain {
-    pub(super) name: String,
-    pub(super) port: u16,
+pub(crate) struct Domain {
+    pub(crate) name: String,
+    pub(crate) port: u16,
 }
 
 impl Domain {
     /// Returns the lines of a zone file that lead this name, and that of a node, to its machine.
-    pub(super) fn records(&self, node: &str, address: IpAddr) -> [String; 2] {
+    pub(crate) fn records(&self, node: &str, address: IpAddr) -> [String; 2] {
         let (name, record) = (&self.name, format!("{}  {address}", record_type(address)));
         let indent = " ".repeat(node.len() + 1);
         [format!("  {indent}{name}.  {record}"), format!("  {node}.{name}.  {record}")]
     }
 
-    pub(super) fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         format!("https://{self}")
     }
 }

@@ -10,7 +10,7 @@ use actors::files::directory_name;
 
 use super::is_own_name;
 use super::objects::Objects;
-use crate::cli::scratch::Scratch;
+use crate::cli::backups::scratch::Scratch;
 use crate::cli::{Failure, cannot};
 
 pub(super) const POOL: &str = "pool";
