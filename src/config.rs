@@ -407,6 +407,13 @@ impl Config {
         self.acme.is_none() && self.tls.is_none()
     }
 
+    /// Returns whether the file has one node, and names no other machine.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_single(&self) -> bool {
+        self.nodes.len() == 1 && self.cluster.peers.is_empty()
+    }
+
     /// Reads and validates a file, and makes its paths absolute. The error lists every wrong line.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
         let file = path.display().to_string();

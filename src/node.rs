@@ -21,6 +21,7 @@ mod rest_backend;
 mod socket_tokens;
 mod status;
 mod test_faults;
+mod unset_clock;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -35,7 +36,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
-use crate::admin::{self, Recorder};
+use crate::admin::{self, ClockSteps, Recorder};
 use crate::auth::Tokens;
 use crate::config::{self, Config};
 use crate::gateway::{self, ConnectionRegistry, GatewayEnv, Sessions};
@@ -55,6 +56,8 @@ use status::View;
 pub use error::{NodeError, archive_exit_code, store_exit_code};
 #[doc(hidden)]
 pub use test_faults::CRASH_ON_SIGNAL;
+#[doc(hidden)]
+pub use unset_clock::unset_clock;
 
 /// Signals of the operator to a node.
 #[derive(Debug)]
@@ -92,8 +95,10 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
 
     let mut senders = Senders::start(&config)?;
     let starting = listeners.answer_while_starting().map_err(other)?;
+    let clock_steps = ClockSteps::of(&own.data);
+    let options = || options::of(&config, me, &own, joins, links, senders.push.take());
     let node = tokio::select! {
-        node = start(options::of(&config, me, &own, joins, links, senders.push.take())) => node?,
+        node = start(&config, options) => node?,
         // The start can be interrupted at any point, as by a power cut.
         _asked_or_dropped = &mut stop => {
             tracing::info!(node = name, "node stopped before its start was complete");
@@ -124,7 +129,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let (drain, listening) = NodeDrain::new(&config, &node, &registry, &view);
     let removal = decommission::watch(node.router().clone(), Arc::clone(&drain), own.data.clone());
     let Operations { tasks, operators, clients } =
-        Operations::start(&config, &own, node.router(), &view, &rest);
+        Operations::start(&config, &own, node.router(), &view, &rest, clock_steps);
     background.extend([tokio::spawn(removal), tokio::spawn(drain.clone().follow_fitness())]);
     background.extend(tasks);
     let operators =
@@ -136,10 +141,7 @@ async fn serve(config: Config, name: &str, control: Control) -> Result<(), NodeE
     let mut served =
         listeners.serve(&starting, node.runtimes(), routes, listening).map_err(other)?;
     tracing::info!(node = name, url = own.url, "node started");
-    let ended = tokio::select! {
-        _asked_or_dropped = &mut stop => Ok(()),
-        ended = failure(&node, &own) => ended,
-    };
+    let ended = stop_or_failure(stop, &node, &own).await;
     if ended.is_ok() {
         drain.finish(&mut served.clients).await;
     }
@@ -157,19 +159,32 @@ fn with_cluster_clock(tokens: Tokens, router: Router) -> Arc<Tokens> {
     Arc::new(tokens.with_clock(move || router.agreed()))
 }
 
-/// Starts the node on a thread of its own, because reading the disk blocks.
-async fn start(options: chat::Options) -> Result<chat::Node, NodeError> {
+/// Waits for a plausible clock. Then starts the node on a thread of its own, because
+/// reading the disk blocks.
+async fn start(
+    config: &Config,
+    options: impl FnOnce() -> chat::Options,
+) -> Result<chat::Node, NodeError> {
+    unset_clock::wait(config).await;
+    let options = options();
     let (runtime, data) = (Handle::current(), options.data.clone());
     let started = tokio::task::spawn_blocking(move || runtime.block_on(chat::Node::start(options)));
     started.await.map_err(other)?.map_err(|error| NodeError::at_start(error, &data))
 }
 
-/// Waits until the node cannot continue. Only a completed removal is no error.
-async fn failure(node: &chat::Node, own: &config::Node) -> Result<(), NodeError> {
+/// Waits until the node must stop, or cannot continue. A completed removal is no error.
+async fn stop_or_failure(
+    stop: oneshot::Receiver<()>,
+    node: &chat::Node,
+    own: &config::Node,
+) -> Result<(), NodeError> {
     let mut health = node.health();
-    let health =
-        health.wait_for(|health| *health != Health::Well).await.map_or(Health::Failed, |it| *it);
-    NodeError::after(health, own.data.clone())
+    tokio::select! {
+        _asked_or_dropped = stop => Ok(()),
+        changed = health.wait_for(|health| *health != Health::Well) => {
+            NodeError::after(changed.map_or(Health::Failed, |it| *it), own.data.clone())
+        }
+    }
 }
 
 fn rest(

@@ -13,6 +13,7 @@ mod audit_log;
 mod backup;
 mod backup_schedule;
 mod certificates;
+mod clock_steps;
 mod cluster_problems;
 mod damage;
 mod departure;
@@ -71,6 +72,7 @@ pub use backup_schedule::{
     BackupBucket, BackupRun, BackupSchedule, BackupStatus, NewBackupSchedule,
 };
 pub use certificates::CertificateView;
+pub(crate) use clock_steps::ClockSteps;
 pub use cluster_problems::{
     at_risk, joining, leaderless, lost_majority, lost_without, missing, needed,
 };

@@ -23,6 +23,7 @@ use super::backups::bucket::{Purpose, access};
 use super::backups::place::Place;
 use super::backups::source::Source;
 use super::backups::{audit_logs, schedule, snapshots};
+use super::installation::backup_directory::BackupDirectory;
 use super::installation::{config_file, paths};
 use super::output::{Date, progress};
 use super::signals::StopSignals;
@@ -46,7 +47,7 @@ const AGAIN_AFTER: Duration = Duration::from_secs(3_600);
 #[derive(Args)]
 pub(crate) struct Options {
     /// Directory or bucket for all backups of this cluster, such as s3://BUCKET/FOLDER. Use the same
-    /// one each time [default: the bucket of `rookery setup --backup-to`, or else
+    /// one each time [default: the place of `rookery setup --backup-to`, or else
     /// /var/backups/rookery for a service, and `backups` beside any other configuration].
     #[arg(long, value_name = "DIR")]
     to: Option<PathBuf>,
@@ -57,8 +58,8 @@ pub(crate) struct Options {
     /// DIR: read the new backup back, and copy damaged files again.
     #[arg(long, value_name = "DIR", num_args = 0..=1)]
     verify: Option<Option<PathBuf>>,
-    /// Make the backup that `rookery status` watches. The bucket of the cluster replaces --to, and
-    /// one machine writes there each night. A backup to a directory is read back.
+    /// Make the backup that `rookery status` watches. The place of `rookery setup --backup-to` replaces
+    /// --to. One machine writes to a bucket each night. A backup to a directory is read back.
     #[arg(long)]
     nightly: bool,
     /// Keep running, and make the nightly backup each day at 04:00 UTC. Ends if no node answers.
@@ -90,6 +91,8 @@ impl Options {
 /// Place of one backup.
 enum Destination {
     Directory(PathBuf),
+    /// Directory of `rookery setup --backup-to`.
+    Chosen(BackupDirectory),
     Bucket(BackupBucket, Purpose),
 }
 
@@ -194,6 +197,7 @@ async fn save(options: &Options, to: Option<&Place>, stop: &mut StopSignals) -> 
             Ok(None) => {
                 let busy = Failure::from(ArchiveError::Busy(match destination {
                     Destination::Directory(dir) => dir,
+                    Destination::Chosen(chosen) => chosen.path,
                     Destination::Bucket(bucket, _) => bucket.url.into(),
                 }));
                 if !uses_schedule {
@@ -220,7 +224,14 @@ fn destination(
     schedule: &BackupSchedule,
     uses_schedule: bool,
 ) -> Result<Destination, Failure> {
-    match (schedule.active_bucket().filter(|_| uses_schedule), to) {
+    let bucket = schedule.active_bucket().filter(|_| uses_schedule);
+    let may_be_chosen = uses_schedule && bucket.is_none() && !matches!(to, Some(Place::Bucket(_)));
+    if let Some(file) = options.admin.config().filter(|_| may_be_chosen)
+        && let Some(chosen) = BackupDirectory::read(&file)?
+    {
+        return Ok(Destination::Chosen(chosen));
+    }
+    match (bucket, to) {
         (Some(bucket), _) => Ok(Destination::Bucket(bucket.clone(), Purpose::Scheduled)),
         (None, Some(Place::Directory(dir))) => Ok(Destination::Directory(dir.clone())),
         (None, Some(Place::Bucket(address))) => Ok(Destination::Bucket(
@@ -247,16 +258,18 @@ async fn save_in(
 ) -> Result<Option<Saved>, Failure> {
     let config = options.admin.config().and_then(|file| config_file::load(&file).ok());
     let mut job = Job { cluster, config, keep: options.keep, verifies: options.verify.is_some() };
-    match destination {
-        Destination::Directory(dir) => {
-            if let Some(config) = job.config.as_ref().filter(|_| !options.every_night) {
-                owner::continue_as_node(dir, config)?;
-            }
-            job.verifies |= options.is_nightly() || options.to.is_none();
-            job.save_in_directory(dir, stop).await
+    let dir = match destination {
+        Destination::Directory(dir) => dir,
+        Destination::Chosen(chosen) => chosen.require_mounted().map(|()| &chosen.path)?,
+        Destination::Bucket(bucket, purpose) => {
+            return job.save_in_bucket(bucket, *purpose, stop).await;
         }
-        Destination::Bucket(bucket, purpose) => job.save_in_bucket(bucket, *purpose, stop).await,
+    };
+    if let Some(config) = job.config.as_ref().filter(|_| !options.every_night) {
+        owner::continue_as_node(dir, config)?;
     }
+    job.verifies |= options.is_nightly() || options.to.is_none();
+    job.save_in_directory(dir, stop).await
 }
 
 /// Prints a written backup, and tells the nodes of a complete one.

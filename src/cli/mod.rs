@@ -135,6 +135,7 @@ enum Command {
         rookery setup chat.example.org\n  \
         rookery setup chat.example.org --behind-proxy\n  \
         rookery setup chat.example.org --join TOKEN\n  \
+        rookery setup chat.example.org --data /srv/rookery --backup-to /mnt/usb/rookery\n  \
         rookery setup --backup-to 's3://chat/backups?endpoint=https://s3.example.org'\n  \
         rookery setup --restore 's3://chat/backups?endpoint=https://s3.example.org'")]
     Setup(Box<setup::Options>),

@@ -11,7 +11,7 @@ use rookery::node::{Control, NodeError};
 use rookery::{audit, pages};
 use tokio::sync::mpsc;
 
-use super::installation::config_file;
+use super::installation::{config_file, data_mark, last_error};
 use super::{Failure, Outcome, signals};
 use logging::Log;
 
@@ -22,10 +22,19 @@ const JOINS: &str = "ROOKERY_JOINS";
 pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
     // Must run before other threads start: the system-call filter applies to the whole process.
     let fsync = actors::store::install_real_fsync();
-    let file = config.to_owned();
-    let config = config_file::load(config)?;
-    let log = Log::start(config.process.log_format)?;
-    log.configure(&config.process.log);
+    let loaded = config_file::load(config)?;
+    let log = Log::start(loaded.process.log_format)?;
+    log.configure(&loaded.process.log);
+    if let Err(error) = fsync {
+        tracing::warn!(%error, "cannot make sled's writes durable: a power cut can lose data");
+    }
+    last_error::record(&loaded, || serve(loaded.clone(), config, name, log, exit_with_stdin))
+}
+
+fn serve(config: Config, file: &Path, name: &str, log: Log, exit_with_stdin: bool) -> Outcome {
+    data_mark::require_data(&config)?;
+    // A service cannot write beside its configuration. `setup` and `upgrade` do that for it.
+    let _left_to_setup = data_mark::record(&config);
     let (_, own) = config.node(name).map_err(|error| Failure::configuration(error.to_string()))?;
     for warning in &config.warnings {
         tracing::warn!("{warning}");
@@ -37,9 +46,6 @@ pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
     if let Some(path) = &config.admin.audit_log {
         audit::start(path, name).map_err(|error| Failure::new(error.to_string()))?;
     }
-    if let Err(error) = fsync {
-        tracing::warn!(%error, "cannot make sled's writes durable: a power cut can lose data");
-    }
     // Each allocation of the relay has a port, and can have a connection.
     let relay =
         own.turn_listen.map(|_| 2 * config.turn.clone().unwrap_or_default().allocations_max);
@@ -47,7 +53,7 @@ pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
     // Threads that cannot start would end the process with a panic.
     actors::store::check_resources(&own.data).map_err(|error| Failure::new(error.to_string()))?;
     let (reload_keys, reload) = mpsc::unbounded_channel();
-    let running = config.clone();
+    let (running, file) = (config.clone(), file.to_owned());
     let reload_all = move || {
         reload_config(&log, &file, &running);
         let _stopping = reload_keys.send(());

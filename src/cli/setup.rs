@@ -1,21 +1,25 @@
 //! `rookery setup`: from a domain name to a running node: the first one, a further one (`join`), or
 //! one from a backup (`restoration`). Without a domain, it `changes` an existing server.
 //!
-//! Promises  a failed check changes nothing; a repetition completes the missing steps.
+//! Promises  a failed check of a new server changes nothing; a repetition applies changed options
+//!           (`settings`), and completes the missing steps.
 //! Never     overwrites data, or a setting that no option names.
 
 mod address;
 mod changes;
 mod checks;
 mod configuration;
+mod directories;
 mod first_start;
 mod heartbeat;
 mod join;
 mod layout;
 mod nightly_backup;
+mod old_data;
 mod port_test;
 mod proxy;
 mod restoration;
+mod settings;
 
 use std::fmt::Display;
 use std::net::{IpAddr, SocketAddr};
@@ -29,7 +33,7 @@ use serde_json::json;
 use super::admin::{AdminClient, readiness};
 use super::installation::domain::Domain;
 use super::installation::paths::{Layout, quoted};
-use super::installation::service;
+use super::installation::{config_file, data_mark, service};
 use super::output::{plural, show_qr_code};
 use super::{Failure, Outcome, say};
 use checks::Circumstances;
@@ -41,7 +45,7 @@ use restoration::Restoration;
 #[derive(Args)]
 pub(crate) struct Options {
     /// Name under which people reach this machine, such as chat.example.org.
-    #[arg(value_name = "DOMAIN", required_unless_present_any = ["restore", "backup_to", "heartbeat", "address", "update_units"])]
+    #[arg(value_name = "DOMAIN", required_unless_present_any = ["restore", "backup_to", "heartbeat", "address", "update_units", "data", "listen", "turn_port"])]
     given: Option<Domain>,
     /// The given domain, or that of the backup.
     #[arg(skip)]
@@ -49,10 +53,14 @@ pub(crate) struct Options {
     /// Make this machine a further node, with the token of `rookery nodes invite`.
     #[arg(long, value_name = "TOKEN", requires = "given", conflicts_with_all = ["restore", "backup_to", "heartbeat", "acme_directory", "contact"])]
     join: Option<JoinToken>,
-    /// Bucket for the encrypted nightly backups, such as s3://BUCKET/FOLDER?endpoint=URL, or `local`
-    /// for none. Asks for the access key, unless ROOKERY_BUCKET_KEY_ID and ROOKERY_BUCKET_SECRET
-    /// have it. Without DOMAIN, changes only this.
-    #[arg(long, value_name = "URL")]
+    /// Directory for the data, such as one on a second disk. The node gets a folder in it [default:
+    /// /var/lib/rookery].
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+    /// Place for the nightly backups: a directory on another disk, `local` for the usual one, or a
+    /// bucket such as s3://BUCKET/FOLDER?endpoint=URL. For a bucket, asks for the access key, unless
+    /// ROOKERY_BUCKET_KEY_ID and ROOKERY_BUCKET_SECRET have it. Without DOMAIN, changes only this.
+    #[arg(long, value_name = "DIR|URL")]
     backup_to: Option<String>,
     /// URL of an outside service, such as Healthchecks or Uptime Kuma, or `off`. The server calls it
     /// while `rookery status` has no error and no warning. Without DOMAIN, changes only this.
@@ -61,10 +69,14 @@ pub(crate) struct Options {
     /// Only bring the units of systemd up to date, after an upgrade. Your edits of them stay.
     #[arg(long, conflicts_with_all = ["given", "restore"])]
     update_units: bool,
-    /// Bring a lost server back from the backups in this bucket or directory, as a cluster of one.
+    /// Bring a lost or damaged server back from the backups in this bucket or directory, as a cluster
+    /// of one. Data on this machine is moved aside, after a question.
     /// Asks for the backup key, unless ROOKERY_BACKUP_KEY has it.
     #[arg(long, value_name = "SOURCE")]
     restore: Option<PathBuf>,
+    /// Do not ask before the present data is moved aside.
+    #[arg(long, short, requires = "restore")]
+    yes: bool,
     /// Leave out photos and other files that are damaged in the backup, instead of refusing it.
     #[arg(long, requires = "restore")]
     without_damaged_files: bool,
@@ -119,6 +131,11 @@ pub(crate) struct Options {
 }
 
 impl Options {
+    /// Returns whether the command only changes single settings of an existing server.
+    const fn is_change(&self) -> bool {
+        self.given.is_none() && self.restore.is_none()
+    }
+
     /// Prints a step. With `--json`, standard output has only the result.
     fn tell(&self, line: impl Display) {
         if self.json { eprintln!("{line}") } else { say(line) }
@@ -137,10 +154,15 @@ pub(crate) async fn run(mut options: Options) -> Outcome {
     options.domain = match (&restoration, &options.given) {
         (Some(restoration), _) => restoration.domain(&options)?,
         (None, Some(given)) => given.clone(),
-        (None, None) => return changes::run(&options, &changes::config(&options)?).await,
+        (None, None) => {
+            let config = changes::config(&options)?;
+            settings::apply(&options, &config).await?;
+            return changes::run(&options, &config).await;
+        }
     };
     let layout = Layout::of(&options)?;
-    if address::is_changed(&options, &layout.config) {
+    let has_differed = settings::apply(&options, &layout.config).await?;
+    if has_differed && options.dry_run || address::is_changed(&options, &layout.config) {
         return changes::run(&options, &layout.config).await;
     }
     let report = match &options.join {
@@ -176,7 +198,10 @@ async fn first_node(
         (Some(found), None) => found,
         (None, None) => Configuration::first(options, layout)?,
     };
-    let was_running = first_start::is_running(&configuration).await;
+    if restoration.is_none() {
+        data_mark::require_data(&configuration.config)?;
+    }
+    let mut was_running = first_start::is_running(&configuration).await;
     let circumstances = Circumstances {
         is_running: was_running,
         needs_name: !was_running && restoration.is_none(),
@@ -188,7 +213,7 @@ async fn first_node(
         _ if was_running => nightly_backup::bucket_of(&layout.config).await,
         restoration => restoration.and_then(Restoration::bucket),
     };
-    let destination = nightly_backup::choose(options, known.as_ref()).await?;
+    let destination = nightly_backup::choose(options, &layout.config, known.as_ref()).await?;
     if options.dry_run {
         describe(options, layout, &configuration);
         return Ok(Report { running: was_running, ..Report::default() });
@@ -197,6 +222,8 @@ async fn first_node(
         Some(restoration) => restoration.write(options, layout, &configuration).await?,
         None => configuration.store(options, layout)?,
     }
+    // A restore can have stopped it.
+    was_running &= restoration.is_none() || first_start::is_running(&configuration).await;
     if configuration.is_behind_proxy() && (options.behind_proxy || restoration.is_some()) {
         proxy::explain(options, configuration.node().listen);
     }
@@ -204,8 +231,8 @@ async fn first_node(
         return Ok(Report::default());
     }
     let admin = readiness::wait_for("/readyz", &layout.config, configuration.node()).await?;
-    let backup_key =
-        nightly_backup::schedule(options, layout.root.as_deref(), &admin, destination).await?;
+    data_mark::record(&config_file::load(&layout.config)?)?;
+    let backup_key = nightly_backup::schedule(options, &layout.config, &admin, destination).await?;
     finish(options, layout, &configuration, &admin, was_running).await?;
     heartbeat::set(options, &admin).await?;
     Ok(Report { running: true, invitation: invite_first(options, &admin).await?, backup_key })
@@ -220,7 +247,7 @@ fn start(
 ) -> Result<bool, Failure> {
     match &layout.root {
         Some(root) => {
-            service::install(root, layout, &configuration.node().name, was_running)?;
+            service::install(root, layout, configuration.node(), was_running)?;
             options.tell("ok  service enabled");
         }
         None if !was_running => explain_start(options, layout, configuration),

@@ -1,5 +1,6 @@
 //! `rookery status`: shows nodes, shards, leaders, replication lag and client sockets of a cluster.
 
+mod dead_node;
 mod safety;
 mod watch;
 
@@ -62,7 +63,11 @@ pub(crate) async fn run(options: Status) -> Outcome {
     if options.watch {
         return watch::run(&urls, token, options.json).await;
     }
-    let mut answer = first_answer(&urls, token).await?;
+    let own = options.config.clone().or_else(config_file::find).filter(|_| options.url.is_empty());
+    let mut answer = first_answer(&urls, token).await.map_err(|failure| match own {
+        Some(file) => dead_node::explain(failure, &file),
+        None => failure,
+    })?;
     for _ in 1..ClusterView::COUNT_WAITS_MAX {
         if answer.view.is_counting() {
             answer = first_answer(&urls, token).await?;

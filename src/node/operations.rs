@@ -9,7 +9,7 @@ use tokio::task::JoinHandle;
 use super::closed_accounts;
 use super::status::{View, domain};
 use crate::admin::join::Joins;
-use crate::admin::{Alerts, Heartbeat, Nodes, SendCheck};
+use crate::admin::{Alerts, ClockSteps, Heartbeat, Nodes, SendCheck};
 use crate::config::{self, Config};
 use crate::probe;
 use crate::rest::Rest;
@@ -30,6 +30,7 @@ impl Operations {
         router: &Router,
         view: &Arc<View>,
         rest: &Arc<Rest>,
+        clock_steps: ClockSteps,
     ) -> Self {
         let nodes = Nodes::new(config, own, router.clone(), view.clone());
         let joins = Joins::new(config, own, router, Arc::clone(&nodes), rest.clone());
@@ -45,7 +46,7 @@ impl Operations {
         if config.acme.is_some() {
             clients = clients.merge(domain::identity::routes(router.boot()));
         }
-        let tasks = vec![
+        let mut tasks = vec![
             tokio::spawn(Arc::clone(backups).keep()),
             tokio::spawn(Arc::clone(backups).follow_schedule()),
             tokio::spawn(Arc::clone(view.next_level()).keep(view.clone())),
@@ -55,6 +56,7 @@ impl Operations {
             tokio::spawn(Arc::clone(&nodes).adopt_first_zones()),
             tokio::spawn(Arc::clone(view).watch_domain()),
         ];
+        tasks.extend(config.is_single().then(|| tokio::spawn(clock_steps.watch(hints.clone()))));
         Self { tasks, operators: operators.merge(nodes.routes()), clients }
     }
 }

@@ -1,7 +1,11 @@
 //! Installation: the files and the service of a server on this machine.
 
+pub(crate) mod backup_directory;
 pub(crate) mod config_file;
+pub(crate) mod data_mark;
 pub(crate) mod domain;
+pub(crate) mod last_error;
+pub(crate) mod mount;
 pub(crate) mod paths;
 pub(crate) mod peers;
 pub(crate) mod service;

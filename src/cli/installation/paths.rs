@@ -8,6 +8,8 @@ use crate::cli::{Outcome, cannot};
 
 /// Configuration of a service, below the root of the system.
 pub(crate) const SERVICE_CONFIG: &str = "etc/rookery/cluster.toml";
+/// Directory above the usual data directories of a service, below the root of the system.
+pub(crate) const SERVICE_DATA: &str = "var/lib/rookery";
 /// Local backups of a service, below the root of the system.
 pub(crate) const SERVICE_BACKUPS: &str = "var/backups/rookery";
 /// Local backups beside any other configuration.
@@ -22,6 +24,8 @@ pub(crate) struct Layout {
     pub(crate) config: PathBuf,
     /// Data directory, or with a service the directory above it.
     pub(crate) data: PathBuf,
+    /// Directory of `--data`, which has the data directory instead.
+    pub(crate) chosen_data: Option<PathBuf>,
     pub(crate) audit_log: PathBuf,
     pub(crate) backups: PathBuf,
 }
@@ -46,6 +50,23 @@ pub(crate) fn write(file: &Path, content: &[u8], mode: u32) -> Outcome {
     created
         .and_then(|()| rookery::private_file::replace_with(file, content, set_mode))
         .map_err(cannot("write", file))
+}
+
+/// Creates a private directory, unless it exists. Everybody can enter the new ones above it.
+pub(crate) fn create_directory(dir: &Path) -> Outcome {
+    let new: Vec<&Path> = dir.ancestors().skip(1).take_while(|above| !above.exists()).collect();
+    // The umask must not close them.
+    let open = |above: &&Path| std::fs::set_permissions(above, Permissions::from_mode(0o755));
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
+    created.and_then(|()| new.iter().try_for_each(open)).map_err(cannot("create", dir))
+}
+
+/// Deletes a file, if it exists.
+pub(crate) fn remove(file: &Path) -> Outcome {
+    match std::fs::remove_file(file) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
+        removed => removed.map_err(cannot("delete", file)),
+    }
 }
 
 /// Returns a path as one word of a shell.

@@ -5,11 +5,17 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use rookery::config::Node;
+
 use super::paths::{self, Layout};
 use crate::cli::{Failure, Outcome, cannot};
 
 /// Drop-in that exists from before the swap of an upgrade to the end of its step.
 pub(crate) const UPGRADE_DROP_IN: &str = "etc/systemd/system/rookery@.service.d/upgrade.conf";
+/// Drop-in that permits a data directory outside the usual place.
+const DATA_DROP_IN: &str = "etc/systemd/system/rookery@.service.d/data.conf";
+/// Drop-in that permits the chosen directory of the backups.
+const BACKUP_DROP_IN: &str = "etc/systemd/system/rookery-backup.service.d/directory.conf";
 /// Path of the program in the packages and in their units.
 const PACKAGED: &str = "/usr/bin/rookery";
 /// Unit of the node, with its path. The packages have their own.
@@ -56,7 +62,7 @@ const FILES: [(&str, &str); 5] = [
 ];
 
 /// Installs the missing parts below `root`, and starts the node and the timer.
-pub(crate) fn install(root: &Path, layout: &Layout, node: &str, is_running: bool) -> Outcome {
+pub(crate) fn install(root: &Path, layout: &Layout, node: &Node, is_running: bool) -> Outcome {
     if run("id", &["rookery"]).is_err() {
         run(
             "useradd",
@@ -88,9 +94,54 @@ pub(crate) fn install(root: &Path, layout: &Layout, node: &str, is_running: bool
             paths::write(&path, text.as_bytes(), 0o644)?;
         }
     }
-    reload_units()?;
+    permit_data(root, &node.data, is_running)?;
+    let node = &node.name;
     disable_other_nodes(root, node)?;
     run("systemctl", &["enable", "--now", &format!("rookery@{node}"), "rookery-backup.timer"])
+}
+
+/// Lets the node write to its data directory, and makes it wait for that disk.
+pub(crate) fn permit_data(root: &Path, data: &Path, is_running: bool) -> Outcome {
+    if !is_running {
+        hand_over(data)?;
+    }
+    let is_usual = data.starts_with(root.join(paths::SERVICE_DATA));
+    let text = (!is_usual).then(|| {
+        let (mount, writable) = (unit_word("", data), unit_word("-", data));
+        format!("[Unit]\nRequiresMountsFor={mount}\n\n[Service]\nReadWritePaths={writable}\n")
+    });
+    set_drop_in(&root.join(DATA_DROP_IN), text)
+}
+
+/// Lets the nightly backup write to a chosen directory. The unit does not require its disk, because
+/// only a running command can report that the disk is missing.
+pub(crate) fn permit_backups(root: &Path, chosen: Option<&Path>) -> Outcome {
+    chosen.map(hand_over).transpose()?;
+    let text = chosen.map(|dir| format!("[Service]\nReadWritePaths={}\n", unit_word("-", dir)));
+    set_drop_in(&root.join(BACKUP_DROP_IN), text)
+}
+
+/// Writes or deletes a drop-in, and reloads the units.
+fn set_drop_in(file: &Path, text: Option<String>) -> Outcome {
+    match text.map(|text| format!("# `rookery setup` replaces this file.\n{text}")) {
+        Some(text) => paths::write(file, text.as_bytes(), 0o644)?,
+        None => paths::remove(file)?,
+    }
+    reload_units()
+}
+
+/// Returns a path as one word of a unit. With the prefix `-`, the unit also starts without it.
+fn unit_word(prefix: &str, path: &Path) -> String {
+    format!("\"{prefix}{}\"", path.to_string_lossy().replace('%', "%%"))
+}
+
+/// Creates a private directory, and gives it with its content to the user of the node.
+fn hand_over(dir: &Path) -> Outcome {
+    paths::create_directory(dir)?;
+    run("chown", &["-R", "rookery:rookery", &dir.to_string_lossy()]).map_err(|failure| {
+        let hint = "The disk must store the owners of files, as ext4 does, and exFAT does not";
+        Failure::new(format!("{}. {hint}", failure.message))
+    })
 }
 
 /// Disables the units of the nodes that a machine has had before it was restored or has joined again.
@@ -158,9 +209,14 @@ pub(crate) fn update_units(root: &Path) -> Outcome {
     reload_units()
 }
 
-/// Makes root the owner of a directory, so that it can restore data below it.
+/// Creates a directory, or makes root its owner, so that root can restore data in it.
 pub(crate) fn take_over(dir: &Path) -> Outcome {
-    if dir.exists() { run("chown", &["root", &dir.to_string_lossy()]) } else { Ok(()) }
+    paths::create_directory(dir)?;
+    run("chown", &["root", &dir.to_string_lossy()])
+}
+
+pub(crate) fn stop(node: &str) -> Outcome {
+    run("systemctl", &["stop", &format!("rookery@{node}")])
 }
 
 pub(crate) fn restart(node: &str) -> Outcome {

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::{Options, address, heartbeat, nightly_backup};
 use crate::cli::admin::{AdminClient, AdminOptions};
 use crate::cli::backups::schedule;
-use crate::cli::installation::{config_file, paths, service};
+use crate::cli::installation::{config_file, data_mark, paths, service};
 use crate::cli::{Failure, Outcome, cannot, say};
 
 /// Makes each requested change.
@@ -15,6 +15,9 @@ pub(super) async fn run(options: &Options, config: &Path) -> Outcome {
     let root = paths::root_of(config);
     if options.update_units {
         update_units(options, root)?;
+        if !options.dry_run {
+            data_mark::record(&config_file::load(config)?)?;
+        }
     }
     let mut key = None;
     let is_asked = options.backup_to.is_some() || options.heartbeat.is_some();
@@ -22,9 +25,9 @@ pub(super) async fn run(options: &Options, config: &Path) -> Outcome {
         let admin = AdminClient::connect(&AdminOptions::of_file(config)).await?;
         if options.backup_to.is_some() {
             let known = schedule::read(&admin).await?.and_then(|present| present.bucket);
-            let destination = nightly_backup::choose(options, known.as_ref()).await?;
+            let destination = nightly_backup::choose(options, config, known.as_ref()).await?;
             if !options.dry_run {
-                key = nightly_backup::schedule(options, root, &admin, destination).await?;
+                key = nightly_backup::schedule(options, config, &admin, destination).await?;
             }
         }
         if !options.dry_run {

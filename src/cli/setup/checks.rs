@@ -246,7 +246,7 @@ fn disk(data: &Path, needed: u64) -> Verdict {
         .and_then(|()| rustix::fs::statvfs(existing))
         .map_err(|error| {
             format!(
-                "cannot write to {shown}: {error}\n  to do: choose another directory with --dir"
+                "cannot write to {shown}: {error}\n  to do: choose another directory with --data or --dir"
             )
         })?;
     let free = stats.f_bavail.saturating_mul(stats.f_frsize);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rookery::config::{Config, Node, SETUP_MARK};
 use rookery::relay::is_of_this_machine;
@@ -12,24 +12,26 @@ use rustls::pki_types::pem::PemObject;
 use socket2::{Domain, Socket, Type};
 use toml_edit::{Array, DocumentMut, Item, TomlError, value};
 
-use super::{Layout, Options};
+use super::{Layout, Options, old_data};
 use crate::cli::installation::config_file::{self, item};
 use crate::cli::installation::domain::HTTPS;
 use crate::cli::installation::peers::peer_settings;
-use crate::cli::installation::{paths, secret};
+use crate::cli::installation::{data_mark, paths, secret};
 use crate::cli::{Failure, Outcome, cannot};
 
 /// Settings that name a file, each with the name of its copy beside the configuration.
 const COPIES: [(&str, &str); 3] = [
-    (ROOT_CERTIFICATE, "acme-root.pem"),
+    ACME_ROOT,
     ("auth.issuer.jwks", "issuer-keys.json"),
     ("auth.issuer.public_key", "issuer-key.pem"),
 ];
-const ROOT_CERTIFICATE: &str = "acme.root_certificate";
+pub(super) const ACME_ROOT: (&str, &str) = ("acme.root_certificate", "acme-root.pem");
+/// Address of the admin API, where that of the chat would give a privileged port.
+pub(super) const ADMIN_LISTEN: &str = "127.0.0.1:8180";
 /// Name of the first node.
 pub(super) const FIRST: &str = "a";
 /// Difference between the ports of `listen` and `media_listen`.
-const MEDIA_PORT: u16 = 300;
+pub(super) const MEDIA_PORT: u16 = 300;
 /// Address for a proxy on the same machine.
 const FOR_PROXY: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8080);
 /// Standard port of STUN and TURN.
@@ -42,6 +44,8 @@ pub(super) struct Configuration {
     text: Option<String>,
     /// Names and content of the files to write beside it.
     copies: Vec<(&'static str, Vec<u8>)>,
+    /// Data directory in the existing file, if a restore has got another one.
+    pub(super) former_data: Option<PathBuf>,
 }
 
 /// Part of a machine in its cluster.
@@ -71,7 +75,7 @@ impl Configuration {
         let root_certificate = options.acme_root.as_deref().map(read_certificate).transpose()?;
         let found =
             layout.config.exists().then(|| config_file::load(&layout.config)).transpose()?;
-        let Some(config) = found.filter(|config| !is_unused_example(config)) else {
+        let Some(mut config) = found.filter(|config| !is_unused_example(config)) else {
             return Ok(None);
         };
         let urls: Vec<&str> = config.nodes.iter().map(|node| node.url.as_str()).collect();
@@ -89,13 +93,21 @@ impl Configuration {
                  proxy\" in docs/operate/proxy.md"
             )));
         }
-        if let Some(setting) = contradicted(&config, options, root_certificate.as_deref()) {
+        let node = &mut config.nodes[0];
+        let chosen = layout.chosen_data.as_ref().map(|_| layout.data_of(&node.name));
+        let stored = fs::canonicalize(&node.data).unwrap_or_else(|_| node.data.clone());
+        let former_data = chosen
+            .filter(|data| *data != stored)
+            .map(|data| std::mem::replace(&mut node.data, data));
+        let data = (former_data.is_some() && options.restore.is_none()).then_some("data");
+        if let Some(setting) = data.or(contradicted(&config, options, root_certificate.as_deref()))
+        {
             return Err(Failure::configuration(format!(
                 "`{setting}` in {file} differs from the option of this command\n  to do: edit \
                      that setting, restart the node, and repeat the command"
             )));
         }
-        Ok(Some(Self { config, text: None, copies: Vec::new() }))
+        Ok(Some(Self { config, text: None, copies: Vec::new(), former_data }))
     }
 
     /// Composes the file of a new cluster.
@@ -113,7 +125,7 @@ impl Configuration {
         layout: &Layout,
     ) -> Result<Self, Failure> {
         let data = layout.data_of(own.name);
-        if fs::read_dir(&data).is_ok_and(|mut entries| entries.next().is_some()) {
+        if old_data::exists(&data) && options.restore.is_none() {
             return Err(Failure::configuration(format!(
                 "{} has data, but its configuration is missing\n  to do: copy cluster.toml from a \
                  backup to {}, or move the data away",
@@ -140,7 +152,7 @@ impl Configuration {
             given.iter().for_each(|given| *item(&mut file, key) = value(given));
         }
         if let Some(root) = &options.acme_root {
-            files.insert(ROOT_CERTIFICATE.to_owned(), read_certificate(root)?);
+            files.insert(ACME_ROOT.0.to_owned(), read_certificate(root)?);
         }
         let mut copies = Vec::new();
         for (key, name) in COPIES {
@@ -161,7 +173,7 @@ impl Configuration {
                 "this cluster has a private certificate authority\n  to do: add --acme-directory and --acme-root",
             ));
         }
-        Ok(Self { config, text: Some(text), copies })
+        Ok(Self { config, text: Some(text), copies, former_data: None })
     }
 
     pub(super) fn node(&self) -> &Node {
@@ -179,11 +191,21 @@ impl Configuration {
     /// Writes a new configuration. Only its owner can read it.
     pub(super) fn store(&self, options: &Options, layout: &Layout) -> Outcome {
         let file = &layout.config;
-        let Some(text) = &self.text else {
+        if let Some(former) = &self.former_data {
+            let text = fs::read_to_string(file).map_err(cannot("read", file))?;
+            let mut text: DocumentMut =
+                text.parse().map_err(|_| Failure::new("the configuration has changed"))?;
+            text["node"][0]["data"] = value(&*self.node().data.to_string_lossy());
+            config_file::replace(file, &text.to_string())?;
             options.tell(format!(
-                "ok  kept {}; to change a setting, edit it and restart the node",
-                file.display()
+                "ok  changed {}; {} is no longer used",
+                file.display(),
+                former.display()
             ));
+            return Ok(());
+        }
+        let Some(text) = &self.text else {
+            options.tell(format!("ok  kept the secrets and settings in {}", file.display()));
             return Ok(());
         };
         if file.exists() {
@@ -191,6 +213,7 @@ impl Configuration {
             fs::rename(file, &aside).map_err(cannot("move", file))?;
             options.tell(format!("ok  moved the unused example to {}", aside.display()));
         }
+        data_mark::remove(file)?;
         // The service cannot read home directories.
         for (name, content) in &self.copies {
             paths::write(&file.with_file_name(name), content, 0o644)?;
@@ -227,7 +250,7 @@ impl Front {
     }
 }
 
-fn read_certificate(path: &Path) -> Result<Vec<u8>, Failure> {
+pub(super) fn read_certificate(path: &Path) -> Result<Vec<u8>, Failure> {
     let text = fs::read(path).map_err(cannot("read", path))?;
     if CertificateDer::from_pem_slice(&text).is_err() {
         return Err(Failure::configuration(format!(
@@ -303,7 +326,7 @@ fn node_section(options: &Options, layout: &Layout, own: &Membership<'_>, front:
         &setting("listen", listen),
         &optional("media_listen", (is_proxy && !listen.ip().is_loopback()).then_some(media)),
         &optional("redirect_listen", can_redirect.then(|| at(80))),
-        &optional("admin_listen", is_standard.then_some("127.0.0.1:8180")),
+        &optional("admin_listen", is_standard.then_some(ADMIN_LISTEN)),
         &setting("turn_listen", SocketAddr::new(relay, options.turn_port.unwrap_or(TURN_PORT))),
         &optional("turn_address", options.address.filter(|_| own.address.is_none())),
         &setting("data", layout.data_of(own.name).display()),

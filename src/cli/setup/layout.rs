@@ -2,14 +2,20 @@
 
 use std::path::{Path, PathBuf};
 
-use super::Options;
-use crate::cli::installation::paths::{BACKUPS, Layout, SERVICE_BACKUPS, SERVICE_CONFIG};
+use super::{Options, directories};
+use crate::cli::installation::paths::{
+    BACKUPS, Layout, SERVICE_BACKUPS, SERVICE_CONFIG, SERVICE_DATA,
+};
 use crate::cli::{Failure, cannot};
 
 impl Layout {
     /// Returns the data directory of a node.
     pub(super) fn data_of(&self, node: &str) -> PathBuf {
-        if self.root.is_some() { self.data.join(node) } else { self.data.clone() }
+        match (&self.chosen_data, &self.root) {
+            (Some(chosen), _) => chosen.join(node),
+            (None, Some(_)) => self.data.join(node),
+            (None, None) => self.data.clone(),
+        }
     }
 
     pub(super) fn of(options: &Options) -> Result<Self, Failure> {
@@ -22,12 +28,22 @@ impl Layout {
         let base = std::path::absolute(base).map_err(cannot("find", base))?;
         let paths = match root {
             Some(_) => {
-                [SERVICE_CONFIG, "var/lib/rookery", "var/log/rookery/audit.jsonl", SERVICE_BACKUPS]
+                [SERVICE_CONFIG, SERVICE_DATA, "var/log/rookery/audit.jsonl", SERVICE_BACKUPS]
             }
             None => ["cluster.toml", "data", "audit.jsonl", BACKUPS],
         };
         let [config, data, audit_log, backups] = paths.map(|path| base.join(path));
         let program = std::env::current_exe().map_err(cannot("find", "rookery".as_ref()))?;
-        Ok(Self { root: root.and(Some(base)), program, config, data, audit_log, backups })
+        let root = root.and(Some(base));
+        let chosen = options.data.as_deref().map(|dir| directories::for_data(dir, root.as_deref()));
+        Ok(Self {
+            root,
+            program,
+            config,
+            data,
+            chosen_data: chosen.transpose()?,
+            audit_log,
+            backups,
+        })
     }
 }

@@ -1,21 +1,24 @@
-//! Nightly backup: chooses its bucket, and tells the nodes.
+//! Nightly backup: chooses its bucket or directory, and tells the nodes.
 
 use std::path::Path;
 
 use rookery::admin::BackupBucket;
 
-use super::Options;
-use crate::cli::Failure;
+use super::{Options, directories};
 use crate::cli::admin::{AdminClient, AdminOptions, earlier_version};
 use crate::cli::backups::bucket::{self, access};
 use crate::cli::backups::place::Place;
 use crate::cli::backups::schedule;
-use crate::cli::installation::{secret, service};
+use crate::cli::installation::backup_directory::BackupDirectory;
+use crate::cli::installation::{config_file, paths, secret, service};
+use crate::cli::{Failure, Outcome};
 
 /// Destination that the command sets.
 pub(super) enum Destination {
     Unchanged,
+    /// The usual directory.
     Local,
+    Directory(BackupDirectory),
     Bucket(BackupBucket),
 }
 
@@ -28,17 +31,14 @@ pub(super) async fn bucket_of(config: &Path) -> Option<BackupBucket> {
 /// Checks the destination of `--backup-to`. The key of a `known` bucket stays.
 pub(super) async fn choose(
     options: &Options,
+    config: &Path,
     known: Option<&BackupBucket>,
 ) -> Result<Destination, Failure> {
     let Some(given) = &options.backup_to else { return Ok(Destination::Unchanged) };
     let address = match Place::of(given.as_ref())? {
         Place::Bucket(address) => address,
         Place::Directory(_) if given == "local" => return Ok(Destination::Local),
-        Place::Directory(_) => {
-            return Err(Failure::configuration(
-                "--backup-to needs a bucket, such as s3://BUCKET/FOLDER, or the word `local`",
-            ));
-        }
+        Place::Directory(dir) => return directory(&dir, config).map(Destination::Directory),
     };
     let key = known.map_or_else(secret, |known| known.key.clone());
     let access = access::resolve(&address, known, Some(key))?;
@@ -48,11 +48,55 @@ pub(super) async fn choose(
     Ok(Destination::Bucket(access))
 }
 
-/// Sets the destination, and starts the watch if a timer runs below `root`. Returns the key of a bucket
+fn directory(given: &Path, config: &Path) -> Result<BackupDirectory, Failure> {
+    // A single word is more likely a mistyped `local` or the name of a bucket.
+    if !given.exists() && given.components().count() == 1 {
+        return Err(Failure::configuration(
+            "--backup-to needs a directory such as /mnt/usb/rookery, a bucket such as \
+             s3://BUCKET/FOLDER, or the word `local`",
+        ));
+    }
+    let dir = directories::resolve("--backup-to", given, paths::root_of(config))?;
+    directories::require_only_backups(&dir)?;
+    Ok(BackupDirectory::at(dir))
+}
+
+/// Makes a directory, or else the usual one, the place for the local backups of this machine.
+fn set_directory(options: &Options, config: &Path, chosen: Option<&BackupDirectory>) -> Outcome {
+    let path = chosen.map(|chosen| chosen.path.as_path());
+    path.map(paths::create_directory).transpose()?;
+    paths::root_of(config).map(|root| service::permit_backups(root, path)).transpose()?;
+    BackupDirectory::store(chosen, config)?;
+    let nodes = config_file::load(config)?.nodes;
+    if let Some(chosen) = chosen.filter(|it| it.shares_disk_with(&nodes[0].data)) {
+        options.tell(format!(
+            "warning: {} is on the disk of the data, and is lost with it\n  to do: if you meant \
+             another disk, mount it, and repeat the command",
+            chosen.path.display()
+        ));
+    }
+    Ok(())
+}
+
+/// Returns the line about a nightly backup to this machine.
+fn local_line(config: &Path) -> Result<String, Failure> {
+    Ok(match BackupDirectory::read(config)? {
+        Some(chosen) => format!(
+            "ok  backup every night to {}; `rookery backup` makes one now",
+            chosen.path.display()
+        ),
+        None => {
+            "ok  backup every night to this disk; `rookery setup --backup-to URL` sets a bucket"
+                .to_owned()
+        }
+    })
+}
+
+/// Sets the destination, and starts the watch if the server has a timer. Returns the key of a bucket
 /// that was set or given up.
 pub(super) async fn schedule(
     options: &Options,
-    root: Option<&Path>,
+    config: &Path,
     admin: &AdminClient,
     destination: Destination,
 ) -> Result<Option<String>, Failure> {
@@ -61,11 +105,17 @@ pub(super) async fn schedule(
         (None, Destination::Unchanged) => return Ok(None),
         (None, _) => return Err(earlier_version()),
     };
+    let root = paths::root_of(config);
     root.map(service::update_units).transpose()?;
+    match &destination {
+        Destination::Directory(chosen) => set_directory(options, config, Some(chosen))?,
+        Destination::Local => set_directory(options, config, None)?,
+        Destination::Unchanged | Destination::Bucket(_) => {}
+    }
     let bucket = match &destination {
         Destination::Unchanged if root.is_none() && present.since.is_none() => return Ok(None),
         Destination::Unchanged => present.bucket.clone(),
-        Destination::Local => None,
+        Destination::Local | Destination::Directory(_) => None,
         Destination::Bucket(bucket) => Some(bucket.clone()),
     };
     let is_unchanged = matches!(destination, Destination::Unchanged);
@@ -79,7 +129,7 @@ pub(super) async fn schedule(
             bucket.url
         ),
         Some(bucket) => format!("ok  encrypted backup every night to {}; `rookery backup` makes one now", bucket.url),
-        None => "ok  backup every night to this disk; `rookery setup --backup-to URL` sets a bucket".to_owned(),
+        None => local_line(config)?,
     });
     if root.is_none() {
         options.tell("    this needs your own job that runs `rookery backup --nightly`: no timer was installed");
@@ -92,7 +142,7 @@ pub(super) async fn schedule(
             new
         }
         (Destination::Bucket(new), _) => new,
-        (Destination::Local, Some(old)) => {
+        (Destination::Local | Destination::Directory(_), Some(old)) => {
             options.tell(format!("the nodes have forgotten {} and its key", old.url));
             old
         }

@@ -1,21 +1,25 @@
-//! Restoration: `rookery setup --restore`, which brings a lost server back as a cluster of one.
+//! Restoration: `rookery setup --restore`, which brings a lost or damaged server back as a
+//! cluster of one.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use actors::archive::{self, Snapshot};
 use rookery::admin::BackupBucket;
 use rookery::config::{Config, Node};
 
 use super::configuration::Membership;
-use super::{Configuration, Layout, Options, first_start};
+use super::{Configuration, Layout, Options, old_data};
 use crate::cli::backups::source::Source;
 use crate::cli::backups::{restore, snapshots};
 use crate::cli::installation::domain::Domain;
-use crate::cli::installation::{paths, service};
+use crate::cli::installation::{data_mark, last_error, paths, service};
 use crate::cli::{Failure, Outcome};
 
 /// File beside the configuration that describes the restored backup.
 const MARK: &str = "restored-backup";
+/// File that a data directory has from the start of its restore.
+const RESTORE_STATE: &str = "restore";
 
 /// Backup that the command restores.
 pub(super) struct Restoration {
@@ -29,6 +33,11 @@ fn by_hand(why: &str) -> Failure {
     Failure::configuration(format!(
         "{why}\n  to do: use `rookery restore`: see docs/operate/backup.md"
     ))
+}
+
+/// Returns whether a restore has begun in a data directory, and was interrupted.
+fn is_unfinished(data: &Path) -> bool {
+    data.join(RESTORE_STATE).exists() && archive::is_restored(data).is_ok_and(|is_done| !is_done)
 }
 
 impl Restoration {
@@ -77,7 +86,7 @@ impl Restoration {
 
     /// Returns the size of the files that the data directory of a node still lacks, in bytes.
     pub(super) fn bytes_for(&self, node: &Node) -> u64 {
-        let is_needed = !node.data.exists() && self.saved.0.media.bucket.is_none();
+        let is_needed = !is_unfinished(&node.data) && self.saved.0.media.bucket.is_none();
         self.backup.contents.files.filter(|_| is_needed).map_or(0, |files| files.bytes)
     }
 
@@ -118,35 +127,37 @@ impl Restoration {
         layout: &Layout,
         configuration: &Configuration,
     ) -> Outcome {
-        let data = &configuration.node().data;
+        let (node, data) = (configuration.node(), &configuration.node().data);
         let (mark, summary) =
             (layout.config.with_file_name(MARK), snapshots::summary(&self.backup.contents));
-        if archive::is_restored(data)? {
-            if std::fs::read_to_string(&mark).is_ok_and(|restored| restored == summary) {
-                options.tell("ok  kept the data, which comes from this backup");
-                return Ok(());
-            }
-            return Err(Failure::configuration(format!(
-                "this machine has the data of another backup, such as from a rehearsal\n  to do: stop its \
-                 node, move {} away, and repeat the command",
-                data.display()
-            )));
+        let is_repeated = std::fs::read_to_string(&mark).is_ok_and(|restored| restored == summary);
+        // A damaged directory is replaced like any other.
+        let is_restored = archive::is_restored(data).unwrap_or(false);
+        let has_failed = last_error::read(&configuration.config).is_some();
+        if is_repeated && is_restored && !has_failed && !options.yes {
+            options
+                .tell("ok  kept the data, which comes from this backup; --yes restores it again");
+            return Ok(());
         }
-        if first_start::is_running(configuration).await {
-            return Err(Failure::configuration(format!(
-                "the server runs on this machine\n  to do: stop it with `systemctl stop rookery@{}`, move {} \
-                 away, and repeat the command",
-                configuration.node().name,
-                data.display()
-            )));
+        data_mark::require_disk(&configuration.config)?;
+        configuration.former_data.as_deref().map(old_data::require_stopped).transpose()?;
+        let has_old_data = old_data::exists(data) && !(is_repeated && is_unfinished(data));
+        if has_old_data {
+            old_data::ask(options, layout, node)?;
         }
         let steps = async {
             self.source.verify(&self.backup, options.without_damaged_files).await?;
             options.tell("ok  the backup is checked");
+            if has_old_data {
+                old_data::set_aside(options, layout, node)?;
+            } else if layout.root.is_some() && !configuration.is_new() {
+                // A node without its data restarts every few seconds. The unit can be missing.
+                let _not_installed = service::stop(&node.name);
+            }
             configuration.store(options, layout)?;
             paths::write(&mark, summary.as_bytes(), 0o600)?;
-            if layout.root.is_some() && !data.exists() {
-                service::take_over(&layout.data)?;
+            if layout.root.is_some() {
+                service::take_over(data)?;
             }
             restore::only_node(
                 &self.source,

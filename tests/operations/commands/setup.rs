@@ -1,107 +1,15 @@
-//! Setup: `rookery setup` in a temporary directory. Its authority is a reserved port of loopback, and
-//! the tools of the system are scripts. `web/tests/servers/` has an authority.
+//! Setup: `rookery setup` writes and checks a configuration, and installs a service.
 
 use std::fs;
 use std::net::{TcpListener, UdpSocket};
-use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
-use std::process::Command;
 
-use tempfile::TempDir;
 use testkit::capacity::{self, Load};
-use testkit::cluster::ports::{Addresses, Block};
-use testkit::cluster::{NodeProcess, probe};
+use testkit::cluster::ports::Addresses;
 use testkit::deadline::{PATIENCE, eventually};
 
+use super::machine::Machine;
+#[cfg(debug_assertions)]
 use crate::ROOKERY;
-
-/// Empty directory with ports. Calls use the port of the fourth node, the authority that of the fifth.
-struct Machine {
-    dir: TempDir,
-    nodes: Vec<Addresses>,
-    _ports: Block,
-}
-
-impl Machine {
-    fn new() -> Self {
-        let ports = Block::reserve();
-        Self { dir: ROOKERY.scratch(), nodes: ports.nodes().collect(), _ports: ports }
-    }
-
-    fn path(&self, path: &str) -> PathBuf {
-        self.dir.path().join(path)
-    }
-
-    fn read(&self, path: &str) -> String {
-        fs::read_to_string(self.path(path)).unwrap()
-    }
-
-    fn write(&self, path: &str, text: &str) {
-        fs::create_dir_all(self.path(path).parent().unwrap()).unwrap();
-        fs::write(self.path(path), text).unwrap();
-    }
-
-    fn mode(&self, path: &str) -> u32 {
-        fs::metadata(self.path(path)).unwrap().permissions().mode() & 0o777
-    }
-
-    /// Runs the program, which finds no tool of the real system. Returns exit code and output.
-    fn run(&self, arguments: &str) -> (Option<i32>, String) {
-        let mut command = ROOKERY.command();
-        command
-            .args(arguments.split(' '))
-            .current_dir(self.dir.path())
-            .env("PATH", self.path("tools"));
-        let output = command.output().unwrap();
-        (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
-    }
-
-    #[track_caller]
-    fn expect(&self, arguments: &str, code: i32, texts: &[&str]) -> String {
-        let (found, output) = self.run(arguments);
-        assert!(
-            found == Some(code) && texts.iter().all(|text| output.contains(text)),
-            "{found:?}: {output}"
-        );
-        output
-    }
-
-    #[track_caller]
-    fn setup(&self, arguments: &str, code: i32, texts: &[&str]) -> String {
-        let [listen, turn, authority] = [0, 3, 4].map(|node| self.nodes[node].client);
-        let options = format!(
-            "--listen {listen} --turn-port {} --acme-directory https://{authority}/dir",
-            turn.port()
-        );
-        self.expect(&format!("setup {arguments} --address 127.0.0.1 {options}"), code, texts)
-    }
-
-    /// Sets up a server with few shards behind a proxy.
-    fn setup_behind_proxy(&self, domain: &str) -> String {
-        let [listen, turn] = [0, 3].map(|node| self.nodes[node].client);
-        let options = format!("--listen {listen} --turn-port {} --address 127.0.0.1", turn.port());
-        let output =
-            self.expect(&format!("setup {domain} --behind-proxy --dir . {options}"), 0, &[]);
-        self.write(
-            "cluster.toml",
-            &self.read("cluster.toml").replace("[cluster]", "[cluster]\nshards = 2"),
-        );
-        output
-    }
-
-    fn start(&self, name: &str) -> NodeProcess {
-        self.start_with(ROOKERY.command(), name)
-    }
-
-    fn start_with(&self, command: Command, name: &str) -> NodeProcess {
-        let (config, log) = (self.path("cluster.toml"), self.path(&format!("{name}.log")));
-        NodeProcess::spawn(command, name, &config, &log).unwrap()
-    }
-
-    async fn ready(&self) {
-        eventually("the first node is ready", || probe::get(self.nodes[0].admin, "/readyz")).await;
-    }
-}
 
 #[test]
 fn a_dry_run_and_failed_checks_change_nothing() {
@@ -145,9 +53,11 @@ fn a_repetition_keeps_the_secrets() {
         machine.expect(&format!("{arguments} --json"), 0, &["\"warnings\":[]"]);
     }
     machine.setup("chat.test --dir . --json", 0, &["ok  kept", "\"running\":false"]);
-    machine.setup("chat.test --dir . --contact a@chat.test", 2, &["`acme.contact` in", "differs"]);
-    machine.setup("other.test --dir .", 2, &["is for https://chat.test"]);
+    machine.setup("chat.test --dir . --contact a@chat.test --dry-run", 0, &["would change"]);
+    machine.setup("other.test --dir . --contact a@chat.test", 2, &["is for https://chat.test"]);
     assert_eq!(machine.read("cluster.toml"), text);
+    machine.setup("chat.test --dir . --contact a@chat.test", 0, &["ok  changed"]);
+    assert_eq!(machine.read("cluster.toml").replace("contact = \"a@chat.test\"\n", ""), text);
 }
 
 #[test]
@@ -155,17 +65,7 @@ fn the_service_replaces_the_example_of_the_package_and_keeps_edited_units() {
     let machine = Machine::new();
     machine.write("etc/rookery/cluster.toml", include_str!("../../../cluster.toml"));
     machine.write("etc/systemd/system/rookery-backup.timer", "edited");
-    let script = "#!/bin/sh\necho \"${0##*/} $*\" >> calls\n\
-                  case $1 in rookery|enable) echo refused >&2; exit 1; esac\n";
-    machine.write("tools/script", script);
-    for tool in ["id", "useradd", "chown", "systemctl"] {
-        // A file that this process has written can still be open in a child, and then does not run.
-        let copied = Command::new("install")
-            .args(["script", tool])
-            .current_dir(machine.path("tools"))
-            .status();
-        assert!(copied.unwrap().success());
-    }
+    machine.install_tools();
     let failure = "`systemctl enable --now rookery@a rookery-backup.timer` failed: refused";
     machine.setup("chat.test --root .", 1, &["moved the unused example", failure]);
     let calls = machine.read("calls");

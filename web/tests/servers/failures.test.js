@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFile, rm, statfs, writeFile } from "node:fs/promises";
+import { readdir, readFile, rename, rm, statfs, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { get } from "node:https";
 import { join } from "node:path";
@@ -97,7 +97,7 @@ async function threadsOf({ root }) {
   return stdout.trim().replaceAll("\n", ",");
 }
 
-/** Looks at a server every few seconds. Each look takes a handshake, and fifteen servers share the cores. */
+/** Looks at a server every few seconds. Each look takes a handshake, and all servers share the cores. */
 const seldom = (look) => eventually(async () => (await look()) || setTimeout(3_000), ALERT_WITHIN);
 
 /** For each row: the number of its machines, its cause, and words of `status` and of the alert. `remedy` tries the remedy. */
@@ -138,6 +138,24 @@ const FAILURES = {
     cause: async ({ first }) => process.kill(await first.pid(), "SIGKILL"),
     says: /no node answers/,
   },
+  "The data of the only machine is missing": {
+    async cause({ first }) {
+      await first.rookery(0, "backup");
+      await first.run("systemctl", "stop", "rookery@a");
+      await rename(join(first.root, "var/lib/rookery/a"), join(first.root, "not-mounted"));
+      await first.run("systemctl", "restart", "rookery@a");
+    },
+    says: /the data of this server is missing.*sudo rookery setup --restore \S+var.backups.rookery/s,
+    async remedy(server) {
+      const [{ first }, folder] = [server, join(server.first.root, "var/lib/rookery")];
+      await rename(join(first.root, "not-mounted"), join(folder, "a"));
+      await first.run("systemctl", "restart", "rookery@a");
+      await server.isClean();
+      await first.rookery(0, "setup", "--restore", join(first.root, "var/backups/rookery"), "--yes");
+      assert.deepEqual((await readdir(folder)).sort(), ["a", "a.replaced-1"]);
+      assert.match(await first.rookery(0, "user", "list"), /ann/);
+    },
+  },
   "The disk of the only machine hangs": {
     async cause(server) {
       const calls = "fsync,fdatasync";
@@ -168,6 +186,22 @@ const FAILURES = {
       const count = server.beats.length;
       await eventually(() => server.beats.length > count);
     },
+  },
+  "The disk for the backups is not mounted": {
+    async cause({ first }) {
+      const disk = join(first.root, "usb");
+      await shell(`mkdir ${disk}; mount -t tmpfs -o size=16g usb ${disk}`);
+      try {
+        await first.rookery(0, "setup", "--backup-to", disk);
+        await first.run("systemctl", "start", "rookery-backup");
+        await first.rookery(0, "backup", "--verify", disk);
+      } finally {
+        await shell(`umount ${disk}`);
+      }
+      await first.run("systemctl", "start", "rookery-backup");
+      assert.deepEqual([await readdir(disk), await readdir(join(first.root, "var/backups/rookery"))], [[], []]);
+    },
+    says: /the nightly backup has failed.*not mounted/s,
   },
   "Old backups cannot be deleted from the bucket": {
     async cause(server) {

@@ -21,10 +21,11 @@ pid=$(cat "$ROOT/pid" 2> /dev/null)
 case $1 in
   start) exec $(command_of "$2") ;;
   reload) exec kill -HUP "$pid" ;;
-  restart) kill "$pid"; while kill -0 "$pid" 2> /dev/null; do sleep 0.1; done ;;
+  stop | restart) kill "$pid"; while kill -0 "$pid" 2> /dev/null; do sleep 0.1; done ;;
   enable) [ -e "$ROOT/broken" ] && exit 1; kill -0 "$pid" 2> /dev/null && exit 0 ;;
   *) exit 0 ;;
 esac
+[ "$1" = stop ] && exit 0
 mkdir -p "$ROOT/var/lib/rookery" "$ROOT/var/log/rookery"
 sed -n 's|^ExecStartPre=-+||p' "$ROOT"/etc/systemd/system/rookery@.service.d/*.conf 2> /dev/null | sh
 $(command_of rookery@) >> "$ROOT/log" 2>&1 < /dev/null 9>&- &
