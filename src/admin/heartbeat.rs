@@ -14,7 +14,7 @@ use axum::extract::State;
 use axum::http::{Request, StatusCode};
 use axum::routing::put;
 use bytes::Bytes;
-use http_body_util::Empty;
+use http_body_util::{BodyExt as _, Empty, Limited};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 use url::Url;
@@ -31,6 +31,8 @@ use crate::http::client::{self, KeepAlive};
 const EVERY: Duration = Duration::from_secs(30);
 /// Time for the answer of the service.
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// Size of the longest answer whose words are read. A whole page can contain any words.
+const NOTICE_BYTES_MAX: usize = 64;
 
 /// Heartbeat on one node.
 pub(crate) struct Heartbeat {
@@ -146,12 +148,20 @@ async fn call(url: &str) -> Result<(), String> {
     let client =
         client::for_url(url.as_str(), KeepAlive::Off).map_err(|error| error.to_string())?;
     let host = url.host_str().unwrap_or_default();
-    match timeout(ANSWER_WITHIN, client.request(request)).await {
-        Ok(Ok(response)) if response.status().is_success() => Ok(()),
+    let response = match timeout(ANSWER_WITHIN, client.request(request)).await {
+        Ok(Ok(response)) if response.status().is_success() => Ok(response),
         Ok(Ok(response)) => Err(format!("{host} answers {}", response.status())),
         Ok(Err(error)) => Err(format!("cannot reach {host}: {}", client::root_cause(&error))),
         Err(_) => Err(format!("{host} does not answer within {} s", ANSWER_WITHIN.as_secs())),
+    };
+    // Healthchecks answers an unknown check with status 200, and the words `OK (not found)`.
+    let notice = Limited::new(response?.into_body(), NOTICE_BYTES_MAX).collect();
+    let notice = timeout(ANSWER_WITHIN, notice).await.ok().and_then(Result::ok);
+    let notice = notice.map(|body| String::from_utf8_lossy(&body.to_bytes()).to_lowercase());
+    if notice.is_some_and(|text| text.contains("not found")) {
+        return Err(format!("{host} does not know this check"));
     }
+    Ok(())
 }
 
 /// Calls a URL once as a test, and then every 30 seconds while the cluster has no problem.
@@ -183,4 +193,32 @@ async fn set(State(heartbeat): State<Arc<Heartbeat>>, body: Bytes) -> Result<Sta
 async fn end(State(heartbeat): State<Arc<Heartbeat>>) -> Result<StatusCode, Problem> {
     heartbeat.change(|settings| settings.set(None)).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    use super::*;
+
+    /// Calls a service that answers with status 200 and this text.
+    async fn call_with(text: &str) -> Result<(), String> {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/check", listener.local_addr().unwrap());
+        let service = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            assert_ne!(stream.read(&mut [0; 1_024]).await.unwrap(), 0);
+            let answer = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{text}", text.len());
+            stream.write_all(answer.as_bytes()).await.unwrap();
+        };
+        tokio::join!(call(&url), service).0
+    }
+
+    #[tokio::test]
+    async fn a_check_that_the_service_does_not_know_is_refused() {
+        assert_eq!(call_with("OK").await, Ok(()));
+        assert_eq!(call_with(&"a page with the words not found. ".repeat(9)).await, Ok(()));
+        let refusal = "127.0.0.1 does not know this check".to_owned();
+        assert_eq!(call_with("OK (not found)").await, Err(refusal));
+    }
 }

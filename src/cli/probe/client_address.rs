@@ -47,6 +47,11 @@ fn judge(seen: IpAddr, local: IpAddr, mapped: Option<IpAddr>) -> Verdict {
         )
     } else if seen == local || Some(seen) == mapped {
         Verdict::ok(format!("the node sees {seen}, the address of this machine"))
+    } else if is_of_tailnet(seen) {
+        Verdict::failed(
+            shared,
+            format!("if {seen} is your proxy, add this address to `http.trusted_proxies`"),
+        )
     } else if seen.is_loopback() || seen.is_unspecified() || own.is_some() && !is_public(seen) {
         Verdict::failed(shared, "let the proxy name the client in the header X-Forwarded-For")
     } else if own.is_some_and(is_public) {
@@ -59,6 +64,11 @@ fn judge(seen: IpAddr, local: IpAddr, mapped: Option<IpAddr>) -> Verdict {
             "the node sees {seen}; check that this is the public address of this machine"
         ))
     }
+}
+
+/// Returns whether an address is in 100.64.0.0/10. It is not public, but nodes do not trust it unasked.
+fn is_of_tailnet(ip: IpAddr) -> bool {
+    matches!(ip, IpAddr::V4(ip) if matches!(ip.octets(), [100, 64..128, ..]))
 }
 
 #[cfg(test)]
@@ -82,6 +92,7 @@ mod tests {
         assert_eq!(result("127.0.0.1", "127.0.0.1", "127.0.0.1"), "untried");
         assert!(result("127.0.0.1", "192.168.1.5", "").contains("X-Forwarded-For"));
         assert!(result("172.17.0.1", "192.168.1.5", "11.0.0.1").contains("X-Forwarded-For"));
+        assert!(result("100.101.0.9", "192.168.1.5", "11.0.0.1").contains("trusted_proxies"));
         assert!(result("12.0.0.9", "192.168.1.5", "11.0.0.1").contains("trusted_proxies"));
     }
 }
