@@ -18,11 +18,12 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post, put};
 use axum::{Json, Router};
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::backup_schedule::{BackupRun, BackupSchedule, BackupStatus, NewBackupSchedule};
 use super::json_register::{JsonRegister, restore_id};
-use crate::api::{Code, Problem};
+use crate::api::{Code, Problem, input};
 use crate::config::{Config, Node};
 
 const FILE: &str = "last-backup";
@@ -199,8 +200,9 @@ async fn begin(State(backups): State<Arc<Backups>>) -> Result<Json<BackupView>, 
 async fn step(
     State(backups): State<Arc<Backups>>,
     Path(shard): Path<u16>,
-    Json(request): Json<Request>,
+    body: Bytes,
 ) -> Result<Vec<u8>, Problem> {
+    let request: Request = input::value(&body)?;
     if shard >= backups.cluster.shards() {
         return Err(Problem::new(Code::BadRequest, "the cluster has no shard with this number"));
     }
@@ -227,9 +229,10 @@ async fn step(
     request_body = u64,
     responses((status = 204, description = "The time is recorded.")),
 )]
-async fn complete(State(backups): State<Arc<Backups>>, Json(at): Json<Timestamp>) -> StatusCode {
+async fn complete(State(backups): State<Arc<Backups>>, body: Bytes) -> Result<StatusCode, Problem> {
+    let at: Timestamp = input::value(&body)?;
     backups.record(at.min(backups.cluster.agreed())).await;
-    StatusCode::NO_CONTENT
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Records the result of a backup. The first scheduled one starts the schedule.
@@ -241,10 +244,8 @@ async fn complete(State(backups): State<Arc<Backups>>, Json(at): Json<Timestamp>
     request_body = BackupRun,
     responses((status = 204, description = "The result is recorded.")),
 )]
-async fn report(
-    State(backups): State<Arc<Backups>>,
-    Json(run): Json<BackupRun>,
-) -> Result<StatusCode, Problem> {
+async fn report(State(backups): State<Arc<Backups>>, body: Bytes) -> Result<StatusCode, Problem> {
+    let run: BackupRun = input::value(&body)?;
     let node = backups.cluster.map().name(backups.cluster.me());
     let run = |at| BackupRun { at, node: node.clone(), ..run.clone() };
     backups.change_schedule(|schedule, now| schedule.record(run(now))).await?;
@@ -274,8 +275,9 @@ async fn schedule(State(backups): State<Arc<Backups>>) -> Result<Json<BackupSche
 )]
 async fn set_schedule(
     State(backups): State<Arc<Backups>>,
-    Json(NewBackupSchedule { bucket }): Json<NewBackupSchedule>,
+    body: Bytes,
 ) -> Result<StatusCode, Problem> {
+    let NewBackupSchedule { bucket } = input::value(&body)?;
     backups.change_schedule(|schedule, now| schedule.set(Some(now), bucket.clone())).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -16,7 +16,7 @@ use bytes::Bytes;
 
 use super::nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
 use super::{FilesView, StatusSource, lost_majority};
-use crate::api::{Code, Problem};
+use crate::api::{Code, Problem, input};
 use crate::config;
 
 /// Time for the commit of a new map.
@@ -90,7 +90,7 @@ async fn list(State(nodes): State<Arc<Nodes>>) -> Json<NodesView> {
     extensions(("x-codes" = json!(["conflict"]))),
 )]
 async fn plan(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanView>, Problem> {
-    Ok(Json(nodes.plan(&nodes.cluster.nodes(), read(&body)?).await?.1))
+    Ok(Json(nodes.plan(&nodes.cluster.nodes(), input::value(&body)?).await?.1))
 }
 
 /// Adds, removes or renames nodes, or moves shards.
@@ -108,12 +108,7 @@ async fn plan(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanV
     extensions(("x-codes" = json!(["conflict"]))),
 )]
 async fn change(State(nodes): State<Arc<Nodes>>, body: Bytes) -> Result<Json<PlanView>, Problem> {
-    nodes.change(&nodes.cluster.nodes(), read(&body)?).await.map(Json)
-}
-
-fn read(body: &[u8]) -> Result<NodesChange, Problem> {
-    serde_json::from_slice(body)
-        .map_err(|error| Problem::new(Code::BadRequest, format!("invalid request body: {error}")))
+    nodes.change(&nodes.cluster.nodes(), input::value(&body)?).await.map(Json)
 }
 
 impl Nodes {

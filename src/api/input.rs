@@ -86,7 +86,7 @@ pub(crate) async fn json(request: Request<Body>, max: usize) -> Result<Vec<u8>, 
 pub(crate) async fn optional_json(request: Request<Body>, max: usize) -> Result<Vec<u8>, Problem> {
     let is_json = is_json(request.headers());
     let bytes = read(request, max).await?;
-    match bytes.trim_ascii() {
+    match without_bom(&bytes).trim_ascii() {
         b"" | b"null" => Ok(b"{}".to_vec()),
         _ if is_json => Ok(bytes),
         _ => Err(not_json()),
@@ -155,6 +155,7 @@ async fn collect(mut body: Body, max: usize) -> Result<Vec<u8>, Problem> {
 /// Parses a JSON object. The fields stay unparsed, so that the error of a wrong field can name the
 /// field.
 pub(crate) fn object<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Problem> {
+    let bytes = without_bom(bytes);
     let first = bytes.iter().find(|b| !b.is_ascii_whitespace());
     let read = serde_json::from_slice(bytes);
     let no_object = "invalid request body: must be a JSON object";
@@ -168,6 +169,17 @@ pub(crate) fn object<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Probl
         }
         _ => Problem::new(Code::BadRequest, format!("invalid request body: {error}")),
     })
+}
+
+/// Parses a body with any JSON value.
+pub(crate) fn value<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Problem> {
+    serde_json::from_slice(without_bom(bytes))
+        .map_err(|error| Problem::new(Code::BadRequest, format!("invalid request body: {error}")))
+}
+
+/// Skips the byte order mark with which some tools of Windows begin a file.
+fn without_bom(bytes: &[u8]) -> &[u8] {
+    bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)
 }
 
 /// Parses a required string field.
@@ -227,4 +239,20 @@ pub(crate) fn reached_url<'a>(headers: &HeaderMap, urls: &'a [String]) -> Option
     let host = headers.get(axum::http::header::HOST)?.to_str().ok()?;
     let is_it = |url: &&String| host_of_url(url).eq_ignore_ascii_case(host_of(host));
     urls.iter().find(is_it).map(String::as_str)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_byte_order_mark_is_no_part_of_a_body() {
+        let body = "\u{feff} {\"a\": 1}".as_bytes();
+        assert_eq!(object::<Value>(body).ok(), Some(json!({"a": 1})));
+        assert_eq!(value::<Value>(body).ok(), Some(json!({"a": 1})));
+        let empty = optional_json(Request::new(Body::from("\u{feff}")), 99).await;
+        assert_eq!(empty.ok(), Some(b"{}".to_vec()));
+    }
 }

@@ -36,16 +36,20 @@ impl PasswordOptions {
         if self.generate {
             return Ok(NewPassword { password: generated(), is_generated: true });
         }
-        let password = if self.password_stdin { first_line()? } else { prompted(user)? };
+        let password = if self.password_stdin {
+            first_line(std::io::stdin().lock())?
+        } else {
+            prompted(user)?
+        };
         Ok(NewPassword { password, is_generated: false })
     }
 }
 
-fn first_line() -> Result<String, Failure> {
+fn first_line(mut input: impl BufRead) -> Result<String, Failure> {
     let mut line = String::new();
-    let read = std::io::stdin().lock().read_line(&mut line);
+    let read = input.read_line(&mut line);
     read.map_err(|error| Failure::new(format!("cannot read the password: {error}")))?;
-    let password = line.trim_end_matches(['\r', '\n']);
+    let password = line.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
     match password {
         "" => Err(Failure::configuration("standard input has no password in its first line")),
         password => Ok(password.to_owned()),
@@ -80,6 +84,11 @@ fn generated() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_file_from_windows_gives_the_typed_password() {
+        assert_eq!(first_line("\u{feff} pass word \r\nnext".as_bytes()).unwrap(), " pass word ");
+    }
 
     #[test]
     fn generated_passwords_are_long_and_differ() {
