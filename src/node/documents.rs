@@ -60,6 +60,11 @@ pub(super) fn admin_routes() -> Router {
     responses((status = 200, description = "OpenAPI 3.1 document.", body = Object)),
 )]
 async fn admin_document() -> Json<Value> {
+    Json(admin_api())
+}
+
+/// Returns the OpenAPI document of all calls for operators.
+pub(crate) fn admin_api() -> Value {
     let all = AdminApi::openapi()
         .merge_from(admin::calls())
         .merge_from(rest::operator_calls().into_openapi())
@@ -68,5 +73,5 @@ async fn admin_document() -> Json<Value> {
     let mut document = rest::completed(all);
     document["components"]["securitySchemes"]["bearer"] =
         serde_json::json!({"type": "http", "scheme": "bearer", "description": "Admin token."});
-    Json(document)
+    document
 }
