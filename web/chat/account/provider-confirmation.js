@@ -20,7 +20,8 @@ export async function byProvider(chat, provider, freshMs) {
   const { url, state, verifier } = await nodes
     .call("POST /v1/sso/start", { redirect_uri: REDIRECT_URI })
     .catch(explain);
-  const answer = await answerOf(`${url}&max_age=0`, state, provider);
+  // Authentik takes `max_age=0` for no value, and only `max_age` obliges a provider to send `auth_time`.
+  const answer = await answerOf(`${url}&prompt=login&max_age=0`, state, provider);
   if (!answer) return undefined;
   const code = answer.get("code") ?? (await explain(providerError(answer)));
   const given = { code, verifier, redirect_uri: REDIRECT_URI };
