@@ -88,7 +88,7 @@ pub(crate) use next_level::{NextLevel, levels_at_start};
 pub use nodes::Nodes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
 pub use safety::{DomainView, LossView, admission_warning, record_type, warnings};
-pub(crate) use safety::{outdated_address, relay_warning};
+pub(crate) use safety::{outdated_address, proxy_warning, relay_warning};
 pub(crate) use scrub::routes as scrub_routes;
 pub use scrub::{NodeScrubView, ScrubRequest, ScrubView};
 pub(crate) use send_check::SendCheck;

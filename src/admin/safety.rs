@@ -1,6 +1,7 @@
 //! Safety: the machines whose loss the chat survives, and the settings that endanger the chat.
 
 use std::net::IpAddr;
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -179,6 +180,17 @@ pub(crate) fn outdated_address(node: &str, outdated: IpAddr, present: IpAddr) ->
     );
     let action = format!("on its machine, run `sudo rookery setup --address {present}`");
     MissingView::new(Part::Settings, &[node], text, action)
+}
+
+/// Returns the warning about a silent proxy. The file `hairpin` says that it has answered before.
+pub(crate) fn proxy_warning(url: &str, hairpin: &Path) -> MissingView {
+    let text = format!("the node is no longer reached at {url}");
+    let action = format!(
+        "check the proxy and the DNS record with `rookery probe {url}` from another network. If only \
+         your router has changed, delete {}, and restart the node",
+        hairpin.display()
+    );
+    MissingView::new(Part::Settings, &[], text, action)
 }
 
 /// Returns a warning if single sign-on opens a closed server.

@@ -43,7 +43,7 @@ impl Operations {
             operators.merge(joins.operator_routes()).merge(view.next_level().routes(view.clone()));
         let mut clients =
             joins.client_routes().merge(check.routes()).merge(probe::routes(config, own));
-        if config.acme.is_some() {
+        if config.acme.is_some() || domain::proxy::is_watched(config) {
             clients = clients.merge(domain::identity::routes(router.boot()));
         }
         let mut tasks = vec![

@@ -244,7 +244,8 @@ fn refused(path: &str, answer: &Response<Bytes>) -> Verdict {
     let (cause, remedy) = match (status.as_u16(), location) {
         (502..=504 | 520..=530, _) => (
             "the proxy does not reach the node".to_owned(),
-            "start the node, and give the proxy its `listen` address",
+            "start the node, and give the proxy its `listen` address. A proxy in a container or on \
+             another machine cannot reach 127.0.0.1: choose another one with `rookery setup --listen`",
         ),
         (300..=399, Some(location)) => (
             format!("a proxy redirects to {location}"),

@@ -142,7 +142,9 @@ fn judge_name(
     if let Some(ip) = found.iter().find(|ip| !is_reachable(**ip)) {
         return Err(format!(
             "{name} points to {ip}, which the internet cannot reach\n  to do: correct the DNS \
-             record. If only /etc/hosts or your own network has this address, give the public one with --address"
+             record. If only /etc/hosts or your own network has this address, give the public one with \
+             --address. For a server only in your own network or tailnet, use --behind-proxy: see \
+             docs/operate/home.md"
         ));
     }
     if let Some(ip) = found.iter().find(|ip| !leads_here(**ip)) {
@@ -275,6 +277,8 @@ mod tests {
         assert!(judge(&[]).unwrap_err().contains("add an A record"));
         assert!(judge(&[own, other]).unwrap_err().contains("correct the AAAA record"));
         assert!(judge(&[hosts]).unwrap_err().contains("/etc/hosts"));
+        let tailnet = "100.101.0.9".parse().unwrap();
+        assert!(judge(&[tailnet]).unwrap_err().contains("--behind-proxy"));
     }
 
     #[test]

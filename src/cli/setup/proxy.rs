@@ -75,7 +75,12 @@ pub(super) fn explain(options: &Options, listen: SocketAddr) {
     if listen.ip().is_unspecified() {
         options.tell(format!("for a proxy in a container or on another machine, replace {} by an address of this one", node.ip()));
     }
-    if !listen.ip().is_loopback() {
+    if listen.ip().is_loopback() {
+        options.tell(format!(
+            "a proxy in a container or on another machine cannot reach {listen}: for such a proxy, \
+             repeat this command with --listen and an address that it reaches"
+        ));
+    } else {
         options.tell(format!(
             "warning: {listen} has no encryption\n  to do: let only the proxy reach that port"
         ));

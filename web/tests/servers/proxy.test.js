@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { program } from "../../client/tests/cluster.js";
@@ -110,6 +111,11 @@ async function run(internet, [machine, successor, outsider], browser) {
   await passes();
   for (const page of [ann, bob]) await page.reload();
   await reaches(ann, bob, "All is back");
+
+  // Each warning stops the heartbeat.
+  await eventually(() => existsSync(join(successor.root, "var/lib/rookery/a/hairpin")), 120);
+  proxy.kill("SIGKILL");
+  await successor.status(0, (text) => text.includes(`warning: the node is no longer reached at https://${DOMAIN}`));
 }
 
 namespaceTest(

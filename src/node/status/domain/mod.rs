@@ -4,6 +4,7 @@
 //! clients only with that certificate. So the operator can add the records at any time.
 
 pub(in crate::node) mod identity;
+pub(in crate::node) mod proxy;
 mod rules;
 
 use std::collections::BTreeSet;
@@ -20,7 +21,7 @@ use tokio::time::sleep;
 
 use super::{View, lock};
 use crate::addresses::{is_of_this_machine, source_for};
-use crate::admin::{self, ClusterView, DomainView, StatusSource};
+use crate::admin::{self, ClusterView, DomainView, MissingView, StatusSource};
 use crate::config::{host_of_url, port_of_url};
 use crate::dns::{Records, Zone};
 use identity::Reply;
@@ -34,7 +35,7 @@ const SOON_FOR: Duration = Duration::from_secs(3_600);
 const EVERY: Duration = Duration::from_secs(60);
 /// Maximum number of records that a node tests.
 const RECORDS_MAX: usize = 64;
-/// Empty file in the data directory: the node has reached itself through a router.
+/// Empty file in the data directory: the node has reached itself through a router or a proxy.
 const HAIRPIN: &str = "hairpin";
 
 /// Results of the last lookups.
@@ -43,6 +44,8 @@ pub(super) struct Lookups {
     domain: Option<DomainView>,
     /// `node_url` of this node, if clients can use it.
     pub(super) node_url: Option<String>,
+    /// Warning about a proxy that has stopped answering.
+    proxy: Option<MissingView>,
 }
 
 impl View {
@@ -53,8 +56,11 @@ impl View {
         lock(&self.lookups).domain = self.config.acme.as_ref().map(|_| self.unknown_domain());
     }
 
-    /// Repeats the lookups. Ends at once without `[acme]`.
+    /// Repeats the lookups. Ends at once without `[acme]` and without a watched proxy.
     pub(in crate::node) async fn watch_domain(self: Arc<Self>) {
+        if proxy::is_watched(&self.config) {
+            return self.watch_proxy().await;
+        }
         let (mut due, mut last_right) = (clock::monotonic(), clock::monotonic());
         while self.config.acme.is_some() {
             let now = clock::monotonic();
@@ -80,6 +86,7 @@ impl View {
     pub(super) fn add_domain(&self, map: &ClusterMap, view: &mut ClusterView) {
         view.domain.clone_from(&lock(&self.lookups).domain);
         view.warnings = admin::warnings(view);
+        view.warnings.extend(lock(&self.lookups).proxy.clone());
         for (id, Member { name, .. }) in &map.nodes {
             match self.router.fact_of(*id, facts::ADDRESSES) {
                 Some((Some(present), Some(outdated))) => {
@@ -163,11 +170,15 @@ impl View {
             survey.places.insert(ip, place);
         }
         if has_hairpin && !survey.has_hairpin {
-            let data = self.node.data.clone();
-            let write = move || store::replace(&data, HAIRPIN, b"");
-            let _the_next_lookup_repeats_it = tokio::task::spawn_blocking(write).await;
+            self.note_hairpin().await;
         }
         survey
+    }
+
+    async fn note_hairpin(&self) {
+        let data = self.node.data.clone();
+        let write = move || store::replace(&data, HAIRPIN, b"");
+        let _a_later_success_repeats_it = tokio::task::spawn_blocking(write).await;
     }
 
     fn place_of(&self, reply: &Reply) -> Place {
