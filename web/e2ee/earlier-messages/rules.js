@@ -1,6 +1,7 @@
 // Rules for earlier messages: for which ones a device asks, which ones another device hands out, and how both write about them. Pure
 // rules: no storage and no network.
 
+import { timeText } from "../../client/encryption-port.js";
 import { EARLIER, INVITATION, SHARED } from "../content-copies.js";
 import { audienceIn, readFields } from "../content-form.js";
 import { utf8 } from "../encoding.js";
@@ -242,8 +243,16 @@ export function isFor({ from, conv, isWriter }, me, { kind, stream, users, until
   return isDirect && stream === `${me}>${from}`;
 }
 
-/** Whether a message is young enough for a chain that it was not encrypted for. @param {Recorded} message @param {number} now */
-export const isRecent = ({ audience }, now) => !audience || audience[1] > now - KEEP_FOR;
+/**
+ * Whether a message is young enough for a chain that it was not encrypted for.
+ *
+ * @param {Recorded & { formerKeys?: boolean, mid?: string }} message @param {number} now
+ */
+export function isRecent({ audience, formerKeys, mid = "" }, now) {
+  if (audience) return audience[1] > now - KEEP_FOR;
+  // A message of an ended chain gets no record, and its copy can be much younger than the message.
+  return !formerKeys || mid > timeText(Math.floor(now - KEEP_FOR));
+}
 
 /**
  * Whether a device hands out a stored message of its user, by the record of its encryption.

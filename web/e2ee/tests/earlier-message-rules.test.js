@@ -2,10 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { timeText } from "../../client/encryption-port.js";
 import {
   dueAt,
   isAccepted,
   isFor,
+  isRecent,
   isRecordedFor,
   isWanted,
   questionBody,
@@ -186,4 +188,10 @@ test("without files, an answer consists of several messages, the newest first", 
   const found = answers.flatMap((body) => readAnswer(body).messages);
   assert.ok(found.length > 2_000);
   assert.deepEqual(found, messages.reverse().slice(0, found.length));
+});
+
+test("an own message of an ended chain is recent by its id, not by its copy", () => {
+  const now = Date.UTC(2027, 0);
+  const sent = (days) => ({ formerKeys: true, mid: timeText(now - days * 86_400_000).padEnd(26, "0") });
+  assert.deepEqual([isRecent(sent(29), now), isRecent(sent(31), now)], [true, false]);
 });
