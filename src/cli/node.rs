@@ -1,6 +1,6 @@
 //! `rookery node`: runs one node in the foreground.
 
-mod logging;
+mod log;
 
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 
 use super::installation::{config_file, data_mark, last_error};
 use super::{Failure, Outcome, signals};
-use logging::Log;
+use log::Log;
 
 /// Environment variable that a node sets for itself after it has found a running cluster.
 const JOINS: &str = "ROOKERY_JOINS";

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use rookery::config::{Config, is_of_setup};
 use toml_edit::{DocumentMut, Item};
 
-use crate::cli::{Failure, Outcome};
+use crate::cli::{Failure, Outcome, cannot};
 
 /// Configuration of the cluster that `rookery dev` starts by default.
 pub(crate) const OF_DEV: &str = "data/dev/cluster.toml";
@@ -43,6 +43,17 @@ pub(crate) fn load(path: &Path) -> Result<Config, Failure> {
         std::fs::File::open(path).is_err_and(|it| it.kind() == ErrorKind::PermissionDenied);
     let remedy = if is_private { "\n  to do: run the command with sudo" } else { "" };
     Config::load(path).map_err(|error| Failure::configuration(format!("{error}{remedy}")))
+}
+
+/// Reads a valid configuration for an edit that keeps its comments.
+pub(crate) fn document(file: &Path) -> Result<DocumentMut, Failure> {
+    let text = fs::read_to_string(file).map_err(cannot("read", file))?;
+    text.parse().map_err(|_| Failure::new("the configuration has changed"))
+}
+
+/// Returns the failure after an edit, if no service can restart the node.
+pub(crate) fn restart_needed() -> Failure {
+    Failure::new("the node still has its old settings\n  to do: restart it, and repeat the command")
 }
 
 /// Returns the place of a setting such as `admin.token`. `Item::None` removes the setting.

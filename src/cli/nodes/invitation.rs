@@ -2,7 +2,6 @@
 //!
 //! The node of `rookery setup` listens for no other. The first invitation changes this.
 
-use std::fs;
 use std::net::IpAddr;
 use std::path::Path;
 
@@ -13,14 +12,14 @@ use rookery::config::{Config, Node};
 use rookery::dns;
 use rookery::relay::is_of_this_machine;
 use serde_json::json;
-use toml_edit::{Array, DocumentMut, value};
+use toml_edit::{Array, value};
 
 use crate::cli::admin::{AdminClient, AdminOptions, earlier_version, parse, readiness};
 use crate::cli::installation::config_file::{self, item};
 use crate::cli::installation::domain::Domain;
 use crate::cli::installation::peers::{link_port, peer_settings};
 use crate::cli::installation::{paths, service};
-use crate::cli::{Failure, Outcome, cannot, say};
+use crate::cli::{Failure, Outcome, say};
 
 /// Names that the next machines get.
 const NEXT_NAMES: [&str; 2] = ["b", "c"];
@@ -94,9 +93,7 @@ async fn prepare(
         ports.concat()
     );
     if config.file.as_deref().and_then(paths::root_of).is_none() {
-        return Err(Failure::new(
-            "the node still has its old settings\n  to do: restart it, and repeat the command",
-        ));
+        return Err(config_file::restart_needed());
     }
     eprintln!("restarting node {name}; the chat pauses for a moment");
     service::restart(name)?;
@@ -120,9 +117,7 @@ async fn own_address(domain: &Domain) -> Result<IpAddr, Failure> {
 /// Adds the missing settings to the section of a node. Comments, owner and permissions stay.
 fn edit(file: &Path, config: &Config, index: usize, domain: &Domain, address: IpAddr) -> Outcome {
     let Node { name, listen, expects_peers, turn_listen, .. } = &config.nodes[index];
-    let text = fs::read_to_string(file).map_err(cannot("read", file))?;
-    let mut document: DocumentMut =
-        text.parse().map_err(|_| Failure::new("the configuration has changed"))?;
+    let mut document = config_file::document(file)?;
     // Without the setting, a single node derives its cookie.
     item(&mut document, "cluster.cookie").or_insert(value(config.cluster.cookie.reveal()));
     if config.nodes.len() == 1 {

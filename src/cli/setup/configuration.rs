@@ -192,11 +192,9 @@ impl Configuration {
     pub(super) fn store(&self, options: &Options, layout: &Layout) -> Outcome {
         let file = &layout.config;
         if let Some(former) = &self.former_data {
-            let text = fs::read_to_string(file).map_err(cannot("read", file))?;
-            let mut text: DocumentMut =
-                text.parse().map_err(|_| Failure::new("the configuration has changed"))?;
-            text["node"][0]["data"] = value(&*self.node().data.to_string_lossy());
-            config_file::replace(file, &text.to_string())?;
+            let mut document = config_file::document(file)?;
+            document["node"][0]["data"] = value(&*self.node().data.to_string_lossy());
+            config_file::replace(file, &document.to_string())?;
             options.tell(format!(
                 "ok  changed {}; {} is no longer used",
                 file.display(),

@@ -16,15 +16,13 @@ use crate::cli::installation::data_mark::{self, has_data};
 use crate::cli::installation::domain::HTTPS;
 use crate::cli::installation::paths::{self, quoted};
 use crate::cli::installation::service;
-use crate::cli::{Failure, Outcome, cannot};
+use crate::cli::{Failure, Outcome};
 
 /// Changes the file as the options ask, and restarts its node. Returns whether something differed.
 pub(super) async fn apply(options: &Options, file: &Path) -> Result<bool, Failure> {
     let Some(config) = own_config(options, file)? else { return Ok(false) };
     let node = &config.nodes[0];
-    let old = fs::read_to_string(file).map_err(cannot("read", file))?;
-    let mut new: DocumentMut =
-        old.parse().map_err(|_| Failure::new("the configuration has changed"))?;
+    let mut new = config_file::document(file)?;
     let unchanged = new.to_string();
     set_ports(options, &config, &mut new)?;
     set_data(options, file, node, &mut new)?;
@@ -189,9 +187,7 @@ async fn restart(options: &Options, file: &Path, was_running: bool) -> Outcome {
             options.tell(format!("ok  restarted node {}", node.name));
             data_mark::record(&config)
         }
-        None if was_running => Err(Failure::new(
-            "the node still has its old settings\n  to do: restart it, and repeat the command",
-        )),
+        None if was_running => Err(config_file::restart_needed()),
         _ => Ok(()),
     }
 }

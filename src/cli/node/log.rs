@@ -1,4 +1,4 @@
-//! Logging: log filter of a node, from `RUST_LOG` or the configuration.
+//! Log: the log filter of a node, from `RUST_LOG` or the configuration.
 //!
 //! Promises  no message text, password or token is in the log, whatever the filter says: libraries
 //!           log such data only at the levels `debug` and `trace`, which they never reach here.
