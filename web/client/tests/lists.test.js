@@ -124,6 +124,23 @@ test("storing a draft visits no loaded message", async (t) => {
   assert.equal(mock.callCount(), 1);
 });
 
+test("the line of a gap stays above the first message when older messages arrive", async () => {
+  const { chat, say } = await device();
+  const talk = chat.talk(conv);
+  const shown = async () => {
+    for (let turn = 0; turn < 10; turn++) await settle();
+    return talk.messages.value.map(({ body, change }) => change?.change ?? body);
+  };
+  await chat.data.commit([{ table: "floors", key: conv, row: 0 }]);
+  await chat.messages.ingest([{ type: "gap", conv, range: [0, 1] }]);
+  await say("newer", { mid: timeText(9_000).padEnd(26, "0"), at: 9_000, seq: 9 });
+  talk.messages.subscribe(() => {});
+  while (await talk.earlier());
+  assert.deepEqual(await shown(), ["gap", "newer"]);
+  await say("older");
+  assert.ok((await shown()).includes("gap"));
+});
+
 test("calls and stars of all conversations are listed newest first, without deleted ones", async () => {
   const { chat, say } = await device();
   const calls = [];

@@ -136,8 +136,14 @@ export class Timeline {
     if (!this.#older || (this.entries.length >= PAGE && !this.#isAtStart)) return;
     // A timeline without a message gets all that arrive.
     const count = start.time === END ? Math.max(PAGE, this.#older) : PAGE;
+    this.#track(this.#loadArrived(count));
+  }
+
+  /** Loads older messages from the store. A timeline that was at the start stays there if these are all. @param {number} count */
+  async #loadArrived(count) {
+    const wasAtStart = this.#isAtStart;
     this.#isAtStart = false;
-    this.#track(this.earlier(count, true));
+    if ((await this.earlier(count, true)) && wasAtStart) await this.earlier(1, true);
   }
 
   /** Adds a range, and joins those that meet. @param {TimeRange} added */
