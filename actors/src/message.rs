@@ -15,7 +15,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub use content::{Content, Extra, TTL_S};
-pub use entry::{Entry, EntryKind, REFERENCES_MAX};
+pub use entry::{Entry, EntryKind, EntryMark, REFERENCES_MAX};
 pub use erasure::ErasureTarget;
 pub use limit::Limit;
 pub use refusal::Refusal;

@@ -39,7 +39,7 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{Conversation, DeviceId, Number, Seq, SessionId, ShardId, Timestamp, UserId};
 use crate::message::access::{Access, Grant};
 use crate::message::people::{AccountPart, VisibleProfile};
-use crate::message::{Accepted, CidUse, Entry, Position, Refusal, Resume, Send};
+use crate::message::{Accepted, CidUse, Entry, EntryMark, Position, Refusal, Resume, Send};
 
 /// Packet from one node to another.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -224,6 +224,8 @@ pub enum Start {
     /// The session attaches again, for example after a failover. All entries up to this position
     /// were already sent to the client.
     Continue(Resume),
+    /// Like `Resume`, with the mark of the entry. A wrong mark acknowledges nothing. Since level 5.
+    Marked(Resume, EntryMark),
 }
 
 /// Position of a message in the stream from one session to one mailbox.

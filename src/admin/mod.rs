@@ -32,6 +32,7 @@ mod missing_files;
 mod next_level;
 mod nodes;
 mod nodes_view;
+mod rollback;
 mod safety;
 mod scrub;
 mod send_check;
@@ -87,6 +88,8 @@ pub use next_level::NextLevelView;
 pub(crate) use next_level::{NextLevel, levels_at_start};
 pub use nodes::Nodes;
 pub use nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
+pub use rollback::RenewalView;
+pub(crate) use rollback::Rollback;
 pub use safety::{DomainView, LossView, admission_warning, record_type, warnings};
 pub(crate) use safety::{outdated_address, proxy_warning, relay_warning};
 pub(crate) use scrub::routes as scrub_routes;
@@ -201,6 +204,7 @@ pub(crate) fn account_calls() -> OpenApiRouter<SharedApi> {
     heartbeat::end,
     next_level::restart,
     next_level::finish,
+    rollback::renew,
     join::invite,
 ))]
 struct ClusterCalls;

@@ -34,7 +34,14 @@ const FEATURES: [(u8, &[&str]); 4] = [
     (2, &["encryption", "deletion for everyone", "links of groups", "changes of the nodes"]),
     (3, &["invitations", "passkeys", "backups of users", "reports", "automatic certificates"]),
     (4, &["bots", "undoing the steps of a thief"]),
-    (5, &["marks for expired messages", "keys and notifications for long absences"]),
+    (
+        5,
+        &[
+            "marks for expired messages",
+            "keys and notifications for long absences",
+            "renewal after a rollback",
+        ],
+    ),
 ];
 
 /// Level that waits.

@@ -90,6 +90,7 @@ const EVENTS: &[(Method, &str, &str)] = &[
     (Method::POST, "/admin/drain", "drain"),
     (Method::DELETE, "/admin/drain", "undo_drain"),
     (Method::POST, "/admin/verify", "verify"),
+    (Method::POST, "/admin/renewal", "renew_mailboxes"),
     (Method::POST, "/admin/nodes", "change_nodes"),
     (Method::POST, "/admin/actors/crash", "crash_actors"),
     (Method::POST, "/admin/backup", BACKUP),

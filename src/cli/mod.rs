@@ -29,6 +29,7 @@ mod node;
 mod nodes;
 mod output;
 mod probe;
+mod renew;
 mod restore;
 mod restore_data;
 mod secrets;
@@ -226,6 +227,13 @@ enum Command {
         after_help = "Example: rookery restore /var/backups/rookery --config cluster.toml --name a"
     )]
     Restore(restore::Options),
+    /// Renew all mailboxes after the data has gone back to a snapshot or an image of the disk.
+    ///
+    /// Devices keep their messages, and load their chats again. Links for invitations, resets and
+    /// bots end, because they may have been used or revoked since the snapshot. The chat stays
+    /// available. After an interruption, repeat the command.
+    #[command(after_help = "Example: rookery renew --config cluster.toml")]
+    Renew(renew::Options),
     /// Show the nodes and shards of a running cluster, and which losses it survives.
     ///
     /// Exits with 1 if no node answers, if a shard lacks its leader or a replica, if a file lacks a
@@ -453,6 +461,7 @@ pub(crate) fn main() -> ExitCode {
         }
         Command::Archive(options) => block_on(archive::run(options)),
         Command::Restore(options) => block_on(restore::run(options)),
+        Command::Renew(options) => block_on(renew::run(options)),
         Command::Status(status) => block_on(status::run(status)),
         Command::Verify(options) => block_on(verify::run(options)),
         Command::Drain(options) => block_on(drain::run(options)),

@@ -145,6 +145,12 @@ impl Parts {
                 "minimum": 1,
                 "description": "Number of the entry in the user's log: 1, 2, 3 and so on, the same on all devices.",
             });
+            fields["mark"] = json!({
+                "type": "integer",
+                "minimum": 0,
+                "maximum": u32::MAX,
+                "description": "Mark of the entry. Store it with `n`, and send it in `resume`. Missing from older nodes.",
+            });
             required.push("n");
         }
         let name = format!("ev.{}", event.name);

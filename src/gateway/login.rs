@@ -5,7 +5,7 @@ use std::time::Duration;
 use actors::ids::millis;
 use actors::message::access::Grant;
 use actors::message::{Position, Refusal};
-use actors::packet::{Answer, AttentionReport, GetAccess, Wire};
+use actors::packet::{Answer, AttentionReport, GetAccess, Start, Wire};
 use actors::session::{Identity, Output, RequestRef};
 
 use super::action::{Action, refuse};
@@ -55,7 +55,8 @@ impl Connection {
         if let Some(is_attended) = login.attended {
             self.session.attend(is_attended, running, &mut out);
         }
-        self.session.authenticate(identity, login.resume, opened, running, &mut out);
+        let start = login.resume.unwrap_or(Start::Device);
+        self.session.authenticate_at(identity, start, opened, running, &mut out);
         self.carry(out, now, actions);
     }
 

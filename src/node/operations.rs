@@ -39,6 +39,7 @@ impl Operations {
         let check = SendCheck::new(router, view.clone());
         let heartbeat = Heartbeat::new(router, view.clone(), Arc::clone(&check), hints.clone());
         let operators = backups.routes().merge(alerts.routes()).merge(heartbeat.routes());
+        let operators = operators.merge(view.rollback().routes());
         let operators =
             operators.merge(joins.operator_routes()).merge(view.next_level().routes(view.clone()));
         let mut clients =
@@ -50,6 +51,7 @@ impl Operations {
             tokio::spawn(Arc::clone(backups).keep()),
             tokio::spawn(Arc::clone(backups).follow_schedule()),
             tokio::spawn(Arc::clone(view.next_level()).keep(view.clone())),
+            tokio::spawn(Arc::clone(view.rollback()).keep()),
             tokio::spawn(alerts.keep()),
             tokio::spawn(heartbeat.keep()),
             tokio::spawn(closed_accounts::erase_in_time(router.clone(), rest.clone())),

@@ -61,6 +61,7 @@ pub(super) struct View {
     node: crate::config::Node,
     backups: Arc<Backups>,
     next_level: Arc<NextLevel>,
+    rollback: Arc<admin::Rollback>,
     hints: Hints,
     lookups: Mutex<Lookups>,
     own: RwLock<Vec<ShardStatus>>,
@@ -94,6 +95,7 @@ impl View {
         let view = Self {
             backups: Backups::open(&config, own, router.clone(), incarnations),
             next_level: NextLevel::new(&config, &router),
+            rollback: admin::Rollback::new(&router),
             config,
             me: router.me(),
             router,
@@ -125,6 +127,10 @@ impl View {
 
     pub(super) const fn next_level(&self) -> &Arc<NextLevel> {
         &self.next_level
+    }
+
+    pub(super) const fn rollback(&self) -> &Arc<admin::Rollback> {
+        &self.rollback
     }
 
     pub(super) const fn hints(&self) -> &Hints {
@@ -389,6 +395,7 @@ impl StatusSource for View {
         view.warnings.extend(admin::storage_warnings(&view));
         view.warnings.extend(admin::admission_warning(&self.config.auth));
         view.warnings.extend(admin::relay_warning(&self.node));
+        view.warnings.extend(self.rollback.warning());
         view.hints = self.hints.all(&view, &self.config);
         lock(&self.outages).add_to(&mut view);
         view

@@ -12,7 +12,7 @@ use actors::message::history::{
 use actors::message::people::ProfileSummary;
 use actors::message::{Entry, EntryKind, Refusal};
 use actors::packet::{
-    GetExpired, ListConversations, ListTrimmed, ReadGroupLog, ReadHistory, ReadInvitations,
+    GetExpired, GetMark, ListConversations, ListTrimmed, ReadGroupLog, ReadHistory, ReadInvitations,
 };
 use actors::router::ProfilePurpose;
 use axum::Json;
@@ -220,6 +220,10 @@ struct ConversationsResponse<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = schemas::Epoch, required = false)]
     epoch: Option<String>,
+    /// Mark of the entry `n`, for `resume`. Only on the first page, and missing if it is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    mark: Option<u32>,
     /// Value for the parameter `cursor` of the next request, which returns older conversations.
     /// Missing on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -327,7 +331,12 @@ pub(super) async fn conversations(
     let chat = |summary| chat(summary, &expired.next().unwrap_or_default(), &user, &profiles);
     let conversations = conversations.iter().map(chat).collect();
     let cursor = more.map(|Number(n)| n.to_string());
-    Ok(Json(ConversationsResponse { conversations, n: head.0, epoch, cursor }).into_response())
+    let mark = match before {
+        None if head > Number(0) => or_empty(rest.accounts.ask(&user, GetMark { n: head }).await)?,
+        _ => None,
+    };
+    let (n, mark) = (head.0, mark.map(|mark| mark.0));
+    Ok(Json(ConversationsResponse { conversations, n, epoch, mark, cursor }).into_response())
 }
 
 /// Reads the messages of one conversation, in pages.

@@ -16,6 +16,7 @@ import { Dispatcher } from "./outbox/dispatcher.js";
 import { confirmedReports } from "./outbox/read-reports.js";
 import { retryDeletions } from "./outbox/rows.js";
 import { isLatePress } from "./presses.js";
+import { positionOf } from "./rules/reorder.js";
 import { CatchUp, SHORT_BACKLOG } from "./sources/catch-up.js";
 import { beginEra } from "./sources/eras.js";
 import { storeEvents, streamChanges } from "./sources/event-log.js";
@@ -367,7 +368,7 @@ export class Leader {
   /** @param {Frame[]} received First events of the queue. */
   async #storeBatch(received) {
     const chat = this.#chat;
-    const n = received.findLast((frame) => frame.n)?.n;
+    const { n, mark } = received.findLast((frame) => frame.n) ?? {};
     /** @type {Promise<Row[] | undefined>} */
     const storing = storeEvents(chat, received, {
       signal: this.#end.signal,
@@ -375,7 +376,7 @@ export class Leader {
       more: (rows) => {
         // From here on, the position in memory is ahead of the stored one.
         this.#storing = storing;
-        return this.#changesWith(n, rows);
+        return this.#changesWith({ n, mark }, rows);
       },
     });
     const arrived = await storing;
@@ -396,8 +397,8 @@ export class Leader {
     else if (n) this.catchUp?.advanced(received);
   }
 
-  /** Returns the rows that are stored with a batch. @param {number | undefined} n Its newest event. @param {Row[]} arrived @returns {Change[]} */
-  #changesWith(n, arrived) {
+  /** Returns the rows that are stored with a batch. @param {Frame} newest Its newest event. @param {Row[]} arrived @returns {Change[]} */
+  #changesWith({ n, mark }, arrived) {
     const data = this.#data;
     const { head, epoch } = this.#welcome;
     // A new device without the conversation list gets the whole log.
@@ -405,7 +406,7 @@ export class Leader {
     return [
       ...confirmedReports(this.#chat, this.#wire),
       ...(this.#chat.options.stream ? streamChanges(data, arrived, older) : []),
-      ...(n && !this.#isLost ? [{ table: "self", key: "position", row: { n, epoch } }] : []),
+      ...(n && !this.#isLost ? [{ table: "self", key: "position", row: positionOf(n, epoch, mark) }] : []),
     ];
   }
 

@@ -823,6 +823,8 @@ export interface ConnectionOptions extends Pick<ChatOptions, "url" | "WebSocket"
 export interface Position {
   readonly n: number;
   readonly epoch: string;
+  /** Lets the node detect that it has gone back to a snapshot. Store the whole position. */
+  readonly mark?: number;
 }
 export interface Connection extends AsyncIterable<Entry> {
   /** Sends a message, and repeats it until a node answers. */

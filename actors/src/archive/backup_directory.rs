@@ -59,6 +59,14 @@ pub fn is_backup_name(name: &str) -> bool {
     name.len() == NAME.len() && name.bytes().zip(NAME.bytes()).all(fits)
 }
 
+/// Returns whether these names of a directory all belong to backups. True for no names.
+#[must_use]
+pub fn has_only_backups(names: &[String]) -> bool {
+    let is_proof = |name: &String| name == LOCK || is_backup_name(name);
+    let is_own = |name: &String| is_proof(name) || [POOL, UNFINISHED].contains(&name.as_str());
+    names.is_empty() || names.iter().any(is_proof) && names.iter().all(is_own)
+}
+
 /// Returns whether a path has parts of a backup. Fails if it cannot be read, because a restore
 /// would otherwise take an older backup without a warning.
 fn has_parts(dir: &Path) -> Result<bool, ArchiveError> {

@@ -56,11 +56,13 @@ use crate::file_system;
 use crate::ids::ShardId;
 use crate::store::{DiskTrust, StoreError, StoreOptions};
 
-pub use backup_directory::{BackupDirectory, PruneReport, backups_in, is_backup_name};
+pub use backup_directory::{
+    BackupDirectory, PruneReport, backups_in, has_only_backups, is_backup_name,
+};
 pub use consistent_cut::consistent_cut;
 pub use file_pool::{FileList, FileListWriter, FilePool};
 pub use offline_archive::{Loss, OfflineArchive, save};
-pub use restore::{Restore, Target, is_restored};
+pub use restore::{Restore, Target, is_interrupted, is_restored};
 pub(crate) use restore_state::{RestoreState, RestoredCluster};
 pub use shard_copy::ShardCopy;
 pub use table_of_contents::{Contents, Kind, SavedFiles, SavedShard, Snapshot};

@@ -65,6 +65,12 @@ pub fn is_restored(dir: &Path) -> Result<bool, ArchiveError> {
     Ok(matches!(state, Some(RestoreState::Written(_) | RestoreState::Started(_))))
 }
 
+/// Returns whether a restore has begun in a data directory, and was interrupted.
+#[must_use]
+pub fn is_interrupted(dir: &Path) -> bool {
+    dir.join(FILE).exists() && is_restored(dir).is_ok_and(|is_done| !is_done)
+}
+
 impl Target {
     /// Reserves a data directory. It must be empty, or have an earlier attempt that no node has used.
     pub fn reserve(dir: &Path, mut to: Restore, from: &Snapshot) -> Result<Self, ArchiveError> {

@@ -11,7 +11,7 @@ use super::reports::Reports;
 use super::settings::UserSettings;
 use super::sign_in::SignIn;
 use super::uploaders::UploaderTable;
-use super::{Applied, Events, Feature, Features, Now};
+use super::{Applied, Events, Feature, Features, Now, rollback};
 use crate::directory;
 use crate::ids::{Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
 use crate::message::access::{Access, Grant, LoginId, Revocation};
@@ -208,6 +208,13 @@ pub enum Change {
         /// The epoch to assign if the mailbox is new.
         epoch: Epoch,
     },
+    /// Begins a new epoch after a rollback, and ends the sessions. Since level 5.
+    Renew {
+        /// The new epoch.
+        epoch: Epoch,
+        /// Whether a device has reported the rollback. Such renewals are rate-limited.
+        is_reported: bool,
+    },
 }
 
 impl Change {
@@ -250,6 +257,7 @@ impl Change {
             Self::Report { .. } => level >= moderation::LEVEL,
             Self::Standing(_) => level >= standing::LEVEL,
             Self::Bots { .. } => level >= bots::LEVEL,
+            Self::Renew { .. } => level >= rollback::LEVEL,
             Self::Keys { call, .. } => level >= call.level(),
             Self::Uploaders { .. } | Self::FileCharge { .. } => level >= uploaders::LEVEL,
             Self::People(call) => level >= call.level(),
@@ -326,6 +334,7 @@ impl Features {
             | Change::RemoveDevice(_)
             | Change::LogOutDevice { .. }
             | Change::Erase
+            | Change::Renew { .. }
             | Change::Open { .. }
             | Change::Directory(_)
             | Change::Attach(_) => {}

@@ -20,6 +20,7 @@ pub(crate) mod password;
 pub(crate) mod push;
 pub mod reports;
 pub(crate) mod request;
+pub(crate) mod rollback;
 pub(crate) mod settings;
 pub(crate) mod sign_in;
 pub(crate) mod standing;
@@ -130,6 +131,7 @@ features! {
     bots: LazyBox<bots::model::Bots>,
     gaps: LazyBox<gaps::Gaps>,
     dormant: LazyBox<devices::dormant::Dormant>,
+    last_renewal: rollback::LastRenewal,
 }
 
 /// Part at the end of a mailbox's stored head.
@@ -173,6 +175,7 @@ const PARTS: &[Part] = &[
     part!(gaps),
     part!(keys.ended),
     part!(dormant),
+    part!(last_renewal),
 ];
 
 impl Features {

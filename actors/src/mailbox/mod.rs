@@ -28,7 +28,7 @@
 //! | entries and their indexes | `log`, `conversation_index`, `time_index` |
 //! | limits | [`shares`], `backlog_size` |
 //! | repeated messages | `dedup_ledger`, `cids`, `paged_queue` |
-//! | delivery and reading | `readers`, `receipts` |
+//! | delivery and reading | `readers`, `branch`, `receipts` |
 //! | entries of groups | `groups` |
 //! | invitations that outlast their entries | `kept_invitations` |
 //! | deletion | `expiry`, [`erasure`] |
@@ -48,6 +48,7 @@ use crate::supervision::{ActorKind, Running};
 mod accessors;
 mod backlog_size;
 mod bots;
+pub(crate) mod branch;
 pub mod checkpoint;
 pub mod cids;
 pub mod conversation_index;

@@ -94,7 +94,9 @@ impl Mailbox {
         let acked = self.device(device).map_or(low, |d| d.acked);
         let (from, resumed) = match start {
             Start::Device => (acked.max(low), Resumed::NotAsked),
-            Start::Resume(Resume { epoch, n }) | Start::Continue(Resume { epoch, n }) => {
+            Start::Resume(Resume { epoch, n })
+            | Start::Continue(Resume { epoch, n })
+            | Start::Marked(Resume { epoch, n }, _) => {
                 if epoch != self.epoch || n > head {
                     (low, Resumed::UnknownEpoch)
                 } else if n < low {

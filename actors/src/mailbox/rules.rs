@@ -56,6 +56,8 @@ pub enum Effect {
     Changed(AccountPart),
     /// The owner's presence became visible or hidden: for this user, or for all users if `None`.
     Visibility(Option<UserId>),
+    /// The log has a new epoch: end the connected sessions.
+    Renewed,
 }
 
 impl Effect {
@@ -155,7 +157,7 @@ impl Mailbox {
         }
     }
 
-    /// Begins a new epoch. Clients then load the log again. Only for a mailbox that is not in use.
+    /// Begins a new epoch. Clients then load the log again. Its sessions must end.
     pub(crate) fn renew(&mut self, epoch: Epoch, restored: Timestamp) {
         self.epoch = epoch;
         self.features.renew(restored);
@@ -200,6 +202,12 @@ impl Mailbox {
             Change::Erase => {
                 self.features.keys.modify(|keys| keys.end_chain(now));
                 self.erase(now.level, effects);
+            }
+            Change::Renew { epoch, is_reported } => {
+                if !is_reported || self.features.last_renewal.admit(now.wall) {
+                    self.renew(epoch, now.wall);
+                    effects.push(Effect::Renewed);
+                }
             }
             change => self.features.apply(change, now, effects)?,
         }

@@ -26,6 +26,11 @@ pub struct Entry {
     pub what: EntryKind,
 }
 
+/// Mark of a log entry: a hash of its time. It differs from that of a lost entry with the same number,
+/// and stays the same when the message is erased.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EntryMark(pub u32);
+
 /// Content of a log entry. The event's name in the protocol is in parentheses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EntryKind {
@@ -157,7 +162,20 @@ pub enum EntryKind {
     },
 }
 
+impl EntryMark {
+    /// Returns the mark of the entries with this time. Clients store marks, so it must never change.
+    pub(crate) fn of(at: Timestamp) -> Self {
+        Self(xxhash_rust::xxh3::xxh3_64(&at.0.to_le_bytes()) as u32)
+    }
+}
+
 impl Entry {
+    /// Returns the mark that clients store with their position.
+    #[must_use]
+    pub fn mark(&self) -> EntryMark {
+        EntryMark::of(self.at)
+    }
+
     /// Returns the approximate memory size in bytes.
     #[must_use]
     pub fn weight(&self) -> usize {

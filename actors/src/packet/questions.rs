@@ -12,8 +12,8 @@ use crate::map::ClusterMap;
 use crate::message::access::{Access, Grant, LoginId, Revocation};
 use crate::message::history::{ConversationSummary, HistoryFilter};
 use crate::message::{
-    CidUse, DeviceInfo, Entry, bots, gaps, group, invitation, keys, moderation, people, privacy,
-    provisional, recovery, sign_in, standing, uploaders,
+    CidUse, DeviceInfo, Entry, EntryMark, bots, gaps, group, invitation, keys, moderation, people,
+    privacy, provisional, recovery, sign_in, standing, uploaders,
 };
 use crate::register::{self, Register};
 use crate::supervision::ActorStatus;
@@ -137,6 +137,10 @@ questions! {
     Chains: {} => keys::GetChains {} -> Chains;
     Digests(DeviceId): (device) => keys::GetDigests { device } -> Digests;
     DormantDevices: {} => devices::ListDormantDevices {} -> Devices;
+    Mark(Number): (n) => rollback::GetMark { n } -> Mark;
+    Renew: {} => rollback::RenewMailbox {};
+    Mailboxes { after: Option<UserId>, limit: u16 }:
+        { after, limit } => rollback::ListMailboxes { after, limit };
 }
 
 /// Sender of a `Question`, who receives its answer.
@@ -281,6 +285,8 @@ pub enum Answer {
     Chains(keys::Chains),
     /// Hashes of a device's key packages. Since level 5.
     Digests(Vec<String>),
+    /// Mark of a log entry, if that is in memory. Since level 5.
+    Mark(Option<EntryMark>),
 }
 
 impl Answer {

@@ -8,13 +8,15 @@ use tokio::time::{sleep, timeout_at};
 use super::{Inbound, Router};
 use crate::clock;
 use crate::features::request::to;
+use crate::features::rollback;
 use crate::ids::{NodeId, SessionId, ShardId, UserId};
 use crate::inbox::{Sender, inbox};
 use crate::level;
 use crate::message::{Accepted, CidUse, Limit, Refusal, Send, privacy};
 use crate::packet::{
     Address, Answer, FindCopy, LeaderRequest, ListDevices, MessageClaim, PresenceRequest, Question,
-    Reserve, SessionPacket, ShardEvent, ShardRequest, StreamPosition, Subject, Verdict, Wire,
+    Reserve, SessionPacket, ShardEvent, ShardRequest, Start, StreamPosition, Subject, Verdict,
+    Wire,
 };
 
 /// Time before an unanswered request is repeated, if it [`is_repeatable`]. For a message, which
@@ -204,16 +206,28 @@ impl Router {
         leader: NodeId,
         asked: &LeaderRequest,
     ) -> Option<LeaderRequest> {
-        let ShardRequest::PresenceRequest(PresenceRequest::TypingIn { group, on }) = &asked.ask
-        else {
-            return None;
-        };
-        if self.levels().may_know(leader, privacy::LEVEL) {
-            return None;
+        let lacks = |level| !self.levels().may_know(leader, level);
+        let mut older;
+        match &asked.ask {
+            ShardRequest::PresenceRequest(PresenceRequest::TypingIn { group, on })
+                if lacks(privacy::LEVEL) =>
+            {
+                let typing = PresenceRequest::Typing { from: asked.user.clone(), on: *on };
+                let (user, ask) = (UserId::of_group(group), ShardRequest::PresenceRequest(typing));
+                let (shard, session) = (self.shard_of(&user), asked.session);
+                older = LeaderRequest { shard, user, session, ask };
+            }
+            ShardRequest::Attach { start: Start::Marked(resume, _), .. }
+                if lacks(rollback::LEVEL) =>
+            {
+                older = asked.clone();
+                if let ShardRequest::Attach { start, .. } = &mut older.ask {
+                    *start = Start::Resume(*resume);
+                }
+            }
+            _ => return None,
         }
-        let typing = PresenceRequest::Typing { from: asked.user.clone(), on: *on };
-        let (user, ask) = (UserId::of_group(group), ShardRequest::PresenceRequest(typing));
-        Some(LeaderRequest { shard: self.shard_of(&user), user, session: asked.session, ask })
+        Some(older)
     }
 
     /// Refuses a request that the leader's program does not know. Returns whether it did.

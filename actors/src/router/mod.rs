@@ -24,6 +24,7 @@ mod node_admission;
 mod peers;
 mod profile_cache;
 mod registers;
+mod rollback_reports;
 mod session_events;
 mod signals;
 mod user_list;
@@ -52,7 +53,7 @@ use self::peers::PeerAccess;
 use crate::clock::Clock;
 use crate::cluster::{Class, Inbound as LinksInbound, Outbound, Refused};
 use crate::disk_space::DiskSpace;
-use crate::ids::{BootId, NodeId, SessionId, ShardId, UserId, shard_of};
+use crate::ids::{BootId, NodeId, SessionId, ShardId, Timestamp, UserId, shard_of};
 use crate::inbox;
 use crate::incarnation;
 use crate::map::remote_lookup::Origin;
@@ -113,6 +114,8 @@ struct RouterState {
     short_disks: RwLock<BTreeMap<NodeId, DiskSpace>>,
     /// Account that sends the alerts of the cluster.
     alert_sender: RwLock<Option<UserId>>,
+    /// Users whose devices have reported a rollback, until the node takes them.
+    rollback_reports: RwLock<BTreeMap<UserId, Timestamp>>,
     health: RwLock<Vec<ShardHealth>>,
     watchers: Vec<RwLock<BTreeSet<u64>>>,
     /// Time of the last leader change of each shard, in milliseconds since the router's creation. 0
@@ -175,6 +178,7 @@ impl Router {
             fitness: Fitness::new(me),
             short_disks: RwLock::default(),
             alert_sender: RwLock::default(),
+            rollback_reports: RwLock::default(),
             health: RwLock::default(),
             watchers: (0..shards).map(|_| RwLock::default()).collect(),
             moved: (0..shards).map(|_| AtomicU64::new(0)).collect(),

@@ -10,7 +10,9 @@ use crate::directory::{Matches, Search};
 use crate::ids::{ShardId, UserId};
 use crate::message::Refusal;
 use crate::message::moderation::OwnerKind;
-use crate::packet::{Answer, ListOwners, ListUsers, Question, SearchDirectory, Wire};
+use crate::packet::{
+    Answer, ListMailboxes, ListOwners, ListUsers, Question, SearchDirectory, Wire,
+};
 
 /// Users beyond the average that each shard adds to a page. So most pages are full.
 const RESERVE: usize = 16;
@@ -49,6 +51,16 @@ impl Router {
         within: Duration,
     ) -> Result<UserPage, Refusal> {
         self.merged_page(|limit| ListOwners { kind, after, limit }, limit, within).await
+    }
+
+    /// Returns the owners of all kinds of mailboxes, like `users_after`.
+    pub async fn mailboxes_after(
+        &self,
+        after: Option<UserId>,
+        limit: usize,
+        within: Duration,
+    ) -> Result<UserPage, Refusal> {
+        self.merged_page(|limit| ListMailboxes { after, limit }, limit, within).await
     }
 
     /// Merges the answers of all shards. `question` takes the limit for one shard.

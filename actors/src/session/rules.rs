@@ -147,12 +147,30 @@ impl Session {
         now: Duration,
         out: &mut Vec<Output>,
     ) {
+        self.authenticate_at(
+            identity,
+            resume.map_or(Start::Device, Start::Resume),
+            since,
+            now,
+            out,
+        );
+    }
+
+    /// Like `authenticate`, with a position that can have a mark.
+    pub fn authenticate_at(
+        &mut self,
+        identity: Identity,
+        start: Start,
+        since: Timestamp,
+        now: Duration,
+        out: &mut Vec<Output>,
+    ) {
         if !matches!(self.stage, Stage::New | Stage::DeviceRefused) {
             return;
         }
         self.own_shard = shard_of(&identity.user, self.shards);
         self.identity = Some(identity);
-        self.start = resume.map_or(Start::Device, Start::Resume);
+        self.start = start;
         self.since = since;
         out.push(Output::Watch(self.own_shard));
         self.stage = Stage::WaitingForLeader { since: now, retry: now };

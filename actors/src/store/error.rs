@@ -93,7 +93,7 @@ pub enum StoreError {
     /// replica.
     #[error(
         "the journal {} is missing or belongs to another data directory: if no other nodes can \
-         refill this one, restore a copy",
+         refill this one, restore a backup",
         dir.display()
     )]
     JournalMissing {
@@ -103,7 +103,7 @@ pub enum StoreError {
     /// The journal is damaged before its end. This node must return as a new replica.
     #[error(
         "the journal is damaged: {why} ({}, byte {at}); if no other nodes can refill this one, \
-         restore a copy",
+         restore a backup",
         file.display()
     )]
     JournalDamaged {
@@ -202,8 +202,7 @@ pub enum StoreError {
     /// changed.
     #[error(
         "the checkpoints {} are damaged: {why}; nothing was changed. If the other nodes have all \
-         data, move this directory away, and they send it again. Otherwise restore a copy of the \
-         whole data directory",
+         data, move this directory away, and they send it again. Otherwise restore a backup",
         dir.display()
     )]
     CheckpointsDamaged {

@@ -174,6 +174,13 @@ pub(crate) fn lock(dir: &Path) -> Result<File, StoreError> {
     }
 }
 
+/// Returns whether a process has locked a data directory. Creates nothing.
+#[must_use]
+pub fn is_in_use(dir: &Path) -> bool {
+    File::open(dir.join(LOCK))
+        .is_ok_and(|it| matches!(it.try_lock(), Err(TryLockError::WouldBlock)))
+}
+
 /// Returns the path of the identity file.
 pub(super) fn file(dir: &Path) -> PathBuf {
     dir.join(FILE)

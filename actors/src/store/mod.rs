@@ -62,7 +62,7 @@ pub use durable_file::replace;
 pub use error::{StoreError, SystemError};
 pub use fsync::{install_real_fsync, real_fsync_installed};
 pub(crate) use identity::lock;
-pub use identity::{ClusterId, ExpectedIdentity, FORMAT, Identity, StoreId};
+pub use identity::{ClusterId, ExpectedIdentity, FORMAT, Identity, StoreId, is_in_use};
 pub use incarnations::{IncarnationStore, Incarnations, KnownDirectory};
 pub use journal::{
     Durability, EntriesRead, Fatal, Journal, JournalOptions, JournalStats, LogStart, Record,

@@ -108,6 +108,10 @@ impl User {
                 }
             }
             Input::DeviceGone(device) => self.device_gone(&device, out),
+            // Each session attaches again, finds the new epoch, and closes its socket.
+            Input::Renewed => {
+                out.extend(self.sessions.drain(..).map(|a| closed(&a, DetachReason::Lost)));
+            }
         }
         self.tell_others(before, attaching, out);
         if self.sessions.is_empty() && (before > 0 || attaching) {

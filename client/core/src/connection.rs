@@ -9,6 +9,7 @@
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
@@ -17,13 +18,15 @@ use serde_json::{Value, json};
 use tokio::time::Sleep;
 use tokio_tungstenite::tungstenite::{self, Message as Packet};
 
+use super::bookmark::{Bookmark, EventMarks};
 use super::dial::{Credential, Dial, DialError, Socket, packet};
 use super::dial_race::{self, AfterFailure, Race, Winner};
 use super::events::Event;
 use super::expired_ranges::{ExpiredRanges, Range};
+use super::frames::AuthBody;
 use super::nodes::Nodes;
 use super::options::{Options, Seen};
-use super::protocol::{Accepted, Entry, Fault, Frame, Letter, Request};
+use super::protocol::{Accepted, Entry, Fault, Frame, Letter, Request, Resume};
 use super::rules::{Effect, Rules, Settings, unreadable_reply};
 use super::watchdog::{Step, Watchdog};
 use super::{clock, frames};
@@ -40,6 +43,9 @@ pub enum Happened {
     /// returned.
     Replied { ticket: u64, result: Result<Value, Fault> },
 }
+
+/// Function that stores a bookmark.
+type BookmarkKeeper = Arc<dyn Fn(&Bookmark) + Send + Sync>;
 
 enum Transport {
     None,
@@ -63,6 +69,8 @@ pub struct Connection {
     pub(super) nodes: Nodes,
     pub(super) token: Option<String>,
     pub(super) expired: ExpiredRanges,
+    marks: EventMarks,
+    bookmark_keeper: Option<BookmarkKeeper>,
     unsent: VecDeque<Packet>,
     unflushed: bool,
     results: VecDeque<Happened>,
@@ -94,6 +102,8 @@ impl Connection {
             standby: None,
             token: None,
             expired: ExpiredRanges::default(),
+            marks: EventMarks::default(),
+            bookmark_keeper: None,
             unsent: VecDeque::new(),
             unflushed: false,
             results: VecDeque::new(),
@@ -104,6 +114,21 @@ impl Connection {
         };
         connection.with_rules(|rules, _, _, fx| rules.start(fx));
         connection
+    }
+
+    /// Creates a client that continues at a bookmark, like [`Client::resume`](crate::Client::resume).
+    #[must_use]
+    pub fn resume(
+        mut options: Options,
+        start: Option<Bookmark>,
+        keeper: impl Fn(&Bookmark) + Send + Sync + 'static,
+    ) -> Self {
+        let mut marks = EventMarks::default();
+        if let Some(Bookmark { n, epoch, mark }) = start {
+            options.resume = Some(Resume { n, epoch });
+            mark.into_iter().for_each(|mark| marks.add(n, mark));
+        }
+        Self { marks, bookmark_keeper: Some(Arc::new(keeper)), ..Self::new(options) }
     }
 
     /// Returns the state machine, to read its state.
@@ -245,7 +270,7 @@ impl Connection {
                 if self.rules.is_waiting() || matches!(request, Request::Ping { .. }) {
                     self.watchdog.asked(self.start.elapsed());
                 }
-                let bytes = self.rules.encode(&request, self.options.format);
+                let bytes = self.encode(&request);
                 self.observe(Seen::Out(&bytes));
                 self.unsent.push_back(packet(bytes, self.options.format));
             }
@@ -253,6 +278,8 @@ impl Connection {
                 if let Some(keeper) = &self.options.keeper {
                     keeper(&position);
                 }
+                let bookmark = self.marks.bookmark(&position);
+                self.bookmark_keeper.iter().for_each(|keeper| keeper(&bookmark));
             }
             Effect::Tell(event) => self.tell_application(event),
             Effect::Answer { number, result } => {
@@ -270,6 +297,15 @@ impl Connection {
         }
     }
 
+    fn encode(&mut self, request: &Request) -> Vec<u8> {
+        let Request::Auth { id, token, device, resume, heartbeat_ms } = request else {
+            return self.rules.encode(request, self.options.format);
+        };
+        let resume = resume.as_ref().map(|position| self.marks.bookmark(position));
+        let body = AuthBody { token, device, resume, heartbeat_ms: *heartbeat_ms };
+        frames::encode_auth(*id, &body, self.options.format)
+    }
+
     /// Adds an event for the application. If too many wait, events without a number are dropped.
     /// The node limits the number of the others.
     fn tell_application(&mut self, event: Event) {
@@ -281,6 +317,7 @@ impl Connection {
         }
         if matches!(&event, Event::Fresh { reason, .. } if reason == "unknown_epoch") {
             self.expired.clear();
+            self.marks = EventMarks::default();
         }
         let ephemeral = matches!(
             event,
@@ -473,8 +510,11 @@ impl Connection {
     fn frame(&mut self, bytes: &[u8]) {
         self.observe(Seen::In(bytes));
         let format = self.options.format;
-        let frame = frames::decode(bytes, format)
-            .unwrap_or_else(|error| frames::outline(bytes, format, &error));
+        let (frame, mark) = frames::decode_marked(bytes, format)
+            .unwrap_or_else(|error| (frames::outline(bytes, format, &error), None));
+        if let (Frame::Entry { n, .. }, Some(mark)) = (&frame, mark) {
+            self.marks.add(*n, mark);
+        }
         match &frame {
             Frame::Entry { entry: Entry::Receipt(receipt), .. } => {
                 self.expired.add(&receipt.conv, &frames::expired_in(bytes, format));

@@ -17,8 +17,9 @@ use serde_json::Value;
 
 use self::fields::{Fields, Name};
 pub(super) use self::outline::outline;
+use super::bookmark::{Bookmark, EventMarks};
 use super::expired_ranges::Range;
-use super::protocol::{Change, Entry, Fault, Frame, Letter, Reply, Request, Resume, Signal};
+use super::protocol::{Change, Entry, Fault, Frame, Letter, Reply, Request, Signal};
 
 /// Encoding of frames.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -60,8 +61,12 @@ pub enum Unreadable {
 pub fn encode(request: &Request, format: Format) -> Vec<u8> {
     match request {
         Request::Auth { id, token, device, resume, heartbeat_ms } => {
-            let (resume, heartbeat_ms) = (resume.as_ref(), *heartbeat_ms);
-            pack(format, Some(*id), "auth", &AuthBody { token, device, resume, heartbeat_ms })
+            let resume = resume.as_ref().map(|it| EventMarks::default().bookmark(it));
+            encode_auth(
+                *id,
+                &AuthBody { token, device, resume, heartbeat_ms: *heartbeat_ms },
+                format,
+            )
         }
         Request::Send { id, letter } => pack(format, Some(*id), "send", letter.as_ref()),
         Request::Ack { n } => pack(format, None, "ack", &Position { n: *n }),
@@ -77,6 +82,11 @@ pub fn encode(request: &Request, format: Format) -> Vec<u8> {
     }
 }
 
+/// Encodes an `auth` whose position can have a mark.
+pub(super) fn encode_auth(id: u64, body: &AuthBody<'_>, format: Format) -> Vec<u8> {
+    pack(format, Some(id), "auth", body)
+}
+
 /// Encodes a `send` that names the `cid` of its unanswered predecessor.
 pub(super) fn encode_send_after(id: u64, letter: &Letter, after: &str, format: Format) -> Vec<u8> {
     pack(format, Some(id), "send", &SendBody { letter, after })
@@ -87,15 +97,23 @@ pub(super) fn encode_send_after(id: u64, letter: &Letter, after: &str, format: F
 /// # Errors
 /// The bytes are no frame in this encoding.
 pub fn decode(bytes: &[u8], format: Format) -> Result<Frame, Unreadable> {
+    decode_marked(bytes, format).map(|(frame, _)| frame)
+}
+
+/// Decodes a frame, and the mark of a numbered event.
+pub(super) fn decode_marked(
+    bytes: &[u8],
+    format: Format,
+) -> Result<(Frame, Option<u32>), Unreadable> {
     match parse::<Flat>(bytes, format) {
-        Ok(flat) => flat.into_frame(bytes, format),
+        Ok(flat @ Flat { mark, .. }) => Ok((flat.into_frame(bytes, format)?, mark)),
         // A known field may have another type in a later version. Then the frame is decoded as a
         // tree.
         Err(unreadable) => {
             let Ok(whole) = parse::<Whole>(bytes, format) else {
                 return Err(unreadable);
             };
-            whole.into_frame()
+            Ok((whole.into_frame()?, outline::field("mark", bytes, format)))
         }
     }
 }
@@ -166,13 +184,13 @@ struct SendBody<'a> {
 }
 
 #[derive(Serialize)]
-struct AuthBody<'a> {
-    token: &'a str,
-    device: &'a str,
+pub(super) struct AuthBody<'a> {
+    pub(super) token: &'a str,
+    pub(super) device: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
-    resume: Option<&'a Resume>,
+    pub(super) resume: Option<Bookmark>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    heartbeat_ms: Option<u64>,
+    pub(super) heartbeat_ms: Option<u64>,
 }
 
 #[derive(Serialize)]
@@ -277,6 +295,8 @@ struct Flat {
     ev: Option<Name>,
     #[serde(default)]
     d: Option<Box<Fields>>,
+    #[serde(default)]
+    mark: Option<u32>,
 }
 
 impl Flat {

@@ -12,6 +12,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
 
+use super::bookmark::Bookmark;
 use super::connection::{Connection, Happened};
 use super::events::Event;
 use super::expired_ranges::ExpiredRanges;
@@ -92,9 +93,25 @@ impl Client {
     /// application has read.
     #[must_use]
     pub fn connect(options: Options) -> (Self, mpsc::Receiver<Event>) {
+        Self::start(Connection::new(options))
+    }
+
+    /// Starts a client at the last bookmark that `keeper` has got in an earlier run, if there is one.
+    ///
+    /// The client calls `keeper` before it acknowledges a position. Unlike [`Options::resume`], a
+    /// bookmark skips no message after the server has gone back to a snapshot.
+    #[must_use]
+    pub fn resume(
+        options: Options,
+        start: Option<Bookmark>,
+        keeper: impl Fn(&Bookmark) + Send + Sync + 'static,
+    ) -> (Self, mpsc::Receiver<Event>) {
+        Self::start(Connection::resume(options, start, keeper))
+    }
+
+    fn start(connection: Connection) -> (Self, mpsc::Receiver<Event>) {
         let (commands, queue) = mpsc::channel(COMMANDS_MAX);
         let (events, for_application) = mpsc::channel(EVENTS_MAX);
-        let connection = Connection::new(options);
         let (silent, expired) = (connection.nodes.silent.clone(), connection.expired.clone());
         tokio::spawn(run(connection, queue, events));
         let (cids, gate) = Default::default();

@@ -30,6 +30,7 @@
 //!
 //! Hidden public items serve `rookery-client-encryption`, and can change with any version.
 
+mod bookmark;
 mod clock;
 mod connection;
 mod deletion;
@@ -59,6 +60,7 @@ mod verdict;
 mod watchdog;
 mod watermarks;
 
+pub use bookmark::Bookmark;
 pub use connection::{Connection, Happened};
 pub use deletion::Deletion;
 pub use dial::Credential;

@@ -4,15 +4,13 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use actors::archive::is_backup_name;
+use actors::archive::has_only_backups;
 
 use crate::cli::installation::paths::{SERVICE_DATA, quoted};
 use crate::cli::{Failure, Outcome, cannot};
 
 /// Folders that the units hide from the node and from its backup.
 const HIDDEN: [&str; 6] = ["home", "root", "run/user", "tmp", "var/tmp", "dev"];
-/// Names in a directory of backups, beside the dated folders.
-const BESIDE_BACKUPS: [&str; 4] = ["lost+found", "rookery.lock", "files", "unfinished"];
 
 /// Returns a directory as an absolute path without symbolic links. Only its last part may be
 /// missing. With a `root`, the units below that one must be able to reach it.
@@ -61,10 +59,8 @@ pub(super) fn for_data(given: &Path, root: Option<&Path>) -> Result<PathBuf, Fai
 /// Refuses a directory with other files than backups, because the user of the node becomes its owner.
 pub(super) fn require_only_backups(dir: &Path) -> Outcome {
     let names = fs::read_dir(dir).into_iter().flatten().flatten().map(|it| it.file_name());
-    let names: Vec<String> = names.map(|name| name.to_string_lossy().into_owned()).collect();
-    let has_backups = names.iter().any(|name| name == "rookery.lock" || is_backup_name(name));
-    let own = if has_backups { &BESIDE_BACKUPS[..] } else { &BESIDE_BACKUPS[..1] };
-    if names.iter().all(|name| own.contains(&name.as_str()) || is_backup_name(name)) {
+    let names = names.map(|name| name.to_string_lossy().into_owned());
+    if has_only_backups(&names.filter(|name| name != "lost+found").collect::<Vec<_>>()) {
         return Ok(());
     }
     Err(Failure::configuration(format!(

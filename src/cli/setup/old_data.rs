@@ -2,9 +2,10 @@
 //!
 //! Never     deletes it, or moves it under a running node.
 
-use std::fs::{self, File, TryLockError};
+use std::fs;
 use std::path::{Path, PathBuf};
 
+use actors::store::is_in_use;
 use rookery::config::Node;
 
 use super::{Layout, Options};
@@ -69,12 +70,6 @@ pub(super) fn require_stopped(data: &Path) -> Outcome {
         return Err(Failure::configuration(text));
     }
     Ok(())
-}
-
-/// Returns whether a process has locked a data directory.
-fn is_in_use(data: &Path) -> bool {
-    File::open(data.join("LOCK"))
-        .is_ok_and(|it| matches!(it.try_lock(), Err(TryLockError::WouldBlock)))
 }
 
 /// Returns the first unused name of the form `a.replaced-1`.

@@ -2,7 +2,6 @@
 //! cluster of one.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use actors::archive::{self, Snapshot};
 use rookery::admin::BackupBucket;
@@ -18,8 +17,6 @@ use crate::cli::{Failure, Outcome};
 
 /// File beside the configuration that describes the restored backup.
 const MARK: &str = "restored-backup";
-/// File that a data directory has from the start of its restore.
-const RESTORE_STATE: &str = "restore";
 
 /// Backup that the command restores.
 pub(super) struct Restoration {
@@ -33,11 +30,6 @@ fn by_hand(why: &str) -> Failure {
     Failure::configuration(format!(
         "{why}\n  to do: use `rookery restore`: see docs/operate/backup.md"
     ))
-}
-
-/// Returns whether a restore has begun in a data directory, and was interrupted.
-fn is_unfinished(data: &Path) -> bool {
-    data.join(RESTORE_STATE).exists() && archive::is_restored(data).is_ok_and(|is_done| !is_done)
 }
 
 impl Restoration {
@@ -86,7 +78,7 @@ impl Restoration {
 
     /// Returns the size of the files that the data directory of a node still lacks, in bytes.
     pub(super) fn bytes_for(&self, node: &Node) -> u64 {
-        let is_needed = !is_unfinished(&node.data) && self.saved.0.media.bucket.is_none();
+        let is_needed = !archive::is_interrupted(&node.data) && self.saved.0.media.bucket.is_none();
         self.backup.contents.files.filter(|_| is_needed).map_or(0, |files| files.bytes)
     }
 
@@ -141,7 +133,8 @@ impl Restoration {
         }
         data_mark::require_disk(&configuration.config)?;
         configuration.former_data.as_deref().map(old_data::require_stopped).transpose()?;
-        let has_old_data = old_data::exists(data) && !(is_repeated && is_unfinished(data));
+        let has_old_data =
+            old_data::exists(data) && !(is_repeated && archive::is_interrupted(data));
         if has_old_data {
             old_data::ask(options, layout, node)?;
         }

@@ -211,8 +211,10 @@ impl Encoder<'_> {
     }
 
     fn entry(self, entry: &Entry, is_stored: bool) -> Vec<u8> {
-        let event =
-            |name: &str, d: &dyn Encode| self.frame(&[("n", &entry.n.0), ("ev", &name), ("d", d)]);
+        let mark = u64::from(entry.mark().0);
+        let event = |name: &str, d: &dyn Encode| {
+            self.frame(&[("n", &entry.n.0), ("ev", &name), ("d", d), ("mark", &mark)])
+        };
         match &entry.what {
             EntryKind::Message { mid, from, device, seq, content } => {
                 let conv = Conversation::User(from.clone());

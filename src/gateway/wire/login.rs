@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use actors::ids::{DeviceId, Epoch, Number, UserId, millis};
 use actors::message::recovery::ordinary_device;
-use actors::message::{Position, Resume, Resumed};
+use actors::message::{EntryMark, Position, Resume, Resumed};
+use actors::packet::Start;
 use utoipa::ToSchema;
 
 use super::Error;
@@ -29,7 +30,7 @@ incoming! {
         pub device: DeviceId as Device = read_device,
         /// Position up to which the client has stored the log. Without a position, delivery
         /// continues after the last entry that this device has acknowledged.
-        pub resume: Option<Resume> as Option<LogPosition> = optional(read_resume),
+        pub resume: Option<Start> as Option<LogPosition> = optional(read_resume),
         /// Maximum time between two frames of the client, in milliseconds. Replaces the value from
         /// the event `hello`.
         #[schema(minimum = 1_000, maximum = 300_000)]
@@ -47,6 +48,9 @@ incoming! {
         /// Epoch of the log that `n` belongs to, from the reply to `auth`. An unknown epoch starts
         /// delivery again with the oldest stored entry.
         epoch: Box<str> = field::text,
+        /// Field `mark` of the event `n`. With the mark, the server detects a rollback of its data,
+        /// and answers as for an unknown epoch.
+        mark: Option<u32> = optional(read_mark),
     }
 }
 
@@ -61,10 +65,16 @@ fn read_device(field: Field<'_>) -> Result<DeviceId, Error> {
     field.parse(ordinary_device)
 }
 
-fn read_resume(field: Field<'_>) -> Result<Resume, Error> {
-    let LogPosition { n, epoch } = field::object(field)?;
+fn read_resume(field: Field<'_>) -> Result<Start, Error> {
+    let LogPosition { n, epoch, mark } = field::object(field)?;
     // Text that is no valid epoch counts as an unknown epoch.
-    Ok(Resume { n: Number(n), epoch: Epoch::parse(&epoch).unwrap_or_default() })
+    let resume = Resume { n: Number(n), epoch: Epoch::parse(&epoch).unwrap_or_default() };
+    Ok(mark.map_or(Start::Resume(resume), |mark| Start::Marked(resume, EntryMark(mark))))
+}
+
+fn read_mark(field: Field<'_>) -> Result<u32, Error> {
+    let mark = field.value()?.number().and_then(|mark| u32::try_from(mark).ok());
+    mark.ok_or_else(|| field.must_be("the `mark` of an event: an integer from 0 to 4294967295"))
 }
 
 fn read_heartbeat(field: Field<'_>) -> Result<u64, Error> {
@@ -104,8 +114,8 @@ outgoing! {
 
 /// Reason why delivery does not continue at the requested position.
 ///
-/// `unknown_epoch`: the position belongs to another epoch of the log. `trimmed`: the server has
-/// deleted entries after the position.
+/// `unknown_epoch`: the position belongs to another epoch of the log, or to entries that the server
+/// has lost. `trimmed`: the server has deleted entries after the position.
 #[derive(Debug, Clone, PartialEq, Eq, ToSchema)]
 #[schema(rename_all = "snake_case")]
 enum ResetReason {

@@ -13,6 +13,7 @@ use actors::message::{
     Accepted, Content, DeviceInfo, Entry, EntryKind, Extra, Position, Resume, Resumed,
 };
 use actors::packet::Presence;
+use actors::packet::Start;
 use proptest::prelude::{any, prop};
 use proptest::{prop_assert_eq, proptest};
 use serde_json::{Value, json};
@@ -93,7 +94,7 @@ fn requests_are_understood() {
     assert_eq!(ask(r#"{"op":"device.list"}"#), Ok(Request::Devices));
     let auth = |heartbeat_ms: Option<u64>| {
         let (token, device) = ("t".into(), DeviceId::parse("d").unwrap());
-        let resume = Some(Resume { n: Number(4), epoch: Epoch::default() });
+        let resume = Some(Start::Resume(Resume { n: Number(4), epoch: Epoch::default() }));
         Ok(Request::Auth(Box::new(Login { token, device, resume, heartbeat_ms, attended: None })))
     };
     let login = r#"{"op":"auth","d":{"token":"t","device":"d","resume":{"n":4,"epoch":"what"}"#;
@@ -234,6 +235,10 @@ fn a_wrong_field_is_named() {
         (r#"{"op":"pull","d":{"after":1,"limit":257}}"#, "limit"),
         (r#"{"op":"auth","d":{"token":"t"}}"#, "device"),
         (r#"{"op":"auth","d":{"token":"t","device":"d","resume":{"n":1}}}"#, "resume.epoch"),
+        (
+            r#"{"op":"auth","d":{"token":"t","device":"d","resume":{"n":1,"epoch":"e","mark":-1}}}"#,
+            "resume.mark",
+        ),
         (r#"{"id":7,"op":"ping"}"#, "id"),
         (r#"{"op":"send","d":{"to":"u:b","cid":"c","kind":"k","body":"\ud800"}}"#, "body"),
     ] {
@@ -337,11 +342,14 @@ fn entries() -> Vec<(Entry, Value)> {
 fn told(outgoing: &Outgoing, device: Option<&DeviceId>) -> Value {
     let json = Encoder { format: Format::Json, device }.tell(outgoing);
     let packed = Encoder { format: Format::Msgpack, device }.tell(outgoing);
-    let json: Value = serde_json::from_slice(&json).expect("JSON");
+    let mut json: Value = serde_json::from_slice(&json).expect("JSON");
     assert_eq!(unpack(&packed), json);
     static API: LazyLock<ApiDocument> =
         LazyLock::new(|| ApiDocument::new(crate::gateway::asyncapi()));
     API.wrong_with_frame(&json, op_of(outgoing)).unwrap_or_else(|wrong| panic!("{wrong}"));
+    if let Outgoing::Entry(entry) | Outgoing::Stored(entry) = outgoing {
+        assert_eq!(json.as_object_mut().unwrap().remove("mark"), Some(entry.mark().0.into()));
+    }
     json
 }
 

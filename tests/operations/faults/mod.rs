@@ -9,5 +9,6 @@ mod half_dead_nodes;
 mod lost_disk;
 mod mismatched_nodes;
 mod poison_entry;
+mod rollback;
 mod scarce_resources;
 mod zones;

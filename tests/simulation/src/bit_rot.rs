@@ -12,9 +12,9 @@ use super::world::{MS, SECOND, World};
 const REPAIRED_WITHIN: u64 = 120 * SECOND;
 
 impl World {
-    /// Damages all replicas of each shard but one, and crashes a node. Returns whether all are
-    /// repaired. Panics if damage remains although a good copy is within reach.
-    pub(crate) fn rot(&mut self) -> bool {
+    /// Damages all replicas of each shard but one, and crashes a node. Returns the shards that
+    /// keep their damage. Panics if damage remains although a good copy is within reach.
+    pub(crate) fn rot(&mut self) -> Vec<ShardId> {
         (self.is_quiet, self.env.has_rot, self.env.has_probes) = (false, true, true);
         let map = self.env.newest_map();
         for shard in (0..self.env.shards).map(ShardId) {
@@ -42,7 +42,7 @@ impl World {
             self.explain();
             panic!("{fault}");
         }
-        is_repaired
+        (0..self.env.shards).map(ShardId).filter(|it| !is_repaired && !self.is_whole(*it)).collect()
     }
 
     fn is_whole(&self, shard: ShardId) -> bool {

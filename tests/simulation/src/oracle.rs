@@ -307,8 +307,26 @@ impl Oracle {
                     model.holds(accepted.seq, accepted.mid, &sending.from),
                     "{cid} is not at the acknowledged position"
                 );
-                continue;
             }
+        }
+        self.check_copies(|_| true);
+        self.group_model.iter().for_each(GroupModel::at_the_end);
+        for ((to, from), newest) in &self.seqs {
+            let reported = self.ticks.get(&(from.clone(), to.clone())).map(|ticks| ticks.0);
+            assert_eq!(
+                reported,
+                Some(*newest),
+                "{from} got no receipt for the newest message to {to}"
+            );
+        }
+    }
+
+    /// Checks that both logs have each confirmed direct message between users of whole shards.
+    pub(crate) fn check_copies(&self, is_whole: impl Fn(&UserId) -> bool) {
+        for (cid, sending) in &self.sendings {
+            let is_judged =
+                sending.to.group().is_none() && is_whole(&sending.to) && is_whole(&sending.from);
+            let Some(accepted) = sending.accepted.filter(|_| is_judged) else { continue };
             let arrived = |entry: &&Entry| {
                 matches!(&entry.what, EntryKind::Message { mid, from, seq, .. }
                     if (mid, from, seq) == (&accepted.mid, &sending.from, &accepted.seq))
@@ -321,15 +339,6 @@ impl Oracle {
             assert_eq!(count, 1, "{cid} must arrive exactly once");
             let count = self.logs[&sending.from].iter().filter(copied).count();
             assert_eq!(count, 1, "the sender of {cid} must get exactly one copy");
-        }
-        self.group_model.iter().for_each(GroupModel::at_the_end);
-        for ((to, from), newest) in &self.seqs {
-            let reported = self.ticks.get(&(from.clone(), to.clone())).map(|ticks| ticks.0);
-            assert_eq!(
-                reported,
-                Some(*newest),
-                "{from} got no receipt for the newest message to {to}"
-            );
         }
     }
 }

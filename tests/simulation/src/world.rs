@@ -112,10 +112,11 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         world.heal();
         drained = world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
     }
-    let mut is_repaired = true;
+    let mut damaged = Vec::new();
     if drained && scenario.plant == Plant::Nothing && scenario.seed % 3 == 1 {
-        is_repaired = world.rot();
-        drained = !is_repaired || world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
+        damaged = world.rot();
+        drained =
+            !damaged.is_empty() || world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
     }
     if !drained {
         if scenario.plant == Plant::Nothing {
@@ -123,8 +124,11 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         }
         panic!("the cluster did not settle in time");
     }
-    if is_repaired {
+    if damaged.is_empty() {
         world.env.oracle.at_the_end();
+    } else {
+        let shards = world.env.shards;
+        world.env.oracle.check_copies(|user| !damaged.contains(&shard_of(user, shards)));
     }
     if begins_old(scenario.seed) {
         world.env.counts.risen += u64::from(world.env.shards);

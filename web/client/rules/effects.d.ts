@@ -57,6 +57,7 @@ export interface Frame {
   ok?: any;
   err?: Fault;
   n?: number;
+  mark?: number;
   ev?: string;
   d?: any;
 }
@@ -78,9 +79,10 @@ export interface SendRequest {
   [field: string]: unknown;
 }
 
-/** Number of the newest stored event, and id of the log. */
+/** Number and mark of the newest stored event, and id of the log. */
 export interface Position {
   n: number;
+  mark?: number;
   epoch: string;
 }
 

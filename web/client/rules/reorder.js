@@ -14,6 +14,9 @@ const ACK_EVERY = 64;
 /** Maximum number of events kept behind a gap. Others are dropped and requested again. */
 const HELD_MAX = 1_024;
 
+/** @param {number} n @param {string} epoch @param {number} [mark] Missing from older nodes. @returns {Position} */
+export const positionOf = (n, epoch, mark) => ({ n, epoch, ...(mark !== undefined && { mark }) });
+
 /** Returns each event once, in the order of `n`. Acknowledges only stored events. */
 export class ReorderBuffer {
   #rules;
@@ -24,6 +27,8 @@ export class ReorderBuffer {
   #acked = 0;
   /** @type {Map<number, Frame>} Events behind a gap. */
   #held = new Map();
+  /** @type {Map<number, number | undefined>} Marks of the stored event and of those after it, oldest first. */
+  #marks = new Map();
   #head = 0;
   /** Newest event in order at the last suspicious `pong`. */
   #stuckAt = -1;
@@ -37,6 +42,7 @@ export class ReorderBuffer {
     this.#rules = rules;
     this.#epoch = resume?.epoch;
     this.#last = this.#stored = resume?.n ?? 0;
+    this.#marks.set(this.#stored, resume?.mark);
   }
 
   /**
@@ -45,7 +51,7 @@ export class ReorderBuffer {
    * @returns {Position | undefined}
    */
   get position() {
-    return this.#epoch === undefined ? undefined : { n: this.#stored, epoch: this.#epoch };
+    return this.#epoch === undefined ? undefined : positionOf(this.#stored, this.#epoch, this.#marks.get(this.#stored));
   }
 
   /**
@@ -59,6 +65,7 @@ export class ReorderBuffer {
     if (isFirst || isLost) {
       this.#last = this.#stored = n;
       this.#held.clear();
+      this.#marks.clear();
     }
     // The last acknowledgement may have been lost with the old connection, so the client repeats it.
     this.#acked = 0;
@@ -95,6 +102,7 @@ export class ReorderBuffer {
     for (let next = /** @type {Frame | undefined} */ (frame); next; next = this.#held.get(this.#last + 1)) {
       ready.push(next);
       this.#held.delete(++this.#last);
+      this.#marks.set(this.#last, next.mark);
     }
     this.#pulls = 0;
     // If another gap is left, it gets the full time to close.
@@ -132,7 +140,7 @@ export class ReorderBuffer {
   store(n) {
     n = Math.min(n, this.#last);
     if (n <= this.#stored) return;
-    this.#stored = n;
+    while (this.#stored < n) this.#marks.delete(this.#stored++);
     this.#ackAt = Math.min(this.#ackAt, this.#rules.now + (n - this.#acked < ACK_EVERY ? ACK_WAIT : 0));
   }
 

@@ -4,6 +4,7 @@ import { HINTS } from "../messages/deletions.js";
 import { readDeletion } from "../model/deletion.js";
 import { expiredRanges } from "../model/ranges.js";
 import { isSilent, stripped } from "../model/row.js";
+import { positionOf } from "../rules/reorder.js";
 import { PAGE_MAX } from "./history.js";
 import { holeChanges } from "./holes.js";
 
@@ -62,7 +63,7 @@ export async function loadConversations(host) {
   } while (cursor);
   if (!start.epoch || data.position) return;
   const hole = holeChanges(data, { after: 0, upTo: start.n, era: data.era, isStart: true });
-  await data.commit([...hole, { table: "self", key: "position", row: { n: start.n, epoch: start.epoch } }]);
+  await data.commit([...hole, { table: "self", key: "position", row: positionOf(start.n, start.epoch, start.mark) }]);
 }
 
 /** Senders get no read receipt for cleared messages. @param {NodeEntry} entry @param {Deletions} deletions @returns {Listed} */

@@ -140,6 +140,7 @@ impl World {
             | Effect::Changed(_)
             | Effect::DeviceNew(_)
             | Effect::Revoked(_)
+            | Effect::Renewed
             | Effect::Spread(_) => panic!("this test changes no settings and has no groups"),
         }
     }

@@ -55,6 +55,13 @@ impl ShardLeader {
             RunPurpose::GroupMessages(ticket) => {
                 return self.fetch_server.run_loaded(replica, ticket, entries, out);
             }
+            RunPurpose::BranchCheck(ticket) => {
+                let attach = self.branch_checks.run_loaded(ticket, user, entries, out);
+                if let Some(attach) = attach.filter(|_| replica.role().serves) {
+                    self.finish_attach(replica, attach, out);
+                }
+                return;
+            }
             RunPurpose::Cleaning => return,
         };
         let log = replica.state().mailbox(user).map(Mailbox::log);
@@ -70,6 +77,7 @@ impl ShardLeader {
         match purpose {
             RunPurpose::GroupMessages(ticket) => self.fetch_server.run_lost(ticket),
             RunPurpose::Search(ticket) => self.searches.run_lost(ticket),
+            RunPurpose::BranchCheck(ticket) => self.branch_checks.run_lost(ticket),
             // The worker repeats these reads after the repair.
             RunPurpose::Page(_) | RunPurpose::Cleaning => {}
         }

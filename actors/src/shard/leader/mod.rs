@@ -10,6 +10,7 @@
 //! methods of `ShardLeader` pass requests and results between these parts. `ShardLeader::ask` is
 //! the entry for all requests of sessions.
 
+mod branch_checks;
 mod cid_leases;
 mod cid_questions;
 mod deferred_reads;
@@ -59,6 +60,7 @@ use crate::packet::{
 };
 use crate::router::group_message_cache::GroupMessageCache;
 use crate::user::rules as user;
+use branch_checks::BranchChecks;
 use cid_leases::CidLeases;
 use cid_questions::CidQuestions;
 use deferred_reads::DeferredReads;
@@ -104,6 +106,8 @@ pub struct ShardLeader {
     replies: PendingReplies,
     /// Requests waiting for their mailbox to be read from disk.
     load_queue: LoadQueue,
+    /// Attachments waiting for their marked entry to be read from disk.
+    branch_checks: BranchChecks,
     /// Acknowledgements of devices that may not be committed yet.
     cursors: PendingCursors,
     /// Progress of the envelopes to and from other shards.
@@ -144,6 +148,7 @@ impl ShardLeader {
             shards,
             replies: PendingReplies::default(),
             load_queue: LoadQueue::default(),
+            branch_checks: BranchChecks::default(),
             cursors: PendingCursors::default(),
             outbox_sender: OutboxSender::default(),
             pending_cids: PendingCids::default(),
@@ -367,17 +372,19 @@ impl ShardLeader {
         out.push(Output::Connected(user.clone(), user::Input::Detach { session, generation }));
     }
 
-    fn finish_attach(&self, replica: &Replica, ask: LeaderRequest, out: &mut Vec<Output>) {
+    fn finish_attach(&mut self, replica: &Replica, ask: LeaderRequest, out: &mut Vec<Output>) {
+        let Some(mailbox) = replica.state().mailbox(&ask.user) else { return };
+        if let ShardRequest::Attach { generation, device, grant, .. } = &ask.ask
+            && let Err(refusal) = mailbox.access().check(grant, Some(device))
+        {
+            let refused = ShardEvent::Attached { generation: *generation, position: Err(refusal) };
+            return out.push(Output::Tell(ask.session, refused));
+        }
+        let Some(ask) = self.branch_checks.admit(mailbox, ask, out) else { return };
         let LeaderRequest { user, session, ask, .. } = ask;
-        let ShardRequest::Attach { generation, device, start, acked, since, grant } = ask else {
+        let ShardRequest::Attach { generation, device, start, acked, since, .. } = ask else {
             return;
         };
-        let Some(mailbox) = replica.state().mailbox(&user) else { return };
-        if let Err(refusal) = mailbox.access().check(&grant, Some(&device)) {
-            let refused = ShardEvent::Attached { generation, position: Err(refusal) };
-            out.push(Output::Tell(session, refused));
-            return;
-        }
         let mut position = mailbox.position(&device, start);
         let has = match start {
             Start::Resume(resume) if position.resumed == Resumed::Yes => resume.n.max(acked),
@@ -441,6 +448,9 @@ impl ShardLeader {
                 }
                 ShardEffect::Mailbox(user, Effect::Visibility(whom)) => {
                     out.push(Output::Visibility(user, whom));
+                }
+                ShardEffect::Mailbox(user, Effect::Renewed) => {
+                    out.push(Output::Connected(user, user::Input::Renewed));
                 }
                 ShardEffect::Mailbox(_, Effect::Enclose(_) | Effect::Spread(_)) => {}
                 ShardEffect::GroupMessage(roster, post) => {

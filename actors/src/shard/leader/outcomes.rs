@@ -55,12 +55,19 @@ impl ShardLeader {
         out: &mut Vec<Output>,
     ) {
         match (reply, outcome) {
-            (PendingReply::Attach(request), Outcome::Refused(refusal)) => {
+            (
+                PendingReply::Attach(request) | PendingReply::Renewal(request),
+                Outcome::Refused(refusal),
+            ) => {
                 let ShardRequest::Attach { generation, .. } = request.ask else { return };
                 let refused = ShardEvent::Attached { generation, position: Err(refusal) };
                 out.push(Output::Tell(request.session, refused));
             }
             (PendingReply::Attach(request), _) => self.finish_attach(replica, request, out),
+            (PendingReply::Renewal(request), _) => {
+                out.push(Output::Rollback(request.user.clone()));
+                self.finish_attach(replica, request, out);
+            }
             (PendingReply::UnknownMailbox(_, refusal), Outcome::Refused(_)) => out.push(*refusal),
             // The mailbox was created in the meantime, so the session repeats its request.
             (PendingReply::UnknownMailbox(session, _), _) => {

@@ -11,7 +11,9 @@ use crate::mailbox::send_queue;
 use crate::message::access::Access;
 use crate::message::people::AccountPart;
 use crate::message::{DeviceInfo, Entry, Refusal};
-use crate::packet::{Answer, Fetch, FetchReply, PresenceRequest, Requester, ShardEvent, Signal};
+use crate::packet::{
+    Answer, Fetch, FetchReply, LeaderRequest, PresenceRequest, Requester, ShardEvent, Signal,
+};
 use crate::shard::outbox_sender::EnvelopeBatch;
 use crate::user::rules as user;
 
@@ -93,6 +95,10 @@ pub enum Output {
     /// Change in who can see this user: the given user, or everyone if `None`. The watching
     /// sessions are told.
     Visibility(UserId, Option<UserId>),
+    /// Attachment from a lost branch of the log. The worker calls `propose_renewal`.
+    Renew(Box<LeaderRequest>),
+    /// Confirmed report of a rollback by a device of this user, for the operator.
+    Rollback(UserId),
 }
 
 impl Output {
@@ -123,6 +129,8 @@ pub enum RunPurpose {
     GroupMessages(u64),
     /// Purge of erased messages from the run, on every replica.
     Cleaning,
+    /// Comparison of a device's mark with its entry, by the ticket of the attachment.
+    BranchCheck(u64),
 }
 
 /// Page of a user's log, requested for a session.

@@ -19,6 +19,8 @@ const SEARCHED_MAX: usize = 1_024;
 pub(super) enum PendingReply {
     /// Result of an attachment, after the device is recorded.
     Attach(LeaderRequest),
+    /// Result of an attachment from a lost branch, after the renewal of its mailbox.
+    Renewal(LeaderRequest),
     /// Result of a message to a user without a mailbox in the leader's state.
     Send(SessionId, CidUse, UserId, StreamPosition),
     /// Confirmation of a change.
@@ -35,7 +37,7 @@ impl PendingReply {
     /// Returns the session that waits for the reply.
     pub(super) fn session(&self) -> SessionId {
         match self {
-            Self::Attach(request) => request.session,
+            Self::Attach(request) | Self::Renewal(request) => request.session,
             Self::Send(session, ..) | Self::UnknownMailbox(session, _) => *session,
             Self::Confirmation(requester) | Self::Read(requester, ..) => requester.session,
             Self::OwnQuestion(asked) => asked.requester.session,

@@ -131,6 +131,11 @@ handlers! {
         Ok(Some(()))
     };
     ListUsers: |at, request| Ok(Some(at.state().user_page(request.after.as_ref(), request.limit)));
+    ListMailboxes: |at, request| {
+        at.view().since(request.level())?;
+        Ok(Some(at.state().mailbox_page(request.after.as_ref(), request.limit)))
+    };
+    GetMark: |at, request| Ok(Some(at.mailbox()?.mark(request.n)));
     ListOwners: |at, it| Ok(Some(at.state().owner_page(it.kind, it.after.as_ref(), it.limit)));
     ListDueOwners: |at, request| {
         Ok(Some(at.state().due_owners(request.at, request.after.as_ref())?))

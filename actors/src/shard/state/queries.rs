@@ -20,6 +20,11 @@ impl State {
         Mailbox::view(self.mailbox(owner), self.level(), Epoch::default())
     }
 
+    /// Returns one page of the owners of all mailboxes.
+    pub(crate) fn mailbox_page(&self, after: Option<&UserId>, limit: u16) -> Page {
+        page(self.users_after(after), limit)
+    }
+
     /// Returns one page of the users.
     pub(crate) fn user_page(&self, after: Option<&UserId>, limit: u16) -> Page {
         page(self.users_after(after).filter(|owner| owner.is_user()), limit)

@@ -2,11 +2,11 @@
 
 use super::{HostedShard, WorkerCore};
 use crate::group;
-use crate::ids::{Conversation, DeviceId, Number, Seq, SessionId, ShardId, UserId};
+use crate::ids::{Conversation, DeviceId, Epoch, Number, Seq, SessionId, ShardId, UserId};
 use crate::mailbox::change::{Change, Outcome};
 use crate::mailbox::send_queue;
 use crate::message::Entry;
-use crate::packet::{Packet, ShardEvent};
+use crate::packet::{LeaderRequest, Packet, ShardEvent};
 use crate::shard::leader::{Output, PageRequest};
 use crate::shard::replica::Origin;
 use crate::shard::state::Command;
@@ -55,6 +55,8 @@ impl WorkerCore {
                 Output::Logged(user, entries) => self.logged(shard, term, &user, entries),
                 Output::Show(roster, post) => self.outgoing.show(&roster, &post),
                 Output::Erase(user, asker, it) => self.propose_erasure(shard, user, asker, *it),
+                Output::Renew(attach) => self.propose_renewal(shard, *attach),
+                Output::Rollback(user) => self.router.report_rollback(user),
                 Output::Fetch(fetch, source) => self.send_fetch(fetch, source),
                 Output::Fetched(node, fetched) => self.send_fetch_reply(node, fetched),
                 Output::Used(user, by, cid) => {
@@ -93,6 +95,16 @@ impl WorkerCore {
             }
             self.schedule();
         }
+    }
+
+    /// Proposes the renewal of a mailbox whose device has resumed from a lost branch.
+    fn propose_renewal(&mut self, shard: ShardId, attach: LeaderRequest) {
+        let epoch = Epoch::new(self.wall(), self.host.random());
+        let Some(hosted) = self.shards.get_mut(&shard) else { return };
+        let mut out = Vec::new();
+        hosted.leader.propose_renewal(&mut hosted.replica, attach, epoch, &mut out);
+        self.touch(shard);
+        self.carry_out(shard, out);
     }
 
     /// Passes on the report that a user has read a conversation.

@@ -103,6 +103,8 @@ pub enum Input {
     },
     /// A device was removed from the account.
     DeviceGone(DeviceId),
+    /// The log has a new epoch.
+    Renewed,
 }
 
 /// Effects of the rules, to be carried out in this order.

@@ -15,7 +15,11 @@ pub(in super::super) fn outline(bytes: &[u8], format: Format, error: &Unreadable
 }
 
 /// Reads one field of a frame. Ignores errors in other fields, and everything after the field.
-fn field<T: for<'de> Deserialize<'de>>(name: &str, bytes: &[u8], format: Format) -> Option<T> {
+pub(super) fn field<T: for<'de> Deserialize<'de>>(
+    name: &str,
+    bytes: &[u8],
+    format: Format,
+) -> Option<T> {
     let mut found = None;
     let reader = Reader { name, found: &mut found };
     // After the field, the reader stops with an error.

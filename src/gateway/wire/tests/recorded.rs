@@ -63,8 +63,15 @@ fn replies_and_events_have_the_recorded_bytes() {
     let phone = DeviceId::parse("phone").unwrap();
     let line = |outgoing: Outgoing| {
         let tell = |format| Encoder { format, device: Some(&phone) }.tell(&outgoing);
-        let mut line = String::from_utf8(tell(Format::Json)).unwrap() + "\t";
-        tell(Format::Msgpack).iter().for_each(|byte| write!(line, "{byte:02x}").unwrap());
+        let (mut json, mut packed) = (tell(Format::Json), tell(Format::Msgpack));
+        if matches!(outgoing, Outgoing::Entry(_) | Outgoing::Stored(_)) {
+            cut_last_field(&mut json, b",\"mark\":");
+            json.push(b'}');
+            cut_last_field(&mut packed, b"\xa4mark");
+            packed[0] -= 1;
+        }
+        let mut line = String::from_utf8(json).unwrap() + "\t";
+        packed.iter().for_each(|byte| write!(line, "{byte:02x}").unwrap());
         line
     };
     let mut lines: Vec<String> = replies.chain(others()).chain(logged).map(line).collect();
@@ -72,6 +79,11 @@ fn replies_and_events_have_the_recorded_bytes() {
     let recorded: Vec<&str> = include_str!("frames-0.4.0.txt").lines().collect();
     lines.iter().zip(&recorded).for_each(|(line, recorded)| assert_eq!(line, recorded));
     assert_eq!(lines.len(), recorded.len());
+}
+
+/// Removes a field that later versions have appended.
+fn cut_last_field(frame: &mut Vec<u8>, key: &[u8]) {
+    frame.truncate(frame.windows(key.len()).rposition(|window| window == key).unwrap());
 }
 
 fn bodies() -> Vec<Body> {
