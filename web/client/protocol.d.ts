@@ -425,6 +425,8 @@ export type LastSeenVisibility = "everyone" | "contacts" | "nobody";
 export type LogPosition = {
   /** Epoch of the log that `n` belongs to, from the reply to `auth`. An unknown epoch starts delivery again with the oldest stored entry. */
   epoch: string;
+  /** Field `mark` of the event `n`. With the mark, the server detects a rollback of its data, and answers as for an unknown epoch. */
+  mark?: number | null;
   /** Number of the newest entry that the client has stored. Acknowledges all entries up to and including this number. */
   n: number;
 };
@@ -1021,6 +1023,8 @@ export type ConversationsResponse = {
   cursor?: string;
   /** Epoch of the caller's log. A new device can log in with `n` and `epoch` as `resume`, and read older messages on demand. Missing if the caller has no mailbox yet. */
   epoch?: Epoch;
+  /** Mark of the entry `n`, for `resume`. Only on the first page, and missing if it is unknown. */
+  mark?: number;
   /** Number of the newest entry in the caller's log at the time of the answer. */
   n: number;
 };
