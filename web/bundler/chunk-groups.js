@@ -23,6 +23,7 @@ const SESSION = [
     "people/invite-links",
     "list/connection-line",
     "list/first-steps",
+    "list/moved-line",
     "conversation/message-menu",
     "notifications/notifications",
     "recovery/backup-line",

@@ -40,6 +40,7 @@ const SHEETS = {
   import: () => import("./archive/import-sheet.js"),
   invitations: () => import("./people/invitations-sheet.js"),
   "message-info": () => import("./conversation/message-info-sheet.js"),
+  move: () => import("./recovery/move-sheet.js"),
   "new-group": () => import("./people/new-group-sheet.js"),
   "new-talk": () => import("./list/new-talk-sheet.js"),
   payment: () => import("./payments/sheet.js"),
@@ -139,7 +140,7 @@ function layout() {
     add(viewing.then(() => import("./account/account-line.js")).then(({ AccountLine }) => notice(AccountLine))),
     add(viewing.then(() => import("./encryption/device-line.js")).then(({ DeviceLine }) => notice(DeviceLine))),
     add(viewing.then(() => import("./recovery/backup-line.js")).then(({ BackupLine }) => new BackupLine())),
-    viewing.then(() => import("./list/moved-line.js")).then(({ showMove }) => void showMove(line)),
+    add(viewing.then(() => import("./list/moved-line.js")).then(({ MovedLine }) => notice(MovedLine))),
     add(
       viewing
         .then(() => import("./prompts/prompt-owner.js"))

@@ -25,7 +25,7 @@ export { PREVIEW_PICTURE_MAX } from "./model/content-fields.js";
 export { newCid } from "./model/draft.js";
 export { fileOf } from "./model/file.js";
 export { project } from "./model/projection.js";
-export { LATE_FILE, isEdit, isSilent, isUnencrypted } from "./model/row.js";
+export { LATE_FILE, isEdit, isSilent, isUnencrypted, isUnreadable } from "./model/row.js";
 export { unreadOf } from "./model/summary.js";
 export { recentCalls, recipientsOf, starredMessages } from "./queries.js";
 export { sendReport } from "./report.js";

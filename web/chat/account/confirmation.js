@@ -3,7 +3,7 @@
 import { t } from "../i18n/translation.js";
 import { el } from "../ui/element.js";
 import { ask } from "../ui/sheet.js";
-import { offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
+import { hasPasskeyHere, offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
 import { confirmWithPasskey } from "./passkeys.js";
 import { byProvider } from "./provider-confirmation.js";
 import { hiddenUserField } from "./sign-in-fields.js";
@@ -25,7 +25,7 @@ export async function confirmed(chat, step) {
   const { session, nodes } = /** @type {Client} */ (chat);
   const [credentials, options] = await Promise.all([chat.call("GET /v1/passkeys", {}), signInOptions()]);
   const hasPassword = credentials.password && options.password;
-  const hasPasskey = credentials.passkeys.length > 0 && offersPasskeys(options);
+  const hasPasskey = hasPasskeyHere(credentials.passkeys, options) && offersPasskeys(options);
   const provider = credentials.issuer ? options.sso?.label : undefined;
   // This also holds for a step inside another one, whose sign-in has aged while a question was open.
   const isFresh = (credentials.fresh_ms ?? Infinity) > STEP_WITHIN;

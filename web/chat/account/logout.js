@@ -1,7 +1,9 @@
 // Logout of this device, of all others, or of all devices, each after a warning.
 
 import { encryption } from "../encryption/encryption.js";
+import { workingSpares } from "../encryption/passkey-rules.js";
 import { isUnsaved, takesBackups } from "../encryption/recovery-state.js";
+import { stalePasskeys } from "../encryption/stale-passkeys.js";
 import { t } from "../i18n/translation.js";
 import { forgetInvites } from "../people/invite-links.js";
 import { ask, closeSheet } from "../ui/sheet.js";
@@ -39,7 +41,7 @@ export async function logOut(sheet) {
 const canRecover = ({ device, backup, spares }) =>
   device.value.state === "active" &&
   backup.value.state !== "off" &&
-  spares.value.list.some((spare) => spare.kind && !isUnsaved(spare));
+  workingSpares(spares.value.list, stalePasskeys.value).some((spare) => !isUnsaved(spare));
 
 /** @param {Encryption} running */
 function backupWarning({ backup }) {

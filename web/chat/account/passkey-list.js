@@ -26,7 +26,7 @@ export function passkeyList(chat, credentials, canAdd, changed) {
     });
   };
   const isOnlyWay = !credentials.password && credentials.passkeys.length === 1;
-  const rows = credentials.passkeys.map(({ id, label, created_at: created }) => {
+  const rows = credentials.passkeys.map(({ id, label, domain, created_at: created }) => {
     const name = label || t("Passkey");
     return el(
       "div",
@@ -37,6 +37,7 @@ export function passkeyList(chat, credentials, canAdd, changed) {
         { class: "item-text" },
         el("b", {}, bdi(name)),
         el("small", { text: t("Added on {date}", { date: fullDate(created) }) }),
+        !`.${location.hostname}`.endsWith(`.${domain}`) && el("small", { text: t("Only for {domain}", { domain }) }),
       ),
       !isOnlyWay &&
         el("button", {

@@ -2,6 +2,7 @@
 
 import { isPublicAccount } from "../demo/demo.js";
 import { encryption } from "../encryption/encryption.js";
+import { lacksWorkingSpare } from "../encryption/stale-passkeys.js";
 import { languageName } from "../i18n/language.js";
 import { language, t } from "../i18n/translation.js";
 import { soundIsOn } from "../notifications/notifications.js";
@@ -29,7 +30,7 @@ import { openStoragePage } from "./storage-page.js";
 export class SettingsSheet extends LiveElement {
   /** @type {import("../../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
-  /** @type {{ page?: "devices" | "backup" | "profile" | "notifications" | "storage" | "theft" }} */
+  /** @type {{ page?: "account" | "devices" | "backup" | "profile" | "notifications" | "storage" | "theft" }} */
   detail = {};
   #body = el("div", { class: "sheet-body" });
 
@@ -41,6 +42,7 @@ export class SettingsSheet extends LiveElement {
     this.watch(chat.blocked, () => this.#show());
     this.watch(reachability, () => this.#show());
     this.watch(installPrompt, () => this.#show());
+    if (this.detail.page === "account") openAccountPage(this);
     if (this.detail.page === "profile") openProfilePage(this);
     if (this.detail.page === "notifications") openNotificationsPage(this);
     if (this.detail.page === "devices") openDevicesPage(this);
@@ -188,6 +190,7 @@ customElements.define("settings-sheet", SettingsSheet);
 function backupAge() {
   const { state, at } = encryption.value?.backup.value ?? {};
   if (state === "none" || state === "off") return t("Off", {}, "backup");
+  if (encryption.value && lacksWorkingSpare(encryption.value)) return t("At risk");
   if (state === "failed") return t("Failed");
   return at ? shortTime(at) : "";
 }

@@ -4,6 +4,7 @@ import { ApprovalForm } from "./approval-form.js";
 import { deviceCode } from "./device-code.js";
 import { el, LiveElement } from "../ui/element.js";
 import { checkRequests, encryption, requests } from "./encryption.js";
+import { stalePasskeys } from "./stale-passkeys.js";
 import { icon } from "../ui/icon.js";
 import { refill } from "../ui/sheet-page.js";
 import { ask } from "../ui/sheet.js";
@@ -24,6 +25,7 @@ export class DeviceApproval extends LiveElement {
       if (!running) return;
       this.watch(running.device, () => this.#show(running));
       this.watch(running.spares, () => this.#show(running));
+      this.watch(stalePasskeys, () => this.#show(running));
       this.watch(requests, () => this.#show(running));
     });
   }
@@ -33,7 +35,7 @@ export class DeviceApproval extends LiveElement {
     const { state, digits = "", reason = "" } = running.device.value;
     const asking = state === "active" ? requests.value : [];
     // A running scanner stays while other values change.
-    const shown = JSON.stringify([state, digits, reason, asking, state === "waiting" && running.spares.value.list]);
+    const shown = JSON.stringify([state, digits, reason, asking, state === "waiting" && usableSpares(running)]);
     if (shown === this.#shown) return;
     this.#shown = shown;
     refill(
@@ -52,9 +54,7 @@ export class DeviceApproval extends LiveElement {
   #ownCode(running, digits) {
     const { user = "", device = "" } = this.chat.me.value ?? {};
     return [
-      ...(running.spares.value.list.length
-        ? this.#recoveryWays(running)
-        : [el("h2", { text: t("Approve this device") })]),
+      ...(usableSpares(running).length ? this.#recoveryWays(running) : [el("h2", { text: t("Approve this device") })]),
       el("p", { text: t("Open Rookery on a device that you already use, choose “Approve it”, and scan this code.") }),
       codePicture(deviceCode(user, device, digits)),
       el("p", { text: t("Or enter these digits there:") }),
@@ -80,7 +80,7 @@ export class DeviceApproval extends LiveElement {
   #recoveryWays(running) {
     /** @param {string} kind @param {string} text @param {"recoverByPasskey" | "recoverByCode"} way */
     const button = (kind, text, way) =>
-      running.spares.value.list.some((spare) => (spare.kind ?? kind) === kind) &&
+      usableSpares(running).some((spare) => (spare.kind ?? kind) === kind) &&
       el("button", {
         type: "button",
         class: "button primary",
@@ -155,6 +155,9 @@ export class DeviceApproval extends LiveElement {
   }
 }
 customElements.define("device-approval", DeviceApproval);
+
+/** Leaves out the passkeys of other domains. A removed passkey can still approve a device. @param {Encryption} running */
+const usableSpares = ({ spares }) => spares.value.list.filter(({ name }) => !stalePasskeys.value[name]);
 
 /** Returns a placeholder that becomes the QR code once its library is loaded. @param {string} code */
 function codePicture(code) {

@@ -4,6 +4,7 @@ import { live } from "../../client/internal.js";
 import { isInventedGroup, isPublicAccount } from "../demo/demo.js";
 import { ACCOUNT_NOTICE, takeNotice } from "../notifications/account-notice.js";
 import { savedSettings } from "./saved-settings.js";
+import { watchPasskeys } from "./stale-passkeys.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
@@ -70,6 +71,7 @@ async function start(chat, showFailure) {
     settings: savedSettings(chat),
   });
   encryption.set(running);
+  watchPasskeys(chat, running);
   running.requests.subscribe(() => void checkRequests(chat));
   running.device.subscribe(({ state }) => {
     const device = chat.me.value?.device ?? "";

@@ -1,8 +1,10 @@
 // A line above the conversations: uses and changes of spare keys, and a backup that loads or needs the user.
 
 import { encryption } from "../encryption/encryption.js";
+import { lacksWorkingSpare, stalePasskeys } from "../encryption/stale-passkeys.js";
 import { t } from "../i18n/translation.js";
 import { el, emit, LiveElement } from "../ui/element.js";
+import { movedTo } from "../ui/server.js";
 
 /** @import { Encryption, SpareNotice } from "../../e2ee/seal.js" */
 
@@ -29,6 +31,8 @@ export const FAULTS = {
   off: t("This server no longer backs up your chats."),
 };
 
+export const NEEDS_SPARE = t("Your backup needs a new recovery code or passkey");
+
 const LOADING = t("Your chats are coming back, the newest first.");
 
 /** @param {Pick<Encryption, "backup" | "spares">} running */
@@ -37,6 +41,8 @@ const faultOf = ({ backup, spares }) =>
 
 export class BackupLine extends LiveElement {
   #lockedSince = 0;
+  /** At a former address, the steps of the move ask for a new spare key. */
+  #isAtPresentAddress = false;
 
   connectedCallback() {
     this.role = "status";
@@ -45,7 +51,12 @@ export class BackupLine extends LiveElement {
       const show = () => this.#show(running);
       this.watch(running.spares, show);
       this.watch(running.backup, show);
+      this.watch(stalePasskeys, show);
       this.repeat(UNLOCKED_WITHIN, show);
+      void movedTo().then((url) => {
+        this.#isAtPresentAddress = !url;
+        show();
+      });
     });
   }
 
@@ -62,6 +73,8 @@ export class BackupLine extends LiveElement {
     if (fault && localStorage.getItem(SEEN) !== fault) return FAULTS[fault];
     if (isLocked && this.#lockedSince <= Date.now() - UNLOCKED_WITHIN)
       return t("This device cannot open your backup yet.");
+    if (this.#isAtPresentAddress && device.value.state === "active" && lacksWorkingSpare({ backup, spares }))
+      return NEEDS_SPARE;
     return failingSince < Date.now() - FAILING_FOR ? t("Your chats have not been backed up for days.") : undefined;
   }
 

@@ -2,6 +2,7 @@
 
 import { encryption } from "../encryption/encryption.js";
 import { isUnsaved, takesBackups, unsavedCodes } from "../encryption/recovery-state.js";
+import { lacksWorkingSpare, stalePasskeys } from "../encryption/stale-passkeys.js";
 import { t } from "../i18n/translation.js";
 import { emit } from "../ui/element.js";
 import { delayOf, offerOf } from "./offer-rules.js";
@@ -48,6 +49,7 @@ export class BackupOffer {
       owner.watch(running.spares, check);
       owner.watch(running.backup, check);
       owner.watch(unsavedCodes, check);
+      owner.watch(stalePasskeys, check);
       owner.repeat(3_600_000, check);
     });
   }
@@ -82,11 +84,14 @@ export class BackupOffer {
 
   /** @param {Encryption} running */
   async #check(running) {
-    const spares = running.spares.value;
+    const { list } = running.spares.value;
+    const spares = { ...running.spares.value, list: list.filter(({ name }) => !(name in stalePasskeys.value)) };
     const { state } = running.backup.value;
-    const offer = /^(off|unknown)$/.test(state)
-      ? undefined
-      : offerOf(spares, { hasUnsaved: spares.list.some(isUnsaved), delay: this.#delay, now: Date.now() });
+    // The backup has a line of its own that asks for a working spare key.
+    const offer =
+      /^(off|unknown)$/.test(state) || lacksWorkingSpare(running)
+        ? undefined
+        : offerOf(spares, { hasUnsaved: spares.list.some(isUnsaved), delay: this.#delay, now: Date.now() });
     if (offer && offer === this.#offer) return;
     this.#offer = offer;
     const isDue = !!offer && (await takesBackups(this.#chat));

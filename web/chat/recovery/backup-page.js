@@ -5,14 +5,17 @@ import { deriveSpare } from "../../e2ee/recovery/spare-key.js";
 import { confirmed } from "../account/confirmation.js";
 import { DeviceApproval } from "../encryption/device-approval.js";
 import { encryption } from "../encryption/encryption.js";
+import { workingSpares } from "../encryption/passkey-rules.js";
 import { isUnsaved, markCode, takesBackups, unsavedCodes } from "../encryption/recovery-state.js";
+import { checkPasskeys, lacksWorkingSpare, stalePasskeys } from "../encryption/stale-passkeys.js";
 import { t } from "../i18n/translation.js";
 import { exactTime } from "../ui/dates.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { movedTo } from "../ui/server.js";
 import { ask } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
-import { offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
+import { hasPasskeyHere, offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
 import { toast } from "../ui/toast.js";
 import { NOTICES } from "./backup-line.js";
 import { backupStatus } from "./backup-status.js";
@@ -25,9 +28,6 @@ import { skeleton } from "../ui/placeholders.js";
 /** @import { Calls, Chat, Device } from "../../client/rookery.js" */
 /** @import { Encryption, Spare, SpareNotice } from "../../e2ee/seal.js" */
 
-/** Largest difference between the clocks of two nodes, in milliseconds. */
-const CLOCKS_DIFFER = 60_000;
-
 export class BackupPage extends LiveElement {
   /** Set before the element is connected. @type {Chat} */
   chat = /** @type {any} */ (undefined);
@@ -38,13 +38,22 @@ export class BackupPage extends LiveElement {
   /** @type {readonly Device[]} */
   #devices = [];
   #isOff = false;
+  #hasPasskeyHere = false;
+  /** Present address of the chat, if this page is at a former one. @type {string | undefined} */
+  #movedTo;
   /** New code, which takes the place of the page. @type {CodeCard | undefined} */
   #card;
   #error = el("p", { class: "error", role: "alert" });
 
   async connectedCallback() {
     this.replaceChildren(skeleton());
-    const [isOn] = await Promise.all([takesBackups(this.chat), this.#loadAccount()]);
+    const [isOn, url] = await Promise.all([
+      takesBackups(this.chat),
+      movedTo(),
+      this.#loadAccount(),
+      encryption.value && checkPasskeys(this.chat, encryption.value),
+    ]);
+    this.#movedTo = url;
     this.#isOff = isOn === false;
     if (!this.isConnected) return;
     this.watch(encryption, (running) => {
@@ -55,6 +64,7 @@ export class BackupPage extends LiveElement {
       this.watch(running.spares, show);
       this.watch(running.backup, show);
       this.watch(unsavedCodes, show);
+      this.watch(stalePasskeys, show);
       void running.checkSpares();
     });
   }
@@ -69,6 +79,7 @@ export class BackupPage extends LiveElement {
       ]);
       const isLocal = credentials.passkeys.length > 0 || (credentials.password && options.password);
       this.#credentials = isLocal && offersPasskeys(options) ? credentials : undefined;
+      this.#hasPasskeyHere = hasPasskeyHere(credentials.passkeys, options);
       this.#devices = devices;
     } catch {
       // The stored state is shown, and each action reports the missing connection.
@@ -82,6 +93,7 @@ export class BackupPage extends LiveElement {
     const ways = section(
       t("Ways to get your chats back"),
       ...list.flatMap((spare) => this.#spareRows(spare)),
+      this.#codeAdvice(),
       ...this.#additions(),
     );
     const actions = section("", ...this.#backupActions());
@@ -90,7 +102,10 @@ export class BackupPage extends LiveElement {
       notices.length > 0 && this.#notices(notices),
       ...(device.value.state === "active"
         ? [
-            backupStatus(this.#isOff && backup.value.state === "none" ? { state: "off" } : backup.value),
+            backupStatus(
+              this.#isOff && backup.value.state === "none" ? { state: "off" } : backup.value,
+              lacksWorkingSpare(this.#running),
+            ),
             this.#error,
             ...(this.#isStuck ? [actions, ways] : [ways, actions]),
           ]
@@ -142,19 +157,32 @@ export class BackupPage extends LiveElement {
 
   /** @param {Spare} spare */
   #warningAbout(spare) {
-    const { kind, addedAt = Infinity } = spare;
+    const { name, kind } = spare;
     if (!kind) return t("The server has lost or changed this entry, so it opens no new backup. Add another one.");
     if (isUnsaved(spare))
       return t("This code cannot be shown again. If you have not saved it, remove it and create a new one.");
-    const isGone =
-      kind === "passkey" && this.#credentials?.passkeys.every(({ created_at: at }) => at > addedAt + CLOCKS_DIFFER);
-    return isGone ? t("This passkey no longer signs you in. If you do not have it any more, add another way.") : "";
+    const domain = stalePasskeys.value[name];
+    if (domain)
+      return t("This passkey belongs to {domain}. It does not open your backup at the new address.", { domain });
+    return domain === ""
+      ? t("This passkey no longer signs you in. If you do not have it any more, add another way.")
+      : "";
+  }
+
+  #codeAdvice() {
+    const working = workingSpares(this.#running.spares.value.list, stalePasskeys.value);
+    if (this.#isOff || !working.length || working.some(({ kind }) => kind === "code")) return false;
+    const text = t(
+      "Create a recovery code, too. It works even if you lose your passkey, or the chat gets a new address.",
+    );
+    return el("div", { class: "inset notices" }, el("p", { text }));
   }
 
   #additions() {
     if (!this.#running.spares.value.canAdd || this.#isOff) return [];
     return [
       !!this.#credentials &&
+        !this.#movedTo &&
         this.#row("add", t("Use a passkey"), t("Your fingerprint, face or screen lock"), () => this.#addPasskey()),
       this.#row("add", t("Create a recovery code"), t("To print or to write down"), () => this.#addCode()),
     ];
@@ -175,7 +203,8 @@ export class BackupPage extends LiveElement {
         this.#row("refresh", t("Back up now"), "", () =>
           running.backUp().then(() => toast(t("The backup is up to date."))),
         ),
-      !!this.#credentials?.passkeys.length &&
+      !!this.#credentials &&
+        this.#hasPasskeyHere &&
         this.#row("import", t("Restore with a passkey"), hint, () => recoverByPasskey(this.chat, running)),
       this.#row("import", t("Restore with a code"), hint, () => recoverByCode(this.chat, running)),
       this.#isStuck && this.#row("trash", t("Replace the backup"), "", () => replaceBackup(running)),

@@ -5,7 +5,7 @@ import { sizeOf } from "../media/media-files.js";
 import { exactTime } from "../ui/dates.js";
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { FAULTS } from "./backup-line.js";
+import { FAULTS, NEEDS_SPARE } from "./backup-line.js";
 import { REASONS } from "./errors.js";
 
 /** @typedef {import("../../e2ee/seal.js").Encryption["backup"]["value"]} Backup */
@@ -32,14 +32,20 @@ const STATES = {
 /** @param {string} text */
 const problem = (text) => el("div", { class: "problem" }, icon("info"), el("span", { text }));
 
-/** @param {Backup} backup */
-export function backupStatus({ state, at, bytes = 0, limit = 0, progress, reasonCode, notice, filesLeftOut }) {
-  const [title, text] = STATES[state];
+/** @param {Backup} backup @param {boolean} needsSpare Whether no spare key works at the present address. */
+export function backupStatus(
+  { state, at, bytes = 0, limit = 0, progress, reasonCode, notice, filesLeftOut },
+  needsSpare,
+) {
+  const isAtRisk = needsSpare && state === "saved";
+  const [title, text] = isAtRisk
+    ? [NEEDS_SPARE, t("Without one, you can lose your chats with this device.")]
+    : STATES[state];
   const isTold = state === "failed" && reasonCode === `backup_${notice}`;
   return el(
     "div",
     { class: "transfer" },
-    el("span", { class: "round-icon" }, icon(state === "saved" ? "check" : "archive")),
+    el("span", { class: "round-icon" }, icon(isAtRisk ? "key" : state === "saved" ? "check" : "archive")),
     el("h3", { text: title }),
     !!at &&
       el(

@@ -3,9 +3,12 @@
 import { confirmed } from "../account/confirmation.js";
 import { addPasskey } from "../account/passkey-list.js";
 import { derivePasskeySeed } from "../account/passkeys.js";
+import { workingSpares } from "../encryption/passkey-rules.js";
 import { isUnsaved } from "../encryption/recovery-state.js";
+import { stalePasskeys } from "../encryption/stale-passkeys.js";
 import { t } from "../i18n/translation.js";
 import { ask } from "../ui/sheet.js";
+import { hasPasskeyHere, signInOptions } from "../ui/sign-in-options.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
 /** @import { Encryption } from "../../e2ee/seal.js" */
@@ -22,7 +25,9 @@ export async function addPasskeySpare(chat, running) {
 /** @param {Chat} chat @param {Encryption} running @param {string} [password] @returns {ReturnType<typeof addPasskeySpare>} */
 async function addConfirmed(chat, running, password) {
   const credentials = await chat.call("GET /v1/passkeys", {});
-  const created = credentials.passkeys.length ? {} : await addPasskey(chat, credentials, password);
+  const created = hasPasskeyHere(credentials.passkeys, await signInOptions())
+    ? {}
+    : await addPasskey(chat, credentials, password);
   if (!created) return "cancelled";
   let { prf } = created;
   // Some authenticators derive nothing while they create a passkey.
@@ -40,7 +45,8 @@ async function addConfirmed(chat, running, password) {
 
 /** @param {Chat} chat @param {Encryption} running @param {string} name */
 export async function removeSpare(chat, running, name) {
-  const hasOther = running.spares.value.list.some((spare) => spare.name !== name && spare.kind && !isUnsaved(spare));
+  const working = workingSpares(running.spares.value.list, stalePasskeys.value);
+  const hasOther = working.some((spare) => spare.name !== name && !isUnsaved(spare));
   const text = hasOther
     ? t("It opens no new backup, and you cannot add it again. Make sure that you still have another code or passkey.")
     : t(

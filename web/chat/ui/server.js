@@ -15,6 +15,8 @@ const HAS_DIRECTORY = location.protocol === "https:";
 const nodes = new Nodes(location.origin);
 /** @type {Promise<import("../../client/dial/race.js").Winner<Directory> | undefined> | undefined} */
 let search;
+/** Request for the directory on a page that needs no search. @type {Promise<unknown> | undefined} */
+let ownDirectory;
 
 /** @returns {Directory | undefined} */
 function stored() {
@@ -90,6 +92,7 @@ export function guideToServer(chat) {
 /** Returns the present address of the chat, if this page is at a former one. */
 export async function movedTo() {
   if (HAS_DIRECTORY) await search;
+  else await (ownDirectory ??= new Promise((resolve) => attempt(location.origin, resolve)));
   const directory = stored();
   return directory?.former?.includes(location.origin) ? directory.url : undefined;
 }

@@ -44,6 +44,9 @@ async function loadOptions() {
   return answer.json();
 }
 
+/** Whether one of the account's passkeys belongs to this address. @param {readonly { domain: string }[]} own @param {SignInOptions} options */
+export const hasPasskeyHere = (own, { passkeys }) => own.some(({ domain }) => domain === passkeys?.domain);
+
 /** Whether passkeys work in this browser and at this address. @param {SignInOptions} options */
 export const offersPasskeys = ({ passkeys }) =>
   !!passkeys && "PublicKeyCredential" in window && `.${location.hostname}`.endsWith(`.${passkeys.domain}`);
