@@ -389,15 +389,16 @@ export class OwnDevice {
       request = await this.#vault.get("requests", device);
       const isNext =
         request && readEntry(request.text).signed === (await nextEntry(user, own.chain, { add: device, key }));
+      // A device that has lost its newest keys is still in the chain with them.
+      if (own.active.has(device)) await this.remove(device);
       // The entry of the other device must follow the newest one. It sends another one after each change of the chain.
-      if (request && isNext) {
+      else if (request && isNext) {
         const entry = await sign(request.text, this.device, keys);
         // A wrong entry would spoil the whole chain.
         await devicesOf(user, [...own.chain, entry]);
         await prepare(request);
         await this.append(entry);
-      } else if (own.active.has(device)) await this.remove(device);
-      else
+      } else
         await new Promise((resolve) => {
           this.#wake = () => resolve(undefined);
           setTimeout(resolve, 1_000);

@@ -148,6 +148,19 @@ test("a removed device can be approved again", async (t) => {
   assert.equal((await back.receive()).at(-1), "a note");
 });
 
+test("a device that is still in the chain with keys that it has lost can be approved again", async (t) => {
+  const { enter, join } = await startDevices(t);
+  const ann = await enter("ann", "phone").is("active");
+  (await join(ann, "laptop")).stop();
+  await eventually(() => !ann.seal.requests.value.length);
+  const back = await enter("ann", "laptop").is("waiting");
+  await asked(ann);
+  const approval = ann.seal.approve("laptop", back.seal.device.value.digits ?? "");
+  await Promise.all([approval, eventually(() => ann.receive().then(() => back.seal.device.value.state === "active"))]);
+  await ann.send("u:ann", "a note");
+  assert.equal((await back.receive()).at(-1), "a note");
+});
+
 test("without keys of the other user, messages stay unencrypted, but never after encrypted ones", async (t) => {
   const { node, enter } = await startDevices(t);
   const ann = await enter("ann", "phone").is("active");
