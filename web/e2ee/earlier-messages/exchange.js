@@ -275,7 +275,7 @@ export class EarlierMessages {
     await this.#answerReader
       .complete()
       .catch((error) => console.warn("rookery: cannot load all older messages:", error));
-    const answered = [...new Set([...(question.answered ?? []), ...(isWhole ? [device] : [])])];
+    const answered = [...new Set([...(question.answered ?? []), ...(isWhole ? [key] : [])])];
     await this.transfer.store({ ...question, state: "done", answered });
   }
 

@@ -22,7 +22,7 @@ import { HOUR } from "./rules.js";
  * @property {boolean} [isReturn] Whether the device had its messages before an absence.
  * @property {string} [hole] Last hole of the log before the question.
  * @property {number} [after] Number of the log from which on it asks.
- * @property {string[]} [answered] Devices that have answered.
+ * @property {string[]} [answered] Keys of the devices that have answered. With new keys, a device can have other messages.
  * @property {string[]} [heard] Devices that have turned up since the last attempt. A page may end before the next one is due.
  * @property {number} [tries] Number of repetitions.
  * @property {number} [repeatedAt] Time of the last one.
@@ -120,7 +120,8 @@ export class Transfer {
 
   /** Asks again when a device turns up that has not answered: the question can have expired. @param {Question} question @param {Devices} own @param {(device: string) => number} heardAt */
   async #repeat(question, own, heardAt) {
-    const { at, repeatedAt = at, tries = 0, answered = [], heard = [] } = question;
+    const { at, repeatedAt = at, tries = 0, heard = [] } = question;
+    const answered = [...own.active].flatMap(([device, key]) => (question.answered?.includes(key) ? device : []));
     const isBack = (/** @type {string} */ device) =>
       device !== this.#device.device &&
       !answered.includes(device) &&
