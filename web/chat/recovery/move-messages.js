@@ -22,8 +22,18 @@ export async function readMoves(chat) {
   const contents = (await chat.messages.relations(`u:${chat.user}`, TARGET))
     .filter((row) => row.kind === MOVE && row.body && row.at > since && !isUnencrypted(row))
     .sort((a, b) => a.at - b.at)
-    .map(({ body = "" }) => JSON.parse(body));
+    .map(({ body = "" }) => contentOf(body));
   return { questions: contents.filter((each) => each.inventory), answers: contents.filter((each) => each.question) };
+}
+
+/** @param {string} body */
+function contentOf(body) {
+  try {
+    return JSON.parse(body) ?? {};
+  } catch {
+    // Another client has used the kind for something else.
+    return {};
+  }
 }
 
 /** Calls a listener when one is stored. Returns the function that ends this. @param {Client} chat @param {() => void} listener */

@@ -11,6 +11,7 @@
  * @typedef {object} Answer
  * @property {string} question Id of the question.
  * @property {string} device
+ * @property {string} origin Address of that device's page. A page that was open during the change does not know of it.
  * @property {number} messages Number of missing messages.
  * @property {number} files Number of missing files.
  * @property {Item[]} expired Missing files that the nodes lack, too.
@@ -42,13 +43,15 @@ export const isComplete = ({ messages, files, needsSpare }) => messages === 0 &&
 /**
  * Returns the stage of the move, and the answer of the device that lacks the least.
  *
- * @param {{ question?: Question, answers: readonly Answer[], devices: readonly string[], hasUnsent: boolean }} facts
- *   `answers`: oldest first. `devices`: the user's signed-in devices.
+ * @param {{ question?: Question, answers: readonly Answer[], origin: string, devices: readonly string[], hasUnsent: boolean }} facts
+ *   `answers`: oldest first. `origin`: the present address. `devices`: the user's signed-in devices.
  * @returns {{ stage: Stage, answer?: Answer }}
  */
-export function stageOf({ question, answers, devices, hasUnsent }) {
+export function stageOf({ question, answers, origin, devices, hasUnsent }) {
   if (!question) return { stage: "unchecked" };
-  const valid = answers.filter((each) => each.question === question.id && devices.includes(each.device));
+  const valid = answers.filter(
+    (each) => each.question === question.id && each.origin === origin && devices.includes(each.device),
+  );
   const lack = (/** @type {Answer} */ each) => each.messages + each.files + (each.needsSpare ? 0.5 : 0);
   const [answer] = [...new Map(valid.map((each) => [each.device, each])).values()].sort((a, b) => lack(a) - lack(b));
   if (!answer) return { stage: "waiting" };

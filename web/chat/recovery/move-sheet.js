@@ -10,7 +10,7 @@ import { refill } from "../ui/sheet-page.js";
 import { toastError } from "../ui/toast.js";
 import { onMove, readMoves } from "./move-messages.js";
 import { stageOf } from "./move-rules.js";
-import { askNewDevices, hasUnsent, uploadExpired } from "./move-transfer.js";
+import { askNewDevices, hasUnsent, isOutdated, uploadExpired } from "./move-transfer.js";
 import { eraseOrigin, storedUsers } from "./origin-erasure.js";
 
 /** @import { Client } from "../../client/internal.js" */
@@ -80,12 +80,15 @@ export class MoveSheet extends LiveElement {
   async #load() {
     const { chat } = this;
     const [{ questions, answers }, devices] = await Promise.all([readMoves(chat), chat.devices()]);
-    return stageOf({
-      question: questions.findLast(({ device }) => device === chat.me.value?.device),
+    const question = questions.findLast(({ device }) => device === chat.me.value?.device);
+    const state = stageOf({
+      question,
       answers,
+      origin: new URL(this.detail.url).origin,
       devices: devices.map(({ device }) => device),
       hasUnsent: await hasUnsent(chat),
     });
+    return { ...state, question };
   }
 
   async #refresh() {
@@ -133,6 +136,7 @@ export class MoveSheet extends LiveElement {
     // Another tab can have written a draft, or the new device can have logged out.
     const state = await this.#load();
     if (state.stage !== "complete") return this.#show(state);
+    if (state.question && (await isOutdated(chat, state.question))) return this.#ask();
     const others = (await storedUsers()).filter((user) => user !== chat.user).join(", ");
     await chat.signOut();
     if (others)

@@ -25,15 +25,38 @@ const PAUSE_MAX = 15_000;
 /** Asks the user's other devices what they lack. @param {Client} chat @param {Encryption} running */
 export async function askNewDevices(chat, running) {
   await syncBackup(running);
+  const lines = (await takeInventory(chat)).map((item) => `${JSON.stringify(item)}\n`);
+  // An empty file cannot be uploaded.
+  const inventory = await storeText(chat, new Blob(["\n", ...lines]));
+  await postMove(chat, { id: newCid(), device: chat.me.value?.device ?? "", inventory });
+}
+
+/** Whether this device has messages or files that its question does not list. @param {Client} chat @param {Question} question */
+export async function isOutdated(chat, question) {
+  const asked = await readInventory(chat, question);
+  const mids = new Set(asked.map(({ mid }) => mid));
+  const files = new Set(asked.map(({ file = "" }) => file));
+  return missingItems(await takeInventory(chat), { mids, files }).length > 0;
+}
+
+/** @param {Client} chat */
+async function takeInventory(chat) {
   /** @type {Item[]} */
   const items = [];
   const now = Date.now() - chat.data.clockAhead;
   for await (const rows of chat.messages.all())
     for (const row of rows) if (isHistory(row, now)) items.push({ mid: row.mid ?? "" });
   for (const item of await storedFiles(chat)) if (await messageOf(chat, item)) items.push(item);
-  // An empty file cannot be uploaded.
-  const inventory = await storeText(chat, new Blob(["\n", ...items.map((item) => `${JSON.stringify(item)}\n`)]));
-  await postMove(chat, { id: newCid(), device: chat.me.value?.device ?? "", inventory });
+  return items;
+}
+
+/** @param {Client} chat @param {Question} question */
+async function readInventory(chat, { inventory }) {
+  /** @type {Item[]} */
+  const items = [];
+  for await (const lines of linesOf(chat, inventory, INVENTORY_MAX))
+    items.push(...lines.map((line) => JSON.parse(line)));
+  return items;
 }
 
 /** Gives the nodes a file that only this device keeps. @param {Client} chat @param {Item} item @param {AbortSignal} signal */
@@ -59,10 +82,7 @@ export async function hasUnsent(chat) {
  */
 export async function answerQuestion(chat, running, question, signal) {
   const device = chat.me.value?.device ?? "";
-  /** @type {Item[]} */
-  const inventory = [];
-  for await (const lines of linesOf(chat, question.inventory, INVENTORY_MAX))
-    inventory.push(...lines.map((line) => JSON.parse(line)));
+  const inventory = await readInventory(chat, question);
   await syncBackup(running);
   /** @type {Item[]} */
   let expired = [];
@@ -75,6 +95,7 @@ export async function answerQuestion(chat, running, question, signal) {
     const answer = {
       question: question.id,
       device,
+      origin: location.origin,
       messages: missing.length - files.length,
       files: files.length,
       expired,

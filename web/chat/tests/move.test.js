@@ -33,13 +33,15 @@ test("a new device must have the readable messages, their edits, and the stored 
 });
 
 test("the old device may be erased only after a complete answer to its last question", () => {
-  const whole = { question: "q", device: "new", messages: 0, files: 0, needsSpare: false };
+  const whole = { question: "q", device: "new", origin: "new", messages: 0, files: 0, needsSpare: false };
   const stage = (answers, facts) =>
-    stageOf({ question: { id: "q" }, answers, devices: ["new", "other"], hasUnsent: false, ...facts }).stage;
+    stageOf({ question: { id: "q" }, answers, origin: "new", devices: ["new", "other"], hasUnsent: false, ...facts })
+      .stage;
   assert.equal(stage([whole]), "complete");
   assert.equal(stage([whole, { ...whole, device: "other", files: 1 }]), "complete");
   assert.equal(stage([whole], { question: undefined }), "unchecked");
   assert.equal(stage([{ ...whole, question: "earlier" }]), "waiting");
+  assert.equal(stage([{ ...whole, origin: "old" }]), "waiting");
   assert.equal(stage([whole], { devices: [] }), "waiting");
   assert.equal(stage([{ ...whole, messages: 1 }]), "copying");
   assert.equal(stage([whole, { ...whole, files: 1 }]), "copying");

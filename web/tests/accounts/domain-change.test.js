@@ -12,7 +12,7 @@ import { pagesWithLanguage } from "../support/invented-language.js";
 import { addAuthenticator } from "../support/invitations.js";
 import { openPhone, press, see } from "./phones.js";
 
-const CONTENT = /\w+\.localhost|^[0-9A-Z]{4}$/g;
+const CONTENT = /\w+\.localhost|^[0-9A-Z]{4}$|Hello again/g;
 
 /** Node under a name. `rookery dev` would wait for that name, which only browsers resolve. */
 let node;
@@ -123,6 +123,17 @@ async function move(visit) {
   await withChat(old, ({ chat }) => chat.data.commit([{ table: "drafts", key: "u:anna" }]));
   await press(old, "Check");
   await see(old, "The new device has all");
+  const questions = () =>
+    withChat(old, async ({ chat }) => {
+      const rows = await chat.messages.relations("u:anna", "1".padStart(26, "0"));
+      return rows.filter(({ body }) => body?.includes("inventory")).length;
+    });
+  await becomes(questions, 2);
+  await withChat(old, ({ chat }) => chat.talk("u:anna").send("Hello again"));
+  await becomes(() => isStored(old, "Hello again", "messages"), true);
+  await erase.click();
+  await press(old, "Delete");
+  await becomes(questions, 3);
   await erase.click();
   await press(old, "Delete");
   await old.waitForURL(`${after}/chat/`);
