@@ -37,7 +37,7 @@ const FEATURES: [(u8, &[&str]); 4] = [
     (
         5,
         &[
-            "marks for expired messages",
+            "notices of expired messages",
             "keys and notifications for long absences",
             "renewal after a rollback",
         ],

@@ -31,14 +31,11 @@ impl Mailbox {
         Resume { n, epoch }: Resume,
         mark: EntryMark,
     ) -> Result<Branch, SealedRun> {
-        if epoch != self.epoch || n == Number(0) {
+        if epoch != self.epoch || n <= self.log.low() || self.mark(n) == Some(mark) {
             return Ok(Branch::Present);
         }
-        if n >= self.log.head() {
-            return Ok(if self.mark(n) == Some(mark) { Branch::Present } else { Branch::Lost });
-        }
-        if n <= self.log.low() {
-            return Ok(Branch::Present);
+        if n > self.log.head() {
+            return Ok(Branch::Lost);
         }
         match self.log.read(Number(n.0 - 1), 1, 0) {
             ReadResult::Entries(entries) => {

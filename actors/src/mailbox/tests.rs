@@ -20,6 +20,7 @@ use crate::shard::state::{Batch, Command, State};
 use cids::{copied, used};
 
 mod account;
+mod branch;
 mod cids;
 mod clocks;
 mod model;

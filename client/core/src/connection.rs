@@ -126,7 +126,9 @@ impl Connection {
         let mut marks = EventMarks::default();
         if let Some(Bookmark { n, epoch, mark }) = start {
             options.resume = Some(Resume { n, epoch });
-            mark.into_iter().for_each(|mark| marks.add(n, mark));
+            if let Some(mark) = mark {
+                marks.add(n, mark);
+            }
         }
         Self { marks, bookmark_keeper: Some(Arc::new(keeper)), ..Self::new(options) }
     }
@@ -301,7 +303,7 @@ impl Connection {
         let Request::Auth { id, token, device, resume, heartbeat_ms } = request else {
             return self.rules.encode(request, self.options.format);
         };
-        let resume = resume.as_ref().map(|position| self.marks.bookmark(position));
+        let resume = resume.as_ref().map(|position| self.marks.for_login(position));
         let body = AuthBody { token, device, resume, heartbeat_ms: *heartbeat_ms };
         frames::encode_auth(*id, &body, self.options.format)
     }
@@ -315,9 +317,11 @@ impl Connection {
         {
             self.nodes.replace(&urls);
         }
-        if matches!(&event, Event::Fresh { reason, .. } if reason == "unknown_epoch") {
-            self.expired.clear();
+        if let Event::Fresh { reason, .. } = &event {
             self.marks = EventMarks::default();
+            if reason == "unknown_epoch" {
+                self.expired.clear();
+            }
         }
         let ephemeral = matches!(
             event,
@@ -512,8 +516,11 @@ impl Connection {
         let format = self.options.format;
         let (frame, mark) = frames::decode_marked(bytes, format)
             .unwrap_or_else(|error| (frames::outline(bytes, format, &error), None));
-        if let (Frame::Entry { n, .. }, Some(mark)) = (&frame, mark) {
-            self.marks.add(*n, mark);
+        if let (Frame::Entry { n, .. }, Some(mark)) = (&frame, mark)
+            && !self.marks.add(*n, mark)
+        {
+            self.transport = Transport::None;
+            return self.ended(None, "the server has gone back to an older state".to_owned());
         }
         match &frame {
             Frame::Entry { entry: Entry::Receipt(receipt), .. } => {

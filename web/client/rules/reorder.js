@@ -29,6 +29,8 @@ export class ReorderBuffer {
   #held = new Map();
   /** @type {Map<number, number | undefined>} Marks of the stored event and of those after it, oldest first. */
   #marks = new Map();
+  /** Received event for which the node has sent another one. 0 if there is none. */
+  #replaced = 0;
   #head = 0;
   /** Newest event in order at the last suspicious `pong`. */
   #stuckAt = -1;
@@ -51,7 +53,16 @@ export class ReorderBuffer {
    * @returns {Position | undefined}
    */
   get position() {
-    return this.#epoch === undefined ? undefined : positionOf(this.#stored, this.#epoch, this.#marks.get(this.#stored));
+    // The position of a replaced event makes the node begin a new log.
+    const n = Math.max(this.#stored, this.#replaced);
+    return this.#epoch === undefined ? undefined : positionOf(n, this.#epoch, this.#marks.get(n));
+  }
+
+  /** Notices an event that has the number of a received one, but another mark. @param {Frame} event */
+  detectRollback({ n = 0, mark }) {
+    const isOther = mark !== undefined && mark !== (this.#marks.get(n) ?? mark);
+    if (isOther) this.#replaced = n;
+    return isOther;
   }
 
   /**
@@ -73,6 +84,7 @@ export class ReorderBuffer {
     this.#pullAt = Infinity;
     this.#pulls = 0;
     this.#stuckAt = -1;
+    this.#replaced = 0;
     this.#head = head;
     this.#epoch = epoch;
     return isLost;

@@ -173,7 +173,8 @@ export class Rules {
     else if (err) {
       if (err.retry) this.#events.repeatAck(err.retry_after_ms);
       this.#emit(frame);
-    } else if (n) {
+    } else if (this.#events.detectRollback(frame)) this.#disconnect({ is: "unreachable" });
+    else if (n) {
       for (const next of this.#events.arrive(n, frame)) this.#emit(next);
     } else if (ev === "hello") this.#greeted(d);
     else if (ev === "pong") this.#events.pong(d.head);

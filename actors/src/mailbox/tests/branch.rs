@@ -1,0 +1,69 @@
+//! Tests of marks and renewals.
+
+use super::*;
+use crate::mailbox::branch::Branch;
+use crate::mailbox::change::Change;
+use crate::message::EntryMark;
+
+/// Appends messages a second apart.
+fn grow(bench: &mut Bench, cids: &[&str]) {
+    for cid in cids {
+        bench.pass(Duration::from_secs(1));
+        bench.append("alice", cid).0.unwrap();
+    }
+}
+
+fn mark(bench: &Bench, n: u64) -> EntryMark {
+    bench.mailbox.mark(Number(n)).unwrap()
+}
+
+/// Returns `None` if the check needs the disk.
+fn branch(bench: &Bench, n: u64, mark: EntryMark) -> Option<Branch> {
+    let resume = Resume { n: Number(n), epoch: Epoch(1) };
+    bench.mailbox.branch_of(&device("phone"), resume, mark).ok()
+}
+
+#[test]
+fn only_the_marks_of_lost_entries_are_contradicted() {
+    let mut bench = Bench::new(0);
+    bench.connect("phone").unwrap();
+    grow(&mut bench, &["a"]);
+    let snapshot = bench.mailbox.clone();
+    grow(&mut bench, &["b"]);
+    let (shared, lost) = (mark(&bench, 1), mark(&bench, 2));
+    bench.mailbox = snapshot;
+    for cid in ["c", "d", "e"] {
+        assert_eq!(branch(&bench, 1, shared), Some(Branch::Present));
+        assert_eq!(branch(&bench, 2, lost), Some(Branch::Lost));
+        grow(&mut bench, &[cid]);
+    }
+
+    let (own, newest) = (mark(&bench, 2), mark(&bench, 4));
+    checkpoint::save(&mut bench.mailbox, &mut CheckpointIndex::default(), NEWEST);
+    checkpoint::evict(&mut bench.mailbox, Number(4));
+    assert_eq!(branch(&bench, 4, newest), Some(Branch::Present));
+    assert_eq!([own, lost].map(|mark| branch(&bench, 2, mark)), [None; 2]);
+    bench.ack("phone", 2);
+    assert_eq!(branch(&bench, 2, own), Some(Branch::Present));
+}
+
+#[test]
+fn a_placeholder_of_a_damaged_entry_contradicts_no_mark() {
+    let conv = Conversation::User(user("bob"));
+    let what = EntryKind::Expired { conv, mid: MessageId(0), seq: Seq(0) };
+    let placeholder = Entry { n: Number(1), at: CREATED_AT, what };
+    assert_eq!(Branch::of(&placeholder, EntryMark(1)), Branch::Present);
+}
+
+#[test]
+fn devices_renew_a_mailbox_once_in_six_hours_and_operators_at_any_time() {
+    let mut bench = Bench::new(30);
+    let steps = [(0, true, true), (5, true, false), (0, false, true), (1, true, true)];
+    for ((hours, is_reported, is_renewed), epoch) in steps.into_iter().zip((2..).map(Epoch)) {
+        bench.pass(Duration::from_hours(hours));
+        let (now, mut effects) = (bench.now(), Vec::new());
+        bench.mailbox.apply(Change::Renew { epoch, is_reported }, 1, now, &mut effects).unwrap();
+        assert_eq!(bench.mailbox.epoch() == epoch, is_renewed);
+        assert_eq!(effects == [Effect::Renewed], is_renewed);
+    }
+}
