@@ -7,12 +7,16 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../support/eventually.js";
 import { Device } from "./device.js";
 import { wordIn } from "./model.js";
-import { RELEASED, RUST, SCRIPT } from "./world.js";
+import { PEOPLE, RELEASED, RUST, SCRIPT } from "./world.js";
 
 /** Most devices of a user at one time, and in a whole walk. */
 const [DEVICES_MAX, DEVICES_EVER] = [3, 6];
 /** Timers in seconds: off, the shortest one, which ends during a walk, and the longest one. */
 const TIMERS = [0, 5, 5, 2_592_000];
+/** Number in the first word that a rollback writes. The words of steps have lower ones. */
+const ROLLBACK_WORD = 100_000;
+/** Most messages that make a log grow after a rollback. */
+const GROWTH_MAX = 40;
 
 const choose = (list, number) => list[number % list.length];
 const isReadable = ({ mid, kind, erased }) => mid && !erased && (kind === "text" || kind === "media");
@@ -62,6 +66,33 @@ const logOut = (tab, { id }) =>
     await tab.chat.removeDevice(id);
     await tab.seal.remove(id);
   });
+
+/**
+ * Puts the node back to a snapshot while a device is closed, and lets another user write until the log of that device is
+ * longer than before. Returns the number of these messages.
+ */
+async function rollBack(step, writer) {
+  const { world, user, device, tab, conv } = step;
+  const convs = [`u:${user}`, world.group];
+  let words = ROLLBACK_WORD;
+  const send = (from, to) => from.tries(() => from.chat.talk(to).send(`word~${words++}~`));
+  await world.takeSnapshot();
+  await world.clock.until(() => tab.isLive && writer.isLive);
+  // A first message in a conversation uses up key packages, which return with the snapshot.
+  await send(tab, conv);
+  for (const to of convs) await send(writer, to);
+  await tab.scroll(world.convsOf(user));
+  await world.clock.calm();
+  keep(device, "it was on the screen before the rollback", step);
+  device.close();
+  const lostHead = await world.headOf(user);
+  await world.rollBack();
+  await world.clock.until(() => writer.isLive);
+  let count = 0;
+  while (count < convs.length || (count < GROWTH_MAX && (await world.headOf(user)) <= lostHead))
+    await send(writer, choose(convs, count++));
+  return count;
+}
 
 const hasRoom = ({ world, user }) => world.devices.filter((device) => device.user === user).length < DEVICES_EVER;
 
@@ -367,11 +398,24 @@ export const ACTIONS = {
 
   // Time and node
   wait: {
-    weight: 6,
+    weight: 5,
     async run({ world, pick }) {
       const seconds = choose([10, 70, 70, 3_700], pick);
       await world.clock.pass(seconds * 1_000, 3_100, 3_100);
       return `waits ${seconds} s`;
+    },
+  },
+  rollBack: {
+    weight: 1,
+    needs: "repaired",
+    async run(step) {
+      const { world, user, pick } = step;
+      if (world.model.isRestored) return;
+      const others = PEOPLE.filter((other) => other !== user).flatMap((other) => world.devicesOf(other));
+      const writer = await choose(others, pick).repair();
+      if (!writer.isActive) return;
+      const count = await rollBack(step, writer);
+      return `is closed while the node goes back to a snapshot, and ${writer.device.name} sends ${count} messages`;
     },
   },
   killNode: { weight: 1, run: async ({ world }) => (await world.killNode()) ?? "sees the node killed" },

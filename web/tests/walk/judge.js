@@ -215,8 +215,9 @@ export class Judge {
       if (erased.has(model.owners.get(word))) this.#fault("erased text stored", terminal, "keys", word);
     for (const user of [...PEOPLE, RELEASED]) {
       terminal.open(`u:${user}`);
-      for (const { from, content, mid, ttl_s } of model.messagesOf(RUST, `u:${user}`)) {
-        const isDue = from === user && content && !ttl_s && !content.device.isLost && !model.isRestored;
+      for (const { from, content, mid, at, ttl_s } of model.messagesOf(RUST, `u:${user}`)) {
+        const isIntact = !model.isRestored || (model.isAfterRollback({ at }) && user !== RELEASED);
+        const isDue = from === user && content && !ttl_s && !content.device.isLost && isIntact;
         if (
           isDue &&
           !model.mayBeDeleted(user, { mid, conv: `u:${RUST}`, at: 0 }) &&
@@ -254,7 +255,8 @@ export class Judge {
         if (shown !== wanted) this.#fault("open view differs", device, conv, `"${shown}" for "${wanted}"`);
     }
     // A restored node can lack the files of its last moments.
-    const files = this.#model.isRestored ? [] : convs.flatMap((conv) => fresh.screen(conv));
+    const isStored = (message) => !this.#model.isRestored || this.#model.isAfterRollback(message);
+    const files = convs.flatMap((conv) => fresh.screen(conv)).filter(isStored);
     for (const file of files.filter((message) => message.kind === "media" && message.mid && !message.erased)) {
       let content;
       await fresh.tries(async () => (content = await (await fresh.chat.openFile(file)).text()));

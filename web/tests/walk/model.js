@@ -11,8 +11,10 @@ export class Model {
   #contents = new Map();
   /** Present log of each user: `epoch` and `rows`. */
   #logs = new Map();
-  /** The same before the restore. */
+  /** The same before the restore or the rollback. */
   #lostLogs = new Map();
+  /** Time of the rollback on the node's clock. */
+  #rolledBackAt = Infinity;
   /** Id of the message to which a word belongs, also as an edit. */
   owners = new Map();
   /** Deletions that users have begun: `user`, and `mid` or `conv` with `before`. A lost device can take one with it. */
@@ -50,8 +52,20 @@ export class Model {
     this.#lostLogs = new Map(this.#logs);
   }
 
+  /** The node goes back to a snapshot. */
+  rolledBack() {
+    this.restored();
+    this.#rolledBackAt = Date.now();
+  }
+
+  /** Whether the node has gone back to a backup or a snapshot. */
   get isRestored() {
     return this.#lostLogs.size > 0;
+  }
+
+  /** Whether the node has confirmed a message after its rollback. */
+  isAfterRollback({ at }) {
+    return at > this.#rolledBackAt;
   }
 
   rowsOf(user, conv) {

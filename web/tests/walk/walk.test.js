@@ -21,6 +21,12 @@ test("the file of an erased message leaves a device that has crashed right after
   assert.deepEqual(result.faults, [], reportOf(result));
 });
 
+test("a device that was closed during a rollback of the node gets all later messages", { skip }, async () => {
+  const result = await walk({ present: await libraryOf() }, stepsFrom("rollBack", "send"));
+  assert.match(reportOf(result), /goes back to a snapshot/);
+  assert.deepEqual(result.faults, [], reportOf(result));
+});
+
 const { released, hasTerminal } = await allClients();
 const lack = (!released && "the clone lacks the last release") || (!hasTerminal && "the example `chat` is not built");
 

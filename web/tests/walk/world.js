@@ -1,6 +1,6 @@
 // World of a walk: a node of its own, the users, and their devices.
 
-import { mkdtemp, rm } from "node:fs/promises";
+import { cp, mkdtemp, rename, rm } from "node:fs/promises";
 import { Agent } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -94,6 +94,30 @@ export class World {
       const { epoch } = await this.call(user, "GET /v1/conversations", { limit: 1 });
       this.model.learn(user, epoch, rows);
     }
+  }
+
+  /** Returns the number of the newest entry in the log of a user. */
+  async headOf(user) {
+    return (await this.call(user, "GET /v1/conversations", { limit: 1 })).n;
+  }
+
+  /** Copies the data directory of the stopped node. */
+  async takeSnapshot() {
+    const { cluster } = this;
+    await cluster.down();
+    await cp(join(cluster.data, "a"), join(cluster.data, "snapshot"), { recursive: true });
+    await cluster.up();
+  }
+
+  /** Puts the snapshot back without any command of the node, as a provider does. */
+  async rollBack() {
+    const { cluster } = this;
+    await this.readLogs();
+    this.model.rolledBack();
+    await cluster.down();
+    await rm(join(cluster.data, "a"), { recursive: true });
+    await rename(join(cluster.data, "snapshot"), join(cluster.data, "a"));
+    await cluster.up();
   }
 
   async killNode() {
