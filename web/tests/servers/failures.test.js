@@ -3,13 +3,15 @@
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { readdir, readFile, rename, rm, statfs, writeFile } from "node:fs/promises";
+import { on, once } from "node:events";
+import { cp, readdir, readFile, rename, rm, statfs, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { get } from "node:https";
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import WebSocket from "ws";
 import { longTimers, skip } from "../../client/tests/cluster.js";
 import { refusal, SECRETS, startBucket } from "../support/bucket.js";
 import { eventually } from "../support/eventually.js";
@@ -18,6 +20,7 @@ import { HUB, namespaceTest, shell } from "./internet.js";
 import { Machine } from "./machine.js";
 
 const MANUAL = new URL("../../../docs/operate/monitoring.md", import.meta.url);
+const UNSET_CLOCK = fileURLToPath(new URL("unset-clock.c", import.meta.url));
 /** Time in which a healthy server sends a heartbeat, in milliseconds. */
 const BEAT_WITHIN = 35_000;
 /** Time for a lookup of the domain, for the minute of an alert, and for a busy machine, in seconds. */
@@ -78,6 +81,33 @@ class Server {
     await this.first.rookery(0, "setup", "--backup-to", bucket.url);
     await this.first.rookery(0, "backup");
     return bucket;
+  }
+
+  /** Stops the node while its data changes. */
+  async whileStopped(change) {
+    await this.first.run("systemctl", "stop", "rookery@a");
+    await change(join(this.first.root, "var/lib/rookery/a"));
+    await this.first.run("systemctl", "restart", "rookery@a");
+    await this.isClean();
+  }
+
+  /** Signs a device in, and sends a note to its own user. Returns the reply to `auth`. */
+  async visit(device, note, resume) {
+    const options = { servername: this.domain, rejectUnauthorized: false };
+    const socket = new WebSocket(`wss://${this.first.address}/v1/socket`, "rookery.v1.json", options);
+    const frames = on(socket, "message");
+    const ask = async (op, d) => {
+      socket.send(JSON.stringify({ id: op, op, d }));
+      for (;;) {
+        const { re, ok, err } = JSON.parse((await frames.next()).value[0]);
+        if (re === op) return ok ?? assert.fail(err.message);
+      }
+    };
+    await once(socket, "open");
+    const welcome = await ask("auth", { token: this.token, device, resume });
+    if (note) await ask("send", { to: "u:ann", cid: note, kind: "text", body: note });
+    socket.close();
+    return welcome;
   }
 
   /** Returns status and text of an answer. The status is 0 without one. */
@@ -155,6 +185,49 @@ const FAILURES = {
       assert.deepEqual((await readdir(folder)).sort(), ["a", "a.replaced-1"]);
       assert.match(await first.rookery(0, "user", "list"), /ann/);
     },
+  },
+  "The server is back at a snapshot": {
+    async cause(server) {
+      const snapshot = join(server.first.root, "snapshot");
+      await server.whileStopped((data) => cp(data, snapshot, { recursive: true }));
+      await server.visit("phone", "lost");
+      const { n, epoch, mark } = JSON.parse((await server.get("/v1/conversations"))[1]);
+      await server.whileStopped((data) => rm(data, { recursive: true }).then(() => rename(snapshot, data)));
+      for (const note of ["new", "newer"]) await server.visit("laptop", note);
+      const { reason, head } = await server.visit("phone", undefined, { n, epoch, mark });
+      assert.deepEqual([reason, head > n], ["unknown_epoch", true]);
+    },
+    says: /devices report a rollback.*rookery renew/s,
+    async remedy(server) {
+      await server.first.rookery(0, "renew", "--yes");
+      await server.isClean();
+      const count = server.beats.length;
+      await eventually(() => server.beats.length > count);
+    },
+  },
+  "The only machine starts with a clock that is years behind": {
+    async cause({ first }) {
+      const [library, file] = [join(first.root, "unset-clock.so"), join(first.root, "unset-clock")];
+      await shell(`cc -shared -fPIC -o ${library} '${UNSET_CLOCK}'; touch ${file}`);
+      await first.run("systemctl", "stop", "rookery@a");
+      Object.assign(first.env, { LD_PRELOAD: library, UNSET_CLOCK: file });
+      await first.run("systemctl", "restart", "rookery@a");
+      await seldom(async () => (await first.log()).includes("so the node waits"));
+    },
+    says: /the clock shows .*, years before this version, so the node waits.*timedatectl/,
+    async remedy(server) {
+      await rm(server.first.env.UNSET_CLOCK);
+      await server.isClean();
+    },
+  },
+  "The clock of the only machine goes back": {
+    async cause({ first }) {
+      const file = (first.env.ROOKERY_CLOCK_OFFSET_FILE = join(first.root, "clock-offset"));
+      await first.run("systemctl", "restart", "rookery@a");
+      await first.status(0, () => true);
+      await writeFile(file, "-600000");
+    },
+    says: /hint: the clock of this machine has gone back by 10 min/,
   },
   "The disk of the only machine hangs": {
     async cause(server) {
@@ -280,7 +353,7 @@ async function check(server, spare, { cause, says, remedy }, [level, alert, hear
 namespaceTest(
   "the operator learns of each failure as the manual says",
   import.meta.url,
-  skip || lacking("strace"),
+  skip || lacking("strace", "cc"),
   async (internet) => {
     const table = await readTable();
     assert.deepEqual([...table.keys()].sort(), Object.keys(FAILURES).sort());
