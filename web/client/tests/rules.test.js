@@ -138,6 +138,38 @@ test("a report of read messages counts after the reply of a node", () => {
   assert.deepEqual([rules.isReported("u:bob", 3), rules.isReported("u:bob", 4)], [true, false]);
 });
 
+test("a position has the mark of its stored event, and loses it with a new log", () => {
+  const { rules, frames } = connected();
+  /** Connects again, and returns the position in `auth`. @param {object} welcome */
+  const resume = (welcome) => {
+    rules.closed(1006, "");
+    rules.reconnect();
+    rules.due();
+    rules.dialed("token");
+    rules.arrived({ ev: "hello", d: { node: "a", heartbeat_ms: 5_000 } });
+    const auth = frames().find(({ op }) => op === "auth");
+    rules.arrived({ re: auth.id, ok: { head: 3, ...welcome } });
+    return auth.d.resume;
+  };
+  for (const n of [1, 3, 2]) rules.arrived({ n, mark: n * 11, ev: "message", d: {} });
+  rules.ack(2);
+  assert.deepEqual(rules.position, { n: 2, epoch: "e", mark: 22 });
+  assert.deepEqual(resume({ epoch: "e", n: 2, resumed: true }), { n: 2, epoch: "e", mark: 22 });
+  rules.ack(3);
+  const renewed = { epoch: "f", n: 3, resumed: false, reason: "unknown_epoch" };
+  assert.deepEqual(resume(renewed), { n: 3, epoch: "e", mark: 33 });
+  assert.deepEqual(resume({ epoch: "f", n: 3, resumed: true }), { n: 3, epoch: "f" });
+});
+
+test("the mark of a stored position goes into the first login", () => {
+  const position = { n: 7, epoch: "e", mark: 0 };
+  const rules = new Rules({ device: "d", renewable: true }, position);
+  rules.start();
+  rules.dialed("token");
+  rules.arrived({ ev: "hello", d: { node: "a", heartbeat_ms: 5_000 } });
+  assert.deepEqual(rules.effects.find((effect) => effect.do === "write")?.frame.d.resume, position);
+});
+
 /** Returns a client with the messages 1 to `count`. Its functions return the written `send` and `pull` requests as text. */
 function senderWith(/** @type {number} */ count) {
   const { rules, frames } = connected();
