@@ -85,7 +85,8 @@ export class Transfer {
   }
 
   /**
-   * Asks after the approval of this device, and after each hole in its log. Returns the time of the next look.
+   * Asks after the approval of this device, and after each hole in its log. The first device of a chain asks for its gaps,
+   * because it can approve an older one. Returns the time of the next look.
    *
    * @param {(device: string) => number} heardAt Time of the last message of a device of the user.
    */
@@ -103,9 +104,9 @@ export class Transfer {
     if (!question && signers?.length === 2) {
       await this.#ask(JSON.stringify({ all: true }));
       await this.store({ ...next, isRecovered: isSpare(signers[1].device) });
-    } else if (missed && hole !== question?.hole) {
+    } else if (missed ? hole !== question?.hole : !question && this.#firstGap() < Infinity) {
       const unanswered = question && question.state !== "done" ? (question.after ?? 0) : Infinity;
-      const after = Math.min(missed.after, unanswered, this.#firstGap());
+      const after = Math.min(missed?.after ?? Infinity, unanswered, this.#firstGap());
       await this.#ask(JSON.stringify({ all: true, after }));
       await this.store({ ...next, isReturn: true, after });
     } else if (question) return this.#repeat(question, own, heardAt);
