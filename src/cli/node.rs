@@ -33,8 +33,6 @@ pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
 
 fn serve(config: Config, file: &Path, name: &str, log: Log, exit_with_stdin: bool) -> Outcome {
     data_mark::require_data(&config)?;
-    // A service cannot write beside its configuration. `setup` and `upgrade` do that for it.
-    let _left_to_setup = data_mark::record(&config);
     let (_, own) = config.node(name).map_err(|error| Failure::configuration(error.to_string()))?;
     for warning in &config.warnings {
         tracing::warn!("{warning}");
@@ -61,6 +59,7 @@ fn serve(config: Config, file: &Path, name: &str, log: Log, exit_with_stdin: boo
     };
     let stop = signals::stop_wish(exit_with_stdin, reload_all)
         .map_err(|error| Failure::new(format!("cannot install signal handlers: {error}")))?;
+    data_mark::record_at_start(&config);
     let joins = std::env::var_os(JOINS).is_some();
     let ended = rookery::node::run(config, name, Control { stop, reload, joins });
     audit::flush();

@@ -228,6 +228,7 @@ async fn first_node(
         proxy::explain(options, configuration.node().listen);
     }
     if !start(options, layout, &configuration, was_running)? {
+        nightly_backup::prepare(options, &layout.config, &destination)?;
         return Ok(Report::default());
     }
     let admin = readiness::wait_for("/readyz", &layout.config, configuration.node()).await?;

@@ -5,6 +5,8 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::Duration;
 
 use actors::store::Identity;
 use rookery::config::{Config, is_of_setup};
@@ -16,6 +18,8 @@ use crate::cli::{Failure, Outcome};
 const FILE: &str = "has-data";
 /// Text of the file. The mount point of the data follows.
 const TEXT: &str = "The node does not start without its data, which is on the disk at ";
+/// Time between two looks at a data directory that the node is about to create.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// Returns whether a data directory belongs to a node. A damaged one does, too.
 pub(crate) fn has_data(data: &Path) -> bool {
@@ -32,6 +36,19 @@ pub(crate) fn record(config: &Config) -> Outcome {
         return Ok(());
     }
     paths::write(&mark_of(file), format!("{TEXT}{}\n", mount.display()).as_bytes(), 0o644)
+}
+
+/// Writes the mark for a starting node, at its first start as soon as it has created its data.
+/// A service cannot write beside its configuration, so `setup` and `upgrade` do that for it.
+pub(crate) fn record_at_start(config: &Config) {
+    let Some((_, data)) = file_and_data(config) else { return };
+    let (config, data) = (config.clone(), data.to_owned());
+    let _left_to_setup = thread::Builder::new().spawn(move || {
+        while !has_data(&data) {
+            thread::sleep(LOOK_EVERY);
+        }
+        record(&config)
+    });
 }
 
 /// Fails if the data directory belongs on a disk that is not mounted. A restore would otherwise

@@ -78,6 +78,13 @@ fn set_directory(options: &Options, config: &Path, chosen: Option<&BackupDirecto
     Ok(())
 }
 
+/// Sets a directory before the first start of the node. A bucket needs the running node.
+pub(super) fn prepare(options: &Options, config: &Path, destination: &Destination) -> Outcome {
+    let Destination::Directory(chosen) = destination else { return Ok(()) };
+    set_directory(options, config, Some(chosen))?;
+    local_line(config).map(|line| options.tell(line))
+}
+
 /// Returns the line about a nightly backup to this machine.
 fn local_line(config: &Path) -> Result<String, Failure> {
     Ok(match BackupDirectory::read(config)? {

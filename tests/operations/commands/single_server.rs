@@ -20,7 +20,6 @@ async fn a_server_does_not_start_without_its_data_and_is_restored_in_place() {
     machine.setup_behind_proxy("chat.test");
     let node = machine.start("a");
     machine.ready().await;
-    machine.expect("setup chat.test --dir .", 0, &[]);
     machine.expect("user add ann --generate", 0, &[]);
     machine.write("usb/photo.jpg", "");
     machine.expect("setup --backup-to locl", 2, &["needs a directory"]);
