@@ -100,13 +100,12 @@ impl Record {
     fn warning(&self, now: Timestamp) -> Option<MissingView> {
         let users: Vec<&str> = self.users.iter().map(UserId::as_str).collect();
         let text = format!(
-            "devices report a rollback of the server: those of {} know messages that it has lost, \
-             as after the restore of a snapshot. Locks, logouts and changed passwords since the \
-             snapshot may be undone",
+            "devices report a rollback of the server: it seems to be back at a snapshot, so locks, \
+             logouts and password changes since then may be undone. Reported by: {}",
             users.join(", ")
         );
-        let action = "run `rookery renew`, which renews all mailboxes, and repeat those changes; \
-                      see \"After a rollback\" in docs/operate/repair.md";
+        let action = "run `rookery renew`, which renews all mailboxes. Then lock or log out again \
+                      where necessary; see \"After a rollback\" in docs/operate/repair.md";
         self.warns(now).then(|| MissingView::new(Part::Settings, &[], text, action.to_owned()))
     }
 }
@@ -180,7 +179,11 @@ async fn renew(
     body: Bytes,
 ) -> Result<Json<RenewalView>, Problem> {
     let RenewalRequest { cursor } = input::object(&body)?;
+    let is_first = cursor.is_none();
     let UserPage { users, more } = rollback.renew_page(cursor).await.map_err(problem)?;
+    if users.is_empty() && !is_first {
+        return Err(Problem::field("cursor", "must be that of the previous answer"));
+    }
     let cursor = users.last().filter(|_| more).map(ToString::to_string);
     if cursor.is_none() {
         let renewed = rollback.cluster.agreed();
@@ -210,10 +213,10 @@ mod tests {
 
         let at = Timestamp(10_000);
         record.add(&ann, at);
-        assert!(record.warning(at.after(WARNED_FOR / 2)).unwrap().text.contains("those of ann "));
+        assert!(record.warning(at.after(WARNED_FOR / 2)).unwrap().text.ends_with("by: ann"));
         let later = at.after(WARNED_FOR);
         assert!(record.warning(later).is_none());
         record.add(&bob, later);
-        assert!(record.warning(later).unwrap().text.contains("those of bob "));
+        assert!(record.warning(later).unwrap().text.ends_with("by: bob"));
     }
 }

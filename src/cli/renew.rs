@@ -50,6 +50,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
         say(json!({"renewed": total}));
     } else {
         say("All mailboxes are renewed. Devices keep their messages, and load their chats again.");
+        say("Links for invitations, resets and bots have ended. `rookery invite` makes a new one.");
         say("Repeat the locks, logouts and password changes since the snapshot.");
     }
     Ok(())

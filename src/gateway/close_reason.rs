@@ -108,7 +108,7 @@ impl CloseReason {
             Self::HeartbeatLost => "no frame within three times heartbeat_ms",
             Self::SlowConsumer => "client reads too slowly",
             Self::Overloaded => "too many refused messages: log in again and repeat them",
-            Self::Unavailable => "no shard leader available: reconnect later",
+            Self::Unavailable => "mailbox unavailable or renewed: reconnect",
             Self::TokenExpired => "access token expired",
             Self::BadFrame(why) => why.reason(),
             Self::TooBig => "frame larger than frame_bytes_max",
