@@ -7,7 +7,7 @@ import { Answers } from "./live.js";
 import { sendRequestOf } from "./model/draft.js";
 import { Rules } from "./rules/rules.js";
 import { Watchdog } from "./rules/watchdog.js";
-import { signIn, withLabel } from "./sign-in.js";
+import { claimsOf, lastingClaimsOf, signIn, withLabel } from "./sign-in.js";
 
 /** @import { Calls, ChatOptions, Connection, ConnectionOptions, Entry, Position } from "./rookery.js" */
 /** @import { Winner } from "./dial/race.js" */
@@ -24,9 +24,28 @@ const NO_WEBSOCKET = {
   retry: false,
   message: "there is no WebSocket class: install the package `ws`, and pass it as the option `WebSocket`",
 };
+const OTHER_USER = {
+  code: "unauthenticated",
+  reasonCode: "session_ended",
+  message: "the new token belongs to another user; sign in again",
+};
 
-/** Access token of this device. */
+/**
+ * Access token of this device. A session with a device returns only tokens of its user.
+ *
+ * A node names the user of each new token, unless one has done so for the same lasting claims.
+ */
 export class Session {
+  /** Owner of the device. A bare connection learns it from its first token. @type {string | undefined} */
+  user;
+  /** Reason for which the session has ended for good. @type {Refusal | undefined} */
+  refusal;
+  /** Called when a token of another user has ended the session. @type {(user: string, token?: string) => void} */
+  onOtherUser = () => {};
+  /** Lasting claims for which a node has named the user. @type {string | undefined} */
+  #namedClaims;
+  /** Stored token whose user is not known yet. Version 0.5.0 could store that of another user. @type {string | undefined} */
+  #unnamed;
   /** @type {Promise<string> | undefined} */
   #pending;
   /** Token of this session, or of an earlier one. @type {string | undefined} */
@@ -55,19 +74,45 @@ export class Session {
 
   /** Claims of the token: its user, and its life in seconds since 1970. */
   get claims() {
-    try {
-      return JSON.parse(atob(/** @type {string} */ (this.token).split(".")[1].replace(/-/g, "+").replace(/_/g, "/")));
-    } catch {
-      // The token is missing, or is no JWT.
-      return {};
-    }
+    return claimsOf(this.token);
   }
 
-  /** Continues with a stored token, if there is one. @param {{ token: string, clockAhead?: number }} [stored] */
+  /** Gives the session its user and device. The present token must be that user's. @param {string} user @param {Session["device"]} device */
+  bind(user, device) {
+    this.user = user.toLowerCase();
+    this.device = device;
+    this.#namedClaims = lastingClaimsOf(this.token);
+  }
+
+  /** Continues with a stored token, unless the present one is fresher. @param {{ token: string, clockAhead?: number }} [stored] */
   resume(stored) {
-    if (!stored) return;
+    if (!stored || stored.token === this.token || !this.#prefers(stored.token)) return;
     this.token = stored.token;
     this.clockAhead = stored.clockAhead ?? 0;
+    this.#unnamed = this.#isSubject(stored.token) ? undefined : stored.token;
+  }
+
+  /** Whether a stored token replaces the present one. @param {string} stored */
+  #prefers(stored) {
+    if (!this.token) return !this.login?.token;
+    const lead = claimsOf(stored).iat - this.claims.iat;
+    // A fixed token of the application gives way only to its renewal.
+    if (this.login?.token) return typeof this.login.token === "string" && this.#isSubject(stored) && lead > 0;
+    // A logout stores a token without claims.
+    return !(lead < 0);
+  }
+
+  /** Whether a token has the form in which the cluster issues those of the user. @param {string} token */
+  #isSubject(token) {
+    return claimsOf(token).sub === this.user;
+  }
+
+  /** Ends the session if a node has named another user for a token. @param {string} user */
+  checkUser(user, token = this.token) {
+    this.user ??= user;
+    if (user === this.user || this.refusal) return;
+    this.refusal = new Refusal(OTHER_USER);
+    this.onOtherUser(user, token);
   }
 
   /**
@@ -76,7 +121,8 @@ export class Session {
    * @param {"start" | "ends" | "refused"} why With `ends`, a token that ends soon or is a day old is replaced, too.
    */
   async get(why) {
-    if (this.token && !this.#isDue(why)) return this.token;
+    if (this.refusal) throw this.refusal;
+    if (this.token && this.token !== this.#unnamed && !this.#isDue(why)) return this.token;
     // A call and a socket that need a token at the same time get the same one.
     this.#pending ??= this.#get(why).finally(() => {
       this.#pending = undefined;
@@ -100,15 +146,21 @@ export class Session {
 
   /** @param {"start" | "ends" | "refused"} why @returns {Promise<string>} */
   async #get(why) {
+    if (this.token && this.token === this.#unnamed) {
+      await this.#checkStored(this.token);
+      if (this.token && !this.#isDue(why)) return this.token === this.#unnamed ? this.#get(why) : this.token;
+    }
     const { token, user, password, register, issue } = this.login ?? {};
     if (issue) {
       // A link or a challenge works once. The session goes on like a stored one.
       this.login = undefined;
-      return this.#issued(await issue(withLabel(this.device)));
+      const issued = await issue(withLabel(this.device));
+      return this.#issued(this.#isSubject(issued) ? issued : await this.#checked(issued));
     }
-    if (typeof token === "function") return token(why);
+    // Without a device, the session only serves to find the user.
+    if (typeof token === "function") return this.device.device ? this.#fromApplication(why) : token(why);
     if (token && !this.token) return token;
-    if (why === "ends") return this.#issued(await this.#renew());
+    if (why === "ends" && this.token) return this.#issued(await this.#renew());
     if (!password)
       throw new Refusal({
         code: "unauthenticated",
@@ -116,6 +168,44 @@ export class Session {
         message: "the session has ended; sign in again",
       });
     return this.#issued(await signIn(this.nodes, { user, password, ...this.device }, register, this.isTyped));
+  }
+
+  /** Returns a token of the user from the application's function. @param {"start" | "ends" | "refused"} why @returns {Promise<string>} */
+  async #fromApplication(why) {
+    const token = await this.login.token(why);
+    try {
+      return await this.#checked(token);
+    } catch (error) {
+      if (this.refusal || !(error instanceof Refusal)) throw error;
+      if (error.code === "unauthenticated" && why !== "refused") return this.#fromApplication("refused");
+      // The refusal can concern another user, such as a deleted one. It must not end this session, or erase its data.
+      throw new Refusal({ ...error.fault, retry: true });
+    }
+  }
+
+  /** Returns a token if it belongs to the user. Otherwise ends the session, and rejects. @param {string} token */
+  async #checked(token) {
+    const claims = lastingClaimsOf(token);
+    if (!claims || claims !== this.#namedClaims) this.checkUser(await this.#askUser(token), token);
+    if (this.refusal) throw this.refusal;
+    this.#namedClaims = claims;
+    return token;
+  }
+
+  /** Drops a stored token, unless a node names the user for it. @param {string} token */
+  async #checkStored(token) {
+    const user = await this.#askUser(token).catch((error) => {
+      if (error.retry) throw error;
+    });
+    // Another tab may have stored a newer token meanwhile.
+    if (token !== this.token) return;
+    this.#unnamed = undefined;
+    if (user !== this.user) this.token = undefined;
+  }
+
+  /** @param {string} token */
+  async #askUser(token) {
+    return (await this.nodes.call("GET /v1/profile", {}, token)).user;
   }
 
   async #renew() {
@@ -358,6 +448,9 @@ export class Wire {
       const frame = JSON.parse(data);
       trace?.("in", frame);
       if (this.#socket !== socket) return;
+      // The reply to `auth` shows if the cluster has given known claims to another account.
+      if (frame.ok?.heartbeat_ms && frame.ok.user && this.#session.login?.token) this.#session.checkUser(frame.ok.user);
+      if (this.#session.refusal) return;
       if (frame.ev === "hello") {
         this.clockAhead = Date.now() - frame.d.server_time_ms || 0;
         this.#node = frame.d.node;
@@ -392,12 +485,13 @@ export function openConnection(options) {
     if (effect.do === "tell") entries.push(/** @type {Entry} */ (effect.frame));
     if (effect.do === "disconnected" && effect.retryIn === undefined) {
       const { why } = effect;
-      end = {};
+      end = { error: session.refusal };
       if (why.is === "refused") end.error = new Refusal(why.fault);
       if (why.is === "closed") end.error = new Refusal({ code: "unavailable", message: `${why.code} ${why.reason}` });
     }
     wake();
   });
+  session.onOtherUser = () => wire.run((rules) => rules.shut());
   if (options.attended === false) wire.run((rules) => rules.attend(false));
   return {
     send: (to, draft) => wire.send(sendRequestOf(to, draft, draft.cid)),

@@ -5,7 +5,7 @@ import { Refusal, offline } from "./http.js";
 import { EMPTY_INDEX } from "./messages/kind-index.js";
 import { newCid } from "./model/draft.js";
 import { changesSince } from "./outbox/withdrawals.js";
-import { lastUserOf, userOf } from "./sign-in.js";
+import { lastUserOf, rememberUser, userOf } from "./sign-in.js";
 import { Data } from "./storage/data.js";
 import { indexedDbStore } from "./storage/indexed-db.js";
 import { Locks } from "./storage/locks.js";
@@ -24,6 +24,7 @@ import { Tabs } from "./tabs.js";
  *   | "remembered" | "replaced" | "session" | "stop" | "storage" | "storageState" | "tables" | "tabs" | "talks"
  *   | "user">} Host
  */
+/** Parts of a session that starts. `isNew`: whether to check the login. @typedef {{ user: string, session: Session, data: Data, isNew?: boolean }} Start */
 
 /** Time in which the stored data can be read. Later, the user can go on without it. All times are in milliseconds. */
 const STORE_WAIT = 5_000;
@@ -55,6 +56,16 @@ async function loadOwn(data) {
     throw new Refusal({ ...REASON, message: `the option \`store\` cannot be read: ${error?.message ?? error}` });
   });
   return data;
+}
+
+/** Returns the stored session of a user. The application can have one store for all users. @param {Data} data @param {string} [user] */
+const sessionRowOf = ({ session }, user) => (user && session?.user !== user ? undefined : session);
+
+/** Deletes the stored token. The data is then shown only after a login. @param {Data} data */
+async function deleteToken(data) {
+  if (!data.session) return;
+  const row = { ...data.session, token: "" };
+  await data.commit([{ table: "self", key: "session", row }], AbortSignal.timeout(LOGOUT_WAIT));
 }
 
 export class Lifecycle {
@@ -149,6 +160,10 @@ export class Lifecycle {
     const chat = this.#chat;
     this.#cancelRetry();
     const session = (this.#attempt = new Session(chat.nodes, login));
+    session.onOtherUser = (other, token) => {
+      rememberUser(chat, other, token);
+      if (session === chat.session) void this.#endInAllTabs(session.refusal);
+    };
     session.isTyped = !!isNew && !!login && "password" in login;
     let user = chat.remembered();
     if (login && "user" in login) user = login.user;
@@ -170,19 +185,20 @@ export class Lifecycle {
 
   /** Ends a session whose token was revoked, in all tabs. Keeps the data. */
   async revoke(refusal = new Refusal(REVOKED)) {
+    const { data, session } = this.#chat;
+    if (!session) return;
+    // Another tab may have stored a newer login.
+    if (data.session?.token === session.token) await this.#endInAllTabs(refusal);
+    else await this.end(false, refusal);
+  }
+
+  /** Deletes the stored token, and ends the session in all tabs. Keeps the data. @param {Refusal} [refusal] */
+  async #endInAllTabs(refusal) {
     const chat = this.#chat;
     const { data, session } = chat;
-    if (!session) return;
     chat.lead(false);
-    const row = data.session;
-    // Another tab may have stored a newer login.
-    if (row?.token === session.token) {
-      await data.commit(
-        [{ table: "self", key: "session", row: { ...row, token: "" } }],
-        AbortSignal.timeout(LOGOUT_WAIT),
-      );
-      chat.post({ isEnd: true });
-    }
+    await deleteToken(data);
+    chat.post({ isEnd: true });
     if (session === chat.session) await this.end(false, refusal);
   }
 
@@ -226,17 +242,51 @@ export class Lifecycle {
     if (shown) await shown.data.idle;
     const { data, refusal } = await this.#loadData(name, session.login);
     if (this.signal.aborted) return;
-    // The application can have one store for all users.
-    const old = user && data.session?.user !== user ? undefined : data.session;
-    const evicted = old ? undefined : data.side?.device;
+    const old = sessionRowOf(data, user);
     if (!session.login && !old?.token) {
-      if (evicted) chat.storage.set("evicted");
+      if (!old && data.side?.device) chat.storage.set("evicted");
       return this.end(false, old ? new Refusal(REVOKED) : refusal);
     }
-    const device = old?.device ?? `web-${newCid().slice(-9)}`;
-    session.device = { device, label: chat.options.label };
+    const start = { user: user ?? old?.user ?? "", session, data, isNew };
+    if (old || refusal || !globalThis.navigator?.locks) await this.#establish(start);
+    else await this.#establishUnderLock(start, new Locks(name));
+    // The chat may have ended while the store was full.
+    if (data !== chat.data || this.signal.aborted) return;
+    // Tabs share only the browser's database.
+    if (chat.options.store || refusal) return void chat.lead(true);
+    chat.tabs = new Tabs(chat, name);
+    chat.post({ isNew: true });
+    if (shown) this.#shareOfflineMessages(shown.unsent);
+  }
+
+  /** Creates the device, unless another tab is first. @param {Start} start @param {Locks} locks */
+  async #establishUnderLock(start, locks) {
+    for (let isDone = false; !isDone;) {
+      const lock = new AbortController();
+      isDone = await locks.hold(["session"], lock, async () => {
+        await start.data.load();
+        return this.#establish(start, lock.signal);
+      });
+    }
+  }
+
+  /**
+   * Joins user, device and store, and shows the data. Resolves with false if it has lost the lock before its write.
+   *
+   * @param {Start} start @param {AbortSignal} [lost] Aborted when another tab takes the lock.
+   */
+  async #establish({ user, session, data, isNew }, lost) {
+    const chat = this.#chat;
+    const old = sessionRowOf(data, user);
+    const evicted = old ? undefined : data.side?.device;
+    const earlier = session.device.device;
+    const device = old?.device ?? (earlier || `web-${newCid().slice(-9)}`);
+    // During a slow login, another tab has created the device. The token of that login names the wrong one.
+    const isOvertaken = !!earlier && earlier !== device && !session.login?.token;
+    if (isOvertaken) session.token = undefined;
+    session.bind(user, { device, label: chat.options.label });
     // A wrong password changes nothing for the present user.
-    if (isNew || data.session !== old) await session.get("start");
+    if ((isNew && !isOvertaken) || data.session !== old) await session.get("start");
     else session.resume(old);
     // The keys of that device are lost. While the cluster lists it, this device would wait for its approval.
     if (isNew && evicted) {
@@ -244,7 +294,9 @@ export class Lifecycle {
         .call("DELETE /v1/devices/{device}", { device: evicted })
         .catch((error) => console.warn("rookery: cannot remove the evicted device:", error));
     }
-    if (shown && user && user !== chat.user)
+    if (this.signal.aborted) return true;
+    if (lost?.aborted) return false;
+    if (this.#offline && user !== chat.user)
       chat.talks.rejectSends(new Refusal({ code: "unauthenticated", message: "another user has signed in" }));
     this.#clear();
     chat.storage.set("ok");
@@ -255,7 +307,7 @@ export class Lifecycle {
     chat.nodes.learn(old?.urls ?? []);
     /** @type {SessionRow} */
     const row = {
-      user: user ?? old?.user ?? "",
+      user,
       device,
       token: session.token ?? "",
       urls: chat.nodes.urls,
@@ -264,14 +316,8 @@ export class Lifecycle {
     this.#show(data, session, row);
     const index = data.tables.self.size || chat.messages.conversations.length ? [] : EMPTY_INDEX;
     if (isNew || !old) await data.commit([{ table: "self", key: "session", row }, ...index]);
-    // The chat may have ended while the store was full.
-    if (data !== chat.data || this.signal.aborted) return;
-    if (data.side) data.side.device = device;
-    // Tabs share only the browser's database.
-    if (chat.options.store || refusal) return void chat.lead(true);
-    chat.tabs = new Tabs(chat, name);
-    chat.post({ isNew: true });
-    if (shown) this.#shareOfflineMessages(shown.unsent);
+    if (data.side && data === chat.data && !this.signal.aborted) data.side.device = device;
+    return true;
   }
 
   /**

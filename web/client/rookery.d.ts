@@ -29,7 +29,8 @@ export type Login =
   /**
    * A token of your own issuer, or a function that gets one. The function is called at the start, a little before a
    * token expires, and after a token was refused. Its errors are shown as `link.value.refusal`, and it is called again
-   * later. Meanwhile, the stored chat of the previous user can be read, and new messages wait.
+   * later. Meanwhile, the stored chat of the previous user can be read, and new messages wait. A token of another user
+   * ends the session with the reason `session_ended`, and the stored data stays.
    */
   | { token: string | ((why: "start" | "ends" | "refused") => string | Promise<string>) }
   /**

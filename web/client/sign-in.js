@@ -59,29 +59,48 @@ export async function signIn(nodes, given, register, isTyped) {
   return token;
 }
 
-/** Returns a hash of all claims that can name the user. Only the nodes know which one does. @param {Session} session */
-function identityOf({ claims }) {
-  const lasting = Object.entries(claims).filter(([name]) => !PER_TOKEN_CLAIMS.includes(name));
+/** Returns the claims of a token. @param {string} [token] @returns {Record<string, any>} */
+export function claimsOf(token = "") {
+  try {
+    return Object(JSON.parse(atob(token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/"))));
+  } catch {
+    // The token is missing, or is no JWT.
+    return {};
+  }
+}
+
+/** Returns a text with all claims that can name the user. Only the nodes know which one does. @param {string} [token] */
+export function lastingClaimsOf(token) {
+  const lasting = Object.entries(claimsOf(token)).filter(([name]) => !PER_TOKEN_CLAIMS.includes(name));
+  return lasting.length ? JSON.stringify(lasting) : token;
+}
+
+/** Returns a hash of the lasting claims. @param {string} [token] */
+function identityOf(token) {
   const hash = new Sha256();
-  hash.update(new TextEncoder().encode(JSON.stringify(lasting)));
+  hash.update(new TextEncoder().encode(lastingClaimsOf(token)));
   return toBase64url(hash.digest());
 }
 
-/** @param {Host} chat @param {Session} session */
-const subjectKey = (chat, { claims }) => `${chat.name} ${claims.sub}`;
+/** @param {Host} chat @param {string} [token] */
+const subjectKey = (chat, token) => `${chat.name} ${claimsOf(token).sub}`;
 
 /** Returns the user that a node has last named for the token's `sub`, if it has one. @param {Host} chat @param {Session} session */
 export const lastUserOf = (chat, session) =>
-  session.claims.sub ? chat.remembered(subjectKey(chat, session)) : undefined;
+  session.claims.sub ? chat.remembered(subjectKey(chat, session.token)) : undefined;
+
+/** Remembers the user that a node has named for a token. @param {Host} chat @param {string} user @param {string} [token] */
+export function rememberUser(chat, user, token) {
+  chat.remember(`${identityOf(token)} ${user}`, `${subjectKey(chat, token)} claims`);
+  if (claimsOf(token).sub) chat.remember(user, subjectKey(chat, token));
+}
 
 /** Returns the user of a token. Asks a node, unless one has named the user for the same claims. @param {Host} chat @param {Session} session */
 export async function userOf(chat, session) {
-  await session.get("start");
-  const claimsKey = () => `${subjectKey(chat, session)} claims`;
-  const [identity, known] = chat.remembered(claimsKey())?.split(" ") ?? [];
-  if (identity === identityOf(session)) return known;
+  const token = await session.get("start");
+  const [identity, known] = chat.remembered(`${subjectKey(chat, token)} claims`)?.split(" ") ?? [];
+  if (identity === identityOf(token)) return known;
   const { user } = await session.call("GET /v1/profile", {});
-  chat.remember(`${identityOf(session)} ${user}`, claimsKey());
-  if (session.claims.sub) chat.remember(user, subjectKey(chat, session));
+  rememberUser(chat, user, session.token);
   return user;
 }

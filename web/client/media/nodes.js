@@ -107,6 +107,7 @@ function knownTo(chat) {
  */
 export async function atNode(chat, act, { signal, isEndless } = {}) {
   await chat.signedIn;
+  const { user } = chat;
   const nodes = knownTo(chat);
   let left = isEndless ? Infinity : chat.nodes.urls.length + 1;
   /** Nodes in turn that run without a media service. */
@@ -114,6 +115,9 @@ export async function atNode(chat, act, { signal, isEndless } = {}) {
   const proxy = new ProxyWatch();
   for (let wait = FIRST_PAUSE; ; wait = Math.min(wait * 2, LONGEST_PAUSE)) {
     signal?.throwIfAborted();
+    // A retry must not use the token of the next user.
+    if (chat.user !== user)
+      throw new Refusal({ code: "unauthenticated", reasonCode: "session_ended", message: "the session has ended" });
     const { urls } = chat.nodes;
     const url = urls[nodes.turn % urls.length];
     // An open page from before 0.4.0 lacks this method.

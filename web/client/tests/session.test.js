@@ -21,7 +21,7 @@ function sessionOf(login) {
     return {};
   }
   const session = new Session(Object.assign(new Nodes("http://127.0.0.1"), { call }), login);
-  session.resume({ token: "old" });
+  session.token = "old";
   return { session, sent };
 }
 
