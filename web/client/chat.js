@@ -489,6 +489,10 @@ export class Client {
     return account.changePassword(this, old, next);
   }
 
+  logout() {
+    return this.#lifecycle.logout();
+  }
+
   /** @param {{ evenUnsent?: boolean }} [options] */
   signOut(options) {
     return account.signOut(this, options);

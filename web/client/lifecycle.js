@@ -30,6 +30,8 @@ import { Tabs } from "./tabs.js";
 const STORE_WAIT = 5_000;
 /** Time for which a logout waits until its token is deleted from a full store. */
 const LOGOUT_WAIT = 1_000;
+/** Time for which a logout waits until a node has revoked its token. */
+const REVOKE_WAIT = 5_000;
 /** First and longest pause after a start that has failed. */
 const RETRY_FIRST = 1_000;
 const RETRY_MAX = 30_000;
@@ -68,6 +70,13 @@ async function deleteToken(data) {
   await data.commit([{ table: "self", key: "session", row }], AbortSignal.timeout(LOGOUT_WAIT));
 }
 
+/** Ends the session in the tabs of a database, from a tab that is not one of them yet. @param {string} name */
+function announceEnd(name) {
+  const channel = new BroadcastChannel(name);
+  channel.postMessage({ isEnd: true });
+  channel.close();
+}
+
 export class Lifecycle {
   #chat;
   #closing = new AbortController();
@@ -77,6 +86,8 @@ export class Lifecycle {
   #attempt;
   /** Stored data that is shown without a token, and the unsent messages that it had then. @type {{ data: Data, unsent: Set<string> } | undefined} */
   #offline;
+  /** Channel on which the data that is shown without a token hears the logout of another tab. @type {BroadcastChannel | undefined} */
+  #offlineChannel;
 
   /** @param {Host} chat */
   constructor(chat) {
@@ -119,8 +130,9 @@ export class Lifecycle {
     const user = expected ?? chat.remembered();
     if (chat.session || !isCurrent() || !(user || chat.options.store)) return;
     const session = new Session(chat.nodes, { token: () => Promise.reject(offline()) });
+    const name = `${chat.name} ${user}`;
     // The next start reports a store that cannot be read.
-    const { data } = await this.#loadData(`${chat.name} ${user}`, chat.options.login).catch(() => ({
+    const { data } = await this.#loadData(name, chat.options.login).catch(() => ({
       data: undefined,
     }));
     // A logout has hidden the data until the next login.
@@ -128,6 +140,10 @@ export class Lifecycle {
     // The application can have one store for all users.
     if (expected && data.session.user !== expected) return;
     this.#offline = { data, unsent: new Set(data.tables.outbox.keys()) };
+    if (data.side) {
+      this.#offlineChannel = new BroadcastChannel(name);
+      this.#offlineChannel.onmessage = ({ data: notice }) => notice.isEnd && this.end();
+    }
     this.#show(data, session, data.session);
   }
 
@@ -192,6 +208,33 @@ export class Lifecycle {
     else await this.end(false, refusal);
   }
 
+  /** Ends the session in all tabs, and also a start that is still running. Keeps the device and its data. */
+  async logout() {
+    const chat = this.#chat;
+    const { session, tabs } = chat;
+    const user = chat.user || this.#attempt?.user || chat.remembered();
+    const name = `${chat.name} ${user}`;
+    const hasOwnToken = (session ?? this.#attempt)?.login?.token;
+    for (const ending of [session, this.#attempt]) if (ending) ending.refusal = new Refusal(REVOKED);
+    this.#attempt = undefined;
+    this.#cancelRetry();
+    if (!session && !user && !chat.options.store) return this.end();
+    const { data } = session ? chat : await this.#loadData(name);
+    const token = session?.token ?? data.session?.token;
+    if (tabs) await this.#endInAllTabs();
+    else {
+      chat.lead(false);
+      await deleteToken(data);
+      if (data.side) announceEnd(name);
+      if (session === chat.session) await this.end();
+    }
+    // The application may use its own token again.
+    if (!token || hasOwnToken) return;
+    await chat.nodes
+      .call("POST /v1/logout", {}, token, { signal: AbortSignal.timeout(REVOKE_WAIT) })
+      .catch((error) => console.warn("rookery: cannot revoke the token:", error));
+  }
+
   /** Deletes the stored token, and ends the session in all tabs. Keeps the data. @param {Refusal} [refusal] */
   async #endInAllTabs(refusal) {
     const chat = this.#chat;
@@ -224,6 +267,7 @@ export class Lifecycle {
   close() {
     this.#closing.abort();
     this.#cancelRetry();
+    this.#offlineChannel?.close();
     this.#chat.stop();
     this.#chat.link.set({ state: "closed" });
   }
@@ -251,7 +295,7 @@ export class Lifecycle {
     if (old || refusal || !globalThis.navigator?.locks) await this.#establish(start);
     else await this.#establishUnderLock(start, new Locks(name));
     // The chat may have ended while the store was full.
-    if (data !== chat.data || this.signal.aborted) return;
+    if (data !== chat.data || this.signal.aborted || session.refusal) return;
     // Tabs share only the browser's database.
     if (chat.options.store || refusal) return void chat.lead(true);
     chat.tabs = new Tabs(chat, name);
@@ -294,7 +338,7 @@ export class Lifecycle {
         .call("DELETE /v1/devices/{device}", { device: evicted })
         .catch((error) => console.warn("rookery: cannot remove the evicted device:", error));
     }
-    if (this.signal.aborted) return true;
+    if (this.signal.aborted || session.refusal) return true;
     if (lost?.aborted) return false;
     if (this.#offline && user !== chat.user)
       chat.talks.rejectSends(new Refusal({ code: "unauthenticated", message: "another user has signed in" }));
@@ -350,8 +394,9 @@ export class Lifecycle {
       // Node.js has no IndexedDB, some browsers forbid it in private windows, and a damaged one does not answer.
       loading.then(
         () => {
-          // The store was only slow.
-          if (!chat.session) this.start(login).catch((error) => console.warn("rookery: cannot start:", error));
+          // The store was only slow. A logout has ended all attempts.
+          if (!chat.session && this.#attempt)
+            this.start(login).catch((error) => console.warn("rookery: cannot start:", error));
         },
         () => {
           // The returned refusal reports this failure.
@@ -376,6 +421,7 @@ export class Lifecycle {
     const chat = this.#chat;
     chat.stop();
     this.#offline = undefined;
+    this.#offlineChannel?.close();
     if (!chat.session) return;
     chat.session = undefined;
     chat.data = new Data();

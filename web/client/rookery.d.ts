@@ -226,6 +226,11 @@ export interface Chat {
    */
   signIn(login: Login): Promise<void>;
   /**
+   * Ends the session in all tabs, and deletes the stored token. The device keeps its keys and messages, also unsent ones,
+   * for the user's next login. Works offline. A token that the application has not given is also revoked, if a node answers.
+   */
+  logout(): Promise<void>;
+  /**
    * Removes this device from the cluster, and deletes everything that is stored here. Rejects while messages are
    * unsent, unless `evenUnsent` is set.
    */

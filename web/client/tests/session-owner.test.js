@@ -187,3 +187,41 @@ test("two tabs that start together make one device", async (t) => {
   const { device } = await storedIn(store);
   assert.deepEqual([tabs[0].me.value.device, tabs[1].me.value.device], [device, device]);
 });
+
+test("a logout deletes the token, hides the chat, and keeps the device", async (t) => {
+  const [node, store] = [mockNode(t), memoryStore()];
+  const login = { token: () => tokenOf("ann") };
+  const chat = node.open({ store, login });
+  await isConnected(chat);
+  const { device } = chat.me.value;
+  await chat.logout();
+  const { state, isErased } = chat.link.value;
+  assert.deepEqual(
+    [state, isErased, chat.me.value, (await storedIn(store)).token],
+    ["signed-out", false, undefined, ""],
+  );
+  const withoutToken = node.open({ store, login: { token: () => Promise.reject(new Error("logged out")) } });
+  await isSignedOut(withoutToken);
+  await chat.signIn(login);
+  assert.equal(chat.me.value.device, device);
+});
+
+test("a logout during the start deletes the stored token, and ends the start", async (t) => {
+  const [node, store] = [mockNode(t), await storeWith(tokenOf("ann"))];
+  const chat = node.open({ store, login: { token: () => tokenOf("ann") } });
+  await chat.logout();
+  // This start takes as long as the first one would.
+  await isConnected(node.open({ store: memoryStore(), login: { token: () => tokenOf("bob") } }));
+  assert.deepEqual([chat.link.value.state, (await storedIn(store)).token], ["signed-out", ""]);
+});
+
+test("a logout revokes a token of the cluster, but none of the application", async (t) => {
+  const token = tokenOf("ann", { sub: "ann" });
+  for (const login of [{ user: "ann", issue: async () => token }, { token }]) {
+    const chat = mockNode(t).open({ store: memoryStore(), login });
+    await isConnected(chat);
+    await chat.logout();
+    const isRevoked = fetch.mock.calls.some(({ arguments: [address] }) => address.endsWith("/v1/logout"));
+    assert.equal(isRevoked, !login.token);
+  }
+});

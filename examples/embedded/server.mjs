@@ -1,0 +1,91 @@
+// Application with its own login, a token endpoint, and a page with the chat. See "Embed the chat" in the manual.
+//
+//   node examples/embedded/server.mjs settings    prints the table for `cluster.toml`
+//   node examples/embedded/server.mjs             serves the application; takes PORT and CHAT_URL from the environment
+
+import { createPublicKey, generateKeyPairSync, randomUUID, sign } from "node:crypto";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { dirname, resolve } from "node:path";
+import { text } from "node:stream/consumers";
+
+/** @import { IncomingMessage, ServerResponse } from "node:http" */
+
+const { PORT = "3000", CHAT_URL = "http://127.0.0.1:8080" } = process.env;
+const PRIVATE_KEY = resolve("data/embedded/private.pem");
+const PUBLIC_KEY = resolve("data/embedded/public.pem");
+const TOKEN_SECONDS = 600;
+/** Demo accounts. A real application stores hashes of its passwords. */
+const PASSWORDS = new Map([
+  ["ann", "correct horse"],
+  ["bob", "correct horse"],
+]);
+/** Users by their session cookie. @type {Map<string, string>} */
+const logins = new Map();
+
+/** Creates the key pair at the first start. The nodes get only the public key. */
+function createKeys() {
+  if (existsSync(PRIVATE_KEY)) return;
+  mkdirSync(dirname(PRIVATE_KEY), { recursive: true });
+  const key = generateKeyPairSync("ed25519").privateKey.export({ type: "pkcs8", format: "pem" });
+  writeFileSync(PUBLIC_KEY, createPublicKey(key).export({ type: "spki", format: "pem" }));
+  writeFileSync(PRIVATE_KEY, key, { mode: 0o600 });
+}
+
+/** Returns a JWT for the chat. @param {string} user */
+function tokenFor(user) {
+  const iat = Math.floor(Date.now() / 1_000);
+  const header = { alg: "EdDSA", typ: "JWT" };
+  const claims = { iss: "example", aud: "chat", sub: user, iat, exp: iat + TOKEN_SECONDS };
+  const signed = [header, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+  return `${signed}.${sign(null, Buffer.from(signed), readFileSync(PRIVATE_KEY)).toString("base64url")}`;
+}
+
+/** @param {string} name */
+const file = (name) => readFileSync(new URL(name, import.meta.url), "utf8");
+
+/** @param {IncomingMessage} request @param {ServerResponse} response */
+async function answer(request, response) {
+  const cookie = /\bexample_login=([\w-]+)/.exec(request.headers.cookie ?? "")?.[1] ?? "";
+  const user = logins.get(cookie);
+  /** @param {number} status @param {string} type @param {string} body */
+  const send = (status, type, body) =>
+    response.writeHead(status, { "content-type": `${type}; charset=utf-8`, "cache-control": "no-store" }).end(body);
+
+  switch (`${request.method} ${request.url}`) {
+    case "GET /":
+      return send(200, "text/html", file(user ? "chat.html" : "login.html"));
+    case "GET /login":
+      return send(200, "text/html", file("login.html"));
+    case "GET /page.mjs":
+      return send(200, "text/javascript", file("page.mjs").replace("http://127.0.0.1:8080", CHAT_URL));
+    case "POST /login": {
+      const form = new URLSearchParams(await text(request));
+      const name = form.get("user") ?? "";
+      if (PASSWORDS.get(name) !== form.get("password")) return send(401, "text/plain", "Wrong name or password.");
+      const id = randomUUID();
+      logins.delete(cookie);
+      logins.set(id, name);
+      response.setHeader("set-cookie", `example_login=${id}; HttpOnly; SameSite=Strict`);
+      return response.writeHead(303, { location: "/" }).end();
+    }
+    case "POST /logout":
+      logins.delete(cookie);
+      return response.writeHead(204).end();
+    case "GET /chat-token":
+      if (!user) return send(401, "text/plain", "Log in first.");
+      return send(200, "application/json", JSON.stringify({ token: tokenFor(user) }));
+    default:
+      return send(404, "text/plain", "Not found.");
+  }
+}
+
+createKeys();
+if (process.argv[2] === "settings") {
+  console.log(`\n[auth.issuer]\npublic_key = ${JSON.stringify(PUBLIC_KEY)}\nissuer = "example"\naudience = "chat"`);
+} else {
+  const server = createServer((request, response) =>
+    answer(request, response).catch((error) => response.destroy(error)),
+  );
+  server.listen(Number(PORT), "127.0.0.1", () => console.log(`http://127.0.0.1:${Object(server.address()).port}`));
+}
