@@ -100,7 +100,7 @@ const chat = openChat({
     await untilNodeAnswers(options.signal);
     return (await import("./media/video-compression.js")).compressVideo(file, options);
   },
-  keepFiles: async (file) => (await import("./media/file-space.js")).isWanted(chat, file),
+  keepFiles: async (file) => (await import("./media/file-space.js")).spaceFor(chat, file),
   signedOut: isBackFromProvider,
   seal: {
     close: async (...given) => (await encryption()).close(...given),

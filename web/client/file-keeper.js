@@ -3,7 +3,7 @@
 
 import { filesOf } from "./media/files.js";
 import { openFile } from "./media/open.js";
-import { fileOf } from "./model/file.js";
+import { fileOf, statedSize } from "./model/file.js";
 import { attachmentOf, isSilent, timeOf } from "./model/row.js";
 import { Projector } from "./views/projector.js";
 
@@ -91,7 +91,8 @@ export class FileKeeper {
     const count = (/** @type {string} */ key, /** @type {number} */ by) =>
       missing.set(key, (missing.get(key) ?? 0) + by);
     for (const [conv, place] of [...visual, ...others]) count(`${timeOf(place)}${conv}`, 1);
-    for (const { conv, mid } of await this.#files.copies.owners()) count(`${timeOf(mid)}${conv}`, -1);
+    for (const { conv, mid, exceeds } of await this.#files.copies.owners())
+      if (!exceeds) count(`${timeOf(mid)}${conv}`, -1);
     const keys = [...missing].flatMap(([key, left]) => (left > 0 ? key : [])).sort();
     const waiting = this.#due.map(([conv, time]) => time + conv);
     this.#due = [...new Set([...keys, ...waiting])].map((key) => [
@@ -129,7 +130,9 @@ export class FileKeeper {
     const { data, link, options, requests } = this.#host;
     const { copies, lacksSpace } = this.#files;
     const file = !message.erased && fileOf(message);
-    if (!file || !file.id || this.#signal.aborted || (await copies.isOwner(file.id, message))) return;
+    if (!file || !file.id || this.#signal.aborted) return;
+    const owner = await copies.owner(file.id, message);
+    if (owner && !owner.exceeds) return;
     // A content that is on this device becomes the copy of this message.
     if (await this.#files.opened(file.id, message)) return;
     const isUnwanted =
@@ -137,12 +140,16 @@ export class FileKeeper {
       this.#refused.has(file.id) ||
       requests.has(message.conv) ||
       data.blocked.includes(message.from);
-    if (isUnwanted || !["live", "catching-up"].includes(link.value.state) || !(await options.keepFiles?.(file))) return;
-    await openFile(this.#host, message, { signal: this.#signal }).catch(async (error) => {
-      if (error.reasonCode !== "file_expired" && error.reasonCode !== "file_damaged") throw error;
-      await copies.giveUp(file.id ?? "", message);
+    if (isUnwanted || !["live", "catching-up"].includes(link.value.state)) return;
+    const answer = await options.keepFiles?.(file);
+    const sizeMax = typeof answer === "number" ? answer : Number.MAX_SAFE_INTEGER;
+    if (!answer || sizeMax < statedSize(file) || sizeMax <= (owner?.exceeds ?? 0)) return;
+    await openFile(this.#host, message, { signal: this.#signal, sizeMax }).catch(async (error) => {
+      const isTooLarge = error.reasonCode === "unpacked_too_large";
+      if (!isTooLarge && error.reasonCode !== "file_expired" && error.reasonCode !== "file_damaged") throw error;
+      await copies.giveUp(file.id ?? "", message, isTooLarge ? sizeMax : undefined);
     });
     this.#retryAfter = RETRY_AFTER;
-    if (!(await copies.isOwner(file.id, message))) this.#refused.add(file.id);
+    if (!(await copies.owner(file.id, message))) this.#refused.add(file.id);
   }
 }

@@ -23,7 +23,7 @@ export { isDeletion } from "./messages/notices.js";
 export { hasDisappeared } from "./model/call-record.js";
 export { PREVIEW_PICTURE_MAX } from "./model/content-fields.js";
 export { newCid } from "./model/draft.js";
-export { fileOf } from "./model/file.js";
+export { fileOf, statedSize } from "./model/file.js";
 export { project } from "./model/projection.js";
 export { LATE_FILE, isEdit, isSilent, isUnencrypted, isUnreadable } from "./model/row.js";
 export { unreadOf } from "./model/summary.js";

@@ -67,8 +67,9 @@ export interface ChatOptions {
    * With this option, the browser keeps each file as long as its message: sent ones at once, and received ones as soon as they
    * are loaded. The library loads them in the background, if this function agrees. It asks again later for refused ones, and never
    * for those of message requests and blocked users. A failed write stops this for the life of the page. Default: a cache of opened files.
+   * A number agrees up to that many bytes after unpacking. Prefer it to a test of `size`, because a small file can unpack to 4 GiB.
    */
-  keepFiles?(file: MediaFile): boolean | Promise<boolean>;
+  keepFiles?(file: MediaFile): boolean | number | Promise<boolean | number>;
   /**
    * Whether the messages of a conversation keep the order of writing: later ones then wait for the upload of a file. They overtake
    * it if it is refused, has more than 5 MB after shrinking, or makes no progress for 30 seconds while the socket works. Silent
@@ -171,11 +172,11 @@ export interface Chat {
   logOutDevice(device: string): Promise<boolean>;
   /**
    * Returns the content of a file, from this device or from the cluster. A file that was changed on the way is refused.
-   * `onProgress` gets the loaded part, 0 to 1.
+   * `onProgress` gets the loaded part, 0 to 1. A download of more than `sizeMax` bytes after unpacking is refused with `too_large`.
    */
   openFile(
     file: Message | MediaFile,
-    options?: { onProgress?: (part: number) => void; signal?: AbortSignal },
+    options?: { onProgress?: (part: number) => void; signal?: AbortSignal; sizeMax?: number },
   ): Promise<Blob>;
   /**
    * Returns an address for `<img>`, `<audio>` and `<video>`, valid while this page is open. With the service worker of
@@ -572,7 +573,7 @@ export interface MediaFile {
   /** Thumbnail: JPEG or WebP in base64url, at most 8 KiB. */
   readonly thumb?: string;
   readonly pack?: "gzip";
-  /** Bytes of the content before `pack`, for display. */
+  /** Bytes of the content before `pack`. A file that unpacks to more is damaged. */
   readonly unpacked?: number;
   /** Length of a video or a voice message, in milliseconds. */
   readonly ms?: number;

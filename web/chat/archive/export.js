@@ -160,7 +160,7 @@ class Files {
     this.#signal = signal;
   }
 
-  /** Writes a file. Returns its path and size, or `undefined` if it is damaged or deleted. @param {Message} message @param {MediaFile} media */
+  /** Writes a file. Returns its path and size, or `undefined` if it is damaged, deleted or too large. @param {Message} message @param {MediaFile} media */
   async add(message, { key, name = "", type }) {
     const known = this.#written.get(key);
     if (known) return known;
@@ -170,7 +170,7 @@ class Files {
       content = await this.#chat.openFile(message, { signal });
     } catch (error) {
       const { code = "" } = /** @type {{ code?: string }} */ (error);
-      if (signal.aborted || !["not_found", "gone", "bad_request"].includes(code)) throw error;
+      if (signal.aborted || !["not_found", "gone", "bad_request", "too_large"].includes(code)) throw error;
       this.missing++;
       return undefined;
     }

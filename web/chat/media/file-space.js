@@ -1,6 +1,6 @@
 // Space for files: which received files this device loads in the background, and whether its storage is short.
 
-import { live, loadFiles } from "../../client/internal.js";
+import { live, loadFiles, statedSize } from "../../client/internal.js";
 
 /** @import { Chat, MediaFile } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/internal.js" */
@@ -35,12 +35,14 @@ export async function freeSpace() {
   return quota ? quota - usage - Math.min(RESERVE_MAX, quota * RESERVE_SHARE) : Infinity;
 }
 
-/** Whether a received file is loaded now. @param {Chat} chat @param {MediaFile} file */
-export async function isWanted(chat, { size }) {
-  if (Object(navigator).connection?.saveData || size > sizeLimit(chat)) return false;
-  const fits = size <= (await freeSpace());
-  if (!fits) hasSkippedFile.set(true);
-  return fits;
+/** Returns the bytes that a received file may take now, or 0. @param {Chat} chat @param {MediaFile} file */
+export async function spaceFor(chat, file) {
+  const size = statedSize(file);
+  if (Object(navigator).connection?.saveData || size > sizeLimit(chat)) return 0;
+  const free = await freeSpace();
+  if (size <= free) return Math.min(free, sizeLimit(chat));
+  hasSkippedFile.set(true);
+  return 0;
 }
 
 /** Deletes the files of a conversation from this device. @param {Chat} chat @param {import("../../client/rookery.js").Conv} conv */

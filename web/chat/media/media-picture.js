@@ -1,5 +1,6 @@
 // One picture or video in a conversation: its thumbnail, the picture itself, and the progress of its file.
 
+import { statedSize } from "../../client/internal.js";
 import { el } from "../ui/element.js";
 import { preview } from "../messages/kinds/table.js";
 import { formOf, isSticker, lengthOf, mediaOf } from "../messages/message-text.js";
@@ -25,6 +26,8 @@ import { t } from "../i18n/translation.js";
 const NEAR = "1000px";
 /** Larger pictures are loaded when the user asks for them, in bytes. */
 const LOAD_MAX = 12_000_000;
+/** The same while the browser saves data. */
+const SAVING_LOAD_MAX = 50_000;
 /** Time without a picture after which the ring is shown. */
 const PATIENCE_MS = 300;
 
@@ -54,6 +57,8 @@ export class MediaPicture extends HTMLElement {
   /** Number of attempts in a row that have found no connection. */
   #failures = 0;
   #cancelRetry = () => {};
+  /** Largest download, in bytes. Infinite once the user must ask for the picture. */
+  #sizeMax = Object(navigator).connection?.saveData ? SAVING_LOAD_MAX : LOAD_MAX;
 
   connectedCallback() {
     if (this.#failures) this.#planRetry();
@@ -121,15 +126,17 @@ export class MediaPicture extends HTMLElement {
   loadWhenNear() {
     const file = mediaOf(this.message);
     if (!file || formOf(file) === "video") return visible.unobserve(this);
-    const isLarge =
-      file.size > LOAD_MAX ||
-      ("connection" in navigator &&
-        /** @type {{ saveData?: boolean }} */ (navigator.connection).saveData &&
-        file.size > 50_000);
     visible.unobserve(this);
     if (this.#picture.src || this.#loading) return;
-    if (isLarge) this.#offer("save", t("Load photo, {size}", { size: sizeOf(file.size) }), "stopped");
+    const size = statedSize(file);
+    if (size > this.#sizeMax) this.#offerLarge(t("Load photo, {size}", { size: sizeOf(size) }));
     else void this.load();
+  }
+
+  /** @param {string} label */
+  #offerLarge(label) {
+    this.#sizeMax = Infinity;
+    this.#offer("save", label, "stopped");
   }
 
   async load() {
@@ -145,6 +152,7 @@ export class MediaPicture extends HTMLElement {
     try {
       const address = await loadAddress(this.#context.chat, this.message, {
         signal: loading.signal,
+        sizeMax: this.#sizeMax,
         onProgress: (now) => {
           part = now;
           this.#setPart(now);
@@ -153,6 +161,7 @@ export class MediaPicture extends HTMLElement {
       await this.#fill(address);
     } catch (error) {
       if (loading.signal.aborted) this.#offer("save", t("Load photo"), "stopped");
+      else if (Object(error).code === "too_large" && this.#sizeMax < Infinity) this.#offerLarge(t("Load photo"));
       // `decode()` also fails for lack of memory. The picture then has a size, and another attempt can succeed.
       else if (isUndecodable(error) && !this.#picture.naturalWidth) this.#offerToSave();
       else this.#showFailure(error);

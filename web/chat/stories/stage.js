@@ -16,6 +16,8 @@ import { t } from "../i18n/translation.js";
 const PHOTO_MS = 6_000;
 /** Time after which a file that does not come is shown as loading, in milliseconds. */
 const PATIENCE_MS = 250;
+/** Largest file of a story, in bytes. Stories follow each other without a tap. */
+const LOAD_MAX = 100e6;
 /** Time for the browser to open a loaded video, in milliseconds. */
 const VIDEO_WITHIN = 10_000;
 
@@ -77,7 +79,7 @@ export class StoryStage {
     try {
       const form = formOf(file);
       if (form !== "photo" && form !== "video") throw new Error(t("This kind of story cannot be shown here."));
-      const address = URL.createObjectURL(await this.#chat.openFile(fileMessage(story), { signal }));
+      const address = URL.createObjectURL(await this.#chat.openFile(fileMessage(story), { signal, sizeMax: LOAD_MAX }));
       signal.addEventListener("abort", () => URL.revokeObjectURL(address));
       if (signal.aborted) return false;
       if (form === "video") await this.#showVideo(address, bar, caption);

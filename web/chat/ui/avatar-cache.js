@@ -10,6 +10,8 @@ import { smallAvatars, KEEP_EVERY, storeSmallAvatars } from "./avatar.js";
 const MOST = 80;
 /** Size of a small picture, for screens with two pixels for each point. */
 const SIDE = 112;
+/** Largest picture that is loaded, in bytes. */
+const LOAD_MAX = 12_000_000;
 /** Largest picture that a viewer keeps on the cluster, in bytes. It counts for the viewer's storage. */
 const KEPT_BYTES_MAX = 1 << 20;
 
@@ -44,13 +46,13 @@ function load(chat, avatar) {
   if (!blob) {
     /** @type {MediaFile} */
     const file = JSON.parse(avatar.replace("media:", ""));
-    blob = chat.openFile(file);
+    blob = chat.openFile(file, { sizeMax: LOAD_MAX });
     loading.set(avatar, blob);
     blob
-      .then(async () => {
+      .then(async ({ size }) => {
         const { at = 0 } = smallAvatars[avatar] ?? {};
         // No message refers to the picture, so the cluster would delete it one day.
-        const isDue = at < Date.now() - KEEP_EVERY && file.size <= KEPT_BYTES_MAX;
+        const isDue = at < Date.now() - KEEP_EVERY && size <= KEPT_BYTES_MAX;
         if (isDue) await (await import("../../client/rookery.js")).keepFile(chat, file);
       })
       // The caller gets the error. The next use of the picture tries again.

@@ -24,19 +24,20 @@ export async function pack(content, type) {
 }
 
 /** @param {Blob} packed @param {number} [sizeMax] In bytes. */
-export async function unpack(packed, sizeMax = UNPACKED_MAX) {
+export async function unpack(packed, sizeMax = Infinity) {
   let size = 0;
+  /** @type {Refusal | undefined} */
+  let refusal;
   const limit = new TransformStream({
     transform(part, controller) {
       size += part.length;
-      if (size > sizeMax)
-        throw new Refusal({
-          code: "too_large",
-          reasonCode: "unpacked_too_large",
-          message: "the file is too large after unpacking",
-        });
-      controller.enqueue(part);
+      if (size <= Math.min(sizeMax, UNPACKED_MAX)) return controller.enqueue(part);
+      const message = "the file is too large after unpacking";
+      refusal = new Refusal({ code: "too_large", reasonCode: "unpacked_too_large", message });
+      throw refusal;
     },
   });
-  return new Response(packed.stream().pipeThrough(new DecompressionStream("gzip")).pipeThrough(limit)).blob();
+  const content = packed.stream().pipeThrough(new DecompressionStream("gzip")).pipeThrough(limit);
+  // Chromium replaces the error of a stream with its own.
+  return new Response(content).blob().catch((error) => Promise.reject(refusal ?? error));
 }

@@ -7,8 +7,9 @@
 /**
  * Row of the table `owners`. Without `mid`, the file was uploaded here, and its message is not stored yet. Without `size`, the
  * message needs no further download: its file has expired, or the user has freed its space. `until`: time at which it disappears.
+ * `exceeds`: limit at which the unpacking has stopped, in bytes. Only a higher limit is worth another download.
  *
- * @typedef {{ id: string, at: number, size?: number, conv?: Conv, mid?: string, until?: number }} Owner
+ * @typedef {{ id: string, at: number, size?: number, exceeds?: number, conv?: Conv, mid?: string, until?: number }} Owner
  */
 
 const DAY = 86_400_000;
@@ -42,8 +43,8 @@ export class Copies {
   }
 
   /** @param {string} id @param {Message} message */
-  async isOwner(id, { mid }) {
-    return (await this.owners(id)).some((owner) => owner.mid === mid);
+  async owner(id, { mid }) {
+    return (await this.owners(id)).find((owner) => owner.mid === mid);
   }
 
   /** @param {string} id @returns {Promise<Blob | undefined>} */
@@ -84,9 +85,9 @@ export class Copies {
     });
   }
 
-  /** Records that no node has the file of a message. @param {string} id @param {Message} message */
-  async giveUp(id, message) {
-    const owner = ownerOf(id, message);
+  /** Records that no node has the file of a message, or that the file exceeds a limit. @param {string} id @param {Message} message @param {number} [exceeds] */
+  async giveUp(id, message, exceeds) {
+    const owner = { ...ownerOf(id, message), ...(exceeds && { exceeds }) };
     await this.#store()?.write([{ table: "owners", key: keyOf(owner), row: owner }]);
   }
 

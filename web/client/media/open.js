@@ -1,7 +1,7 @@
 // Open: the decrypted content of a file.
 
 import { Refusal } from "../http.js";
-import { fileOf } from "../model/file.js";
+import { fileOf, statedSize } from "../model/file.js";
 import { unpack } from "./compression.js";
 import { filesOf } from "./files.js";
 import { PIECE, importKey, storedRange, unseal } from "./format.js";
@@ -76,21 +76,28 @@ async function contentHere(chat, file) {
 
 /**
  * @param {Host} chat @param {Message | MediaFile} file
- * @param {{ onProgress?: (part: number) => void, signal?: AbortSignal }} [options]
+ * @param {{ onProgress?: (part: number) => void, signal?: AbortSignal, sizeMax?: number }} [options]
  * @returns {Promise<Blob>}
  */
-export async function openFile(chat, file, { onProgress = () => {}, signal } = {}) {
+export async function openFile(chat, file, { onProgress = () => {}, signal, sizeMax = Infinity } = {}) {
   const info = infoOf(file);
-  const content = (await contentHere(chat, file)) ?? (await load(chat, file, onProgress, signal));
+  const content = (await contentHere(chat, file)) ?? (await load(chat, file, { onProgress, signal, sizeMax }));
   return new Blob([content], { type: typeOf(info) });
 }
 
-/** @param {Host} chat @param {Message | MediaFile} file @param {(part: number) => void} onProgress @param {AbortSignal} [signal] */
-async function load(chat, file, onProgress, signal) {
-  const { id = "" } = infoOf(file);
+/**
+ * @param {Host} chat @param {Message | MediaFile} file
+ * @param {{ onProgress: (part: number) => void, signal?: AbortSignal, sizeMax: number }} options
+ */
+async function load(chat, file, { onProgress, signal, sizeMax }) {
+  const info = infoOf(file);
+  if (statedSize(info) > sizeMax)
+    throw new Refusal({ code: "too_large", message: "the file is larger than `sizeMax`" });
+  // The limit of one caller must not end the load of another one.
+  const key = `${info.id} ${info.pack && (info.unpacked ?? sizeMax)}`;
   const listener = (/** @type {number} */ part) => onProgress(part);
-  const current = loads.get(id) ?? start(chat, file);
-  loads.set(id, current);
+  const current = loads.get(key) ?? start(chat, file, sizeMax);
+  loads.set(key, current);
   current.listeners.add(listener);
   try {
     return await new Promise((resolve, reject) => {
@@ -103,13 +110,17 @@ async function load(chat, file, onProgress, signal) {
     // Nobody wants the file any more, or it is complete.
     if (!current.listeners.size) {
       current.stop.abort();
-      loads.delete(id);
+      loads.delete(key);
     }
   }
 }
 
-/** @param {Host} chat @param {Message | MediaFile} file @returns {Load} */
-function start(chat, file) {
+/** A file that exceeds its stated size is damaged. @param {Blob} packed @param {MediaFile} file @param {number} sizeMax */
+const unpackFile = (packed, { unpacked }, sizeMax) =>
+  unpacked === undefined ? unpack(packed, sizeMax).catch(refuse) : unpack(packed, unpacked).catch(() => refuse());
+
+/** @param {Host} chat @param {Message | MediaFile} file @param {number} sizeMax @returns {Load} */
+function start(chat, file, sizeMax) {
   const info = infoOf(file);
   const stop = new AbortController();
   /** @type {Load["listeners"]} */
@@ -126,7 +137,7 @@ function start(chat, file) {
       for (const listener of listeners) listener(size / info.size);
     }
     const packed = new Blob(parts);
-    const content = info.pack ? await unpack(packed).catch(refuse) : packed;
+    const content = info.pack ? await unpackFile(packed, info, sizeMax) : packed;
     await filesOf(chat).keep(info.id ?? "", content, messageOf(file));
     return content;
   };

@@ -86,6 +86,7 @@ export async function startNode({ files, uploads }, disturb = () => {}) {
     if (!file) return answer(404, {}, NOT_FOUND);
     if (method === "POST") return answer(200, {}, { until_ms: 1 });
     const [, from = 0, to = file.length - 1] = /^bytes=(\d+)-(\d+)$/.exec(headers.range ?? "") ?? [];
+    if (Number(from) >= file.length) return answer(416, {}, { code: "bad_request", retry: false });
     answer(headers.range ? 206 : 200, {}, file.subarray(Number(from), Number(to) + 1));
   });
   await new Promise((resolve) => server.listen(0, "127.0.0.1", () => resolve(undefined)));

@@ -169,6 +169,24 @@ test("a download continues where it was broken, and can begin anywhere", async (
   await node.stop();
 });
 
+test("unpacking stops at the caller's limit, and at the size that the sender states", async (t) => {
+  const node = await startNode(disk());
+  t.after(() => node.stop());
+  const chat = chatOf(node.url);
+  const info = await storeFile(chat, new File([new Uint8Array(MIB)], "disk.img"));
+  const unstated = { ...info, unpacked: undefined };
+  for (const file of [info, unstated]) {
+    await assert.rejects(openFile(chat, file, { sizeMax: MIB - 1 }), { code: "too_large" });
+    assert.equal((await openFile(chat, file, { sizeMax: MIB })).size, MIB);
+  }
+  await assert.rejects(openFile(chat, { ...info, unpacked: MIB - 1 }), { reasonCode: "file_damaged" });
+  const both = await Promise.allSettled([openFile(chat, unstated, { sizeMax: MIB / 2 }), openFile(chat, unstated)]);
+  assert.deepEqual(
+    both.map(({ status }) => status),
+    ["rejected", "fulfilled"],
+  );
+});
+
 test("a changed file is refused", async () => {
   const shared = disk();
   const node = await startNode(shared);

@@ -10,6 +10,7 @@ import { queue } from "../concurrency-limit.js";
 import { isSpare } from "../device-chain.js";
 import { SealError } from "../error.js";
 import { presentCoverage } from "./coverages.js";
+import { FileCheck } from "./file-check.js";
 import { compareWithHistory, uploadMissing } from "./follow-up.js";
 import { BackupKeys } from "./keys.js";
 import { Status } from "./status.js";
@@ -75,6 +76,7 @@ export class Backup {
   #parts;
   #status;
   #keys;
+  #fileCheck = new FileCheck();
   #end = new AbortController();
   #queues = { sync: queue(), files: queue(), history: queue() };
   /** Conversations with changes since the last run. Missing if the next run compares all. @type {Set<Conv> | undefined} */
@@ -266,7 +268,7 @@ export class Backup {
       throw new SealError("backup_no_spare", "a backup needs a passkey or a recovery code");
     for (let attempt = 1; ; options.convs = undefined) {
       try {
-        if (await new Sync(this.#parts, this.#status, this.#keys, signal).run(options)) return;
+        if (await new Sync(this.#parts, this.#status, this.#keys, this.#fileCheck, signal).run(options)) return;
       } catch (error) {
         const { code, reasonCode, fault } = Object(error);
         const isDamage = reasonCode === "backup_damaged" || fault?.reason === "missing";

@@ -1,6 +1,6 @@
 // Lines of a backup: their form for the stored rows of a chat, and the reverse. Pure rules: no storage and no network.
 
-import { TIMER, attachmentOf, isSilent, readDeletion, storedLength } from "../../client/encryption-port.js";
+import { TIMER, attachmentOf, isSilent, readDeletion, sharedBy, storedLength } from "../../client/encryption-port.js";
 import { audienceIn, writtenFields } from "../content-form.js";
 import { isInternal, readEarlier } from "../earlier-messages/rules.js";
 import { isReaderLine } from "../reader-watch/rules.js";
@@ -20,6 +20,7 @@ import { isReaderLine } from "../reader-watch/rules.js";
  * @property {number} [era]
  * @property {string} [about] Target of a silent message, or id of an erased one.
  * @property {{ id: string, bytes: number }} [file]
+ * @property {string} [from] User who has sent or shared the file. Missing in the summaries of 0.5.0.
  * @property {boolean} [isRecord] Whether a later line with the same key replaces this one.
  * @property {string} [hash] Of the value of a record. Missing if this device does not trust the record.
  */
@@ -86,7 +87,7 @@ export function entryOf(line, log) {
   const { id = "", size = 0 } = attachmentOf(row) ?? {};
   // Another user has written the id, and a wrong one would spoil a whole list.
   const file = /^[a-z2-7]{32}$/.test(id) && { id, bytes: storedLength(size) };
-  return { key, at, conv, n, era, ...(about && { about }), ...(file && { file }) };
+  return { key, at, conv, n, era, ...(about && { about }), ...(file && { file, from: sharedBy(row) ?? row.from }) };
 }
 
 /** Returns the lines of a segment in small batches, so that few are in memory. Erasures and deletions come first. @param {string} text */

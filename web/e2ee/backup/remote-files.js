@@ -21,6 +21,8 @@ import { hash, random, toHex, utf8 } from "../encoding.js";
 const TEXT_MAX = 4 * 2 ** 20;
 /** Time for one attempt to upload an attachment, in milliseconds. The next attempt continues it. */
 const UPLOAD_TIME = 300_000;
+/** Time for the answer whether a file exists, in milliseconds. */
+const CHECK_TIME = 10_000;
 
 /** Whether a file is missing, changed or refused for good, and not only out of reach. @param {any} error */
 const isPermanent = ({ code, reasonCode, status }) =>
@@ -72,13 +74,32 @@ export class RemoteFiles {
     return (await unpack(new Blob(pieces), TEXT_MAX).catch(() => undefined))?.text();
   }
 
+  /** Whether the nodes have the last byte of a file. Undefined if they do not answer. @param {{ id: string, bytes: number }} file */
+  async has({ id, bytes }) {
+    const late = new AbortController();
+    const timer = setTimeout(() => late.abort(), CHECK_TIME);
+    const signal = AbortSignal.any([this.#signal, late.signal]);
+    const request = { headers: { range: `bytes=${bytes - 1}-${bytes - 1}` }, signal };
+    try {
+      const response = await atNode(this.#chat, (node) => node.ask("GET", `/v1/media/${id}`, request), { signal });
+      await response.body?.cancel();
+      return true;
+    } catch (error) {
+      // The texts must not wait for a file that is out of reach.
+      return isPermanent(error) ? false : undefined;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
   /** Uploads an expired attachment if this device has its content. The same key gives the same id. @param {MediaFile} file */
   async uploadAgain(file) {
     // Another user has written the key.
     const key = await importKey(file.key).catch(() => undefined);
     if (!key) return;
     try {
-      const content = await this.#chat.openFile(file, { signal: this.#signal });
+      // The limit prevents a download.
+      const content = await this.#chat.openFile(file, { signal: this.#signal, sizeMax: 0 });
       const packed = file.pack ? await gzip(content) : content;
       const digest = await hashHere(packed, file.key, () => {}, this.#signal);
       // Another browser can compress differently. A key must never encrypt two contents.

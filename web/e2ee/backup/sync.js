@@ -20,11 +20,12 @@ import { Writer } from "./writer.js";
 /** @import { Coverage } from "../../client/encryption-port.js" */
 /** @import { Devices } from "../device-directory.js" */
 /** @import { Parts } from "./backup.js" */
+/** @import { FileCheck } from "./file-check.js" */
 /** @import { Head } from "./head.js" */
 /** @import { BackupKeys } from "./keys.js" */
 /** @import { Index, Root } from "./layout.js" */
 /** @import { Status } from "./status.js" */
-/** @typedef {{ files: RemoteFiles, inventory: Inventory, records: Records, rows: LocalRows }} Workspace */
+/** @typedef {{ fileCheck: FileCheck, files: RemoteFiles, inventory: Inventory, records: Records, rows: LocalRows }} Workspace */
 /** @typedef {Calls["GET /v1/backup"]["ok"]} Served */
 /**
  * Readable part of the stored backup. `problem`: reason why more may exist.
@@ -48,8 +49,8 @@ export class Sync {
   #workspace;
   #reader;
 
-  /** @param {Parts} parts @param {Status} status @param {BackupKeys} keys @param {AbortSignal} signal */
-  constructor(parts, status, keys, signal) {
+  /** @param {Parts} parts @param {Status} status @param {BackupKeys} keys @param {FileCheck} fileCheck @param {AbortSignal} signal */
+  constructor(parts, status, keys, fileCheck, signal) {
     const { chat, vault } = parts;
     const inventory = new Inventory(vault);
     this.#parts = parts;
@@ -57,6 +58,7 @@ export class Sync {
     this.#keys = keys;
     this.#workspace = {
       inventory,
+      fileCheck,
       files: new RemoteFiles(chat, signal),
       records: new Records(parts, inventory),
       rows: new LocalRows(chat, vault, inventory, signal),

@@ -2,7 +2,7 @@
 
 import { storedLength } from "../../client/encryption-port.js";
 import { SealError } from "../error.js";
-import { SEGMENT_LENGTH, countToMerge, isIndexDue, listOf, selectAttachments, smallSegments } from "./layout.js";
+import { SEGMENT_LENGTH, countToMerge, fileKey, isIndexDue, listOf, smallSegments } from "./layout.js";
 import { entryOf, parseLines } from "./lines.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
@@ -160,25 +160,26 @@ export class Writer {
 
   /** Returns all segments, each with the list of its selected attachments. @param {Parameters<Writer["finish"]>} given */
   async #listAttachments(...[limits, isRepair]) {
-    const { inventory, rows } = this.#workspace;
+    const { fileCheck, files, inventory, rows } = this.#workspace;
     const { segments } = this;
-    /** A forwarded file counts once, with its newest message. @type {Map<string, Attachment>} */
+    /** A forwarded file is listed once, with its newest message. @type {Map<string, Attachment>} */
     const all = new Map();
     const bySegment = segments.map((part) =>
-      inventory.summaryOf(part).entries.flatMap(({ file, conv, at }) => {
+      inventory.summaryOf(part).entries.flatMap(({ file, conv, at, from }) => {
         // A stranger must not push the user's photos out.
         if (!file || !conv || rows.isRequest(conv)) return [];
-        const attachment = { ...file, at };
-        const key = `${file.id} ${file.bytes}`;
+        const attachment = { ...file, at, from: from ?? conv };
+        const key = fileKey(file);
         if (at > (all.get(key)?.at ?? 0)) all.set(key, attachment);
         return attachment;
       }),
     );
-    const selected = selectAttachments([...all.values()], [...segments, ...this.damaged], limits);
+    const selected = await fileCheck.select(bySegment.flat(), [...segments, ...this.damaged], limits, files);
+    const listed = new Set([...selected].map((file) => all.get(fileKey(file))));
     this.filesLeftOut = all.size - selected.size;
     const result = [];
     for (const [i, part] of segments.entries()) {
-      const attachments = bySegment[i].filter((file) => selected.has(file));
+      const attachments = bySegment[i].filter((file) => listed.has(file));
       const list = listOf([], attachments);
       result.push(!isRepair && list.kept === (part.kept ?? 0) ? part : await this.#withList(part, list));
     }

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { memoryStore, openChat } from "../../../client/rookery.js";
 import { Data } from "../../../client/storage/data.js";
 import { chatOf, disk, startNode } from "../../../client/tests/media-node.js";
+import { FileCheck } from "../../backup/file-check.js";
 import { checkHead, openRoot, unwrapKey } from "../../backup/head.js";
 import { Inventory } from "../../backup/inventory.js";
 import { selectAttachments } from "../../backup/layout.js";
@@ -81,6 +82,46 @@ test("texts come first, then the newest files, and a huge file last", () => {
   assert.deepEqual(select(50_000), [3, 2]);
   assert.deepEqual(select(200_000), []);
   assert.deepEqual(select(1, 5), [3]);
+});
+
+const filesOf = (from, count, bytes, at) =>
+  Array.from({ length: count }, (_, i) => ({ id: `${from}${i}`, from, bytes, at: at + i }));
+const idsOf = (files, from) => [...files].flatMap(({ id }) => (id.startsWith(from) ? id : [])).sort();
+const LIMITS = { bytes_max: 1e6, files_max: 100 };
+
+test("no sender takes another one's share of the bytes or of the number of files", () => {
+  for (const ann of [filesOf("ann", 4, 100_000, 0), filesOf("ann", 1, 400_000, 0), filesOf("ann", 40, 10, 0)]) {
+    // Eve also forwards Ann's files, before her own ones.
+    const forwarded = ann.map((file) => ({ ...file, from: "eve", at: 50 }));
+    for (const eve of [filesOf("eve", 15, 66_000, 100), filesOf("eve", 500, 17, 100)]) {
+      const selected = selectAttachments([...eve, ...forwarded, ...ann], [], LIMITS);
+      assert.deepEqual(idsOf(selected, "ann"), idsOf(ann, "ann"));
+    }
+  }
+});
+
+test("files that the nodes lack get only the space that is left", async () => {
+  const ann = filesOf("ann", 9, 100_000, 0);
+  const asked = [];
+  const nodes = { has: async ({ id }) => asked.push(id) && id.startsWith("ann") };
+  const check = new FileCheck();
+  await check.select(ann, [], LIMITS, nodes);
+  assert.deepEqual(asked, [], "nothing is asked while all files fit");
+  const selected = await check.select([...ann, ...filesOf("eve", 15, 66_000, 100)], [], LIMITS, nodes);
+  assert.deepEqual(idsOf(selected, "ann"), idsOf(ann, "ann"));
+  assert.equal(new Set(asked).size, asked.length);
+});
+
+test("the nodes confirm only a file that has the stated length", async (t) => {
+  const [id, bytes] = ["b".repeat(32), 17];
+  const shared = disk();
+  shared.files.set(id, Buffer.alloc(bytes));
+  const node = await startNode(shared);
+  t.after(() => node.stop());
+  const files = new RemoteFiles(chatOf(node.url), new AbortController().signal);
+  assert.equal(await files.has({ id, bytes }), true);
+  assert.equal(await files.has({ id, bytes: bytes + 1 }), false);
+  assert.equal(await files.has({ id: "a".repeat(32), bytes }), false);
 });
 
 test("a sender's wrong file id reaches no list", () => {
