@@ -22,6 +22,7 @@ export { startWorker } from "./media/workers.js";
 export { isDeletion } from "./messages/notices.js";
 export { hasDisappeared } from "./model/call-record.js";
 export { PREVIEW_PICTURE_MAX } from "./model/content-fields.js";
+export { bodyOf, clientFieldsOf, readUnnamed } from "./model/content-parser.js";
 export { newCid } from "./model/draft.js";
 export { fileOf, statedSize } from "./model/file.js";
 export { project } from "./model/projection.js";

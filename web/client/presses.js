@@ -1,8 +1,8 @@
 // Presses: a pressed button goes to its bot in the direct conversation, and the bot can answer with a short text.
 
 import { Refusal, offline } from "./http.js";
+import { bodyOf } from "./model/content-parser.js";
 import { sendRequestOf } from "./model/draft.js";
-import { parse } from "./model/row.js";
 
 /** @import { Message, PressAnswer } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -43,8 +43,8 @@ export async function press(chat, { conv, from, mid }, data) {
       const take = (/** @type {any} */ { n, ev, d }) => {
         // Only the events of the log are sure to have passed the encryption.
         if (!n || ev !== "message" || d.kind !== ANSWER || d.conv !== direct || d.from !== from) return;
-        const { press, text, alert } = Object(parse(d.body));
-        const answer = { text: typeof text === "string" ? text.slice(0, ANSWER_MAX) : "", alert: alert === true };
+        const { press, text = "", alert = false } = bodyOf(".answer", d.body);
+        const answer = { text: text.slice(0, ANSWER_MAX), alert };
         // The answer can overtake the confirmation of the press.
         sending.then((sent) => sent.mid === press && resolve(answer), reject);
       };

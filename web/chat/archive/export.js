@@ -1,6 +1,6 @@
 // Export: writes a conversation with its files into a ZIP file.
 
-import { allMessages, fileOf } from "../../client/internal.js";
+import { allMessages, clientFieldsOf, fileOf } from "../../client/internal.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { changeText } from "../messages/change-text.js";
 import { kindOf } from "../messages/kinds/table.js";
@@ -124,19 +124,18 @@ async function namesOf(chat, conv, messages) {
 }
 
 /** @param {Message} message @param {(user: string) => string} nameOf @returns {Promise<ExportedMessage>} */
-async function exported(message, nameOf) {
-  const { key, mid = key, from, at, kind, change, replyTo, edited, expiresAt, reactions, mentions, client } = message;
+export async function exported(message, nameOf) {
+  const { key, mid = key, from, at, kind, change, replyTo, edited, expiresAt, reactions, mentions } = message;
   // Nobody is `You` for the readers of an export.
   if (change) return { id: mid, from, at, kind: "note", text: changeText(change, nameOf, "") };
   const entry = { id: mid, from, at, kind, ...(await kindOf(message).export(message, nameOf)) };
   if (entry.kind === "note") return entry;
-  const isForwarded = /** @type {{ forwarded?: boolean } | undefined} */ (client)?.forwarded === true;
   return {
     ...entry,
     ...(mentions.length && { mentions }),
     ...(replyTo && { reply_to: replyTo }),
     ...(edited && { edited }),
-    ...((isForwarded || message.sharedBy) && { forwarded: true }),
+    ...((clientFieldsOf(message).forwarded || message.sharedBy) && { forwarded: true }),
     ...(expiresAt && { expires_at: expiresAt }),
     ...(reactions.length && { reactions }),
   };

@@ -1,6 +1,8 @@
 // Rules of the journal: which message tells of which recorded call. Pushes and clients up to 0.5.0 do not name the call, so
 // the time decides for them.
 
+import { bodyOf } from "../../client/internal.js";
+
 /** @import { CallRecord, Row } from "../../client/internal.js" */
 /** Message of the kind `call`. @typedef {Pick<Row, "mid" | "cid" | "from" | "at" | "body">} Line */
 
@@ -10,14 +12,9 @@ export const TOLERANCE = 5_000;
 /** Returns the `cid` of the message about a call. Nodes store it once, on whichever way it is sent. @param {string} call */
 export const cidOf = (call) => `line-${call}`;
 
-/** Returns the id of the call that a message names. @param {Line} line @returns {unknown} */
-function callIn({ body = "" }) {
-  try {
-    return Object(JSON.parse(body)).call;
-  } catch {
-    // Other programs can write any body.
-    return undefined;
-  }
+/** Returns the id of the call that a message names. @param {Line} line */
+function callIn({ body }) {
+  return bodyOf("call", body).call;
 }
 
 /** Whether a record of a push is about a call that a tab has heard, too. @param {CallRecord} record @param {CallRecord[]} all */

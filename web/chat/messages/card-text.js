@@ -1,6 +1,6 @@
 // Card texts: locations and contacts are texts of a fixed form, so every client can show, forward and export them.
 
-import { asciiDigits } from "../../client/internal.js";
+import { asciiDigits, bodyOf } from "../../client/internal.js";
 
 /** Degrees, and the accuracy in metres. @typedef {{ lat: number, lon: number, accuracy?: number }} Place */
 /** @typedef {{ user: string, name: string }} Contact */
@@ -55,13 +55,8 @@ export function locationOf({ kind, body }) {
   const found = kind === "text" && LOCATION.exec(body);
   if (found) return validPlace(Number(found[1]), Number(found[2]), Number(found[3]));
   if (kind !== "location") return undefined;
-  try {
-    const { lat, lon, accuracy_m } = JSON.parse(body);
-    return validPlace(lat, lon, accuracy_m);
-  } catch {
-    // Other programs can write any body.
-    return undefined;
-  }
+  const { lat = NaN, lon = NaN, accuracy_m } = bodyOf(kind, body);
+  return validPlace(lat, lon, accuracy_m);
 }
 
 /** @param {Content} message @returns {Contact | undefined} */

@@ -1,6 +1,6 @@
 // Imported messages: shown with their first author and time, instead of the user who has imported them.
 
-import { clientFieldsOf } from "./client-fields.js";
+import { clientFieldsOf } from "../../client/internal.js";
 import { authorOf } from "./message-text.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -63,33 +63,35 @@ export function asWritten(message) {
 export function importOf({ conv, client, at }) {
   const data = clientFieldsOf({ client }).import;
   // Between two people, nobody else can have written a message.
-  return conv.startsWith("g:") && data && data.at > 0 && data.at <= at ? data : undefined;
+  if (!conv.startsWith("g:") || !data?.at || data.at > at) return undefined;
+  return { ...data, id: data.id ?? "", at: data.at, unnamed: unnamedVotes(data.unnamed) };
 }
+
+/** Without voters, the counts mean nothing. @param {{ voters?: number, counts?: number[] }} [unnamed] */
+export const unnamedVotes = ({ voters, counts = [] } = {}) => (voters ? { voters, counts } : undefined);
 
 /**
  * @param {Message["reactions"]} present
- * @param {unknown} imported
+ * @param {Import["reactions"]} imported
  * @param {string} importer
  */
 function merged(present, imported, importer) {
-  if (!Array.isArray(imported)) return present;
+  if (!imported) return present;
   const reacted = new Set(present.flatMap(({ users }) => users));
   /** @type {Map<string, readonly string[]>} */
   const all = new Map();
-  for (const [emoji, people] of imported.filter(Array.isArray)) {
+  for (const [emoji, people] of imported) {
     // A user who reacts again has only the newer reaction.
     const users = usersOf(people, importer).filter((user) => !reacted.has(user));
-    if (typeof emoji === "string" && emoji.length < 40 && users.length) all.set(emoji, users);
+    if (users.length) all.set(emoji, users);
   }
   for (const { emoji, users } of present) all.set(emoji, union(all.get(emoji) ?? [], users));
   return [...all].map(([emoji, users]) => ({ ...present.find((reaction) => reaction.emoji === emoji), emoji, users }));
 }
 
-/** @param {unknown} people @param {string} importer */
+/** @param {readonly string[] | undefined} people @param {string} importer */
 function usersOf(people, importer) {
-  return Array.isArray(people)
-    ? people.filter((name) => typeof name === "string").map((name) => (name ? `~${name}` : importer))
-    : [];
+  return (people ?? []).map((name) => (name ? `~${name}` : importer));
 }
 
 /** @param {readonly string[]} a @param {readonly string[]} b */

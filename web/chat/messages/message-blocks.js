@@ -1,7 +1,7 @@
 // Pure rules for the rows of a conversation: blocks of one person's messages, and albums of pictures.
 
+import { clientFieldsOf } from "../../client/internal.js";
 import { sameDay } from "../ui/dates.js";
-import { clientFieldsOf } from "./client-fields.js";
 import { formOf, isUnreadable, mediaOf } from "./message-text.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */

@@ -1,6 +1,6 @@
 // One message: its bubble, quote, reactions and check marks. Changes of a group are shown as a line.
 
-import { isUnencrypted } from "../../client/internal.js";
+import { clientFieldsOf, isUnencrypted } from "../../client/internal.js";
 import { formatList, formatNumber, t, tNodes } from "../i18n/translation.js";
 import { avatar, tintOf } from "../ui/avatar.js";
 import { botMark } from "../ui/bot-mark.js";
@@ -115,8 +115,18 @@ export class MessageRow extends HTMLElement {
     }
   }
 
+  /** A message that throws becomes a placeholder, so that the other rows stay, and an admin can delete it. @param {Shown} shown */
+  #render(shown) {
+    try {
+      this.#fill(shown);
+    } catch (error) {
+      console.error("cannot show a message:", error);
+      this.#fill({ ...shown, message: withoutContent(shown.message), album: undefined });
+    }
+  }
+
   /** @param {Shown} shown */
-  #render({ message, context, album, quoted, first, last, timed, day, unread }) {
+  #fill({ message, context, album, quoted, first, last, timed, day, unread }) {
     const isLine = message.change !== undefined || isUnreadable(message);
     const own = message.from === context.me && !isLine;
     const isFolded = message.blocked && !message.erased && !this.#isRevealed;
@@ -285,7 +295,7 @@ export class MessageRow extends HTMLElement {
    * @param {Context} context
    */
   #quote(mid, original, { talk, me, nameOf, request }) {
-    if (!request && /** @type {{ story?: boolean } | undefined} */ (this.message.client)?.story === true) {
+    if (!request && clientFieldsOf(this.message).story) {
       const quote = document.createElement("story-quote");
       quote.dataset.mid = mid;
       quote.dataset.name = this.message.from === me ? t("Story") : t("Your story");
@@ -421,8 +431,14 @@ function isEqual(a, b) {
 }
 
 /** Whether the text was first written in another conversation. @param {Message} message */
-function isForwarded({ client }) {
-  return /** @type {{ forwarded?: boolean } | undefined} */ (client)?.forwarded === true;
+function isForwarded(message) {
+  return !!clientFieldsOf(message).forwarded;
+}
+
+/** Returns a message of an unknown kind, without anything that its sender has chosen. @param {Message} message @returns {Message} */
+function withoutContent({ key, mid, conv, from, at, state, erased, starred, blocked, gapAfter, refusal }) {
+  const empty = { kind: "", body: "", reactions: [], mentions: [], edited: false };
+  return { key, mid, conv, from, at, state, erased, starred, blocked, gapAfter, refusal, ...empty };
 }
 
 /**

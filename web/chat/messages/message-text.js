@@ -1,9 +1,8 @@
 // Texts of messages: links, mentions, marks such as *bold*, large emoji and files.
 // Creates no elements, and translates only inside functions, so that the service worker can use it.
 
-import { fileOf } from "../../client/internal.js";
+import { clientFieldsOf, fileOf } from "../../client/internal.js";
 import { formatNumber, t } from "../i18n/translation.js";
-import { clientFieldsOf } from "./client-fields.js";
 import { LINK, linkOf } from "./links.js";
 
 /** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */

@@ -1,5 +1,6 @@
 // Missing files: the imported text in the place of a file. It is English for all clients, and this chat translates it.
 
+import { clientFieldsOf } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 
 /** `isRefused`: the export has the file, but the import has left it out. @typedef {{ name?: string, caption?: string, isRefused?: boolean }} MissingFile */
@@ -20,7 +21,7 @@ export function missingFileIn(text) {
 }
 
 /** @param {import("../../client/rookery.js").Message} message */
-export const missingFileOf = ({ body, client }) => (Object(client).import ? missingFileIn(body) : undefined);
+export const missingFileOf = (message) => (clientFieldsOf(message).import ? missingFileIn(message.body) : undefined);
 
 /** @param {MissingFile} file */
 export function missingFileText({ name, isRefused }) {

@@ -1,6 +1,6 @@
 // Text of a notification about a message. Tabs and the service worker show the same one.
 
-import { isUnencrypted } from "../../client/internal.js";
+import { clientFieldsOf, isUnencrypted } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { signEmoji, preview } from "../messages/kinds/table.js";
 import { isUnreadable } from "../messages/message-text.js";
@@ -52,4 +52,4 @@ function textOf(message, nameOf, me) {
 }
 
 /** Whether the sender of a message has asked for a notification without a sound. @param {{ client?: unknown } | null} [message] */
-export const isSoundless = (message) => Object(message?.client).quiet === true;
+export const isSoundless = (message) => !!clientFieldsOf(message).quiet;

@@ -1,5 +1,6 @@
 // Card of a payment request. It opens the payer's own app, or shows a QR code for it. The chat itself moves no money.
 
+import { bodyOf } from "../../client/internal.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { textNodes } from "../messages/message-nodes.js";
@@ -35,7 +36,7 @@ export class PaymentCard extends LiveElement {
       });
       void import("../ui/qr-code.js")
         .then(({ drawCode, qrCode }) => {
-          picture.src = drawCode(qrCode(/** @type {string} */ (JSON.parse(body).epc)));
+          picture.src = drawCode(qrCode(bodyOf("payment-request", body).epc ?? ""));
         })
         .catch((error) => {
           console.warn("cannot show the QR code:", error);

@@ -1,6 +1,6 @@
 // Pure rules of payment requests: amounts, account numbers, and the text of the QR codes of banks (EPC069-12).
 
-import { asciiDigits } from "../../client/internal.js";
+import { asciiDigits, bodyOf } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 
 /** Request for a payment. `link` opens the payer's own app, and `epc` is the text of a QR code. @typedef {{ amount: string, currency: string, note?: string, link?: URL, transfer?: Transfer }} Payment */
@@ -20,17 +20,9 @@ const AMOUNT = /^(0|[1-9]\d{0,8})(\.\d{1,3})?$/;
  * @returns {Payment | undefined}
  */
 export function paymentOf(body) {
-  /** @type {Record<string, unknown>} */
-  let fields;
-  try {
-    fields = Object(JSON.parse(body));
-  } catch {
-    // Other programs can write any text. The card then shows it as it is.
-    return undefined;
-  }
-  const { amount, currency, note, link, epc } = fields;
+  const { amount, currency, note, link, epc } = bodyOf("payment-request", body);
   // Browsers disagree on whether some currencies, such as the forint, have two digits after the point.
-  if (typeof amount !== "string" || typeof currency !== "string" || !isAmount(amount, currency, 2)) return undefined;
+  if (!amount || !currency || !isAmount(amount, currency, 2)) return undefined;
   const address = link === undefined ? undefined : linkOf(link);
   const transfer = epc === undefined ? undefined : transferOf(epc);
   if ((link !== undefined && !address) || (epc !== undefined && !transfer) || !(address || transfer)) return undefined;
@@ -38,7 +30,7 @@ export function paymentOf(body) {
   return {
     amount,
     currency,
-    note: typeof note === "string" && note.trim() ? note : undefined,
+    note: note?.trim() ? note : undefined,
     link: address,
     transfer,
   };

@@ -1,6 +1,6 @@
 // Pure rules of stories: their audience, their order, and what they contain.
 
-import { fileOf } from "../../client/internal.js";
+import { clientFieldsOf, fileOf } from "../../client/internal.js";
 import { endOf } from "./inbox.js";
 
 /** @import { Conversation, MediaFile } from "../../client/rookery.js" */
@@ -96,8 +96,8 @@ export function ownOf(stories, { me, now }) {
 export function contentOf({ body, client }) {
   const file = fileOf({ kind: "media", body });
   if (file) return { file };
-  const colour = client?.colour;
-  return { text: body, colour: typeof colour === "string" && isDark(colour) ? colour : (COLOURS[0] ?? "") };
+  const { colour } = clientFieldsOf({ client });
+  return { text: body, colour: colour && isDark(colour) ? colour : (COLOURS[0] ?? "") };
 }
 
 /** Whether white text has a contrast of 4.5 on a colour. @param {string} colour Such as `#4459dc`. */

@@ -1,10 +1,9 @@
 // Avatar cache: loads each uploaded profile picture once, and keeps a small copy on this device for the lists.
 
-import { isCanvasTrue } from "../../client/internal.js";
+import { fileOf, isCanvasTrue } from "../../client/internal.js";
 import { smallAvatars, KEEP_EVERY, storeSmallAvatars } from "./avatar.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
-/** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */
 
 /** Small pictures that are kept. */
 const MOST = 80;
@@ -44,8 +43,8 @@ export async function loadAvatar(chat, avatar, large) {
 function load(chat, avatar) {
   let blob = loading.get(avatar);
   if (!blob) {
-    /** @type {MediaFile} */
-    const file = JSON.parse(avatar.replace("media:", ""));
+    const file = fileOf({ kind: "media", body: avatar.replace("media:", "") });
+    if (!file) throw new Error("the description of the profile picture is damaged");
     blob = chat.openFile(file, { sizeMax: LOAD_MAX });
     loading.set(avatar, blob);
     blob

@@ -1,6 +1,7 @@
 // Unread messages of a summary. Each stored message is judged by itself, so the count depends neither on the order of the
 // sources nor on repetitions. Only the messages that a new device lacks are a number, which pages of the history replace.
 
+import { clientFieldsOf } from "../model/content-parser.js";
 import { hasReceivedSeq, isBlocked, isContent } from "../model/row.js";
 
 /** @import { Row } from "../model/row.js" */
@@ -10,8 +11,7 @@ import { hasReceivedSeq, isBlocked, isContent } from "../model/row.js";
 /** Returns what a message adds to the badge while it is not read. @param {Row} row @param {string} me @param {{ blocked: readonly string[] }} data @returns {Weight} */
 export function weightOf(row, me, data) {
   if (row.from === me || !isContent(row) || isBlocked(row, data)) return "none";
-  const { mentions } = row.client ?? {};
-  return Array.isArray(mentions) && mentions.includes(me) ? "mention" : "message";
+  return clientFieldsOf(row).mentions?.includes(me) ? "mention" : "message";
 }
 
 /** Returns `countedUpTo`, also for a summary of an earlier release. @param {Summary} summary */

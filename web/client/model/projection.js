@@ -2,6 +2,7 @@
 
 import { Refusal } from "../http.js";
 import { contentFieldsIn, editedFields, withoutContentFields } from "./content-fields.js";
+import { bodyOf, choicesOf, clientFieldsOf } from "./content-parser.js";
 import { fileOf } from "./file.js";
 import { includes } from "./ranges.js";
 import {
@@ -16,7 +17,6 @@ import {
   isUnreadable,
   isValidEdit,
   keyOf,
-  parse,
   sharedBy,
 } from "./row.js";
 import { timerIn } from "./timer.js";
@@ -35,9 +35,6 @@ import { covers } from "./withdrawal.js";
  * @typedef {{ me: string, delivered: number, read: number, expired?: Range[], starred: readonly string[], era?: number,
  *   past?: Past, clockAhead?: number, blocked?: readonly string[], withdrawals?: readonly Withdrawal[] }} Context
  */
-
-/** @param {unknown} value @returns {string[]} */
-const texts = (value) => (Array.isArray(value) ? value.filter((item) => typeof item === "string") : []);
 
 /**
  * Groups users by the choice that each made last.
@@ -60,13 +57,13 @@ const markOf = (relations) => (relations.some(isUnencrypted) ? { unencrypted: tr
 
 /** @param {string} body @param {Row[]} votes */
 function pollOf(body, votes) {
-  const { question, options, many } = Object(parse(body));
-  if (typeof question !== "string" || !Array.isArray(options)) return;
-  const users = group(votes.map((vote) => [vote.from, [parse(vote.body)].flat().slice(0, many ? options.length : 1)]));
+  const { question, options, many = false } = bodyOf("poll", body);
+  if (question === undefined || !options) return;
+  const users = group(votes.map((vote) => [vote.from, choicesOf(vote.body).slice(0, many ? options.length : 1)]));
   return {
     question,
-    many: !!many,
-    options: texts(options).map((text, i) => ({ text, users: users.get(i) ?? [] })),
+    many,
+    options: options.map((text, i) => ({ text, users: users.get(i) ?? [] })),
     ...markOf(votes),
   };
 }
@@ -162,7 +159,7 @@ export function project(row, relations, context) {
     ),
     edited: !!edited,
     erased,
-    mentions: texts(client?.mentions),
+    mentions: clientFieldsOf(content).mentions ?? [],
     ...contentFieldsIn(content),
     ...(!erased && isUnreadable(row) && { unreadable: true }),
     ...(content.formerKeys && { formerKeys: true }),

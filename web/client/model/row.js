@@ -5,6 +5,8 @@
 import { fileOf } from "./file.js";
 import { TIMER } from "./timer.js";
 
+export { parse } from "./content-parser.js";
+
 /** @import { ContentFields, Conv, Events } from "../rookery.js" */
 /** @import { Fault } from "../http.js" */
 
@@ -185,13 +187,3 @@ export function isBefore(a, b) {
 
 /** Sorts rows of one conversation. A stable sort of rows in the order of their places has one result. @param {Row} a @param {Row} b */
 export const byOrder = (a, b) => (isBefore(a, b) ? -1 : Number(isBefore(b, a)));
-
-/** Content that other programs wrote can have any form. @param {string} [text] */
-export function parse(text) {
-  try {
-    return JSON.parse(text ?? "");
-  } catch {
-    // The callers treat a damaged body like a missing one.
-    return undefined;
-  }
-}

@@ -1,5 +1,6 @@
 // Kind `call`: the line about a call that has ended or begun.
 
+import { bodyOf } from "../../../client/internal.js";
 import { t } from "../../i18n/translation.js";
 import { lengthOf } from "../message-text.js";
 
@@ -14,17 +15,11 @@ import { lengthOf } from "../message-text.js";
  */
 export function callOf({ kind, body, erased, state }) {
   if (kind !== "call" || erased) return undefined;
-  /** @type {{ outcome?: unknown, video?: unknown, ms?: unknown }} */
-  let call = {};
-  try {
-    call = Object(JSON.parse(body));
-  } catch {
-    // It stays a voice call.
-  }
+  const call = bodyOf(kind, body);
   const { outcome, ms } = call;
   const video = call.video === true;
   const result = (/** @type {string} */ text, isMissed = false) => ({ text, isVideo: video, isMissed });
-  if (typeof ms === "number" && ms > 0)
+  if (ms)
     return result(
       t("{video, select, true {Video call, {length}} other {Voice call, {length}}}", { video, length: lengthOf(ms) }),
     );

@@ -1,25 +1,17 @@
 // Kind `payment-request`. An import makes a text of it, so that nobody pays an old request again.
 
+import { bodyOf } from "../../../client/internal.js";
 import { t } from "../../i18n/translation.js";
 import { text } from "./text.js";
 
 /** @import { Kind } from "./table.js" */
 
-/** @param {string} body @returns {Record<string, any>} */
-function fieldsOf(body) {
-  try {
-    return Object(JSON.parse(body));
-  } catch {
-    // Other programs can write any body. The card shows it as it is.
-    return { note: body };
-  }
-}
-
 /** @type {Kind} */
 export const paymentRequest = {
   accepts: () => true,
   preview({ body }) {
-    const { amount, currency } = fieldsOf(body);
+    const { amount, currency } = bodyOf("payment-request", body);
+    if (!Number.isFinite(Number(amount))) return t("Payment request");
     try {
       const format = new Intl.NumberFormat(undefined, { style: "currency", currency });
       return t("Payment request: {amount}", { amount: format.format(Number(amount)) });
@@ -30,8 +22,9 @@ export const paymentRequest = {
   },
   sign: () => ({}),
   searchText({ body }) {
-    const { amount, currency, note } = fieldsOf(body);
-    return [amount, currency, note].filter((part) => typeof part === "string").join(" ");
+    const { amount, currency, note } = bodyOf("payment-request", body);
+    // The card shows a damaged body as it is.
+    return [amount, currency, note].filter(Boolean).join(" ") || body;
   },
   forward: () => undefined,
   isEditable: false,

@@ -53,7 +53,13 @@ export function preview(message, nameOf, me) {
   if (message.change) return changeText(message.change, nameOf, me);
   if (message.erased) return t("Message deleted");
   if (message.blocked) return t("Message from a blocked person");
-  return isolateNumbers(kindOf(message).preview(message, nameOf));
+  try {
+    return isolateNumbers(kindOf(message).preview(message, nameOf));
+  } catch (error) {
+    // One message must not blank the list of chats.
+    console.error("cannot show a message:", error);
+    return unknown.preview(message, nameOf);
+  }
 }
 
 /** Emoji before the preview in a notification, which shows no icons. @param {Message} message */

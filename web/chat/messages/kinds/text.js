@@ -1,7 +1,7 @@
 // Kind `text`. Cards of locations and contacts are texts of a fixed form.
 
 import { locationOf } from "../card-text.js";
-import { withoutMarks } from "../message-text.js";
+import { partsOf, withoutMarks } from "../message-text.js";
 import { missingFileOf, missingFileText } from "../missing-files.js";
 import { location } from "./location.js";
 
@@ -20,8 +20,9 @@ export const text = {
     if (!message.spans && locationOf(message)) return location.preview(message, nameOf);
     const missing = missingFileOf(message);
     if (missing) return (missing.caption?.replace(/\s+/g, " ") ?? missingFileText(missing)).slice(0, PREVIEW_MAX);
-    let line = message.spans ? message.body : withoutMarks(message.body, message.mentions);
-    for (const user of message.mentions) line = line.replaceAll(`@${user}`, `@${nameOf(user)}`);
+    const plain = message.spans ? message.body : withoutMarks(message.body, message.mentions);
+    const parts = message.mentions.length ? partsOf(plain, message.mentions) : [{ text: plain }];
+    const line = parts.map((part) => (part.user ? `@${nameOf(part.user)}` : part.text)).join("");
     return line.replace(/\s+/g, " ").slice(0, PREVIEW_MAX);
   },
   sign: () => ({}),
