@@ -265,8 +265,11 @@ export class Inbound {
       if (mayHaveEnded && !met.includes("ended chains")) return "ended chains";
       throw chainError ?? new Error(`a device that ${from} has not approved sent this message`);
     }
-    if (signers.some((signer) => this.#hasEnded(signer, message, chain)))
+    if (signers.some((signer) => this.#hasEnded(signer, message, chain))) {
+      // A device of an ended chain can have begun a newer one with the same key.
+      if (signing !== chain.chain && !met.includes("chain")) return "chain";
       throw new Error(`a removed device of ${from} sent this message`);
+    }
     // In the common stream, members would reuse a group whose keys the writer has.
     if (conv[0] === "g" && isWriter({ chain: signing }) === (stream === conv))
       throw new Error(`${from} must not write in the stream ${stream}`);
