@@ -142,7 +142,11 @@ export class Lifecycle {
     this.#offline = { data, unsent: new Set(data.tables.outbox.keys()) };
     if (data.side) {
       this.#offlineChannel = new BroadcastChannel(name);
-      this.#offlineChannel.onmessage = ({ data: notice }) => notice.isEnd && this.end();
+      this.#offlineChannel.onmessage = ({ data: notice }) => {
+        if (!notice.isEnd) return;
+        this.#cancelStart();
+        void this.end();
+      };
     }
     this.#show(data, session, data.session);
   }
@@ -215,9 +219,8 @@ export class Lifecycle {
     const user = chat.user || this.#attempt?.user || chat.remembered();
     const name = `${chat.name} ${user}`;
     const hasOwnToken = (session ?? this.#attempt)?.login?.token;
-    for (const ending of [session, this.#attempt]) if (ending) ending.refusal = new Refusal(REVOKED);
-    this.#attempt = undefined;
-    this.#cancelRetry();
+    if (session) session.refusal = new Refusal(REVOKED);
+    this.#cancelStart();
     if (!session && !user && !chat.options.store) return this.end();
     const { data } = session ? chat : await this.#loadData(name);
     const token = session?.token ?? data.session?.token;
@@ -233,6 +236,13 @@ export class Lifecycle {
     await chat.nodes
       .call("POST /v1/logout", {}, token, { signal: AbortSignal.timeout(REVOKE_WAIT) })
       .catch((error) => console.warn("rookery: cannot revoke the token:", error));
+  }
+
+  /** Ends a running start and its retries, which would sign the user in again. */
+  #cancelStart() {
+    if (this.#attempt) this.#attempt.refusal = new Refusal(REVOKED);
+    this.#attempt = undefined;
+    this.#cancelRetry();
   }
 
   /** Deletes the stored token, and ends the session in all tabs. Keeps the data. @param {Refusal} [refusal] */

@@ -1,6 +1,6 @@
 // Measures the gzipped library: as a bundler builds it for a browser, and as a node serves it.
 //
-// The test "the library has not grown by accident" raises an alarm at 52 KiB.
+// The test "the library has not grown by accident" raises an alarm if a size exceeds its limit.
 
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";

@@ -29,6 +29,8 @@ import { t } from "../i18n/translation.js";
 
 /** Pages of older messages that are searched for the previous picture. */
 const PAGES = 10;
+/** Largest neighbour that is loaded in advance, in bytes after unpacking. */
+const PRELOAD_MAX = 12_000_000;
 /** Time after which a picture that does not come is shown as loading. */
 const PATIENCE_MS = 250;
 
@@ -123,7 +125,7 @@ export function openViewer({ chat, talk, nameOf, me, message, series, from }) {
       const other = list()[place() + by];
       const form = other && mediaOf(other);
       if (other && form && formOf(form) === "photo") {
-        loadAddress(chat, other).catch(() => {
+        loadAddress(chat, other, { sizeMax: PRELOAD_MAX }).catch(() => {
           // The viewer loads the picture again when it is shown, and reports a failure then.
         });
       }
