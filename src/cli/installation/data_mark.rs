@@ -40,6 +40,7 @@ pub(crate) fn record(config: &Config) -> Outcome {
 
 /// Writes the mark for a starting node, at its first start as soon as it has created its data.
 /// A service cannot write beside its configuration, so `setup` and `upgrade` do that for it.
+#[expect(clippy::disallowed_methods, reason = "no event reports that the data was created")]
 pub(crate) fn record_at_start(config: &Config) {
     let Some((_, data)) = file_and_data(config) else { return };
     let (config, data) = (config.clone(), data.to_owned());
