@@ -99,29 +99,54 @@ impl List {
     }
 }
 
-/// Selects the newest files that fit, from entries with the id of their segment.
+/// Selects the files that fit, from entries with the id of their segment.
 ///
-/// Two kinds get only the remaining space, so that they push out no others: files from people to
-/// whom the user has never written, and files that need over a quarter of the space.
-pub(super) fn select(entries: &[(&str, &Entry)], user: &str, mut free: Limits) -> Selection {
+/// The senders share the space equally (max-min fairness). The newest files of a sender come first,
+/// and one that needs over a quarter of the space comes last. People to whom the user has never
+/// written get only the remaining space.
+pub(super) fn select(entries: &[(&str, &Entry)], user: &str, limits: Limits) -> Selection {
     let own = entries.iter().filter(|(_, entry)| entry.from == user);
     let answered: BTreeSet<&String> = own.map(|(_, entry)| &entry.conv).collect();
     let files = entries.iter().filter_map(|(id, entry)| Some((id, entry, entry.file.as_ref()?)));
     let mut files: Vec<_> = files.collect();
-    files.sort_by_key(|(_, entry, (_, size))| {
+    files.sort_by_key(|(_, entry, (_, size))| (*size > limits.bytes_max / 4, Reverse(entry.at)));
+    let mut senders: BTreeMap<&str, Share<'_>> = BTreeMap::new();
+    let ranked = files.into_iter().map(|(segment, entry, file)| {
+        let share = senders.entry(&entry.from).or_default().add(file, limits);
         let is_stranger = entry.conv.starts_with("u:") && !answered.contains(&entry.conv);
-        (is_stranger, *size > free.bytes_max / 4, Reverse(entry.at))
+        ((is_stranger, share), segment, file)
     });
-    let (mut selection, mut seen) = (Selection::default(), BTreeSet::new());
+    let mut ranked: Vec<_> = ranked.collect();
+    ranked.sort_by_key(|(rank, ..)| *rank);
+    let (mut selection, mut seen, mut free) = (Selection::default(), BTreeSet::new(), limits);
     // A forwarded file counts once.
-    for (segment, _, (id, size)) in files.into_iter().filter(|(.., file)| seen.insert(*file)) {
-        if free.files_max == 0 || size + LISTED_BYTES > free.bytes_max {
+    for (_, segment, (id, size)) in ranked.into_iter().filter(|(.., file)| seen.insert(*file)) {
+        let needed = size.saturating_add(LISTED_BYTES);
+        if free.files_max == 0 || needed > free.bytes_max {
             selection.left_out += 1;
             continue;
         }
         free.files_max -= 1;
-        free.bytes_max -= size + LISTED_BYTES;
+        free.bytes_max -= needed;
         selection.lists.entry((*segment).to_owned()).or_default().add_optional(id, *size);
     }
     selection
+}
+
+/// Files of one sender, with their size in bytes.
+#[derive(Default)]
+struct Share<'a> {
+    files: BTreeSet<&'a (String, u64)>,
+    bytes: u64,
+}
+
+impl<'a> Share<'a> {
+    /// Returns the larger part of a limit that the files need, times the product of both limits.
+    fn add(&mut self, file: &'a (String, u64), limits: Limits) -> u128 {
+        if self.files.insert(file) {
+            self.bytes = self.bytes.saturating_add(file.1).saturating_add(LISTED_BYTES);
+        }
+        let by_bytes = u128::from(self.bytes) * u128::from(limits.files_max);
+        by_bytes.max(self.files.len() as u128 * u128::from(limits.bytes_max))
+    }
 }

@@ -232,3 +232,15 @@ async fn a_full_backup_has_all_texts_and_the_newest_files_of_contacts() {
     assert!(kept.values().sum::<u64>() <= LIMITS.bytes_max);
     assert_eq!((memory.numbers(&root).await.len(), left_out), (8, 4));
 }
+
+#[tokio::test]
+async fn a_member_of_a_group_pushes_out_no_file_of_another_sender() {
+    let (memory, mut archive) = (Memory::default(), Archive::default());
+    let mut lines = [1, 2, 3, 4, 5, 6, 7, 8].map(|n| photo(n, 210_000));
+    for line in &mut lines[1..] {
+        (line["conv"], line["from"]) = ("g:trap".into(), "eve".into());
+    }
+    let Written { list, .. } = memory.write(&mut archive, &lines).await.unwrap();
+    let kept = memory.kept(&list);
+    assert!((1..=8).filter(|n| kept.contains_key(&file_id(1_000 + n))).eq([1, 6, 7, 8]));
+}
