@@ -78,7 +78,7 @@ pub use mls::MlsError;
 pub use rules::split_answer;
 pub use rules::{Approval, ApproveError, Contact, Keys, Need, Readable, Rules, Task};
 pub use rules::{BACKUP, Batch, OpenBackup, SavedMessage, SpareChange};
-pub use rules::{GroupSize, ReaderCheck, ReaderWarning, Supply, Upload};
+pub use rules::{GroupSize, ReaderCheck, ReaderWarning, RoleChange, Supply, Upload};
 pub use rules::{Incoming, Opened, Outgoing, Readers, Refusal, Sealed, Unencrypted, Unreadable};
 pub use spare::{CodeError, RecoveryCode, Spare};
 pub use store::{Store, StoreError};

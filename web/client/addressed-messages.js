@@ -27,7 +27,7 @@ export async function passOn(chat, { conv, cid, kind, body = "", reply_to, ttl_s
 }
 
 /** Asks the encryption, which knows the bots by their signed device chains. @param {Host} chat @param {string} conv */
-function botsOf(chat, conv) {
+export function botsOf(chat, conv) {
   /** @type {Promise<OutboxRow["bots"]> | undefined} */
   let asked;
   chat.emit("addressing", conv, (/** @type {typeof asked} */ task) => (asked = task));

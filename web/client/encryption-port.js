@@ -17,6 +17,7 @@ export { changedConversation, messageIn } from "./messages/notices.js";
 export { CONTENT_FIELDS, contentFieldsIn, editedFields, withoutContentFields } from "./model/content-fields.js";
 export { DELETE, readDeletion } from "./model/deletion.js";
 export { fileOf, toBase64url } from "./model/file.js";
+export { fitsInto, isEncryptedOnly, outerKindOf } from "./model/kinds.js";
 export {
   LATE_FILE,
   attachmentOf,
@@ -34,7 +35,6 @@ export {
 } from "./model/row.js";
 export { TIMER, readTimer } from "./model/timer.js";
 export { ProxyWatch } from "./answers.js";
-export { ENCRYPTED_ONLY } from "./presses.js";
 export { applyCoverage, coverageOf, holesOf, isNewGap } from "./sources/holes.js";
 export { frozenError } from "./storage/freeze.js";
 export { indexedDbStore } from "./storage/indexed-db.js";

@@ -25,6 +25,7 @@ export { PREVIEW_PICTURE_MAX } from "./model/content-fields.js";
 export { bodyOf, clientFieldsOf, readUnnamed } from "./model/content-parser.js";
 export { newCid } from "./model/draft.js";
 export { fileOf, statedSize } from "./model/file.js";
+export { maySend } from "./model/kinds.js";
 export { project } from "./model/projection.js";
 export { LATE_FILE, isEdit, isSilent, isUnencrypted, isUnreadable } from "./model/row.js";
 export { unreadOf } from "./model/summary.js";
@@ -35,7 +36,6 @@ export { asciiDigits, fold, hasAll, search, wordsOf } from "./search.js";
 export { withLabel } from "./sign-in.js";
 export { withLock } from "./storage/web-lock.js";
 export { isQuiet, totalUnread } from "./views/conversation-list.js";
-export { mayPin } from "./views/pins.js";
 export { findMessages, firstMessageFrom } from "./views/query.js";
 
 /** @typedef {import("./chat.js").Client} Client */

@@ -2,6 +2,7 @@
 
 import { Wire } from "./connection.js";
 import { dropOrphanedEdits } from "./edit-drafts.js";
+import { EraseRequests, canBeEraseRequest } from "./erase-requests.js";
 import { mayErase, orderIn } from "./erasure.js";
 import { UNBROKEN_LOG } from "./group-readers.js";
 import { Refusal, offline } from "./http.js";
@@ -19,6 +20,7 @@ import { isLatePress } from "./presses.js";
 import { positionOf } from "./rules/reorder.js";
 import { CatchUp, SHORT_BACKLOG } from "./sources/catch-up.js";
 import { beginEra } from "./sources/eras.js";
+import { RoleKeeper } from "./role-keeper.js";
 import { storeEvents, streamChanges } from "./sources/event-log.js";
 import { holeChanges, holesOf, locateHoles } from "./sources/holes.js";
 import { ListCompletion } from "./sources/list-completion.js";
@@ -66,7 +68,9 @@ export class Leader {
   /** Set while a long backlog arrives. @type {CatchUp | undefined} */
   catchUp;
   #timers;
+  #roles;
   #listCompletion;
+  #eraseRequests;
   /** @type {Promise<import("./file-keeper.js").FileKeeper | void> | undefined} */
   #fileKeeper;
   #isBusy = false;
@@ -104,6 +108,9 @@ export class Leader {
     this.#data = chat.data;
     this.#timers = new TimerKeeper(chat);
     const { signal } = this.#end;
+    this.#roles = new RoleKeeper(chat, signal);
+    // A tab of 0.5.0 stores no mark, and does not follow roles.
+    if (this.#data.position?.mark === undefined) this.#roles.forgetAll();
     this.dispatcher = new Dispatcher(
       chat,
       {
@@ -116,6 +123,7 @@ export class Leader {
       signal,
     );
     this.#listCompletion = new ListCompletion(chat, signal);
+    this.#eraseRequests = new EraseRequests(chat, signal);
     this.purger = new Purger(chat.messages, chat.data, (rows) => this.#forgetCopies(rows), signal);
     migrate(chat.messages, chat.data, signal).catch((error) =>
       console.warn("rookery: cannot update the stored data:", error),
@@ -149,6 +157,7 @@ export class Leader {
   /** Follows the writes of all tabs. @param {Change[]} changes */
   changed(changes) {
     this.dispatcher.changed(changes);
+    this.#eraseRequests.changed(changes);
     if (changes.some(({ row }) => row?.mid && attachmentOf(row)) || this.#fileKeeper)
       this.#keepFiles((keeper) => keeper.changed(changes));
     if (changes.some(({ table, row }) => row && (table === "purges" || table === "edits")))
@@ -159,6 +168,7 @@ export class Leader {
   /** All stored data was read again. */
   reloaded() {
     this.dispatcher.reloaded();
+    this.#eraseRequests.run();
     this.cleanUp();
   }
 
@@ -369,6 +379,7 @@ export class Leader {
   async #storeBatch(received) {
     const chat = this.#chat;
     const { n, mark } = received.findLast((frame) => frame.n) ?? {};
+    const encrypted = received.filter(canBeEraseRequest);
     /** @type {Promise<Row[] | undefined>} */
     const storing = storeEvents(chat, received, {
       signal: this.#end.signal,
@@ -376,7 +387,7 @@ export class Leader {
       more: (rows) => {
         // From here on, the position in memory is ahead of the stored one.
         this.#storing = storing;
-        return this.#changesWith({ n, mark }, rows);
+        return [...this.#changesWith({ n, mark }, rows), ...this.#eraseRequests.changesFor(encrypted)];
       },
     });
     const arrived = await storing;
@@ -389,6 +400,7 @@ export class Leader {
     for (const row of arrived) if (isLive || row.at > Date.now() - FRESH) chat.talks.announce(row);
     const convs = new Set(received.flatMap((frame) => (frame.n && frame.d?.conv) || []));
     const hasSettings = isLive && convs.has(`u:${chat.user}`);
+    if (isLive) this.#roles.check([...convs]);
     if (received.some(({ ev }) => ev === "caught_up")) await this.#caughtUp();
     else if (hasSettings) {
       this.#timers.check(chat.messages.conversations);
@@ -421,8 +433,10 @@ export class Leader {
     void this.#completeList();
     this.dispatcher.caughtUp();
     this.#timers.checkAll();
+    this.#roles.check(chat.messages.conversations);
     this.#listCompletion.checkAll();
     if (chat.options.keepFiles) setTimeout(() => this.#keepFiles((keeper) => keeper.checkAll()), FILES_AFTER);
+    this.#eraseRequests.run();
     this.repeatDeletions();
     this.cleanUp();
     await completeStates(chat);
@@ -479,7 +493,10 @@ export class Leader {
       { after, upTo, era: data.era, isStart },
       Date.now() - (this.#wire?.clockAhead ?? 0),
     );
-    if (!isStart) changes.push({ table: "self", key: UNBROKEN_LOG });
+    if (!isStart) {
+      changes.push({ table: "self", key: UNBROKEN_LOG });
+      this.#roles.forgetAll();
+    }
     if (changes.length) void data.commit(changes);
   }
 

@@ -15,8 +15,6 @@ import { sendRequestOf } from "./model/draft.js";
 const PRESS = ".press";
 const ANSWER = ".answer";
 export const ADDRESSED = ".addressed";
-/** Kinds that are neither sent nor accepted as clear text. */
-export const ENCRYPTED_ONLY = [PRESS, ANSWER, ADDRESSED];
 
 /** Time in which an answer counts, in milliseconds. */
 const ANSWER_WITHIN = 60_000;

@@ -359,7 +359,7 @@ export interface Talk {
   vote(message: Message, options: readonly number[]): Promise<void>;
   /** The 20 newest pins, newest first, without deleted messages. Empty for a message request. */
   readonly pins: Live<readonly Pin[]>;
-  /** Pins or unpins a message for everyone. In a group where only admins write, only their pins count. */
+  /** Pins or unpins a message for everyone. Rejects with `forbidden` in a group where the user cannot post. */
   pin(message: Message, on: boolean): Promise<void>;
   /** Marks a message for the user alone, on all devices. */
   star(message: Message, on: boolean): Promise<void>;

@@ -7,7 +7,8 @@ import { live } from "./live.js";
 import { canAddress } from "./model/addressees.js";
 import { contentFieldsIn } from "./model/content-fields.js";
 import { sendRequestOf } from "./model/draft.js";
-import { isSilent } from "./model/row.js";
+import { permits } from "./model/roles.js";
+import { PIN, isSilent } from "./model/row.js";
 import { TIMER, isTtl, replaces, timerIn } from "./model/timer.js";
 import { isWithdrawalChange } from "./model/withdrawal.js";
 import { waitsForFiles } from "./outbox/order.js";
@@ -275,7 +276,7 @@ export class Talk {
 
   /** @param {Message} message @param {boolean} on */
   pin(message, on) {
-    return this.#queued(() => actions.pin(this, message, on));
+    return this.#permitted(PIN, () => actions.pin(this, message, on));
   }
 
   /** @param {Parameters<typeof actions.changeSettings>[1]} settings */
@@ -287,7 +288,18 @@ export class Talk {
   setTimer(seconds) {
     const message = "the time must be 0, or 5 to 2,592,000 whole seconds";
     if (!isTtl(seconds)) return Promise.reject(new Refusal({ code: "bad_request", message }));
-    return this.#queued(() => this.sendTimer({ ttl_s: seconds }));
+    return this.#permitted(TIMER, () => this.sendTimer({ ttl_s: seconds }));
+  }
+
+  /**
+   * Refuses an action whose message the nodes would accept, and all members would drop.
+   *
+   * @template T @param {string} kind @param {() => Promise<T>} action @returns {Promise<T>}
+   */
+  #permitted(kind, action) {
+    if (permits(this.summary.roles, this.chat.user, kind)) return this.#queued(action);
+    const message = "only admins can post in this group: ask an admin for this change";
+    return Promise.reject(new Refusal({ code: "forbidden", message }));
   }
 
   /**

@@ -1,6 +1,7 @@
 // Timer keeper: passes the setting for disappearing messages on to devices that lack it. Runs in the tab with the socket.
 
-import { replaces } from "./model/timer.js";
+import { permits } from "./model/roles.js";
+import { TIMER, replaces } from "./model/timer.js";
 
 /** @import { Conv } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -69,16 +70,18 @@ export class TimerKeeper {
   async #repeat(conv) {
     const chat = this.#chat;
     const { messages } = chat;
-    const { owedBy, timer } = messages.summary(conv);
+    const { owedBy, timer, roles } = messages.summary(conv);
     const record = (/** @type {string | undefined} */ by) =>
       messages.ingest([{ type: "duties", conv, duties: { owedBy: by } }]);
     // Another member has been faster.
     if (!owedBy) return void this.#planned.delete(conv);
     if (!(await record(undefined).finally(() => this.#planned.delete(conv)))) return;
+    // Where only admins can post, their devices repeat the setting.
+    if (!permits(roles, chat.user, TIMER)) return;
     try {
       await chat.talk(conv).sendTimer(timer);
     } catch (error) {
-      // For example, only admins can post. Their devices repeat the setting then.
+      // For example, the user has left the group.
       if (Object(error).code === "forbidden") return;
       this.#failed.add(conv);
       if (chat.leader) await record(owedBy);

@@ -1,5 +1,6 @@
 // Opened message: a stored message with its decrypted content.
 
+import { outerKindOf } from "../client/encryption-port.js";
 import { audienceIn, fieldsIn } from "./content-form.js";
 import { corrections, envelopeOf } from "./envelope.js";
 
@@ -43,6 +44,6 @@ export function openedFields(message, content, now) {
  * @param {Row} row @param {Handed} [handed] @param {number} [now] @returns {Row | undefined}
  */
 export function opened(row, handed, now) {
-  const isWaiting = handed && !row.erased && row.kind === (handed.kind[0] === "." ? ".mls" : "mls");
+  const isWaiting = handed && !row.erased && row.kind === outerKindOf(handed.kind);
   return isWaiting && isFrom(row, handed) ? { ...row, ...openedFields(row, handedContent(handed), now) } : undefined;
 }

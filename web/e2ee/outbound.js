@@ -1,6 +1,6 @@
 // Outbound messages: encrypts them. The new state of the keys is stored before the message leaves.
 
-import { ENCRYPTED_ONLY, ProxyWatch, Refusal } from "../client/encryption-port.js";
+import { ProxyWatch, Refusal, isEncryptedOnly, outerKindOf } from "../client/encryption-port.js";
 import { accessOf, isWriter } from "./bot-chains.js";
 import { queue } from "./concurrency-limit.js";
 import { EARLIER, INVITATION, SHARED, contentRows, outboxRow } from "./content-copies.js";
@@ -199,7 +199,7 @@ export class Outbound {
     const stream = streamOf(this.#device.user, conv, this.#device.user);
     if (conv[0] === "g") await this.#alone(`choice ${conv}`, async () => {});
     const { audience, row } = await this.#generation(conv, { isFinal: true });
-    if (!row && ENCRYPTED_ONLY.includes(content.kind))
+    if (!row && isEncryptedOnly(content.kind))
       throw new SealError("seal_users_without_keys", "a participant cannot receive encrypted messages yet");
     if (!row) {
       const { e: _, ...clear } = content;
@@ -227,7 +227,7 @@ export class Outbound {
       const copy = await contentRows(message, { ...content, ...recorded, stream, from: user, users }, now);
       if (cid) copy.push(await outboxRow(cid, message));
       await this.#vault.write([...senderRows(group.id, [sender]), ...copy, ...(record ? record.changes : [])]);
-      return { kind: content.kind[0] === "." ? ".mls" : "mls", body: message };
+      return { kind: outerKindOf(content.kind), body: message };
     });
   }
 

@@ -17,7 +17,15 @@
 //
 // `encrypted-conversations.js` forbids a return to clear text, and `clear-text-marks.js` marks clear text that arrives anyway.
 
-import { DELETE, ENCRYPTED_ONLY, conversationId, holesOf, live, messagesOf } from "../client/encryption-port.js";
+import {
+  DELETE,
+  conversationId,
+  fitsInto,
+  holesOf,
+  isEncryptedOnly,
+  live,
+  messagesOf,
+} from "../client/encryption-port.js";
 import { Backup } from "./backup/backup.js";
 import { BACKUP } from "./backup/keys.js";
 import { accessOf } from "./bot-chains.js";
@@ -408,16 +416,18 @@ class Encryption {
       return;
     }
     // A node, or somebody with the password, can write clear text in the name of the user.
-    if (kind === SETTING || ENCRYPTED_ONLY.includes(kind) || (kind === DELETE && device.keys)) return;
+    if (isEncryptedOnly(kind) || (kind === DELETE && device.keys)) return;
     if (!isEncrypted(message)) return marks.open(message);
     // An unreadable message counts, too: a new device or member must not answer it with clear text.
     await conversations.add(message.conv);
     const content = await inbound.open(message).catch((error) => earlier.recover(message, error));
+    if (!content || !fitsInto(content.kind, kind)) return;
     // These kinds give access to something or destroy it, and cannot show a mark.
-    if (content?.formerKeys && [SETTING, CALL_KEY, DELETE, BACKUP, ...ENCRYPTED_ONLY].includes(content.kind)) return;
-    if (content?.kind === BACKUP) return void (await backup.receive(message, content.body));
-    if (content?.kind === SETTING) return earlier.history.openSetting(message, content.body);
-    if (content?.kind !== ANSWER) return content && openedFields(message, content, clusterTime(this.#chat));
+    if (content.formerKeys && (isEncryptedOnly(content.kind) || [CALL_KEY, DELETE, BACKUP].includes(content.kind)))
+      return;
+    if (content.kind === BACKUP) return void (await backup.receive(message, content.body));
+    if (content.kind === SETTING) return earlier.history.openSetting(message, content.body);
+    if (content.kind !== ANSWER) return openedFields(message, content, clusterTime(this.#chat));
     await proofs.receive(message.from, content.body, message.at);
   }
 

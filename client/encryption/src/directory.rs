@@ -7,7 +7,7 @@ use hyper::Method;
 use rookery_client_core::Client;
 use rookery_client_core::http::{self, Failed};
 use rookery_client_core::protocol::{Device, Fault, Posters};
-use rookery_e2ee::{Supply, Upload};
+use rookery_e2ee::{Rules, Supply, Upload};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -84,6 +84,13 @@ impl GroupDescription {
 
     pub(super) fn has_admin(&self, user: &str) -> bool {
         self.members.iter().any(|member| member.user == user && member.role == "admin")
+    }
+
+    /// Gives the roles to the rules, if these lack them.
+    pub(super) fn teach(&self, rules: &mut Rules, conv: &str) {
+        let admins = self.members.iter().filter(|member| member.role == "admin");
+        let admins = admins.map(|member| member.user.clone()).collect();
+        rules.learn_roles(conv, admins, self.post == Posters::Admins);
     }
 
     pub(super) fn lets_post(&self, user: &str) -> bool {

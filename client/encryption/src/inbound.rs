@@ -9,14 +9,15 @@ use rookery_client_core::protocol::{Change, Fault, Message, News, Receipt, Sent}
 use rookery_e2ee::{BACKUP, Incoming, Opened, Rules, SavedMessage, Unreadable};
 
 use super::backup::HINT;
-use super::{Encryption, EncryptionState, Notice, Protection, REQUEST};
+use super::{Encryption, EncryptionState, Notice, Protection, REQUEST, roles};
 
 /// Kinds of contents that are only for devices.
 const SILENT: [&str; 3] = [".welcome", ".missing", ".earlier"];
 
 impl Encryption {
     /// Decrypts the message of an event. Returns other events unchanged. `None` for messages that
-    /// contain only keys.
+    /// contain only keys, and for those that their sender may not send, such as a member's timer in a
+    /// group where only admins can post.
     ///
     /// A message gets the `reply_to`, the `ttl_s` and the origin of an import that its sender has
     /// encrypted. Pass all events, also those without a number: they end the keys of removed devices.
@@ -95,7 +96,8 @@ impl EncryptionState {
             }
             Event::Group { change, .. } => {
                 self.groups.lock().unwrap_or_else(PoisonError::into_inner).remove(&change.conv);
-                self.regrouped(change);
+                self.regrouped(change, header.n);
+                self.load_roles(&change.conv).await;
                 Protection::None
             }
             other => {
@@ -201,22 +203,30 @@ impl EncryptionState {
         }
     }
 
-    fn regrouped(&self, Change { conv, at, by, news, .. }: &Change) {
-        let at = Duration::from_millis(*at);
-        match news {
-            News::Created { users, .. } => {
-                let users = [users.as_slice(), std::slice::from_ref(by)].concat();
-                self.record(|rules| rules.learn_members(conv, &users));
+    fn regrouped(&self, change: &Change, n: u64) {
+        let Change { conv, by, news, .. } = change;
+        let (at, author) = (Duration::from_millis(change.at), std::slice::from_ref(by));
+        self.record(|rules| {
+            roles::follow(rules, change, n);
+            match news {
+                News::Created { users, .. } => {
+                    rules.learn_members(conv, &[users.as_slice(), author].concat());
+                }
+                News::Added { users, .. } => rules.joined(conv, users, at),
+                News::Removed { users } => rules.left_at(conv, users, at, self.now()),
+                News::Left => rules.left_at(conv, author, at, self.now()),
+                _ => {}
             }
-            News::Added { users, .. } => self.record(|rules| rules.joined(conv, users, at)),
-            News::Removed { users } => {
-                self.record(|rules| rules.left_at(conv, users, at, self.now()))
-            }
-            News::Left => {
-                self.record(|rules| rules.left_at(conv, std::slice::from_ref(by), at, self.now()))
-            }
-            _ => {}
+        });
+    }
+
+    /// Returns `None` for a kind that the sender of a message may not send.
+    fn admit(&self, header: &SavedMessage, kind: &str) -> Option<()> {
+        if self.lock().rules().admits(header, kind) {
+            return Some(());
         }
+        self.record(|rules| rules.refuse(header, self.now()));
+        None
     }
 
     /// Replaces type and body of a message by its content, and the header by the encrypted one.
@@ -236,9 +246,13 @@ impl EncryptionState {
             return None;
         }
         // A node, or somebody with the password, can write clear text in the name of the user.
-        if kind == Deletion::KIND {
+        if kind == Deletion::KIND || Rules::is_encrypted_only(kind) {
             return None;
         }
+        if kind.starts_with('.') {
+            self.load_roles(conv).await;
+        }
+        self.admit(header, kind)?;
         if kind != "mls" && kind != ".mls" {
             self.record(|rules| {
                 rules.delivered(header.n);
@@ -288,6 +302,7 @@ impl EncryptionState {
             // Content that another device has handed out does not prove its sender.
             Ok(Ok((kind, _, device))) if kind == Deletion::KIND && device.is_empty() => None,
             Ok(Ok((content_kind, content, _))) => {
+                self.admit(header, &content_kind)?;
                 if content_kind == Deletion::KIND {
                     self.forget_deleted(header, &content);
                 }
@@ -352,7 +367,9 @@ fn open(
     match &opened {
         Opened::Content { kind, body, .. } => {
             rules.bind(incoming.body, header, now);
-            rules.keep_message(filled(header, kind, body), now);
+            if rules.admits(header, kind) {
+                rules.keep_message(filled(header, kind, body), now);
+            }
         }
         Opened::Unreadable(_) if incoming.kind == "mls" => {
             rules.keep_message(filled(header, incoming.kind, ""), now);

@@ -38,6 +38,7 @@ mod key_supply;
 mod large_groups;
 mod outbound;
 mod readers;
+mod roles;
 mod turns;
 
 use std::collections::BTreeMap;

@@ -192,7 +192,7 @@ impl EncryptionState {
     }
 
     /// Returns a group as the nodes have described it since its last change.
-    async fn group_of(&self, conv: &str) -> Result<Arc<GroupDescription>, Fault> {
+    pub(super) async fn group_of(&self, conv: &str) -> Result<Arc<GroupDescription>, Fault> {
         let known = self.groups.lock().unwrap_or_else(PoisonError::into_inner).get(conv).cloned();
         if let Some(group) = known {
             return Ok(group);

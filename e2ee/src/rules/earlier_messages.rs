@@ -11,6 +11,8 @@ use serde_json::{Map, Value, json};
 use super::audiences::AudienceRef;
 use super::backup::BACKUP;
 use super::earlier_answers::Request;
+use super::kinds::{Kind, SILENT};
+use super::roles::Rights;
 use super::{
     Approval, Incoming, KEPT, Kept, Opened, Rules, SavedMessage, UnknownFields, Unreadable,
 };
@@ -132,9 +134,20 @@ pub(super) struct MissingMessage {
     /// Whether the requests continue after `until`.
     #[serde(default)]
     stays: bool,
+    /// Whether the outer kind is silent.
+    #[serde(default)]
+    is_silent: bool,
+    /// Rights of the sender when the message arrived.
+    #[serde(default)]
+    rights: Rights,
 }
 
 impl MissingMessage {
+    /// Returns whether a content of this kind would have counted when the message arrived.
+    fn admits(&self, kind: Kind) -> bool {
+        (!self.is_silent || kind.fits_into(SILENT)) && self.rights.permit(kind)
+    }
+
     /// Returns the pause after the last request.
     fn pause(&self) -> Duration {
         let index = self.asked.saturating_sub(1);
@@ -403,6 +416,7 @@ impl Rules {
         let is_trusted = |content: &&Arc<Content>| {
             (content.from == incoming.from || content.from == self.user)
                 && content.origin.is(incoming.conv, incoming.from)
+                && Kind::of(&content.kind).fits_into(incoming.kind)
         };
         let content = self.earlier.contents.get(incoming.mid).filter(is_trusted);
         if let Some(content) = content.map(|it| Content::clone(it)) {
@@ -451,6 +465,8 @@ impl Rules {
                 until,
                 // A program must not carry out a command after months.
                 stays: incoming.ttl.is_none() && !self.is_unattended,
+                is_silent: incoming.kind == SILENT,
+                rights: self.roles.rights(incoming.conv, incoming.from),
             };
             self.earlier.missing.entry(incoming.mid.to_owned()).or_insert(missing);
         }
@@ -511,6 +527,10 @@ impl Rules {
             let is_moved = missing.is_some_and(|it| !origin.is(&it.conv, &it.from));
             let is_message = extra.is_none() && !is_about_keys(&kind);
             if !is_trusted || is_known || is_deleted || is_moved || !is_message {
+                continue;
+            }
+            if missing.is_some_and(|it| !it.admits(Kind::of(&kind))) {
+                earlier.forget(&mid, now);
                 continue;
             }
             self.backup.fill(&mid, &kind, &body, &unknown, now);

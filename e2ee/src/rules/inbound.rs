@@ -8,6 +8,7 @@ use serde::Deserialize;
 use super::backup::BACKUP;
 use super::earlier_messages::{EARLIER, MISSING, is_about_keys};
 use super::groups::user_of;
+use super::kinds::Kind;
 use super::outbound::{INVITATION, digest};
 use super::{Approval, KEPT, Kept, MlsGroupState, Need, Rules, UnknownFields, name_of};
 use crate::body::Body;
@@ -231,6 +232,9 @@ impl Rules {
         else {
             return Opened::Unreadable(Unreadable::Malformed);
         };
+        if !Kind::of(&kind).fits_into(incoming.kind) {
+            return Opened::Unreadable(Unreadable::Malformed);
+        }
         let (kind, body) = match body.split_once(' ') {
             Some((BACKUP, inner)) if kind == INVITATION.0 => (BACKUP.to_owned(), inner.to_owned()),
             _ => (kind, body),
@@ -340,6 +344,9 @@ fn opened_before(kept: &mut Arc<Kept>, incoming: &Incoming<'_>, stream: &str) ->
         || kept.stream != stream
     {
         return Opened::Unreadable(Unreadable::NoKey);
+    }
+    if !Kind::of(&kept.kind).fits_into(incoming.kind) {
+        return Opened::Unreadable(Unreadable::Malformed);
     }
     if kept.mid.is_none() {
         Arc::make_mut(kept).mid = Some(incoming.mid.to_owned());

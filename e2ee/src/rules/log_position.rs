@@ -46,9 +46,14 @@ impl Rules {
     pub fn delivery_starts(&mut self, epoch: &str, n: u64, now: Duration) {
         let log = &mut self.log;
         if log.epoch.as_deref() != Some(epoch) {
+            if log.epoch.is_some() {
+                self.roles.restored_at = now;
+            }
+            self.roles.forget();
             (log.epoch, log.n, log.gap_after) = (Some(epoch.to_owned()), 0, None);
         } else if n > log.n {
             log.gap_after.get_or_insert(log.n);
+            self.roles.doubt();
         }
         if n > log.n {
             (log.n, log.skipped_at) = (n, Some(now));

@@ -82,6 +82,7 @@ impl Rules {
     /// be back, so only a warning names it.
     pub fn missed_events(&mut self) {
         self.memberships.values_mut().for_each(|last| last.is_outdated = true);
+        self.roles.forget();
     }
 
     pub(super) fn note_restore(&mut self) {

@@ -21,6 +21,7 @@ mod group_size;
 mod groups;
 mod inbound;
 mod key_packages;
+mod kinds;
 mod link_proofs;
 mod log_position;
 mod memberships;
@@ -29,6 +30,7 @@ mod own_chain;
 mod reader_watch;
 mod readers;
 mod removed_devices;
+mod roles;
 mod state_diff;
 mod unattended;
 mod unknown_fields;
@@ -60,6 +62,7 @@ pub use key_packages::{Supply, Upload};
 pub use outbound::{Outgoing, Refusal, Sealed};
 pub use reader_watch::{ReaderCheck, ReaderWarning};
 pub use readers::{Readers, Unencrypted};
+pub use roles::RoleChange;
 pub(crate) use state_diff::Change;
 
 /// Time for which a device chain is used without asking a node again.
@@ -115,6 +118,9 @@ pub struct Rules {
     /// Removals and recent additions of the members of groups, by `CONVERSATION USER`.
     #[serde(default)]
     memberships: BTreeMap<String, Membership>,
+    /// Admins and former members of the groups.
+    #[serde(default)]
+    roles: roles::AllRoles,
     /// Readers of the conversations, and MLS groups that wait for their comparison with them.
     #[serde(default)]
     watch: reader_watch::Watch,
@@ -289,6 +295,7 @@ impl Rules {
             members: BTreeMap::new(),
             audiences: BTreeMap::new(),
             memberships: BTreeMap::new(),
+            roles: roles::AllRoles::default(),
             watch: reader_watch::Watch::default(),
             leaving: BTreeMap::new(),
             earlier: Earlier::default(),

@@ -10,6 +10,7 @@ use super::backup::BACKUP;
 use super::earlier_messages::{EARLIER, is_about_keys};
 use super::envelope::{ENVELOPE, ENVELOPE_MAX};
 use super::groups::long_welcome;
+use super::kinds::Kind;
 use super::{
     KEPT, Kept, MlsGroupState, Need, Readers, Rules, Unencrypted, UnknownFields, identity,
 };
@@ -133,7 +134,7 @@ impl Rules {
         fields: &Map<String, Value>,
         now: Duration,
     ) -> Result<Sealed, Refusal> {
-        let kind = if outgoing.kind.starts_with('.') { ".mls" } else { "mls" };
+        let kind = Kind::of(outgoing.kind).outer;
         let sent = self.messages.values().filter_map(|kept| kept.sent.as_ref());
         if let Some((_, body)) = sent.into_iter().find(|(cid, _)| cid == outgoing.cid) {
             return Ok(Sealed::Encrypted { kind, body: body.clone() });

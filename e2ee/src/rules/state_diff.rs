@@ -84,7 +84,7 @@ impl Rules {
         #[rustfmt::skip]
         let Self {
             user, device, key, trust, groups, packages, upload, messages, members, memberships, earlier,
-            watch, leaving, backup, own, requests, encrypted, epoch, ended, audiences, log,
+            watch, leaving, backup, own, requests, encrypted, epoch, ended, audiences, log, roles,
             live_since: _, chains: _, profiles: _, fetched: _, welcomes: _,
             never_clear_text: _, is_unattended: _, size_limits: _,
         } = self;
@@ -114,6 +114,8 @@ impl Rules {
         changes.map(&["ended"], &old.ended, ended)?;
         log.changes_since(&old.log, &mut changes)?;
         changes.map(&["memberships"], &old.memberships, memberships)?;
+        changes.map(&["roles", "groups"], &old.roles.groups, &roles.groups)?;
+        changes.field(&["roles", "restored_at"], &old.roles.restored_at, &roles.restored_at)?;
         changes.map(&["leaving"], &old.leaving, leaving)?;
         watch.changes_since(&old.watch, &mut changes)?;
         changes.map(&["requests"], &old.requests, requests)?;

@@ -1,6 +1,5 @@
 // Actions on one message: reactions, reply, copy, forward, edit, star, pin, select, delete.
 
-import { mayPin } from "../../client/internal.js";
 import { t } from "../i18n/translation.js";
 import { canShare, saveFile, shareFile } from "../media/media-files.js";
 import { exactTime } from "../ui/dates.js";
@@ -10,6 +9,7 @@ import { confirmDeleteMessage } from "../messages/deletion.js";
 import { TICKS } from "../messages/message-row.js";
 import { kindOf } from "../messages/kinds/table.js";
 import { isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
+import { canSend } from "./permissions.js";
 import { ask } from "../ui/sheet.js";
 import { copy, toastError } from "../ui/toast.js";
 import { isForwardable } from "./forwarded-messages.js";
@@ -50,14 +50,15 @@ export function openMessageMenu(row, context, at) {
     return;
   }
   const own = message.from === me;
+  const canWrite = canSend(talk, "text");
   const media = context.request ? undefined : mediaOf(message);
   const kind = kindOf(message);
   const isShown = !(context.request && kind.isWithheld);
   const erasable = !message.sharedBy && (own ? Date.now() - message.at < ERASE_MS : groupOf(talk)?.myRole === "admin");
   const progress = message.state === "received" ? "" : ` · ${TICKS[message.state][1]}`;
   openAtRow(row, at, [
-    quickReactions(row, context, at),
-    { label: t("Reply"), icon: "reply", run: () => emit(row, "reply-to", message) },
+    canSend(talk, ".reaction") && quickReactions(row, context, at),
+    canWrite && { label: t("Reply"), icon: "reply", run: () => emit(row, "reply-to", message) },
     media && { label: t("Save"), icon: "save", run: () => void saveFile(context.chat, message) },
     media &&
       canShare(media) && {
@@ -73,6 +74,7 @@ export function openMessageMenu(row, context, at) {
         run: () => emit(row, "open-sheet", { name: "forward", messages: row.album }),
       },
     own &&
+      canWrite &&
       isShown &&
       kind.isEditable &&
       !media?.wave && {
@@ -107,9 +109,8 @@ function openAtRow(pressed, at, entries) {
 }
 
 /** @param {MessageRow["message"]} message @param {Context} context */
-function pinEntry(message, { talk, me, request }) {
-  const group = groupOf(talk);
-  if (request || message.blocked || group?.myRole === "gone" || !mayPin(me, group)) return;
+function pinEntry(message, { talk, request }) {
+  if (request || message.blocked || !canSend(talk, ".pin")) return;
   const isPinned = talk.pins.value.some((pin) => pin.message.mid === message.mid);
   return {
     label: isPinned ? t("Unpin") : t("Pin for everyone"),

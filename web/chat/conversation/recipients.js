@@ -7,6 +7,7 @@ import { talkAvatar } from "../ui/avatar.js";
 import { botMarkOf } from "../ui/bot-mark.js";
 import { bdi, el } from "../ui/element.js";
 import { isRequest } from "../ui/names.js";
+import { canSend } from "./permissions.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
 /** @typedef {{ conv: Conv, title: string, avatar?: string }} Recipient */
@@ -47,8 +48,7 @@ export function onChangedRecipients(chat, show) {
 /** Leaves out the chats in which the user cannot write. A message would also accept a request. @param {Chat} chat @param {Conv} conv */
 function isOffered(chat, conv) {
   if (conv[0] === "u") return !isRequest(chat, conv) && !chat.blocked.value.has(conv.slice(2));
-  const { myRole, post } = chat.talk(/** @type {`g:${string}`} */ (conv)).group.value;
-  return myRole === "admin" || (myRole === "member" && post !== "admins");
+  return canSend(chat.talk(conv), "text");
 }
 
 /** Returns the picture and the name for a row of a list. @param {Chat} chat @param {Recipient} recipient */

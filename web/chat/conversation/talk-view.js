@@ -19,6 +19,7 @@ import { cleanName } from "../ui/namesakes.js";
 import { toastError } from "../ui/toast.js";
 import { RequestCard } from "../requests/request-card.js";
 import { MessageList } from "./message-list.js";
+import { canSend } from "./permissions.js";
 import { PinBar } from "./pin-bar.js";
 import { TimerButton } from "./timer-button.js";
 import { LinkState } from "../list/connection-state.js";
@@ -305,7 +306,11 @@ export class TalkView extends LiveElement {
     openTalkMenu(chat, conv, at, [
       { label: t("Search"), icon: "search", run: () => emit(this, "open-sheet", { name: "search", conv }) },
       { label: conv.startsWith("g:") ? t("Group info") : t("Contact info"), icon: "info", run: open },
-      { label: t("Disappearing messages"), icon: "timer", run: () => void askDisappearing(chat.talk(conv)) },
+      canSend(chat.talk(conv), ".timer") && {
+        label: t("Disappearing messages"),
+        icon: "timer",
+        run: () => void askDisappearing(chat.talk(conv)),
+      },
     ]);
   }
 }

@@ -1,10 +1,12 @@
-// Timer in the bar of a conversation, while its messages disappear. It opens the setting.
+// Timer in the bar of a conversation, while its messages disappear. It opens the setting, for those who may change it.
 
 import { t } from "../i18n/translation.js";
 import { disappearing } from "../messages/disappearing.js";
 import { el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { toast } from "../ui/toast.js";
 import { duration, shortDuration } from "../messages/duration.js";
+import { canSend } from "./permissions.js";
 
 export class TimerButton extends LiveElement {
   /** Set before the element is connected. @type {import("../../client/rookery.js").Talk} */
@@ -22,7 +24,10 @@ export class TimerButton extends LiveElement {
     this.#seconds = seconds;
     if (!seconds) return this.replaceChildren();
     const label = t("Messages disappear after {time}", { time: duration(seconds) });
-    const open = () => import("../messages/talk-menu.js").then(({ askDisappearing }) => askDisappearing(this.talk));
+    const open = () =>
+      canSend(this.talk, ".timer")
+        ? import("../messages/talk-menu.js").then(({ askDisappearing }) => askDisappearing(this.talk))
+        : toast(label);
     this.replaceChildren(
       el(
         "button",

@@ -26,7 +26,7 @@ const DISAPPEAR = [0, 300, 3_600, 86_400, 604_800, 2_592_000];
  * @param {Chat} chat
  * @param {Conversation["conv"]} conv
  * @param {Element | { x: number, y: number }} at Place of the menu.
- * @param {readonly Entry[]} [before] Further actions at the top.
+ * @param {readonly (Entry | false)[]} [before] Further actions at the top.
  */
 export function openTalkMenu(chat, conv, at, before = []) {
   const talk = chat.talk(conv);

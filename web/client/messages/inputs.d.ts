@@ -28,6 +28,8 @@ export type Input =
   | { type: "covered"; conv: Conv; ranges: Range[] }
   /** Notes of the tab with the socket about messages that it has to send. */
   | { type: "duties"; conv: Conv; duties: Pick<Summary, "owedBy" | "isStateOwed"> }
+  /** The nodes have described a group. Without `roles`, this device can have missed its changes. */
+  | { type: "roles"; conv: Conv; roles?: Summary["roles"] }
   /** The log ends. `at`: time of the newest row. `stateAt`: time for settings that have none. */
   | { type: "era"; conv: Conv; at: number; stateAt: number }
   /** Derives the summary again. With `mid` or `isCut`, after a deletion that an older tab has recorded. */

@@ -2,6 +2,7 @@
 
 import { DELETE, deletionsIn, withCut } from "../model/deletion.js";
 import { expiredRanges, includes, union } from "../model/ranges.js";
+import { admits, forgotten, rolesAfter, withRefusal } from "../model/roles.js";
 import {
   hasReceivedSeq,
   isBefore,
@@ -141,6 +142,7 @@ export class Update {
     else if (input.type === "gap") this.#gap(input.conv, input.range, input.title);
     else if (input.type === "covered") this.#covered(input.conv, input.ranges);
     else if (input.type === "duties") Object.assign(this.#conversation(input.conv).summary, input.duties);
+    else if (input.type === "roles") this.#roles(input.conv, input.roles);
     else if (input.type === "era") this.#endEra(input.conv, input.at, input.stateAt);
     else this.#refresh(input.conv, input.mid, input.isCut);
   }
@@ -231,6 +233,14 @@ export class Update {
     if (last) this.#row(last, "history");
   }
 
+  /** @param {Conv} conv @param {Summary["roles"]} described */
+  #roles(conv, described) {
+    const { summary } = this.#conversation(conv);
+    if (!described) summary.roles = forgotten(summary.roles);
+    // A change can have overtaken the description.
+    else if ((summary.roles?.n ?? 0) <= described.n) summary.roles = { ...summary.roles, ...described };
+  }
+
   /** @param {Row} row */
   #copy(row) {
     const role = roleOf(row, this.#me);
@@ -283,6 +293,7 @@ export class Update {
       if (conversation.completeFrom === Infinity) conversation.completeFrom = row.n ?? Infinity;
       if (this.#stored.isRepetition(row)) this.#carryMarks(row, this.#data.era - 1, row.seq);
     }
+    if (!row.change && !this.#judge(conversation.summary, row, source)) return;
     if (role === "message") this.#message(row, source);
     else if (role === "relation") this.#relation(row, source);
     else if (role === "timer") this.#timer(row, source);
@@ -291,6 +302,14 @@ export class Update {
       takeState(this.#conversation(conv).summary, row, state, this.#data.tables.outbox.has(row.cid ?? ""));
     } else if (row.from === this.#me && row.conv === `u:${this.#me}` && !isUnencrypted(row))
       for (const deletion of deletionsIn(row, this.#data.position?.epoch)) this.#delete(deletion);
+  }
+
+  /** Returns whether the sender of a row may send it. @param {Summary} summary @param {Row} row @param {Source} source */
+  #judge(summary, row, source) {
+    if (!summary.roles || admits(summary.roles, row, isSameEra(row, this.#data))) return true;
+    // A page can be ahead of the log, and of a change that permits the row.
+    if (source === "log") summary.roles = withRefusal(summary.roles, row.mid ?? "");
+    return false;
   }
 
   /** @param {Row} incoming @param {Source} source */
@@ -347,8 +366,9 @@ export class Update {
     const { summary } = this.#changing(conv);
     summary.received = Math.max(summary.received, seq);
     summary.title = title ?? summary.title;
+    const { era, log } = this.#data;
+    summary.roles = rolesAfter(summary.roles, change, { n, me: this.#me, isRestored: n <= log.head });
     if (this.#stored.isRepetition({ conv, n, at })) return;
-    const { era } = this.#data;
     const isAdded = change.change === "added";
     if (isAdded && users.includes(this.#me)) summary.joined = { by, seq, at };
     let mid = `${this.#timeOfLine(summary, seq, at)}.${seq}${era ? `.${era}` : ""}`;
@@ -488,6 +508,7 @@ export class Update {
       },
       { unread: 0, countedUpTo: 0, recent: [], received: 0, readUpTo: 0, delivered: 0, read: 0 },
       { expired: undefined, unloaded: undefined },
+      summary.roles && { roles: forgotten(summary.roles) },
       state && { state: { ...state, seq: 0 }, stateAt: summary.stateAt ?? stateAt },
     );
     // The socket delivers all that the cluster has, so the store alone has the whole history.

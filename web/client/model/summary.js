@@ -2,6 +2,7 @@
 
 /** @import { Conv, Conversation } from "../rookery.js" */
 /** @import { Range } from "./ranges.js" */
+/** @import { Roles } from "./roles.js" */
 /** @import { Row } from "./row.js" */
 /** @import { Timer } from "./timer.js" */
 
@@ -36,6 +37,7 @@
  * @property {number} [stateAt] Time of the message that has set `state`.
  * @property {boolean} [isStateOwed] Whether `state` differs from the last message of this device about it.
  * @property {{ by: string, seq: number, at: number }} [joined] Last addition of the user to the group.
+ * @property {Roles} [roles] Of a group.
  * @property {Past} [past] Positions in earlier eras.
  * @property {number} [pastUnread] Messages that were unread at the end of their era.
  */

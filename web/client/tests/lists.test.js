@@ -54,17 +54,23 @@ test("a pin follows its message, and ends with it or by any participant", async 
   assert.deepEqual(await pinned(), []);
 });
 
-test("pins in clear text, of blocked users, and of members who cannot write do not count", async () => {
-  const { chat, say, pin, pinned } = await device();
+test("pins in clear text, of blocked users, and of members who could not post do not count", async () => {
+  const { chat, event, say, pin, pinned } = await device();
   await chat.data.commit([{ table: "self", key: "blocked", row: ["eve"] }]);
   await pin(await say("a"), "1", { client: { unencrypted: true } });
   await pin(await say("b"), "1", { from: "eve" });
   await pin(await say("c"), "1", { from: "finn" });
   await pin(await say("d"));
   assert.deepEqual(await pinned(), ["d", "c"]);
-  chat.talk(conv).group.set({ post: "admins", members: [{ user: "bob", role: "admin" }] });
-  await chat.data.commit([{ table: "people", key: conv, row: {} }]);
-  assert.deepEqual(await pinned(), ["d"]);
+  await event("group", { change: "created", by: "bob", users: ["ann", "bob", "finn"] });
+  await event("group", { change: "updated", by: "bob", post: "admins" });
+  const refused = await pin(await say("e"), "1", { from: "finn" });
+  await event("group", { change: "updated", by: "bob", post: "all" });
+  await chat.messages.ingest([
+    { type: "page", conv, rows: [refused] },
+    { type: "copy", row: refused },
+  ]);
+  assert.deepEqual(await pinned(), ["d", "c"]);
 });
 
 test("the newest pins count, an unsent one at once, and those without a message take no place", async () => {

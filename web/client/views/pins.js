@@ -3,7 +3,7 @@
 import { live } from "../live.js";
 import { PIN, isBefore, isBlocked, isSilent, isUnencrypted, timeOf } from "../model/row.js";
 
-/** @import { Conv, Group, Link, Live, Message, Pin } from "../rookery.js" */
+/** @import { Conv, Link, Live, Message, Pin } from "../rookery.js" */
 /** @import { Touched } from "../messages/notices.js" */
 /** @import { Change } from "../storage/data.js" */
 /** @import { Local } from "./projector.js" */
@@ -14,10 +14,6 @@ export const PINS_MAX = 20;
 /** Number of pins whose messages are looked for. A participant can invent targets, and each one costs a request. */
 const TARGETS_MAX = 100;
 const DAY = 86_400_000;
-
-/** Whether a user can pin. Nodes accept silent messages of all members. @param {string} user @param {Group} [group] */
-export const mayPin = (user, group) =>
-  group?.post !== "admins" || group.members.some((member) => member.user === user && member.role === "admin");
 
 export class Pins {
   #talk;
@@ -32,7 +28,7 @@ export class Pins {
 
   shown = live(/** @type {readonly Pin[]} */ ([]), () => this.#start());
 
-  /** @param {{ conv: Conv, group?: Live<Group>, find(mid: string): Promise<Message | undefined> }} talk @param {PinHost} host */
+  /** @param {{ conv: Conv, find(mid: string): Promise<Message | undefined> }} talk @param {PinHost} host */
   constructor(talk, host) {
     this.#talk = talk;
     this.#host = host;
@@ -47,7 +43,7 @@ export class Pins {
       isAll || touched?.times.has(timeOf(mid)) || outbox.some(({ row }) => row?.reply_to === mid);
     const outdated = [...this.#found.keys()].filter(isTouched);
     for (const mid of outdated) this.#found.delete(mid);
-    const isSetting = changes.some(({ table, key }) => key === conv && (table === "people" || table === "requests"));
+    const isSetting = changes.some(({ table, key }) => key === conv && table === "requests");
     if (isAll || outdated.length || isSetting || touched?.hasPin || outbox.some(({ row }) => row?.kind === PIN))
       this.#refresh();
   }
@@ -101,14 +97,12 @@ export class Pins {
     // A pin that is confirmed during the read leaves the outbox.
     const unsent = [...data.tables.outbox.values()].filter((row) => row.conv === conv && row.kind === PIN);
     const stored = await messages.rowsOfKind(PIN, await messages.keysOfKind(PIN, conv));
-    const group = this.#talk.group?.value;
-    // The rule of a group is unknown until the group is loaded.
-    if (requests.has(conv) || group?.members.length === 0) return [];
+    if (requests.has(conv)) return [];
     /** @type {Map<string, string>} */
     const targets = new Map();
     for (const pin of [...stored.sort((a, b) => (isBefore(a, b) ? -1 : 1)), ...unsent]) {
       const { reply_to: mid = "", from, refusal, body } = pin;
-      if (refusal || isUnencrypted(pin) || isBlocked(pin, data) || !mayPin(from, group)) continue;
+      if (refusal || isUnencrypted(pin) || isBlocked(pin, data)) continue;
       targets.delete(mid);
       if (body) targets.set(mid, from);
     }

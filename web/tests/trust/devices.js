@@ -169,7 +169,7 @@ export class RustDevice {
   message(conv, mid) {
     const found = this.#lines.findLast(({ message }) => message?.conv === conv && message.mid === mid)?.message;
     const late = this.#lines.flatMap(({ readable = [] }) => readable).find((each) => each.mid === mid);
-    if (!found) return undefined;
+    if (!found) return late;
     const { from, at, body, replyTo, ttl, client, formerKeys } = found;
     return { from, at, body: body ?? late?.body ?? null, replyTo, ttl, client, formerKeys };
   }

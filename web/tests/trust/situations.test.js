@@ -70,6 +70,10 @@ const createGroup = async (admin, ...members) =>
 /** Sends an encrypted message that `keys.close` has returned. */
 const post = (device, to, sealed) => device.chat.call("POST /v1/messages", { to, cid: `post-${count++}`, ...sealed });
 
+/** Encrypts and sends any content, past the checks of the sending library. Returns the id of the message. */
+const forge = async (device, conv, kind, body, outer) =>
+  (await post(device, conv, { ...(await device.keys.close(conv, { kind, body })), ...outer })).mid;
+
 /** Asks an author for messages. Returns a function with the texts of all answers so far. */
 async function ask(device, author, question) {
   const body = JSON.stringify(question);
@@ -205,6 +209,71 @@ const SITUATIONS = {
     await eventually(() => admin.send(conv, "With Eve").then(() => admin.warnings(conv).unannounced.length));
     for (const device of [ann, bob, dan])
       await becomes(() => device.warnings(conv), { ...NO_WARNINGS, unannounced: [eve.user] });
+  },
+
+  async "a visible content in a silent kind is dropped, also when its author resends it"({ people }, Own) {
+    const [ann, bob, admin] = await people(Own, WebDevice, WebDevice);
+    const conv = await createGroup(admin, ann, bob);
+    const notice = await admin.send(conv, "Notice");
+    await admin.chat.talk(conv).update({ post: "admins" });
+    const mids = [await forge(bob, conv, "text", "Smuggled", { kind: ".mls" })];
+    ann.relay.frame = ({ ev, d }) => ev === "message" && d.reply_to === notice && (d.body = damaged(d.body));
+    mids.push(await forge(bob, conv, "text", "Resent", { kind: ".mls", reply_to: notice }));
+    const answer = JSON.stringify({ messages: [{ mid: mids[1], kind: "text", body: "Resent" }] });
+    await forge(bob, conv, ".earlier", answer);
+    await reads(ann, conv, await admin.send(conv, "Last"), "Last");
+    for (const mid of mids) assert.equal(ann.message(conv, mid), undefined);
+  },
+
+  async "where only admins post, a timer counts by its sender's role on arrival"({ people }, Own) {
+    const [ann, bob, admin, late] = await people(Own, WebDevice, WebDevice, Own);
+    const conv = await createGroup(admin, ann, bob);
+    const group = admin.chat.talk(conv);
+    const verdicts = new Map();
+    const timer = async (counts, body) => verdicts.set(await forge(bob, conv, ".timer", JSON.stringify(body)), counts);
+    const check = async (device) => {
+      await reads(device, conv, await admin.send(conv, "Last"), "Last");
+      for (const [mid, counts] of verdicts) assert.equal(!!device.message(conv, mid), counts);
+      verdicts.clear();
+    };
+    await reads(ann, conv, await admin.send(conv, "Hello"), "Hello");
+    // The log has all changes before the device judges the first timer.
+    await ann.stop();
+    await timer(true, { ttl_s: 3_600 });
+    await group.update({ post: "admins" });
+    await timer(false, { ttl_s: 300 });
+    await timer(false, { ttl_s: 400, at: Date.now() + 60_000, by: admin.user, seq: 99 });
+    await group.role(bob.user, "admin");
+    await timer(true, { ttl_s: 7_200 });
+    await group.role(bob.user, "member");
+    await timer(false, { ttl_s: 500 });
+    await ann.start();
+    await check(ann);
+    await assert.rejects(bob.chat.talk(conv).setTimer(300), { code: "forbidden" });
+    // A later member has seen none of these changes.
+    await group.add(late.user);
+    await check(late);
+    await timer(false, { ttl_s: 600 });
+    await group.update({ post: "all" });
+    await timer(true, { ttl_s: 700 });
+    await check(late);
+  },
+
+  async "a removed member cannot write with old keys, until added again"({ people }, Own) {
+    const [ann, carl, admin] = await people(Own, WebDevice, WebDevice);
+    const conv = await createGroup(admin, ann, carl);
+    const before = await carl.send(conv, "Before");
+    const { body } = await carl.keys.close(conv, { kind: "text", body: "After" });
+    await admin.chat.talk(conv).remove(carl.user);
+    await reads(ann, conv, before, "Before");
+    let forged;
+    ann.relay.changeMessages((d) => d.mid === (forged ??= d.mid) && Object.assign(d, { from: carl.user, body }));
+    await admin.send(conv, "Replaced");
+    await reads(ann, conv, await admin.send(conv, "Last"), "Last");
+    assert.equal(ann.message(conv, forged), undefined);
+    await admin.chat.talk(conv).add(carl.user);
+    await reads(carl, conv, await admin.send(conv, "Welcome"), "Welcome");
+    await reads(ann, conv, await carl.send(conv, "Back"), "Back");
   },
 
   async "a key that the chain of its user lacks gets a line"({ people }, Own, Other) {

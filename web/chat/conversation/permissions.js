@@ -1,0 +1,11 @@
+// Permissions: the kinds of messages that menus offer in a conversation.
+
+import { maySend } from "../../client/internal.js";
+
+/** @import { GroupTalk, Talk } from "../../client/rookery.js" */
+
+/** Whether the user may send a kind in a conversation. @param {Talk} talk @param {string} kind */
+export function canSend(talk, kind) {
+  const group = /** @type {Partial<GroupTalk>} */ (talk).group?.value;
+  return !group || maySend(kind, group.myRole, group.post);
+}
