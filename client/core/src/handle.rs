@@ -144,6 +144,12 @@ impl Client {
         self.send_with(to, &self.cids.next(), media::KIND, &file.body())
     }
 
+    /// Sends a file that [`Media::upload_sized`](crate::media::Media::upload_sized) has uploaded.
+    #[must_use]
+    pub fn send_sized_attachment(&self, to: &str, file: &media::SizedAttachment) -> SendTicket {
+        self.send_with(to, &self.cids.next(), media::KIND, &file.body())
+    }
+
     /// Sends a message with all its fields. After the start of an `Encryption`, this and all other
     /// methods for messages encrypt.
     #[must_use]

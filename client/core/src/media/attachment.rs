@@ -7,8 +7,9 @@ use bytes::Bytes;
 use data_encoding::{BASE64URL_NOPAD, Encoding, HEXLOWER_PERMISSIVE};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
+use super::MediaError;
+use super::download::{self, Limits};
 use super::format::{self, FileKey};
-use super::{MediaError, download};
 
 /// Kind of messages with an [`Attachment`], for [`Letter::kind`](crate::Letter::kind).
 pub const KIND: &str = "media";
@@ -49,6 +50,8 @@ const TYPES: &[(&str, &str)] = &[
 ];
 
 /// Encrypted file that a message refers to, with everything that a receiver needs to read it.
+///
+/// [`SizedAttachment`](super::SizedAttachment) adds the length of a compressed content.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attachment {
     /// Id of the stored file: 32 characters of `a-z2-7`.
@@ -107,13 +110,17 @@ impl Attachment {
     pub fn parse(body: &str) -> Result<Self, MediaError> {
         let attachment: Self =
             serde_json::from_str(body).map_err(|e| MediaError::Unreadable(e.to_string()))?;
-        if !is_file_id(&attachment.id) {
+        attachment.check().map(|()| attachment)
+    }
+
+    pub(super) fn check(&self) -> Result<(), MediaError> {
+        if !is_file_id(&self.id) {
             return Err(MediaError::Unreadable("invalid file id".to_owned()));
         }
-        if attachment.size > format::CONTENT_MAX {
+        if self.size > format::CONTENT_MAX {
             return Err(MediaError::Unreadable("invalid size".to_owned()));
         }
-        Ok(attachment)
+        Ok(())
     }
 
     /// Returns the body of a message with this file.
@@ -138,7 +145,7 @@ impl Attachment {
         stored: impl Iterator<Item = Bytes>,
         out: W,
     ) -> Result<W, MediaError> {
-        download::write(stored, self, out)
+        download::write(stored, self, Limits::NONE, out)
     }
 
     /// Returns a name under which the file can be stored.

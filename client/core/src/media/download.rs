@@ -20,16 +20,60 @@ use super::{Attachment, Media, MediaError};
 /// Number of received parts that wait for the writer, each of some 100 KiB.
 const PARTS_MAX: usize = 8;
 
+/// Maximum lengths of the content after unpacking, in bytes.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Limits {
+    /// Length in the message. A longer content is damaged.
+    pub(super) stated: Option<u64>,
+    /// Limit of the caller.
+    pub(super) size_max: u64,
+}
+
+/// Writer that refuses to pass its limits.
+struct LimitedWriter<W> {
+    out: W,
+    limits: Limits,
+    written: u64,
+}
+
+impl Limits {
+    pub(super) const NONE: Self = Self { stated: None, size_max: u64::MAX };
+
+    fn check(self, length: u64) -> io::Result<()> {
+        if self.stated.is_some_and(|stated| length > stated) {
+            let why = "the file unpacks to more bytes than its message states";
+            return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+        }
+        if length > self.size_max {
+            let why = format!("the file is larger than the limit of {} bytes", self.size_max);
+            return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
+        }
+        Ok(())
+    }
+}
+
+impl<W: Write> Write for LimitedWriter<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.limits.check(self.written + bytes.len() as u64)?;
+        self.out.write(bytes).inspect(|length| self.written += *length as u64)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.out.flush()
+    }
+}
+
 /// Starts a download in the background.
-pub(super) fn start<W>(media: Media, file: Attachment, out: W) -> Transfer<W>
+pub(super) fn start<W>(media: Media, file: Attachment, limits: Limits, out: W) -> Transfer<W>
 where
     W: Write + Send + 'static,
 {
     transfer_handle::start(async move |reporter: Reporter| {
+        limits.check(limits.stated.unwrap_or(0))?;
         let (sender, mut parts) = mpsc::channel(PARTS_MAX);
         let parts = std::iter::from_fn(move || parts.blocking_recv());
         let expected = file.clone();
-        let writing = tokio::task::spawn_blocking(move || write(parts, &expected, out));
+        let writing = tokio::task::spawn_blocking(move || write(parts, &expected, limits, out));
         let received = tokio::select! {
             received = receive(&media, &file, &sender, &reporter) => received,
             () = reporter.cancelled() => Err(MediaError::Cancelled),
@@ -124,8 +168,10 @@ fn start_of(range: &str) -> Option<u64> {
 pub(super) fn write<W: Write>(
     parts: impl Iterator<Item = Bytes>,
     file: &Attachment,
+    limits: Limits,
     out: W,
 ) -> Result<W, MediaError> {
+    let out = LimitedWriter { out, limits, written: 0 };
     let mut opener = Opener::new(Decompressor::new(out, file.pack), &file.key, file.size);
     let mut hash = digest::Context::new(&digest::SHA256);
     for part in parts {
@@ -136,7 +182,7 @@ pub(super) fn write<W: Write>(
     if hash.finish().as_ref() != file.sha256 {
         return Err(MediaError::Damaged("the file is not the one of the message".to_owned()));
     }
-    Ok(out)
+    Ok(out.out)
 }
 
 /// Separates errors of the received data from those of the local writer.

@@ -11,7 +11,7 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `attachment` | content of the message |
+//! | `attachment`, `sized_attachment` | content of the message |
 //! | `format` | encryption in chunks |
 //! | `upload_source` | reads, compresses and encrypts a file for its upload |
 //! | `upload`, `download` | transfers |
@@ -28,6 +28,7 @@ mod format;
 mod http_requests;
 mod packed_texts;
 mod plain_files;
+mod sized_attachment;
 #[cfg(test)]
 mod tests;
 mod transfer_handle;
@@ -45,6 +46,7 @@ use crate::{Client, Fault};
 
 pub use attachment::{Attachment, KIND, Pack};
 pub use format::FileKey;
+pub use sized_attachment::SizedAttachment;
 pub use transfer_handle::{Phase, Status, Transfer};
 pub use upload_source::Content;
 
@@ -52,6 +54,7 @@ pub use upload_source::Content;
 pub use {attachment::is_file_id, packed_texts::PackedText, packed_texts::stored_size};
 
 use attempts::Login;
+use download::Limits;
 
 /// Time without any progress after which a transfer fails.
 const PATIENCE: Duration = Duration::from_secs(5 * 60);
@@ -123,18 +126,35 @@ impl Media {
     ///
     /// The file is read twice, so it must not change until the end.
     pub fn upload(&self, content: impl Into<Content>) -> Transfer<Attachment> {
-        upload::start(self.clone(), content.into())
+        upload::start(self.clone(), content.into(), |file| file.attachment)
+    }
+
+    /// Like [`Media::upload`], but the result also tells receivers the length of a compressed content.
+    pub fn upload_sized(&self, content: impl Into<Content>) -> Transfer<SizedAttachment> {
+        upload::start(self.clone(), content.into(), |file| file)
     }
 
     /// Downloads and decrypts a file. Returns the writer after the whole file is written and checked.
     ///
     /// After an error, delete the written part. The content of a file with `pack` can be much longer
-    /// than its `size`.
+    /// than its `size`, so use [`Media::download_sized`] for the files of other users.
     pub fn download<W>(&self, file: &Attachment, out: W) -> Transfer<W>
     where
         W: Write + Send + 'static,
     {
-        download::start(self.clone(), file.clone(), out)
+        download::start(self.clone(), file.clone(), Limits::NONE, out)
+    }
+
+    /// Like [`Media::download`], but writes at most `size_max` bytes.
+    ///
+    /// A larger file ends with [`MediaError::File`] of the kind [`io::ErrorKind::FileTooLarge`]. A file
+    /// that unpacks to more than its message states ends with [`MediaError::Damaged`].
+    pub fn download_sized<W>(&self, file: &SizedAttachment, size_max: u64, out: W) -> Transfer<W>
+    where
+        W: Write + Send + 'static,
+    {
+        let limits = Limits { stated: file.content_size(), size_max };
+        download::start(self.clone(), file.attachment.clone(), limits, out)
     }
 
     /// Restarts the retention time of a file. Call it before forwarding a file in another message.

@@ -23,7 +23,7 @@ use super::attempts::Node;
 use super::http_requests::{Body, Interruption, Link, accepted, header, nothing};
 use super::transfer_handle::{self, Phase, Reporter, Transfer};
 use super::upload_source::{Content, UploadSource, prepare};
-use super::{Attachment, Media, MediaError};
+use super::{Attachment, Media, MediaError, SizedAttachment};
 
 /// Number of encrypted chunks of 64 KiB that wait for the connection.
 const CHUNKS_MAX: usize = 16;
@@ -56,8 +56,12 @@ struct Sent {
     error: Mutex<Option<io::Error>>,
 }
 
-/// Starts an upload in the background.
-pub(super) fn start(media: Media, content: Content) -> Transfer<Attachment> {
+/// Starts an upload in the background. `result_of` gives its result the form for the caller.
+pub(super) fn start<T: Send + 'static>(
+    media: Media,
+    content: Content,
+    result_of: fn(SizedAttachment) -> T,
+) -> Transfer<T> {
     transfer_handle::start(async move |reporter: Reporter| {
         let prepared = tokio::select! {
             prepared = first_pass(&media, content.clone(), &reporter) => Arc::new(prepared?),
@@ -76,7 +80,7 @@ pub(super) fn start(media: Media, content: Content) -> Transfer<Attachment> {
             }
         };
         let (name, media_type) = content.description();
-        Ok(Attachment {
+        let attachment = Attachment {
             id,
             key: prepared.key.clone(),
             sha256: prepared.sha256,
@@ -90,7 +94,8 @@ pub(super) fn start(media: Media, content: Content) -> Transfer<Attachment> {
             ms: None,
             wave: None,
             text: None,
-        })
+        };
+        Ok(result_of(SizedAttachment { attachment, unpacked: prepared.unpacked }))
     })
 }
 

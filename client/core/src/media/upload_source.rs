@@ -6,6 +6,8 @@
 use std::fs::{self, File};
 use std::io::{self, Cursor, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use aws_lc_rs::digest;
 use bytes::Bytes;
@@ -58,6 +60,8 @@ pub(super) struct UploadSource {
     pub(super) pack: Option<Pack>,
     /// Length of the content in bytes, after compression.
     pub(super) size: u64,
+    /// Length of the content before compression in bytes, if it is compressed.
+    pub(super) unpacked: Option<u64>,
     /// SHA-256 of the stored file.
     pub(super) sha256: [u8; 32],
     /// Length of the stored file in bytes.
@@ -135,7 +139,7 @@ fn saves_enough(after: u64, before: u64) -> bool {
 /// Reader that reports its progress, and ends when the transfer is cancelled.
 struct ProgressReader<R> {
     content: R,
-    done: u64,
+    done: Arc<AtomicU64>,
     total: u64,
     reporter: Reporter,
 }
@@ -146,8 +150,8 @@ impl<R: Read> Read for ProgressReader<R> {
             return Err(io::Error::other("cancelled"));
         }
         let length = self.content.read(buffer)?;
-        self.done += length as u64;
-        self.reporter.report(Phase::Preparing, self.done, self.total.max(self.done));
+        let done = self.done.fetch_add(length as u64, Ordering::Relaxed) + length as u64;
+        self.reporter.report(Phase::Preparing, done, self.total.max(done));
         Ok(length)
     }
 }
@@ -179,18 +183,20 @@ fn hash(
     reporter: &Reporter,
 ) -> io::Result<UploadSource> {
     let key = FileKey::random()?;
-    let plain =
-        ProgressReader { content: content.open(0)?, done: 0, total, reporter: reporter.clone() };
+    let done = Arc::new(AtomicU64::new(0));
+    let reporter = reporter.clone();
+    let plain = ProgressReader { content: content.open(0)?, done: done.clone(), total, reporter };
     let mut sealer = Sealer::new(packed(plain, pack), &key)?;
     let mut hash = digest::Context::new(&digest::SHA256);
     while let Some(chunk) = sealer.chunk()? {
         hash.update(&chunk);
     }
-    let size = sealer.size();
+    // A file can have grown since its length was read.
+    let (size, unpacked) = (sealer.size(), pack.map(|_| done.load(Ordering::Relaxed)));
     let mut sha256 = [0; 32];
     sha256.copy_from_slice(hash.finish().as_ref());
     let (content, length) = (content.clone(), format::stored_length(size));
-    Ok(UploadSource { content, key, pack, size, sha256, length })
+    Ok(UploadSource { content, key, pack, size, unpacked, sha256, length })
 }
 
 fn packed(plain: impl Read + Send + 'static, pack: Option<Pack>) -> Box<dyn Read + Send> {

@@ -1,12 +1,13 @@
 //! Tests of transfers: uploads and downloads through nodes whose connections break.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
 
 use super::mock_nodes::Nodes;
-use crate::media::{Attachment, Content, Media, MediaError, Pack, Phase};
+use crate::media::{Attachment, Content, Media, MediaError, Pack, Phase, SizedAttachment};
 
 /// Returns bytes that cannot be compressed.
 fn noise(length: usize) -> Vec<u8> {
@@ -86,6 +87,32 @@ async fn a_damaged_file_is_refused() {
     nodes.state().files.clear();
     let error = fetched(&nodes.media, &file).await.unwrap_err();
     assert_eq!(error.to_string(), "not_found: no such file");
+}
+
+#[tokio::test]
+async fn unpacking_stops_at_the_stated_size_and_at_the_limit() {
+    const SIZE: u64 = 500_000;
+    let nodes = Nodes::start(1).await;
+    let sent = nodes.media.upload_sized(vec![0; SIZE as usize]).finish().await.unwrap();
+    let file = SizedAttachment::parse(&sent.body()).unwrap();
+    assert_eq!((file.unpacked, &file), (Some(SIZE), &sent));
+    let fetch = |unpacked, size_max| {
+        let file = SizedAttachment { unpacked, ..file.clone() };
+        // This writer fails in another way if it gets more than the limit.
+        let out = std::io::Cursor::new(vec![1; size_max as usize].into_boxed_slice());
+        nodes.media.download_sized(&file, size_max, out).finish()
+    };
+    for unpacked in [Some(SIZE), None] {
+        assert_eq!(fetch(unpacked, SIZE).await.unwrap().position(), SIZE);
+        let error = fetch(unpacked, SIZE - 1).await.unwrap_err();
+        assert!(matches!(error, MediaError::File(it) if it.kind() == ErrorKind::FileTooLarge));
+    }
+    assert!(matches!(fetch(Some(SIZE - 1), SIZE).await, Err(MediaError::Damaged(_))));
+
+    let plain = nodes.media.upload_sized(noise(100)).finish().await.unwrap();
+    assert_eq!((plain.unpacked, plain.content_size()), (None, Some(100)));
+    let odd = sent.body().replace(&format!("\"unpacked\":{SIZE}"), "\"unpacked\":\"x\"");
+    assert_eq!(SizedAttachment::parse(&odd).unwrap().content_size(), None);
 }
 
 #[tokio::test]
