@@ -297,12 +297,13 @@ pub(crate) fn keys_in(folder: &Path, account: &Account) -> PathBuf {
 
 /// Leaves out the buttons that do not fit beside the text.
 pub(crate) fn fit(content: &mut Content) -> Result<(), Refusal> {
+    let text = content.text.for_people();
     // A caption is JSON within JSON.
     let body = match content.file {
-        Some(_) => json!(content.text.body).to_string(),
+        Some(_) => json!(text.body).to_string(),
         None => content.body(),
     };
-    let room = CONTENT_MAX.saturating_sub(json!([body, content.text.spans]).to_string().len());
+    let room = CONTENT_MAX.saturating_sub(json!([body, text.spans]).to_string().len());
     if room == 0 {
         let why = format!("message is too long: text and styles can have {CONTENT_MAX} bytes");
         return Err(Refusal::Invalid(why));

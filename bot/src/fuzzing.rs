@@ -36,7 +36,9 @@ pub fn request(bytes: &[u8]) {
 
 /// Checks that all styles of a text and of its parts lie within them.
 fn check(text: Text) {
-    for text in [text.clone()].into_iter().chain(text.into_parts()) {
+    let (trimmed, shown) = (text.clone().trimmed(), text.for_people());
+    let whole = [text, trimmed.for_people(), trimmed, shown.clone()];
+    for text in whole.into_iter().chain(shown.into_parts()) {
         let length = units(&text.body);
         assert!(
             text.spans.iter().all(|Span(start, count, _)| *count > 0 && start + count <= length)

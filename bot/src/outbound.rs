@@ -11,7 +11,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use hyper::Method;
 use rookery_client::http::Failed;
-use rookery_client::media::{Attachment, MediaError};
+use rookery_client::media::MediaError;
 use rookery_client::{Fault, Letter};
 use serde_json::{Map, Value, json};
 
@@ -195,9 +195,14 @@ async fn submit<'a>(
     let (conv, content) = (&record.conv, &record.content);
     let (kind, body, reply_to) = match &record.action {
         Action::Erase { target } => {
-            let mid = stored(bot, *target)?.and_then(|it| it.mid).ok_or_else(no_target)?;
-            session.client.erase(conv, &mid).await?;
-            return Ok(done());
+            let target = stored(bot, *target)?.ok_or_else(no_target)?;
+            let mid = target.mid.as_deref().ok_or_else(no_target)?;
+            if !target.is_received_directly() {
+                session.client.erase(conv, mid).await?;
+                return Ok(done());
+            }
+            // Nodes let only the author erase such a message.
+            (".erase-request", json!({"mid": mid}).to_string(), None)
         }
         Action::Commands(commands) => return publish(session, commands).await.map(|()| done()),
         Action::Answer { press, is_alert } => {
@@ -231,7 +236,7 @@ async fn submit<'a>(
         ..Letter::text(conv, record.cid(), &body)
     };
     // The field `spans` tells clients that no character is a mark, and that the text is no location.
-    let spans = content.location().is_none().then(|| json!(content.text.spans));
+    let spans = content.location().is_none().then(|| json!(content.text.for_people().spans));
     let mut fields = Map::from_iter(spans.map(|spans| ("spans".to_owned(), spans)));
     if !content.buttons.rows().is_empty() {
         fields.insert("buttons".to_owned(), json!(content.buttons));
@@ -243,8 +248,8 @@ async fn submit<'a>(
 /// Moves the file of a record from the spool to the cluster.
 async fn upload(bot: &Bot, session: &BotSession, record: &mut Record) -> Result<(), Stop> {
     let Some(name) = record.spooled().map(str::to_owned) else { return Ok(()) };
-    let uploaded = session.client.media().upload(bot.spool.path(&name)).finish().await;
-    let attachment = uploaded.map_err(|error| match error {
+    let uploaded = session.client.media().upload_sized(bot.spool.path(&name)).finish().await;
+    let mut stored = uploaded.map_err(|error| match error {
         MediaError::Refused(fault) => fault,
         MediaError::Unreachable(_) | MediaError::Cancelled => {
             Fault::here("unavailable", &error.to_string(), true)
@@ -257,10 +262,12 @@ async fn upload(bot: &Bot, session: &BotSession, record: &mut Record) -> Result<
             *record = newest;
         }
         if let Some(file) = &mut record.content.file {
-            let media_type = file.photo.clone().unwrap_or_else(|| attachment.media_type.clone());
-            let name = Some(file.name.clone());
-            file.place = Place::Cluster(Box::new(Attachment { name, media_type, ..attachment }));
+            let attachment = &mut stored.attachment;
+            attachment.name = Some(file.name.clone());
+            file.photo.iter().for_each(|it| attachment.media_type.clone_from(it));
+            file.place = Place::Cluster(Box::new(stored));
         }
+        tables.file_uploaded(record)?;
         tables.save(record)
     })?;
     bot.spool.remove(&name);
@@ -281,17 +288,20 @@ fn shown(bot: &Bot, id: u64) -> Result<String, Stop> {
     Ok(message.and_then(Record::into_shown_mid).ok_or_else(no_target)?)
 }
 
-/// Stops a copy whose original is gone meanwhile, unless the bot itself has erased that later.
+/// Stops the copy of a message, or of a person's file, whose original is gone meanwhile. It passes if
+/// the bot itself has erased the original later.
 fn check_source(bot: &Bot, copy: &Record) -> Result<(), Stop> {
-    let Some(id) = copy.content.marks.source else { return Ok(()) };
+    let Content { marks, file, .. } = &copy.content;
     let is_gone = |it: Record| {
         matches!(it.state, State::Failed(_))
             || !it.is_message() && it.deletion.is_none_or(|later| later < copy.id)
     };
-    match bot.store.with(|tables| tables.record(id))?.is_some_and(is_gone) {
-        true => Err(no_target().into()),
-        false => Ok(()),
+    for id in marks.source.into_iter().chain(file.as_ref().and_then(|it| it.source)) {
+        if bot.store.with(|tables| tables.record(id))?.is_some_and(is_gone) {
+            return Err(no_target().into());
+        }
     }
+    Ok(())
 }
 
 /// Returns the body of an edit. A new file is uploaded by now, so the message can take it.

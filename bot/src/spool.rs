@@ -72,12 +72,6 @@ impl SpoolFile {
         self.write_all(bytes).map_err(full_or_failed)
     }
 
-    /// Lets later writes fail if the file would exceed a size.
-    pub(crate) fn limited_to(mut self, bytes: u64) -> Self {
-        self.room = self.room.min(bytes);
-        self
-    }
-
     /// Opens the file for reading. The result stays readable after the file is deleted.
     pub(crate) fn reader(&self) -> io::Result<File> {
         File::open(&self.path)
@@ -86,7 +80,8 @@ impl SpoolFile {
     /// Describes the file for a record. People see it under `name`.
     pub(crate) fn describe(&self, name: String) -> io::Result<content::File> {
         let photo = self.photo_type()?.map(str::to_owned);
-        Ok(content::File { name, photo, playable: None, place: Place::Spool(self.name()) })
+        let file = content::File::new(name, photo, Place::Spool(self.name()));
+        Ok(content::File { spooled_size: Some(self.file.metadata()?.len()), ..file })
     }
 
     /// Returns the media type, if the file begins like a picture that browsers show.

@@ -1,11 +1,15 @@
 //! Text: characters with styles. No character has a special meaning.
+//!
+//! A text is stored as its program knows it. [`Text::for_people`] gives the form that clients show.
+
+use std::ops::Range;
 
 use encoding_rs::{Encoding, WINDOWS_1252};
 use serde::{Deserialize, Serialize};
 
 use crate::refusal::Refusal;
 
-/// Maximum number of spans in a message. Further text has no style.
+/// Maximum number of spans in a message, and of details. Further text has no style.
 const SPANS_MAX: usize = 100;
 /// Maximum size of one part of a long text as JSON, in bytes. It leaves room for the spans.
 const PART_MAX: usize = 16_000;
@@ -26,15 +30,43 @@ pub(crate) enum Style {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Span(pub(crate) usize, pub(crate) usize, pub(crate) Style);
 
+/// Property of a part of a text that Telegram has, and clients lack.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Feature {
+    /// Address for which the part is the label. The label can be empty.
+    Link(String),
+    Spoiler,
+    /// Language of a block of code.
+    Language(String),
+    /// Folding of a quotation.
+    Expandable,
+    /// Line break at the end of a block of code. Clients would show an empty line.
+    BlockEnd,
+}
+
+/// Start and length of a part with a feature, in UTF-16 units.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Detail(pub(crate) usize, pub(crate) usize, pub(crate) Feature);
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Text {
     pub(crate) body: String,
     pub(crate) spans: Vec<Span>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) details: Vec<Detail>,
+}
+
+/// Change of a text for people, in UTF-16 units.
+struct Replacement {
+    /// Start of the detail that causes it.
+    cause: usize,
+    range: Range<usize>,
+    text: String,
 }
 
 impl Text {
     pub(crate) fn plain(body: &str) -> Self {
-        Self { body: body.to_owned(), spans: Vec::new() }
+        Self { body: body.to_owned(), ..Self::default() }
     }
 
     /// Takes the output of a program. Lines with columns get a font of fixed width.
@@ -43,7 +75,7 @@ impl Text {
         let lines: Vec<&str> = body.lines().collect();
         let is_table = lines.windows(2).any(|pair| have_common_gap(pair[0], pair[1]));
         let spans = is_table.then(|| Span(0, units(&body), Style::Pre)).into_iter().collect();
-        Self { body, spans }
+        Self { body, spans, details: Vec::new() }
     }
 
     pub(crate) fn is_blank(&self) -> bool {
@@ -52,10 +84,36 @@ impl Text {
 
     /// Removes white space at both ends, but none of a style at the beginning, such as an indent of code.
     pub(crate) fn trimmed(self) -> Self {
-        let first_style = self.spans.iter().map(|span| span.0).min().unwrap_or(usize::MAX);
+        let labels = self.details.iter().filter(|it| it.1 > 0).map(|it| it.0);
+        let first = self.spans.iter().map(|span| span.0).chain(labels).min().unwrap_or(usize::MAX);
         let body = self.body.trim_end();
-        let start = (body.len() - body.trim_start_matches([' ', '\n']).len()).min(first_style);
-        Self { spans: self.spans_within(start, units(body)), body: body[start..].to_owned() }
+        let start = (body.len() - body.trim_start_matches([' ', '\r', '\n']).len()).min(first);
+        let end = units(body);
+        let cut = |Detail(from, length, feature): &Detail| {
+            let (from, to) = ((*from).clamp(start, end), (from + length).clamp(start, end));
+            // People see the address of a link without a label, too.
+            let is_kept = from < to || matches!(feature, Feature::Link(_));
+            is_kept.then(|| Detail(from - start, to - from, feature.clone()))
+        };
+        let details = self.details.iter().filter_map(cut).collect();
+        Self { spans: self.spans_within(start, end), body: body[start..].to_owned(), details }
+    }
+
+    /// Returns the text without details. Each address follows its label, so no label hides its target.
+    pub(crate) fn for_people(&self) -> Self {
+        let all: Vec<u16> = self.body.encode_utf16().collect();
+        let mut changes: Vec<Replacement> =
+            self.details.iter().filter_map(|it| it.replacement(&all)).collect();
+        changes.sort_by_key(|it| (it.range.start, it.range.end));
+        let (mut body, mut done) = (String::new(), 0);
+        for Replacement { range, text, .. } in &changes {
+            body += &String::from_utf16_lossy(&all[done..range.start]);
+            body += text;
+            done = range.end;
+        }
+        body += &String::from_utf16_lossy(&all[done..]);
+        let spans = self.spans.iter().filter_map(|span| span.after(&changes)).collect();
+        Self { body, spans, details: Vec::new() }
     }
 
     /// Returns the styles of a part of the text, counted from its start.
@@ -67,18 +125,54 @@ impl Text {
         self.spans.iter().filter_map(cut).collect()
     }
 
-    /// Splits the text into parts that fit into a message, if possible at the ends of lines.
+    /// Splits a text without details into parts that fit into a message, if possible at the ends of lines.
     pub(crate) fn into_parts(self) -> Vec<Self> {
         let (mut parts, mut rest, mut start) = (Vec::new(), self.body.as_str(), 0);
         while !rest.is_empty() {
             let (part, after) = rest.split_at(part_length(rest));
             let body = part.strip_suffix('\n').unwrap_or(part);
             let spans = self.spans_within(start, start + units(body));
-            parts.push(Self { body: body.to_owned(), spans });
+            parts.push(Self { spans, ..Self::plain(body) });
             (rest, start) = (after, start + units(part));
         }
         parts.retain(|part| !part.is_blank());
         parts
+    }
+}
+
+impl Span {
+    /// Returns the place of this span in the changed text.
+    fn after(self, changes: &[Replacement]) -> Option<Self> {
+        let Self(start, length, style) = self;
+        let end = start + length;
+        let moved = |place: usize, passes: &dyn Fn(&Replacement) -> bool| {
+            let passed = changes.iter().filter(|it| passes(it));
+            passed.fold(place, |place, it| place + units(&it.text) - it.range.len())
+        };
+        // The style of a label does not extend to its address.
+        let covers = |it: &Replacement| start < it.cause || style == Style::Quote;
+        let from = moved(start, &|it| it.range.end <= start);
+        let to = moved(end, &|it| it.range.start < end || it.range.end == end && covers(it));
+        (from < to).then(|| Self(from, to - from, style))
+    }
+}
+
+impl Detail {
+    fn replacement(&self, all: &[u16]) -> Option<Replacement> {
+        let (cause, end) = (self.0, self.0 + self.1);
+        let is_gap = |unit: &u16| [b' ', b'\n'].map(u16::from).contains(unit);
+        let (range, text) = match &self.2 {
+            Feature::Link(url) if cause == end && !all[..end].last().is_none_or(is_gap) => {
+                let address = address_behind("", url);
+                (end..end, if address.is_empty() { address } else { format!(" {address}") })
+            }
+            Feature::Link(url) => {
+                (end..end, address_behind(&String::from_utf16_lossy(&all[cause..end]), url))
+            }
+            Feature::BlockEnd => (cause..end, String::new()),
+            _ => return None,
+        };
+        Some(Replacement { cause, range, text })
     }
 }
 
@@ -128,13 +222,23 @@ impl Builder {
         self.add(Span(start.unit, self.units - start.unit, style));
     }
 
-    /// Writes an address behind its label, which begins at `start`. So no label hides its target.
-    pub(crate) fn link(&mut self, start: Position, url: &str) {
-        match &self.text.body[start.byte..] {
-            label if label == url || url.is_empty() || url.starts_with("tg://") => {}
-            "" => self.push_str(url),
-            _ => self.push_str(&format!(" ({url})")),
+    /// Gives a feature to the text from `start` on.
+    pub(crate) fn detail(&mut self, start: Position, feature: Feature) {
+        let length = self.units - start.unit;
+        match feature {
+            Feature::Link(url) if url.is_empty() => {}
+            _ if self.text.details.len() < SPANS_MAX => {
+                self.text.details.push(Detail(start.unit, length, feature));
+            }
+            Feature::Link(url) => self.link(start, &url),
+            _ => {}
         }
+    }
+
+    /// Writes an address behind its label, which begins at `start`.
+    pub(crate) fn link(&mut self, start: Position, url: &str) {
+        let address = address_behind(&self.text.body[start.byte..], url);
+        self.push_str(&address);
     }
 
     pub(crate) fn finish(self) -> Text {
@@ -145,6 +249,15 @@ impl Builder {
         if span.1 > 0 && self.text.spans.len() < SPANS_MAX {
             self.text.spans.push(span);
         }
+    }
+}
+
+/// Returns the text that shows people the address of a label.
+fn address_behind(label: &str, url: &str) -> String {
+    match label {
+        _ if label == url || url.is_empty() || url.starts_with("tg://") => String::new(),
+        "" => url.to_owned(),
+        _ => format!(" ({url})"),
     }
 }
 
@@ -265,7 +378,7 @@ mod tests {
         #[test]
         fn parts_fit_and_keep_all_characters(line in "[a\"😀\u{1}]{1,9}\n?", count in 1..9_000_usize) {
             let body = line.repeat(count);
-            let whole = Text { spans: vec![Span(0, units(&body), Style::Pre)], body: body.clone() };
+            let whole = Text { spans: vec![Span(0, units(&body), Style::Pre)], ..Text::plain(&body) };
             let parts = whole.into_parts();
             for part in &parts {
                 prop_assert!(serde_json::to_string(&part.body).unwrap().len() <= PART_MAX + 2);

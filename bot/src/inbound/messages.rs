@@ -2,7 +2,7 @@
 //!
 //! A sender can write any body, so each message that it names must be of a chat of that sender.
 
-use rookery_client::media::{self, Attachment};
+use rookery_client::media::{self, SizedAttachment};
 use serde::Deserialize;
 
 use crate::account::Account;
@@ -71,7 +71,14 @@ fn post(tables: &Tables, message: &Arrival) -> Stored<Option<Record>> {
 fn edit(tables: &Tables, message: &Arrival) -> Stored<()> {
     let target = target_of(tables, message)?.filter(|it| it.from == message.from);
     let Some(target) = target.filter(|it| it.content.poll.is_none()) else { return Ok(()) };
-    let Some(content) = content_of(target.content.kind(), &message.body) else { return Ok(()) };
+    let content = content_of(target.content.kind(), &message.body);
+    let Some(mut content) = content else { return Ok(()) };
+    // An edit of the caption repeats the file, which keeps its id.
+    if let (Some(new), Some(old)) = (&mut content.file, &target.content.file)
+        && new.place == old.place
+    {
+        new.clone_from(old);
+    }
     tables.apply_edit(&tables.add(record_of(
         message,
         Action::Edit { target: target.id },
@@ -163,12 +170,14 @@ fn content_of(kind: &str, body: &str) -> Option<Content> {
 }
 
 fn file_in(body: &str) -> Option<Content> {
-    let mut attachment = Attachment::parse(body).ok()?;
+    let mut stored = SizedAttachment::parse(body).ok()?;
+    let attachment = &mut stored.attachment;
+    attachment.thumb = None;
     let text = Text::plain(&attachment.text.take().unwrap_or_default());
     let is_photo =
         ["image/jpeg", "image/png", "image/webp", "image/gif"].contains(&&*attachment.media_type);
     let (name, photo) = (attachment.file_name(), is_photo.then(|| attachment.media_type.clone()));
-    let playable = Playable::of(&attachment);
-    let place = Place::Cluster(Box::new(Attachment { thumb: None, ..attachment }));
-    Some(Content { file: Some(File { name, photo, playable, place }), ..text.into() })
+    let playable = Playable::of(attachment);
+    let file = File { playable, ..File::new(name, photo, Place::Cluster(Box::new(stored))) };
+    Some(Content { file: Some(file), ..text.into() })
 }

@@ -2,7 +2,7 @@
 
 use super::mistake;
 use crate::refusal::{Refusal, quoted};
-use crate::text::{Builder, Position, Style, Text};
+use crate::text::{Builder, Feature, Position, Style, Text};
 
 /// Maximum length of a character reference, in bytes.
 const REFERENCE_MAX: usize = 10;
@@ -10,7 +10,8 @@ const REFERENCE_MAX: usize = 10;
 /// Element before its end tag.
 struct Element {
     name: String,
-    href: String,
+    /// Value of the one attribute that has a meaning for this tag.
+    value: Option<String>,
     start: Position,
     offset: usize,
 }
@@ -34,8 +35,9 @@ pub(crate) fn html(source: &str) -> Result<Text, Refusal> {
         if style_of(&name).is_none() && !has_no_style(&name) {
             return Err(mistake(&format!("unsupported start tag {}", quoted(&name)), offset));
         }
-        let (href, after) = href_in(after).ok_or_else(|| mistake("unclosed start tag", offset))?;
-        open.push(Element { name, href: unescaped(href), start: text.end(), offset });
+        let (value, after) = attribute_in(after, attribute_of(&name))
+            .ok_or_else(|| mistake("unclosed start tag", offset))?;
+        open.push(Element { name, value: value.map(unescaped), start: text.end(), offset });
         rest = after;
     }
     if let Some(Element { name, offset, .. }) = open.pop() {
@@ -46,12 +48,28 @@ pub(crate) fn html(source: &str) -> Result<Text, Refusal> {
 }
 
 fn close(element: &Element, parent: Option<&Element>, text: &mut Builder) {
-    match style_of(&element.name) {
-        // This element only names the language of the block.
-        Some(Style::Code) if parent.is_some_and(|parent| parent.name == "pre") => {}
-        Some(style) => text.style(element.start, style),
-        None if element.name == "a" => text.link(element.start, &element.href),
-        None => {}
+    // Such an element only names the language of the block.
+    let is_in_block = element.name == "code" && parent.is_some_and(|parent| parent.name == "pre");
+    if let Some(style) = style_of(&element.name).filter(|_| !is_in_block) {
+        text.style(element.start, style);
+    }
+    let feature = match (element.name.as_str(), element.value.as_deref()) {
+        ("a", Some(url)) => Some(Feature::Link(url.to_owned())),
+        ("tg-spoiler", _) | ("span", Some("tg-spoiler")) => Some(Feature::Spoiler),
+        ("blockquote", Some(_)) => Some(Feature::Expandable),
+        ("code", Some(class)) if is_in_block => {
+            class.strip_prefix("language-").map(|it| Feature::Language(it.to_owned()))
+        }
+        _ => None,
+    };
+    feature.into_iter().for_each(|it| text.detail(element.start, it));
+}
+
+fn attribute_of(tag: &str) -> &'static str {
+    match tag {
+        "a" => "href",
+        "blockquote" => "expandable",
+        _ => "class",
     }
 }
 
@@ -77,12 +95,12 @@ fn word(tag: &str) -> (&str, &str) {
     tag.split_at(tag.find(|c: char| c.is_whitespace() || c == '>' || c == '=').unwrap_or(tag.len()))
 }
 
-/// Reads the attributes of a start tag. Returns its `href`, and the source behind the tag.
-fn href_in(mut rest: &str) -> Option<(&str, &str)> {
-    let mut href = "";
+/// Reads the attributes of a start tag. Returns the wanted one, and the source behind the tag.
+fn attribute_in<'a>(mut rest: &'a str, wanted: &str) -> Option<(Option<&'a str>, &'a str)> {
+    let mut found = None;
     loop {
         if let Some(after) = rest.trim_start().strip_prefix('>') {
-            return Some((href, after));
+            return Some((found, after));
         }
         let (name, after) = Some(word(rest.trim_start())).filter(|(name, _)| !name.is_empty())?;
         let (value, after) = match after.trim_start().strip_prefix('=').map(str::trim_start) {
@@ -90,8 +108,8 @@ fn href_in(mut rest: &str) -> Option<(&str, &str)> {
             Some(value) if value.starts_with(['"', '\'']) => value[1..].split_once(&value[..1])?,
             Some(value) => value.split_at(value.find(|c: char| c.is_whitespace() || c == '>')?),
         };
-        if name.eq_ignore_ascii_case("href") {
-            href = value;
+        if name.eq_ignore_ascii_case(wanted) {
+            found = Some(value);
         }
         rest = after;
     }

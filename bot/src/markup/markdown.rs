@@ -2,11 +2,11 @@
 
 use super::mistake;
 use crate::refusal::Refusal;
-use crate::text::{Builder, Position, Style, Text};
+use crate::text::{Builder, Feature, Position, Style, Text};
 
 /// Characters of the second dialect that need a backslash.
 const RESERVED: &str = "_*[]()~`>#+-=|{}.!";
-/// Marks of the second dialect that stand at both ends of a part. Spoilers have no style.
+/// Marks of the second dialect that stand at both ends of a part. A spoiler has no style.
 const PAIRS: [(&str, Option<Style>); 5] = [
     ("__", Some(Style::Underline)),
     ("_", Some(Style::Italic)),
@@ -70,9 +70,10 @@ impl<'a> Parser<'a> {
     fn step(&mut self) -> Result<(), Refusal> {
         let (here, offset) = (self.text.end(), self.offset());
         if let Some((mark, style)) = PAIRS.into_iter().find(|(mark, _)| self.take(mark)) {
-            match self.open.pop_if(|(open, ..)| *open == mark) {
-                Some((_, start, _)) => style.into_iter().for_each(|it| self.text.style(start, it)),
-                None => self.open.push((mark, here, offset)),
+            match (self.open.pop_if(|(open, ..)| *open == mark), style) {
+                (Some((_, start, _)), Some(style)) => self.text.style(start, style),
+                (Some((_, start, _)), None) => self.text.detail(start, Feature::Spoiler),
+                (None, _) => self.open.push((mark, here, offset)),
             }
         } else if self.take("[") || self.take("![") {
             self.open.push(("[", here, offset));
@@ -106,7 +107,9 @@ impl<'a> Parser<'a> {
         // Telegram folds a quotation with this ending.
         let is_fold = self.rest == "||" || self.rest.starts_with("||\n");
         let is_spoiler = matches!(self.open.last(), Some(("||", ..)));
-        self.quote.is_some() && is_fold && !is_spoiler && self.take("||")
+        let Some(start) = self.quote.filter(|_| is_fold && !is_spoiler) else { return false };
+        self.text.detail(start, Feature::Expandable);
+        self.take("||")
     }
 
     fn end_quote(&mut self) {
@@ -123,16 +126,30 @@ impl<'a> Parser<'a> {
     ) -> Result<(), Refusal> {
         let (end, style) = if self.take("``") { ("```", Style::Pre) } else { ("`", Style::Code) };
         let inner = read_until(self, end).ok_or_else(|| unclosed(offset))?;
-        let code = match inner.split_once('\n').filter(|_| style == Style::Pre) {
-            Some((language, code)) if !language.trim_end().contains(' ') && !code.is_empty() => {
-                code.strip_suffix('\n').unwrap_or(code)
-            }
-            _ => &inner,
+        let is_block = |(language, code): &(&str, &str)| {
+            style == Style::Pre && !language.trim_end().contains(' ') && !code.is_empty()
         };
         let start = self.text.end();
-        self.text.push_str(code);
+        match inner.split_once('\n').filter(is_block) {
+            Some((language, code)) => self.block(language.trim_end(), code),
+            None => self.text.push_str(&inner),
+        }
         self.text.style(start, style);
         Ok(())
+    }
+
+    /// Adds the lines of a block of code.
+    fn block(&mut self, language: &str, code: &str) {
+        let (start, lines) = (self.text.end(), code.strip_suffix('\n'));
+        self.text.push_str(lines.unwrap_or(code));
+        if lines.is_some() {
+            let end = self.text.end();
+            self.text.push('\n');
+            self.text.detail(end, Feature::BlockEnd);
+        }
+        if !language.is_empty() {
+            self.text.detail(start, Feature::Language(language.to_owned()));
+        }
     }
 
     /// Reads the address behind a label, if there is one.
@@ -144,7 +161,7 @@ impl<'a> Parser<'a> {
         let offset = self.offset();
         if self.take("(") {
             let url = read(self).ok_or_else(|| mistake("no end of the address", offset))?;
-            self.text.link(label, &url);
+            self.text.detail(label, Feature::Link(url));
         }
         Ok(())
     }

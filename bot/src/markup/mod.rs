@@ -2,6 +2,7 @@
 //!
 //! The parsers refuse the same mistakes as Telegram, because programs then fall back on plain text.
 
+mod commands;
 mod entities;
 mod html;
 mod markdown;
@@ -10,6 +11,7 @@ mod tests;
 
 use crate::refusal::Refusal;
 
+pub(crate) use commands::with_telegram_commands;
 pub(crate) use entities::{entities, entities_of};
 pub(crate) use html::html;
 pub(crate) use markdown::{markdown, markdown_v2};

@@ -8,8 +8,9 @@ use crate::text::{Span, Style, Text, units};
 
 type Parse = fn(&str) -> Result<Text, Refusal>;
 
-/// Returns the text, and each styled part as `style:part`.
+/// Returns the text for people, and each styled part as `style:part`.
 fn shown(text: &Text) -> (String, Vec<String>) {
+    let text = text.for_people();
     let all: Vec<u16> = text.body.encode_utf16().collect();
     let part = |Span(start, length, style): &Span| {
         format!("{style:?}:{}", String::from_utf16(&all[*start..start + length]).unwrap())
@@ -68,6 +69,55 @@ fn each_markup_gives_text_with_styles() {
 }
 
 #[test]
+fn the_program_gets_text_and_entities_as_from_telegram() {
+    let at = |name: &str, offset: u32, length: u32, more: &[(&str, serde_json::Value)]| {
+        let mut entity = json!({"type": name, "offset": offset, "length": length});
+        more.iter().for_each(|(field, value)| entity[*field] = value.clone());
+        entity
+    };
+    let expected = [
+        at("expandable_blockquote", 0, 6, &[]),
+        at("text_link", 3, 3, &[("url", json!("http://a/"))]),
+        at("bold", 3, 1, &[]),
+        at("spoiler", 7, 1, &[]),
+        at("text_mention", 9, 2, &[("user", json!({"id": 7}))]),
+        at("pre", 12, 3, &[("language", json!("c"))]),
+    ];
+    let body = "😀 see\ns Al /go";
+    let in_html = html(
+        "\r\n <blockquote expandable>😀 <a href='http://a/'><b>s</b>ee</a></blockquote>\n\
+         <span class=tg-spoiler>s</span> <a href='tg://user?id=7'>Al</a> \
+         <pre><code class=language-c>/go</code></pre> ",
+    );
+    let in_markdown =
+        markdown_v2("**>😀 [*s*ee](http://a/)||\n||s|| [Al](tg://user?id=7) ```c\n/go\n```");
+    for text in [in_html.unwrap(), in_markdown.unwrap(), entities(body, &expected)] {
+        let text = text.trimmed();
+        assert_eq!((&*text.body, &entities_of(&text)[..]), (body, &expected[..]));
+        let (for_people, styled) = shown(&text);
+        assert_eq!(for_people, "😀 see (http://a/)\ns Al /go");
+        assert_eq!(styled, ["Bold:s", "Quote:😀 see (http://a/)", "Pre:/go"]);
+    }
+    let block = markdown("```\na\n```\n*b*").unwrap();
+    assert_eq!(block.body, "a\n\nb");
+    assert_eq!(shown(&block), ("a\nb".to_owned(), vec!["Pre:a".to_owned(), "Bold:b".to_owned()]));
+    let bare = html("a <a href=http://a></a>").unwrap().trimmed();
+    assert_eq!((shown(&bare).0, entities_of(&bare)), ("a http://a".to_owned(), Vec::new()));
+}
+
+#[test]
+fn a_command_has_only_the_characters_that_telegram_permits() {
+    for (me, text, converted) in [
+        ("door-bell", "/ring@Door-Bell now\n/a@door-bell.", "/ring now\n/a."),
+        ("door.", "/ring@door. /ring@door", "/ring /ring@door"),
+        ("door", "/a@door /a@door-bell a@b-c /x/y@a-b", "/a@door /a@door_bell a@b-c /x/y@a-b"),
+        ("door_bell", "/ring@door-bell", "/ring@door_bell_"),
+    ] {
+        assert_eq!(with_telegram_commands(text, me), converted);
+    }
+}
+
+#[test]
 fn a_mistake_is_refused_with_its_place() {
     let cases: [(Parse, &str, usize); 9] = [
         (html, "ä <script>", 3),
@@ -122,8 +172,8 @@ proptest! {
             text.chars().flat_map(|c| special.contains(c).then_some('\\').into_iter().chain([c])).collect()
         };
         let bold = |text: &str| Text {
-            body: text.to_owned(),
             spans: (!text.is_empty()).then(|| Span(0, units(text), Style::Bold)).into_iter().collect(),
+            ..Text::plain(text)
         };
         let references = text.replace('&', "&amp;").replace('<', "&lt;");
         prop_assert_eq!(html(&format!("<b>{references}</b>")), Ok(bold(&text)));
@@ -133,7 +183,7 @@ proptest! {
 
     #[test]
     fn styles_lie_within_any_parsed_text(
-        source in r#"(<b>|</b>|<a href="ä">|</a>|&#x1F600;|[<>&"*_~|`\[\]()\\\n a😀]|```){0,12}"#,
+        source in r#"(<b>|</b>|<a href="ä">|</a>|&#x1F600;|\[a\]\(b\)|```\na\n```|[<>&"*_~|`\[\]()\\\n a😀]|```){0,12}"#,
     ) {
         crate::fuzzing::markup(source.as_bytes());
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rookery_client::media::{self, Attachment};
+use rookery_client::media::{self, Attachment, SizedAttachment};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
@@ -30,6 +30,15 @@ pub(crate) struct Content {
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct File {
+    /// Number in the `file_id`. 0 until the store has taken the file.
+    #[serde(default)]
+    pub(crate) id: u64,
+    /// Id of the message of a person with which the file ends. `None` for an upload of the bot.
+    #[serde(default)]
+    pub(crate) source: Option<u64>,
+    /// Length of the file in the spool, in bytes.
+    #[serde(default)]
+    pub(crate) spooled_size: Option<u64>,
     pub(crate) name: String,
     /// Media type of a photo.
     pub(crate) photo: Option<String>,
@@ -42,7 +51,7 @@ pub(crate) struct File {
 pub(crate) enum Place {
     /// Name in the spool.
     Spool(String),
-    Cluster(Box<Attachment>),
+    Cluster(Box<SizedAttachment>),
 }
 
 /// Description of a file that clients play.
@@ -135,20 +144,25 @@ impl Content {
         if let Some(Poll { question, options, many, .. }) = &self.poll {
             return json!({"question": question, "options": options, "many": many}).to_string();
         }
-        let text = self.text.body.clone();
-        match self.file.as_ref().and_then(File::attachment) {
-            Some(it) => Attachment { text: Some(text).filter(|it| !it.is_empty()), ..it }.body(),
-            None => text,
-        }
+        let text = self.text.for_people().body;
+        let Some(mut file) = self.file.as_ref().and_then(File::attachment) else { return text };
+        file.attachment.text = Some(text).filter(|it| !it.is_empty());
+        file.body()
     }
 }
 
 impl File {
+    /// Returns a file without an id.
+    pub(crate) const fn new(name: String, photo: Option<String>, place: Place) -> Self {
+        Self { id: 0, source: None, spooled_size: None, name, photo, playable: None, place }
+    }
+
     /// Returns the description for clients, after the upload. They choose a player by its fields.
-    pub(crate) fn attachment(&self) -> Option<Attachment> {
+    pub(crate) fn attachment(&self) -> Option<SizedAttachment> {
         let Place::Cluster(stored) = &self.place else { return None };
-        let mut it = Attachment::clone(stored);
-        let Some(Playable { form, ms, width, height }) = self.playable else { return Some(it) };
+        let mut file = SizedAttachment::clone(stored);
+        let Some(Playable { form, ms, width, height }) = self.playable else { return Some(file) };
+        let it = &mut file.attachment;
         let (family, usual) = match form {
             Form::Animation if self.photo.is_some() => ("image/", "image/gif"),
             Form::Video | Form::Animation => ("video/", "video/mp4"),
@@ -158,8 +172,17 @@ impl File {
         if !it.media_type.starts_with(family) {
             usual.clone_into(&mut it.media_type);
         }
-        let wave = (form == Form::Voice).then(|| it.wave.take().unwrap_or(EVEN_WAVE.to_owned()));
-        Some(Attachment { ms: ms.or(it.ms), w: width.or(it.w), h: height.or(it.h), wave, ..it })
+        it.wave = (form == Form::Voice).then(|| it.wave.take().unwrap_or(EVEN_WAVE.to_owned()));
+        (it.ms, it.w, it.h) = (ms.or(it.ms), width.or(it.w), height.or(it.h));
+        Some(file)
+    }
+
+    /// Returns the length of the content after unpacking in bytes, if it is known.
+    pub(crate) fn size(&self) -> Option<u64> {
+        match &self.place {
+            Place::Cluster(stored) => stored.content_size(),
+            Place::Spool(_) => self.spooled_size,
+        }
     }
 }
 

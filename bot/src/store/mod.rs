@@ -11,12 +11,16 @@
 //! | `ids` | numbers by which programs know them |
 //! | `content` | text, file, poll and buttons of a message |
 //! | `records` | messages in both directions, with the queue and the updates |
+//! | `files` | content of each `file_id` |
 //! | `held` | messages that wait for their text, or for the owner |
+//! | `migration` | conversion of older versions |
 
 pub(crate) mod chats;
 pub(crate) mod content;
+mod files;
 pub(crate) mod held;
 mod ids;
+mod migration;
 pub(crate) mod records;
 pub(crate) mod settings;
 #[cfg(test)]
@@ -35,8 +39,8 @@ use crate::refusal::Refusal;
 
 /// Size of the database's cache, in bytes.
 const CACHE: usize = 2 << 20;
-/// Version of the tables. Those of version 1 only lack fields that have a default.
-const FORMAT: u32 = 2;
+/// Version of the tables. Those of versions 1 and 2 lack the files, and fields that have a default.
+const FORMAT: u32 = 3;
 const FORMATS: Table<u32> = Table::named("format");
 
 pub(crate) type Stored<T> = Result<T, Refusal>;
@@ -64,7 +68,11 @@ impl Store {
         };
         let store = Self { database, failure: SetOnce::new() };
         store.with(|tables| match tables.get(&FORMATS, "")? {
-            Some(..=FORMAT) | None => tables.put(&FORMATS, "", &FORMAT),
+            Some(FORMAT) => Ok(()),
+            Some(..FORMAT) | None => {
+                tables.migrate_files()?;
+                tables.put(&FORMATS, "", &FORMAT)
+            }
             Some(_) => Err(disk("a newer rookery-bot has written it, so install that version")),
         })?;
         Ok(Some(store))

@@ -93,6 +93,7 @@ pub(crate) enum Action {
     Edit {
         target: u64,
     },
+    /// A person's message in a direct chat is erased by that person's client, at the bot's request.
     Erase {
         target: u64,
     },
@@ -171,6 +172,11 @@ impl Record {
             && self.expires_at.is_none_or(|end| system::now_ms() < end)
     }
 
+    /// Returns whether a person has written this in the direct chat with the bot.
+    pub(crate) fn is_received_directly(&self) -> bool {
+        self.state == State::Received && self.conv.starts_with("u:")
+    }
+
     /// Returns the id of the message that people see for this record.
     pub(crate) fn into_shown_mid(self) -> Option<String> {
         match self.origin {
@@ -196,7 +202,7 @@ impl Record {
 impl Tables {
     /// Gives a record the next id. A queued one enters the queue, and a received one the updates.
     pub(crate) fn add(&self, record: Record) -> Stored<Record> {
-        let record = Record { id: self.newest_id()? + 1, ..record };
+        let mut record = Record { id: self.newest_id()? + 1, ..record };
         if record.state == State::Received {
             self.put(&UPDATES, &number(record.id), &record.id)?;
         } else if self.queue_length()? < QUEUE_MAX {
@@ -208,6 +214,7 @@ impl Tables {
             self.put(&KEYS, key, &record.id)?;
         }
         self.put(&NEWEST, "", &record.id)?;
+        self.add_file(&mut record)?;
         self.save(&record)?;
         self.forget_text(record.id.saturating_sub(TEXTS_MAX))?;
         self.delete_if_old(record.id.saturating_sub(RECORDS_MAX))?;
@@ -235,6 +242,11 @@ impl Tables {
 
     pub(crate) fn record(&self, id: u64) -> Stored<Option<Record>> {
         self.get(&RECORDS, &number(id))
+    }
+
+    /// Returns up to `limit` records, beginning at an id.
+    pub(super) fn records_from(&self, id: u64, limit: usize) -> Stored<Vec<Record>> {
+        self.list(&RECORDS, &number(id), limit)
     }
 
     /// Returns a message, unless it is erased, has disappeared, or the bot is about to erase it.
@@ -287,6 +299,7 @@ impl Tables {
     pub(crate) fn finish(&self, id: u64, outcome: Result<Option<String>, Refusal>) -> Stored<()> {
         let Some(mut record) = self.record(id)? else { return Ok(()) };
         self.remove(&QUEUE, &place_in_queue(&record))?;
+        self.drop_spooled_file(&record)?;
         match outcome {
             Ok(mid) => (record.state, record.mid) = (State::Sent, record.mid.or(mid)),
             Err(_) if record.state == State::Sent => {}
@@ -335,13 +348,16 @@ impl Tables {
         self.forget_text(id)
     }
 
-    /// Gives the text of a received edit to its message, unless the program has yet to get the former text.
+    /// Gives the content of a received edit to its message, unless the program has yet to get the former one.
     pub(crate) fn apply_edit(&self, edit: &Record) -> Stored<()> {
         let Action::Edit { target } = edit.action else { return Ok(()) };
         if self.is_update(target)? || self.message(target)?.is_none() {
             return Ok(());
         }
-        self.change_record(target, |it| it.content.edit(&edit.content))
+        self.change_record(target, |it| {
+            it.content.edit(&edit.content);
+            it.content.file.clone_from(&edit.content.file);
+        })
     }
 
     fn is_update(&self, id: u64) -> Stored<bool> {
@@ -359,6 +375,7 @@ impl Tables {
             return Ok(());
         }
         (record.content.text, record.content.poll) = (Text::default(), None);
+        record.content.file.take_if(|_| matches!(record.action, Action::Edit { .. }));
         self.save(&record)
     }
 
@@ -367,6 +384,9 @@ impl Tables {
         self.release(mid)?;
         let Some(record) = self.record_of_mid(mid)? else { return Ok(()) };
         self.remove(&UPDATES, &number(record.id))?;
+        if record.state == State::Received {
+            self.drop_files(record.id)?;
+        }
         // The record stays, so that no repetition of the message counts.
         let action = Action::Erase { target: record.id };
         self.save(&Record { action, content: Content::default(), ..record })
@@ -384,12 +404,13 @@ impl Tables {
             self.remove(&UPDATES, &number(id))?;
             self.change_progress(|it| it.ignored_until = it.ignored_until.max(at))?;
         }
+        self.drop_files(id)?;
         self.remove(&RECORDS, &number(id))
     }
 }
 
 /// Returns a key that sorts like the number.
-fn number(id: u64) -> String {
+pub(super) fn number(id: u64) -> String {
     format!("{id:020}")
 }
 

@@ -1,8 +1,9 @@
 //! Tests: the queue, the updates and the rights of chats. Tests have small limits.
 
 use rookery_client::protocol::Group;
-use serde_json::json;
+use serde_json::{Value, json};
 
+use super::content::{Content, File, Place};
 use super::records::{Action, Origin, QUEUE_MAX, RECORDS_MAX, Record, State, TEXTS_MAX};
 use super::*;
 use crate::account::Account;
@@ -48,6 +49,112 @@ fn arrives(tables: &Tables, conv: &str, from: &str, kind: &str, body: &str) -> S
         Arrival { mid, conv, from, at: before + 1, kind, body, reply_to: None, ttl_s: None },
     )?;
     Ok(tables.next_update(before + 1)?.is_some())
+}
+
+/// Returns the body of a message with a file. Each letter gives another file.
+fn media(letter: &str) -> Value {
+    let (key, sha256) = ("A".repeat(43), "0".repeat(64));
+    json!({"id": letter.repeat(32), "key": key, "sha256": sha256, "size": 5, "type": "text/plain"})
+}
+
+fn with_file(file: File) -> Record {
+    Record { content: Content { file: Some(file), ..Content::default() }, ..queued("u:ann") }
+}
+
+/// Returns the letter of the file with an id.
+fn letter_of(tables: &Tables, id: u64) -> Option<char> {
+    tables.file(id).unwrap()?.attachment()?.attachment.id.chars().next()
+}
+
+#[test]
+fn an_upload_outlives_its_message_until_its_last_use_is_old() {
+    check(|tables| {
+        add_group(tables, "A", "Family", "ann")?;
+        let spooled = || File::new("a".to_owned(), None, Place::Spool("a".to_owned()));
+        let mut first = tables.add(with_file(spooled()))?;
+        first.content.file.as_mut().unwrap().place =
+            Place::Cluster(serde_json::from_value(media("a")).unwrap());
+        tables.save(&first).and_then(|()| tables.file_uploaded(&first))?;
+        tables.finish(1, Ok(Some("own".to_owned())))?;
+        tables.erase("own")?;
+        let again = tables.add(with_file(tables.file(1)?.unwrap()))?;
+        tables.finish(again.id, Ok(None))?;
+        let failed = tables.add(with_file(spooled()))?;
+        assert!(tables.file(failed.id)?.is_some());
+        tables.finish(failed.id, Err(Refusal::invalid("too large")))?;
+        assert_eq!(tables.file(failed.id)?, None);
+        while tables.record(again.id)?.is_some() {
+            assert_eq!(letter_of(tables, 1), Some('a'));
+            arrives(tables, "g:A", "ann", "text", "hi")?;
+        }
+        assert_eq!(tables.file(1)?, None);
+        Ok(())
+    });
+}
+
+#[test]
+fn the_files_of_a_person_keep_their_ids_and_end_with_the_message() {
+    check(|tables| {
+        add_group(tables, "A", "Family", "ann")?;
+        arrives(tables, "g:A", "ann", "media", &media("a").to_string())?;
+        for letter in ["a", "b"] {
+            let (conv, from, kind) = ("g:A".into(), "ann".into(), ".edit".into());
+            let (mid, body, reply_to) =
+                (letter.into(), media(letter).to_string(), Some("mid0".into()));
+            pass(tables, Arrival { mid, conv, from, at: 1, kind, body, reply_to, ttl_s: None })?;
+        }
+        tables.confirm_before(u64::MAX)?;
+        assert_eq!([1, 2, 3].map(|id| letter_of(tables, id)), [Some('a'), None, Some('b')]);
+        let copy = tables.add(with_file(tables.file(1)?.unwrap()))?.content.file.unwrap();
+        tables.change_record(1, |it| it.expires_at = Some(1))?;
+        assert!(letter_of(tables, copy.id).is_none() && !tables.is_available(&copy)?);
+        // The entries are deleted, and not only hidden.
+        let message = Record { expires_at: None, ..tables.record(1)?.unwrap() };
+        tables.erase("mid0").and_then(|()| tables.save(&message))?;
+        assert_eq!([1, 3].map(|id| letter_of(tables, id)), [None, None]);
+        Ok(())
+    });
+}
+
+#[test]
+fn the_file_ids_of_released_stores_keep_their_content() {
+    let row = |id: u64, state: &str, letter: &str| {
+        let file = json!({"name": "f", "photo": null, "place": {"Cluster": media(letter)}});
+        json!({
+            "id": id, "conv": "u:ann", "from": "ann", "at": 1, "mid": format!("m{id}"), "nonce": "",
+            "key": null, "state": state, "action": {"Post": {"reply_to": null}},
+            "content": {"text": {"body": "see (http://a)", "spans": []}, "buttons": [], "file": file},
+        })
+    };
+    // An upload, a person's file that the bot has sent again, and the copy of an erased message.
+    let mut rows =
+        [("Sent", "a"), ("Received", "b"), ("Sent", "b"), ("Received", "c"), ("Sent", "c")]
+            .into_iter()
+            .zip(1..)
+            .map(|((state, letter), id)| row(id, state, letter))
+            .collect::<Vec<_>>();
+    (rows[3]["action"], rows[3]["content"]) = (json!({"Erase": {"target": 4}}), json!({}));
+    rows[4]["content"]["marks"] = json!({"source": 4});
+    for version in [1, 2] {
+        let folder = tempfile::tempdir().unwrap();
+        let open = || Store::open(&folder.path().join("bot")).unwrap().unwrap();
+        let written = open().with(|tables| {
+            for (row, id) in rows.iter().zip(1..) {
+                tables.put(&Table::named("records"), &records::number(id), row)?;
+            }
+            tables.put(&FORMATS, "", &version)
+        });
+        written.unwrap();
+        let checked = open().with(|tables| {
+            let letters = || [1, 2, 3, 4, 5].map(|id| letter_of(tables, id).unwrap_or('-'));
+            assert_eq!(String::from_iter(letters()), "abb--");
+            tables.erase("m1").and_then(|()| tables.erase("m2"))?;
+            assert_eq!(String::from_iter(letters()), "a----");
+            assert_eq!(text_of(tables, 3), "see (http://a)");
+            Ok(())
+        });
+        checked.unwrap();
+    }
 }
 
 #[test]

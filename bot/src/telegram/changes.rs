@@ -3,16 +3,17 @@
 use serde_json::Value;
 
 use super::messages::{not_blank, result};
+use super::objects::Objects;
 use super::parameters::Parameters;
 use super::{chat_of, files, keyboard, named, objects};
 use crate::bot::{Bot, Order, fit};
-use crate::loose;
 use crate::refusal::Refusal;
 use crate::spool::SpoolFile;
 use crate::store::Tables;
 use crate::store::content::{Content, File};
 use crate::store::records::{Action, Origin, Record};
 use crate::text::Text;
+use crate::{loose, system};
 
 /// Number of pins that clients show.
 const PINS_MAX: usize = 20;
@@ -20,6 +21,8 @@ const PINS_MAX: usize = 20;
 const EMOJI_MAX: usize = 64;
 /// Maximum size of the answer to a press, in bytes.
 const ANSWER_MAX: usize = 1_024;
+/// Age up to which a person's client erases a message at the request of a bot: 48 hours.
+const ERASE_WITHIN_MS: u64 = 48 * 3_600_000;
 
 pub(super) async fn edit_text(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
     let (text, target) = (given.text("text")?, own(bot, given).await?);
@@ -57,7 +60,11 @@ pub(super) async fn stop_poll(bot: &Bot, given: &Parameters) -> Result<Value, Re
 
 pub(super) async fn delete(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
     let target = named(bot, &chat_of(bot, given).await?, given, "delete")?;
+    let is_old = system::now_ms().saturating_sub(target.at) > ERASE_WITHIN_MS;
     match target.origin {
+        Origin::Chat if is_old && target.is_received_directly() => {
+            Err(Refusal::invalid("message can't be deleted: it is older than 48 hours"))
+        }
         Origin::Chat => {
             act(bot, given, &target, Action::Erase { target: target.id }, "", "deleted").await
         }
@@ -165,11 +172,19 @@ async fn edit(
     fit(&mut whole)?;
     let (file, spooled) = file.unzip();
     let action = Action::Edit { target: target.id };
-    let order =
-        Order::new(&target.conv, action, Content { buttons: whole.buttons, file, ..content });
+    let content = Content { buttons: whole.buttons, file: file.clone(), ..content };
+    let order = Order::new(&target.conv, action, content);
     let (files, key) = (Vec::from_iter(spooled.flatten()), given.key.clone());
-    bot.accept_and_wait(Order { files, key, ..order }).await?;
-    result(bot, target.id)
+    let edit = bot.accept_and_wait(Order { files, key, ..order }).await?;
+    let Some(file) = file else { return result(bot, target.id) };
+    // The message gets the new file only at the delivery, but the program keeps the id in this result.
+    bot.store.with(|tables| {
+        let mut message = tables.record(target.id)?.unwrap_or_else(|| target.clone());
+        let id = if file.id == 0 { edit } else { file.id };
+        let place = tables.file(id)?.map_or_else(|| file.place.clone(), |it| it.place);
+        message.content.file = Some(File { id, place, ..file });
+        Objects { account: &bot.account, tables }.message(&message)
+    })
 }
 
 /// Queues an action on a message.

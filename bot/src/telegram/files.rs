@@ -19,7 +19,7 @@ use crate::exchange::{self, Response};
 use crate::refusal::{Refusal, quoted};
 use crate::spool::{SpoolFile, ending_of};
 use crate::store::content::{File, Form, Place, Playable};
-use crate::store::records::{Origin, Record};
+use crate::store::records::Origin;
 
 /// Time without progress after which a transfer fails.
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -28,26 +28,21 @@ const CHUNK: u64 = 1 << 16;
 
 /// Answers `getFile`.
 pub(super) fn describe(bot: &Bot, given: &Parameters) -> Result<Value, Refusal> {
-    let (Record { id, .. }, file) = find(bot, given.required("file_id")?)?;
-    let mut object = objects::file_ids(id, &file);
-    object["file_path"] = format!("files/file{id}.{}", ending_of(&file.name)).into();
+    let file = find(bot, given.required("file_id")?)?;
+    let mut object = objects::file_ids(&file);
+    object["file_path"] = format!("files/file{}.{}", file.id, ending_of(&file.name)).into();
     Ok(object)
 }
 
 /// Answers with the content of a file, after all of it is decrypted and checked.
 pub(super) async fn download(bot: &Bot, name: &str) -> Result<Response, Refusal> {
-    let (_, file) = find(bot, name.split('.').next().unwrap_or_default())?;
+    let file = find(bot, name.split('.').next().unwrap_or_default())?;
     let content = match file.place {
         Place::Spool(name) => std::fs::File::open(bot.spool.path(&name))?,
-        Place::Cluster(attachment) => {
-            let copy = bot.spool.create("")?.limited_to(FILE_MAX as u64);
-            media(bot)
-                .await?
-                .download(&attachment, copy)
-                .finish()
-                .await
-                .map_err(refusal)?
-                .reader()?
+        Place::Cluster(stored) => {
+            let copy = bot.spool.create("")?;
+            let download = media(bot).await?.download_sized(&stored, FILE_MAX as u64, copy);
+            download.finish().await.map_err(refusal)?.reader()?
         }
     };
     let length = content.metadata()?.len();
@@ -79,15 +74,7 @@ pub(super) async fn take(
                 "rookery-bot loads no addresses: upload the file, or name its file_id",
             ));
         }
-        None => match find(bot, given.required(field)?)? {
-            // The bot would not hear of the erasure of a message that its author has passed on.
-            (Record { origin: Origin::Author(_), .. }, _) => {
-                return Err(Refusal::invalid(
-                    "this file_id is of a group that the bot does not read",
-                ));
-            }
-            (_, file) => again(bot, file).await?,
-        },
+        None => again(bot, find(bot, given.required(field)?)?).await?,
     };
     let form = match file_type {
         "photo" if file.photo.is_none() => {
@@ -104,31 +91,38 @@ pub(super) async fn take(
     };
     file.photo.take_if(|_| !["photo", "animation"].contains(&file_type));
     let size = |name| given.number::<u32>(name).filter(|it| *it > 0);
-    let ms = size("duration").map(|seconds| u64::from(seconds) * 1_000);
-    file.playable =
-        form.map(|form| Playable { form, ms, width: size("width"), height: size("height") });
+    let known = file.playable;
+    file.playable = form.map(|form| Playable {
+        form,
+        ms: size("duration").map(|it| u64::from(it) * 1_000).or(known.and_then(|it| it.ms)),
+        width: size("width").or(known.and_then(|it| it.width)),
+        height: size("height").or(known.and_then(|it| it.height)),
+    });
     Ok((file, spooled))
 }
 
 /// Prepares the file of one message for another.
 pub(super) async fn again(bot: &Bot, file: File) -> Result<(File, Option<SpoolFile>), Refusal> {
+    let source = bot.store.with(|tables| file.source.map_or(Ok(None), |id| tables.record(id)))?;
+    // The bot would not hear of the erasure of a message that its author has passed on.
+    if source.is_some_and(|it| matches!(it.origin, Origin::Author(_))) {
+        return Err(Refusal::invalid("this file_id is of a group that the bot does not read"));
+    }
     match &file.place {
         Place::Spool(name) => {
             let copy = bot.spool.copy(name)?;
             Ok((File { place: Place::Spool(copy.name()), ..file }, Some(copy)))
         }
-        Place::Cluster(attachment) => {
-            media(bot).await?.keep(attachment).await.map_err(refusal)?;
+        Place::Cluster(stored) => {
+            media(bot).await?.keep(&stored.attachment).await.map_err(refusal)?;
             Ok((file, None))
         }
     }
 }
 
-fn find(bot: &Bot, file_id: &str) -> Result<(Record, File), Refusal> {
+fn find(bot: &Bot, file_id: &str) -> Result<File, Refusal> {
     let id = file_id.strip_prefix("file").and_then(|id| id.parse().ok()).unwrap_or(0);
-    let record = bot.store.with(|tables| tables.message(id))?;
-    let found = record.and_then(|mut record| record.content.file.take().map(|file| (record, file)));
-    found.ok_or_else(|| Refusal::invalid("invalid file_id"))
+    bot.store.with(|tables| tables.file(id))?.ok_or_else(|| Refusal::invalid("invalid file_id"))
 }
 
 async fn media(bot: &Bot) -> Result<Media, Refusal> {

@@ -110,8 +110,10 @@ pub(super) async fn copy(
     let verb = if is_forward { "forward" } else { "copy" };
     let from = bot.find_chat(given.required("from_chat_id")?, HTTP_PATIENCE).await?;
     let (chat, source) = (chat_of(bot, given).await?, named(bot, &from, given, verb)?);
+    let file = source.content.file.as_ref();
+    let is_whole = bot.store.with(|tables| file.map_or(Ok(true), |it| tables.is_available(it)))?;
     // The bot would not hear of the erasure of a message that its author has passed on.
-    if source.content.is_empty() || matches!(source.origin, Origin::Author(_)) {
+    if source.content.is_empty() || !is_whole || matches!(source.origin, Origin::Author(_)) {
         return Err(Refusal::invalid(format!(
             "message to {verb} not found: the bot does not keep its content"
         )));

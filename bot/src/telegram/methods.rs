@@ -15,7 +15,8 @@ macro_rules! methods {
             $($(if method.eq_ignore_ascii_case($name) {
                 return $call;
             })+)+
-            Err(Refusal::Invalid(format!("the method {} is not supported by rookery-bot", quoted(method))))
+            // Frameworks fall back on an older method after the first three words.
+            Err(Refusal::Invalid(format!("method not found: {} is not supported by rookery-bot", quoted(method))))
         }
 
         #[cfg(test)]
@@ -68,7 +69,8 @@ methods! { |bot, given|
         "editMessageMedia" => changes::edit_media(bot, given).await,
         "editMessageReplyMarkup" => changes::edit_buttons(bot, &given).await,
     ]
-    /// Within the [limits of `erase`](protocol/messages.md#erase)
+    /// Within the [limits of `erase`](protocol/messages.md#erase). In a direct chat, also
+    /// [the person's messages](#deleting-a-persons-message)
     ["deleteMessage" => changes::delete(bot, &given).await]
     /// One emoji
     ["setMessageReaction" => changes::react(bot, &given).await]
@@ -78,7 +80,7 @@ methods! { |bot, given|
     ["answerCallbackQuery" => changes::answer(bot, &given)]
     /// Each action and each draft shows as typing
     ["sendChatAction" => chats::type_in(bot, &given).await, "sendMessageDraft" => chats::type_in(bot, &given).await]
-    /// For `/file/botTOKEN/PATH`
+    /// For `/file/botTOKEN/PATH`. See [Files](#files)
     ["getFile" => files::describe(bot, &given)]
     /// People see one list in all chats. It is part of the profile, so nodes can read it. Lists for one
     /// language, one chat or admins are only kept

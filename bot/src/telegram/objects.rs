@@ -6,13 +6,14 @@ use serde_json::{Value, json};
 
 use super::keyboard;
 use crate::account::Account;
-use crate::chat_id::direct;
-use crate::markup::entities_of;
+use crate::chat_id::{ChatId, direct};
+use crate::markup::{entities_of, with_telegram_commands};
 use crate::store::chats::Chat;
 use crate::store::content::{Content, File, Form, Playable, Poll};
 use crate::store::records::{Action, Record, Standing};
 use crate::store::settings::Choice;
 use crate::store::{Stored, Tables};
+use crate::text::Text;
 
 /// Rights of an admin.
 const ADMIN_CAN: [&str; 7] = [
@@ -151,15 +152,19 @@ impl Objects<'_> {
         if let Some((latitude, longitude)) = record.content.location().filter(|_| has_media) {
             message["location"] = json!({"latitude": latitude, "longitude": longitude});
         } else if !text.body.is_empty() {
+            let me = &self.account.user;
+            let received =
+                (record.from != *me).then(|| Text::plain(&with_telegram_commands(&text.body, me)));
+            let text = received.as_ref().unwrap_or(text);
             message[body] = text.body.clone().into();
-            if let Some(all) = Some(entities_of(text)).filter(|all| !all.is_empty()) {
+            if let Some(all) = Some(self.entities(text)?).filter(|all| !all.is_empty()) {
                 message[entities] = all.into();
             }
         }
         if !buttons.rows().is_empty() && !is_keyboard {
             message["reply_markup"] = keyboard::markup(buttons);
         }
-        file.iter().for_each(|it| add_file(&mut message, record.id, it, has_media));
+        file.iter().for_each(|it| add_file(&mut message, it, has_media));
         record.content.poll.iter().for_each(|it| message["poll"] = poll(record.id, it));
         marks.album.iter().for_each(|(album, _)| message["media_group_id"] = json!(album));
         if let Some((author, at)) = &marks.forwarded {
@@ -167,6 +172,20 @@ impl Objects<'_> {
                 json!({"type": "user", "sender_user": self.user(author)?, "date": at / 1_000});
         }
         Ok(message)
+    }
+
+    /// Returns the entities of a text. As at Telegram, the mention of an unknown user has none.
+    fn entities(self, text: &Text) -> Stored<Vec<Value>> {
+        let mut all = Vec::new();
+        for mut entity in entities_of(text) {
+            if let Some(id) = entity["user"]["id"].as_i64() {
+                let chat = self.tables.chat(ChatId(id))?;
+                let Some(name) = chat.as_ref().and_then(Chat::user) else { continue };
+                entity["user"] = self.user(name)?;
+            }
+            all.push(entity);
+        }
+        Ok(all)
     }
 
     pub(super) fn member(self, name: &str, standing: Standing) -> Stored<Value> {
@@ -246,18 +265,17 @@ pub(super) fn poll(id: u64, poll: &Poll) -> Value {
     object
 }
 
-/// Returns the fields that each file has. Its id is that of its record.
-pub(super) fn file_ids(id: u64, file: &File) -> Value {
+/// Returns the fields that each file has.
+pub(super) fn file_ids(file: &File) -> Value {
+    let id = file.id;
     let mut object = json!({"file_id": format!("file{id}"), "file_unique_id": id.to_string()});
-    // The size of a compressed file is not that of its content.
-    file.attachment()
-        .filter(|it| it.pack.is_none())
-        .inspect(|it| object["file_size"] = it.size.into());
+    // A sender can state any size, and a number beyond its type stops all updates of a library.
+    file.size().inspect(|size| object["file_size"] = (*size).min(i32::MAX as u64).into());
     object
 }
 
-fn add_file(message: &mut Value, id: u64, file: &File, has_media: bool) {
-    let (mut object, stored) = (file_ids(id, file), file.attachment());
+fn add_file(message: &mut Value, file: &File, has_media: bool) {
+    let (mut object, stored) = (file_ids(file), file.attachment().map(|it| it.attachment));
     let playable = file.playable.filter(|_| has_media);
     let size = |object: &mut Value, width: Option<u32>, height: Option<u32>| {
         object["width"] = width.or(stored.as_ref().and_then(|it| it.w)).unwrap_or(0).into();

@@ -179,7 +179,7 @@ test("Telegram's methods work, and wrong requests get a refusal", { skip }, asyn
   assert.equal(await (await fetch(`${api}/file/bot${encodeURIComponent(token)}/${file_path}`)).text(), "notes");
 
   for (const [method, parameters, code, description] of [
-    ["sendInvoice", {}, 400, /"sendInvoice" is not supported/],
+    ["sendInvoice", {}, 400, /method not found: "sendInvoice" is not supported/],
     ["sendMessage", { chat_id, text: "1.5", parse_mode: "MarkdownV2" }, 400, /can't parse entities.*offset 1/],
     ["sendMessage", { chat_id: 5, text: "x" }, 400, /^Bad Request: chat not found$/],
     ["sendMessage", { chat_id, text: "x".repeat(30_000) }, 400, /message is too long/],

@@ -219,3 +219,67 @@ test("a bot that only writes gets its commands and the replies to it, and nothin
   await eventually(async () => (await bot.call("leaveChat", { chat_id })).ok);
   assert.equal((await next()).my_chat_member.new_chat_member.status, "left");
 });
+
+test("a program gets Telegram's view of its files, texts and commands", { skip }, async (t) => {
+  const { ann, bob, talk, bot, chat_id, annId, call, next, shown } = await family(t, "door-bell", "read");
+  const direct = ann.chat.talk("u:door-bell");
+  const load = async ({ file_id }) => {
+    const { file_path } = await call("getFile", { file_id });
+    return (await fetch(`${bot.overview.api}/file/bot${bot.overview.token}/${file_path}`)).text();
+  };
+  const refusal = async (method, given) => (await bot.call(method, { chat_id, ...given })).description;
+
+  const { message_id, document: menu } = await call("sendDocument", form({ chat_id: annId }, { document: "menu" }));
+  const replace = (name) => {
+    const media = { type: "document", media: "attach://next" };
+    return call("editMessageMedia", form({ chat_id: annId, message_id, media }, { next: name }));
+  };
+  const { document: invoice } = await replace("invoice");
+  await call("deleteMessage", { chat_id: annId, message_id });
+  const again = await call("sendDocument", { document: menu.file_id, caption: "for all" });
+  assert.deepEqual([await load(menu), await load(invoice), again.document], ["menu", "invoice", menu]);
+  assert.equal(
+    await (await bob.chat.openFile(await shown(bob, ({ body }) => body.includes("for all")))).text(),
+    "menu",
+  );
+
+  const text = ' <a href="https://birds.example/">Who</a> is <b>it</b>?\n';
+  const reply_markup = { inline_keyboard: [[{ text: "Open", callback_data: "open" }]] };
+  const asked = await call("sendMessage", { text, parse_mode: "HTML", reply_markup });
+  const question = await shown(ann, ({ body }) => body === "Who (https://birds.example/) is it?");
+  assert.deepEqual(question.spans, [[32, 2, "bold"]]);
+  await talk.send({ body: "/ring@door-bell twice", replyTo: question.mid });
+  const { message } = await next();
+  assert.deepEqual([message.text, message.entities], ["/ring twice", [{ type: "bot_command", offset: 0, length: 5 }]]);
+  const pressed = talk.press(question, "open");
+  const { callback_query: query } = await next();
+  await Promise.all([call("answerCallbackQuery", { callback_query_id: query.id }), pressed]);
+  const link = { type: "text_link", offset: 0, length: 3, url: "https://birds.example/" };
+  for (const { text, entities } of [asked, message.reply_to_message, query.message])
+    assert.deepEqual([text, entities], ["Who is it?", [link, { type: "bold", offset: 7, length: 2 }]]);
+
+  const notes = "the same line\n".repeat(10_000);
+  const sent = await direct.sendFile(new File([notes], "notes.txt", { type: "text/plain" }));
+  const { document, message_id: received } = (await next()).message;
+  assert.deepEqual([JSON.parse(sent.body).pack, document.file_size], ["gzip", notes.length]);
+  const copy = await call("sendDocument", { document: document.file_id, caption: "passed on" });
+  assert.equal(JSON.parse((await shown(bob, ({ body }) => body.includes("passed on"))).body).unpacked, notes.length);
+  assert.equal(await load(copy.document), notes);
+  assert.equal(await call("deleteMessage", { chat_id: annId, message_id: received }), true);
+  await until(direct.messages, (all) => all.find(({ mid }) => mid === sent.mid)?.erased);
+  for (const { file_id } of [document, copy.document])
+    assert.match(await refusal("sendDocument", { document: file_id }), /invalid file_id/);
+  assert.match(await refusal("copyMessage", { from_chat_id: chat_id, message_id: copy.message_id }), /not found/);
+  assert.match(await refusal("deleteMessage", { message_id: message.message_id }), /can't be deleted/);
+
+  const large = JSON.parse((await ann.chat.talk(`u:${bob.user}`).sendFile(new Blob([Buffer.alloc(51 << 20)]))).body);
+  for (const [unpacked, error] of [
+    [undefined, /file is too big: a download can have 50 MiB/],
+    [1_000, /unpacks to more bytes than its message states/],
+  ]) {
+    await direct.send({ kind: "media", body: JSON.stringify({ ...large, unpacked }) });
+    const { document } = (await next()).message;
+    assert.equal(document.file_size, unpacked);
+    assert.match(await load(document), error);
+  }
+});
