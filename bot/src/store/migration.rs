@@ -17,12 +17,25 @@ type Sources = BTreeMap<String, Option<u64>>;
 impl Tables {
     /// Gives each file of a record its entry in the table of files.
     pub(super) fn migrate_files(&self) -> Stored<()> {
-        let (mut from, mut sources) = (0, Sources::new());
+        let mut sources = Sources::new();
+        // An edit can have given an older message of the bot the file of a later one.
+        self.for_each_record(|record| {
+            let file = record.content.file.as_ref().filter(|_| record.state == State::Received);
+            if let Some(id) = file.and_then(stored_id) {
+                sources.entry(id.clone()).or_insert(Some(message_of(&record)));
+            }
+            Ok(())
+        })?;
+        self.for_each_record(|record| self.migrate_file(record, &mut sources))
+    }
+
+    fn for_each_record(&self, mut visit: impl FnMut(Record) -> Stored<()>) -> Stored<()> {
+        let mut from = 0;
         loop {
             let page = self.records_from(from, PAGE)?;
             let Some(last) = page.last() else { return Ok(()) };
             from = last.id + 1;
-            page.into_iter().try_for_each(|record| self.migrate_file(record, &mut sources))?;
+            page.into_iter().try_for_each(&mut visit)?;
         }
     }
 
@@ -42,17 +55,10 @@ impl Tables {
 
     /// Returns the id of the message with which a file must end.
     fn source_of(&self, of: &Record, file: &File, sources: &mut Sources) -> Stored<Option<u64>> {
-        let stored = match &file.place {
-            Place::Cluster(stored) => Some(&stored.attachment.id),
-            Place::Spool(_) => None,
-        };
         if of.state == State::Received {
-            let message = if let Action::Edit { target } = of.action { target } else { of.id };
-            // A person can forward an upload of the bot to the bot.
-            let foreign = stored.filter(|id| sources.get(*id) != Some(&None));
-            sources.extend(foreign.map(|id| (id.clone(), Some(message))));
-            return Ok(Some(message));
+            return Ok(Some(message_of(of)));
         }
+        let stored = stored_id(file);
         // This id is invalid already, and the file can be one of a person.
         if of.state != State::Queued && self.message(of.id)?.is_none() {
             return Ok(Some(of.id));
@@ -67,4 +73,17 @@ impl Tables {
         sources.extend(stored.map(|id| (id.clone(), source)));
         Ok(source)
     }
+}
+
+/// Returns the id under which the cluster stores a file.
+fn stored_id(file: &File) -> Option<&String> {
+    match &file.place {
+        Place::Cluster(stored) => Some(&stored.attachment.id),
+        Place::Spool(_) => None,
+    }
+}
+
+/// Returns the id of the message that a record is, or edits.
+const fn message_of(record: &Record) -> u64 {
+    if let Action::Edit { target } = record.action { target } else { record.id }
 }

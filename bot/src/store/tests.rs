@@ -126,13 +126,15 @@ fn the_file_ids_of_released_stores_keep_their_content() {
             "content": {"text": {"body": "see (http://a)", "spans": []}, "buttons": [], "file": file},
         })
     };
-    // An upload, a person's file that the bot has sent again, and the copy of an erased message.
-    let mut rows =
-        [("Sent", "a"), ("Received", "b"), ("Sent", "b"), ("Received", "c"), ("Sent", "c")]
-            .into_iter()
-            .zip(1..)
-            .map(|((state, letter), id)| row(id, state, letter))
-            .collect::<Vec<_>>();
+    // An upload, a person's file that the bot has sent again, the copy of an erased message, and a
+    // message that an edit has given the file of a later one.
+    let (own, theirs) = ("Sent", "Received");
+    let mut rows = [own, theirs, own, theirs, own, own, theirs]
+        .into_iter()
+        .zip(["a", "b", "b", "c", "c", "d", "d"])
+        .zip(1..)
+        .map(|((state, letter), id)| row(id, state, letter))
+        .collect::<Vec<_>>();
     (rows[3]["action"], rows[3]["content"]) = (json!({"Erase": {"target": 4}}), json!({}));
     rows[4]["content"]["marks"] = json!({"source": 4});
     for version in [1, 2] {
@@ -146,10 +148,10 @@ fn the_file_ids_of_released_stores_keep_their_content() {
         });
         written.unwrap();
         let checked = open().with(|tables| {
-            let letters = || [1, 2, 3, 4, 5].map(|id| letter_of(tables, id).unwrap_or('-'));
-            assert_eq!(String::from_iter(letters()), "abb--");
-            tables.erase("m1").and_then(|()| tables.erase("m2"))?;
-            assert_eq!(String::from_iter(letters()), "a----");
+            let letters = || [1, 2, 3, 4, 5, 6, 7].map(|id| letter_of(tables, id).unwrap_or('-'));
+            assert_eq!(String::from_iter(letters()), "abb--dd");
+            ["m1", "m2", "m7"].into_iter().try_for_each(|mid| tables.erase(mid))?;
+            assert_eq!(String::from_iter(letters()), "a------");
             assert_eq!(text_of(tables, 3), "see (http://a)");
             Ok(())
         });
