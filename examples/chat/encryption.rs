@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use anyhow::Context;
-use rookery_client::media::{Attachment, KIND};
+use rookery_client::media::{KIND, SizedAttachment};
 use rookery_client::{Accepted, Client, Event, Fault, http};
 use rookery_client_encryption::{Approval, Encryption, Next, Notice, Protection, Readable};
 use rookery_client_encryption::{Gap, ReaderWarning};
@@ -164,9 +164,11 @@ pub(super) fn marked(kind: &str, body: &str) -> String {
 
 /// Returns a body with a mark. A file has the mark in its caption.
 fn with_mark(mark: &str, kind: &str, body: &str) -> String {
-    match Attachment::parse(body) {
+    match SizedAttachment::parse(body) {
         Ok(mut file) if kind == KIND => {
-            file.text = Some(file.text.map_or(mark.to_owned(), |text| format!("{mark} {text}")));
+            let caption = &mut file.attachment.text;
+            *caption =
+                Some(caption.take().map_or(mark.to_owned(), |text| format!("{mark} {text}")));
             file.body()
         }
         _ => format!("{mark} {body}"),

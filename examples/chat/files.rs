@@ -4,7 +4,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rookery_client::media::{Attachment, KIND, MediaError, Phase, Status, Transfer};
+use rookery_client::media::{
+    Attachment, KIND, MediaError, Phase, SizedAttachment, Status, Transfer,
+};
 use rookery_client::{Accepted, Client, Fault, Letter};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -21,12 +23,14 @@ const SHOW_AGAIN_MS: u64 = 200;
 const PRINT_AGAIN_MS: u64 = 3_000;
 /// Maximum time to delete incomplete uploads when the program ends.
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
+/// Size at which `/save` stops unpacking a file, in bytes. The web chat has the same limit.
+const SAVED_MAX: u64 = 4 << 30;
 
 /// File of a message.
 pub(super) struct MessageFile {
     /// Index of the message in the conversation.
     item: usize,
-    file: Attachment,
+    file: SizedAttachment,
 }
 
 /// Running uploads and downloads.
@@ -56,7 +60,7 @@ pub(super) struct TransferEnd {
 }
 
 enum TransferResult {
-    Sent(Box<Attachment>, Accepted),
+    Sent(Box<SizedAttachment>, Accepted),
     Stored(PathBuf),
 }
 
@@ -85,9 +89,9 @@ impl Conversation {
     /// Returns the text for the message with this index.
     pub(super) fn text_at(&mut self, item: usize, kind: &str, body: &str) -> String {
         match (kind, body) {
-            (KIND, _) => match Attachment::parse(body) {
+            (KIND, _) => match SizedAttachment::parse(body) {
                 Ok(file) if is_sticker(body) => self.share(item, "sticker", file),
-                Ok(file) => self.share(item, label(&file), file),
+                Ok(file) => self.share(item, label(&file.attachment), file),
                 Err(_) => "[file that this program cannot read]".to_owned(),
             },
             (".pin", "📌") => "[pinned a message]".to_owned(),
@@ -96,14 +100,14 @@ impl Conversation {
         }
     }
 
-    fn share(&mut self, item: usize, label: &str, file: Attachment) -> String {
-        let text = described(label, self.files.len() + 1, &file);
+    fn share(&mut self, item: usize, label: &str, file: SizedAttachment) -> String {
+        let text = described(label, self.files.len() + 1, &file.attachment);
         self.files.push(MessageFile { item, file });
         text
     }
 
     /// Returns the file of a command like `2 ~/Downloads` or `nest.jpg`, and the rest of the command.
-    fn find<'a>(&self, command: &'a str) -> Result<(&Attachment, &'a str), String> {
+    fn find<'a>(&self, command: &'a str) -> Result<(&SizedAttachment, &'a str), String> {
         let is_there = |file: &&MessageFile| match &self.items[file.item] {
             Item::Mine { body, .. } | Item::Theirs { body, .. } => body != DELETED,
             Item::Note(_) => false,
@@ -115,7 +119,7 @@ impl Conversation {
             return Ok((&file.file, command[word.len()..].trim()));
         }
         for file in self.files.iter().rev().filter(is_there) {
-            let name = file.file.file_name();
+            let name = file.file.attachment.file_name();
             for name in [format!("\"{name}\""), format!("'{name}'"), name] {
                 let rest = command.strip_prefix(&name);
                 if let Some(rest) = rest.filter(|rest| rest.is_empty() || rest.starts_with(' ')) {
@@ -153,7 +157,7 @@ impl Chat {
         let client = client.clone();
         let ttl_s = self.timers.ttl_s(&line.conv);
         self.transfer(line.clone(), async move |cancel: watch::Receiver<()>| {
-            let upload = client.media().upload(path);
+            let upload = client.media().upload_sized(path);
             let file = line.follow(upload, cancel).await?;
             let letter = Letter { ttl_s, ..client.letter(&line.conv, KIND, &file.body()) };
             let accepted = client.send_letter(letter).await;
@@ -173,11 +177,11 @@ impl Chat {
         moments: &mpsc::Sender<Moment>,
     ) -> Result<Vec<String>, String> {
         let (file, to) = self.conversation.find(command)?;
-        let (file, name) = (file.clone(), file.file_name());
+        let (file, name) = (file.clone(), file.attachment.file_name());
         let to = if to.is_empty() { PathBuf::from(".") } else { typed(to) };
         let (place, out) = Place::reserve(&to, &name).map_err(|error| explained(&to, &error))?;
         let (line, shown) = self.line_for(&name, "receiving", moments);
-        let download = client.media().download(&file, out);
+        let download = client.media().download_sized(&file, SAVED_MAX, out);
         self.transfer(line.clone(), async move |cancel: watch::Receiver<()>| {
             line.follow(download, cancel).await?;
             let path = place.keep().map_err(|error| explained(&to, &error))?;
@@ -234,7 +238,7 @@ impl Chat {
             }
             Ok(TransferResult::Sent(file, accepted)) => {
                 let conversation = self.of(&conv);
-                let body = conversation.share(item, label(&file), *file);
+                let body = conversation.share(item, label(&file.attachment), *file);
                 let line = format!("✓ {} {body}", accepted.seq);
                 let (fate, at) = (Fate::Sent(accepted.seq), accepted.at);
                 conversation.items[item] = Item::Mine { body, fate, at };
