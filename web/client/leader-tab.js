@@ -493,10 +493,7 @@ export class Leader {
       { after, upTo, era: data.era, isStart },
       Date.now() - (this.#wire?.clockAhead ?? 0),
     );
-    if (!isStart) {
-      changes.push({ table: "self", key: UNBROKEN_LOG });
-      this.#roles.forgetAll();
-    }
+    if (!isStart) changes.push({ table: "self", key: UNBROKEN_LOG });
     if (changes.length) void data.commit(changes);
   }
 

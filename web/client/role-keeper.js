@@ -55,7 +55,10 @@ export class RoleKeeper {
       this.#due.delete(conv);
       // The nodes describe the present, which a device with a backlog has not reached. It checks all groups afterwards.
       if (this.#signal.aborted || this.#chat.link.value.state !== "live" || !this.#isUnknown(conv)) continue;
-      await this.#load(conv).catch((error) => console.debug("rookery: cannot load the roles of a group:", error));
+      await this.#load(conv).catch((error) => {
+        // The nodes describe a group only to its members.
+        if (error.code !== "forbidden") console.debug("rookery: cannot load the roles of a group:", error);
+      });
       if (this.#due.size) await new Promise((resolve) => setTimeout(resolve, PAUSE));
     }
     this.#isRunning = false;

@@ -80,6 +80,7 @@ impl Rules {
     /// hands out no earlier message anymore.
     pub fn events_lost(&mut self) {
         self.log.lost_at = self.log.lost_at.max(self.log.skipped_at);
+        self.roles.forget();
     }
 
     /// Returns whether events can wait on the nodes, such as the erasure of a requested message.

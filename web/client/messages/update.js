@@ -2,7 +2,7 @@
 
 import { DELETE, deletionsIn, withCut } from "../model/deletion.js";
 import { expiredRanges, includes, union } from "../model/ranges.js";
-import { admits, forgotten, rolesAfter, withRefusal } from "../model/roles.js";
+import { admits, forgotten, needsRole, rolesAfter, withRefusal, withRight } from "../model/roles.js";
 import {
   hasReceivedSeq,
   isBefore,
@@ -295,7 +295,7 @@ export class Update {
     }
     if (!row.change && !this.#judge(conversation.summary, row, source)) return;
     if (role === "message") this.#message(row, source);
-    else if (role === "relation") this.#relation(row, source);
+    else if (role === "relation") this.#relation(withRight(conversation.summary.roles, row), source);
     else if (role === "timer") this.#timer(row, source);
     else if (role === "state") {
       const { conv, ...state } = JSON.parse(row.body ?? "");
@@ -306,9 +306,13 @@ export class Update {
 
   /** Returns whether the sender of a row may send it. @param {Summary} summary @param {Row} row @param {Source} source */
   #judge(summary, row, source) {
-    if (!summary.roles || admits(summary.roles, row, isSameEra(row, this.#data))) return true;
-    // A page can be ahead of the log, and of a change that permits the row.
-    if (source === "log") summary.roles = withRefusal(summary.roles, row.mid ?? "");
+    if (row.conv[0] !== "g") return true;
+    const isPresent = isSameEra(row, this.#data);
+    // Only the log has the changes of the group between its position and such a page.
+    const isAhead = source === "history" && isPresent && (row.n ?? 0) > (this.#data.position?.n ?? Infinity);
+    if (isAhead && needsRole(row.kind ?? "")) return false;
+    if (admits(summary.roles, row, isPresent)) return true;
+    if (source === "log" && summary.roles) summary.roles = withRefusal(summary.roles, row.mid ?? "");
     return false;
   }
 

@@ -2,7 +2,8 @@
 //
 // A message is judged once, when it arrives, so a later change of a role changes no verdict. Unknown roles permit everything.
 
-import { maySend } from "./kinds.js";
+import { maySend, sendersOf } from "./kinds.js";
+import { TIMER } from "./timer.js";
 
 /** @import { Events } from "../rookery.js" */
 /** @import { Row } from "./row.js" */
@@ -53,9 +54,18 @@ export function permits(roles, user, kind) {
   return maySend(kind, roles.admins.includes(user) ? "admin" : "member", roles.post);
 }
 
+/** Whether receivers judge a kind by the role of its sender. @param {string} kind */
+export const needsRole = (kind) => kind[0] === "." && sendersOf(kind) !== "members";
+
+/** Returns an unreadable row with the right of its sender, by which its content is judged later. @param {Roles | undefined} roles @param {Row} row @returns {Row} */
+export const withRight = (roles, row) =>
+  row.kind === ".mls" && (row.n ?? 0) > (roles?.n ?? 0) && !permits(roles, row.from, TIMER)
+    ? { ...row, cannotPost: true }
+    : row;
+
 /** Whether a message counts. @param {Roles | undefined} roles @param {Row} row @param {boolean} isSameEra Whether its `n` is from the present log. */
-export function admits(roles, { mid = "", n = 0, from, kind = "" }, isSameEra) {
-  if (roles?.refused?.includes(mid)) return false;
+export function admits(roles, { mid = "", n = 0, from, kind = "", cannotPost }, isSameEra) {
+  if (roles?.refused?.includes(mid) || (cannotPost && needsRole(kind))) return false;
   return !isSameEra || n <= (roles?.n ?? 0) || permits(roles, from, kind);
 }
 

@@ -38,6 +38,7 @@ export { parse } from "./content-parser.js";
  * @property {boolean} [erased]
  * @property {boolean} [edited]
  * @property {boolean} [formerKeys] Whether a device chain that has ended has signed the message.
+ * @property {boolean} [cannotPost] Whether the sender of an unreadable silent message could not post when it arrived.
  * @property {[id: string, at: number]} [audience] Record of the readers of an own message, and the time of its encryption.
  * @property {Events["group"]} [change]
  * @property {Fault} [refusal]

@@ -5,6 +5,7 @@
 // other pages of the history. The log brings them again, and only then announces and acknowledges them.
 
 import { UNSENT, isSilent, isUnreadable } from "../model/row.js";
+import { TIMER } from "../model/timer.js";
 import { repeatedRow } from "./eras.js";
 
 /** @import { Conv } from "../rookery.js" */
@@ -24,6 +25,7 @@ import { repeatedRow } from "./eras.js";
  * @property {number} stored End of the messages that are stored ahead of the log.
  * @property {number} scanned End of the messages that were searched for settings.
  * @property {number} setting Newest of them that can be a timer or an invitation.
+ * @property {number} timer Newest timer of a group, which only the log can judge.
  * @property {number} clear Newest of them in clear text.
  */
 
@@ -113,7 +115,7 @@ export class CatchUp {
 
   /** @param {Conv} conv */
   async #readPage(conv) {
-    const progress = this.#progress.get(conv) ?? { stored: 0, scanned: 0, setting: 0, clear: 0 };
+    const progress = this.#progress.get(conv) ?? { stored: 0, scanned: 0, setting: 0, timer: 0, clear: 0 };
     this.#progress.set(conv, progress);
     // A message that is written during the request needs a later answer.
     const held = this.#outbox.heldIn(conv);
@@ -131,7 +133,8 @@ export class CatchUp {
     Object.assign(progress, { scanned: Math.max(progress.scanned, end), setting: Math.max(progress.setting, setting) });
     progress.clear = Math.max(progress.clear, rows.findLast((row) => row.kind && !isUnreadable(row))?.n ?? 0);
     if (!isLeftToLog) {
-      if (rows.length) await this.#store(conv, rows);
+      const opened = rows.length ? await this.#store(conv, rows) : [];
+      if (conv[0] === "g") progress.timer = opened.findLast(({ kind }) => kind === TIMER)?.n ?? progress.timer;
       progress.stored = end;
     }
     if (page.more) this.#wanted.add(conv);
@@ -140,9 +143,9 @@ export class CatchUp {
   }
 
   /** Whether an unsent message must wait for scanned messages that are not stored. @param {Conv} conv @param {Progress} progress */
-  async #mustWait(conv, { stored, setting, clear }) {
+  async #mustWait(conv, { stored, setting, timer, clear }) {
     const end = Math.max(this.#position, stored);
-    if (end < setting) return true;
+    if (end < setting || this.#position < timer) return true;
     if (end >= clear) return false;
     // After the first encrypted message, the encryption marks clear text and drops its edits. It answers whether this is the first.
     await this.#chat.options.seal?.ready;
@@ -152,13 +155,13 @@ export class CatchUp {
     return (await Promise.all(answers)).includes(true);
   }
 
-  /** @param {Conv} conv @param {Row[]} page */
+  /** Returns the decrypted rows. @param {Conv} conv @param {Row[]} page */
   async #store(conv, page) {
     const { messages, history } = this.#chat;
     const repeated = await Promise.all(page.map((d) => repeatedRow(messages, this.#data, { ev: "message", d })));
     // The outbox shows an own message, and knows its id only after the reply.
     const isUnanswered = (/** @type {Row} */ { cid = "" }) => this.#data.tables.outbox.get(cid)?.seq === UNSENT;
     const rows = page.filter((row, i) => (row.n ?? 0) > this.#position && !repeated[i] && !isUnanswered(row));
-    if (!this.#isOver) await history.add(conv, rows, {}, this.#signal);
+    return this.#isOver ? [] : history.add(conv, rows, {}, this.#signal);
   }
 }

@@ -4,6 +4,7 @@ import { isStoredEvent } from "../messages/update.js";
 import { isContent, isSilent } from "../model/row.js";
 import { overdueErasures, repeatedRow } from "./eras.js";
 
+/** @import { Input } from "../messages/inputs.js" */
 /** @import { Row } from "../model/row.js" */
 /** @import { Frame } from "../rules/effects.js" */
 /** @import { Change } from "../storage/data.js" */
@@ -31,11 +32,30 @@ export async function storeEvents(host, received, { signal, pass, more }) {
   const requests = await host.requests.find(written);
   if (signal.aborted) return;
   for (const frame of frames) if (frame.ev !== "caught_up" && !isStoredEvent(frame, data, user)) pass(frame);
-  const events = [...frames.filter(({ n }) => n), ...overdue.frames];
-  return messages.ingest(
-    events.map((frame) => ({ type: "event", frame })),
-    { signal, more: (arrived) => [...requests, ...overdue.changes, ...more(arrived)] },
-  );
+  const inputs = [
+    ...inputsOf(
+      host,
+      frames.filter(({ n }) => n),
+    ),
+    ...overdue.frames.map(eventOf),
+  ];
+  return messages.ingest(inputs, { signal, more: (arrived) => [...requests, ...overdue.changes, ...more(arrived)] });
+}
+
+/** @param {Frame} frame @returns {Input} */
+const eventOf = (frame) => ({ type: "event", frame });
+
+/** Returns the inputs for numbered events. Skipped ones can have changed the roles in each group. @param {Host} host @param {readonly Frame[]} frames @returns {Input[]} */
+function inputsOf({ data, messages }, frames) {
+  return frames.flatMap((frame, i) => {
+    const previous = frames[i - 1]?.n ?? data.position?.n ?? Infinity;
+    if ((frame.n ?? 0) <= previous + 1) return eventOf(frame);
+    const stored = messages.summaries.flatMap(({ conv, roles }) => (roles?.n ? conv : []));
+    const changed = frames.slice(0, i).flatMap(({ ev, d }) => (ev === "group" ? d.conv : []));
+    /** @type {Input[]} */
+    const forgetting = [...new Set([...stored, ...changed])].map((conv) => ({ type: "roles", conv }));
+    return [...forgetting, eventOf(frame)];
+  });
 }
 
 /** @param {Frame} frame Event that repeats a message. @param {Row} stored @returns {Frame} */

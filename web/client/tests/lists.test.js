@@ -73,6 +73,27 @@ test("pins in clear text, of blocked users, and of members who could not post do
   assert.deepEqual(await pinned(), ["d", "c"]);
 });
 
+test("a pin that overtakes the log, or opens late, is judged by the roles at its place", async () => {
+  const { chat, event, say, pin, pinned } = await device();
+  await event("group", { change: "created", by: "bob", users: ["ann", "bob", "finn"] });
+  const target = await say("a");
+  await chat.data.commit([{ table: "self", key: "position", row: { n: target.n, epoch: "E" } }]);
+  const early = {
+    ...target,
+    mid: timeText(9_000).padEnd(26, "1"),
+    n: 9,
+    from: "finn",
+    kind: ".pin",
+    reply_to: target.mid,
+  };
+  await chat.messages.ingest([{ type: "page", conv, rows: [early] }]);
+  await event("group", { change: "updated", by: "bob", post: "admins" });
+  const stored = await chat.messages.findAny(await pin(target, "", { from: "finn", kind: ".mls" }));
+  await event("group", { change: "updated", by: "bob", post: "all" });
+  await chat.messages.ingest([{ type: "copy", row: { ...stored, kind: ".pin", body: "1" } }]);
+  assert.deepEqual(await pinned(), []);
+});
+
 test("the newest pins count, an unsent one at once, and those without a message take no place", async () => {
   const { chat, say, pin, pinned } = await device();
   const first = await say("first");
