@@ -38,10 +38,15 @@ fn only_the_marks_of_lost_entries_are_contradicted() {
         grow(&mut bench, &[cid]);
     }
 
-    let (own, newest) = (mark(&bench, 2), mark(&bench, 4));
+    // Only full runs leave the memory.
+    for filler in 5..=1_000 {
+        grow(&mut bench, &[&format!("filler-{filler}")]);
+    }
+    let (own, newest) = (mark(&bench, 2), mark(&bench, 1_000));
     checkpoint::save(&mut bench.mailbox, &mut CheckpointIndex::default(), NEWEST);
-    checkpoint::evict(&mut bench.mailbox, Number(4));
-    assert_eq!(branch(&bench, 4, newest), Some(Branch::Present));
+    let sealed_to = checkpoint::sealed_to(&bench.mailbox);
+    checkpoint::evict(&mut bench.mailbox, sealed_to);
+    assert_eq!(branch(&bench, 1_000, newest), Some(Branch::Present));
     assert_eq!([own, lost].map(|mark| branch(&bench, 2, mark)), [None; 2]);
     bench.ack("phone", 2);
     assert_eq!(branch(&bench, 2, own), Some(Branch::Present));
