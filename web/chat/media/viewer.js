@@ -4,22 +4,13 @@ import { exactTime } from "../ui/dates.js";
 import { el, emit, isRightToLeft } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
-import { fileTile } from "./file-tile.js";
-import {
-  canShare,
-  factsOf,
-  isUndecodable,
-  loadAddress,
-  onUnplayable,
-  saveFile,
-  shareFile,
-  thumbAddress,
-} from "./media-files.js";
+import { canShare, saveFile, shareFile } from "./media-files.js";
 import { inOrder, rowsOf } from "../messages/message-blocks.js";
 import { writtenNodes } from "../messages/message-nodes.js";
 import { formOf, isSticker, mediaOf } from "../messages/message-text.js";
-import { reasonOf, toastError } from "../ui/toast.js";
+import { toastError } from "../ui/toast.js";
 import { stage } from "./viewer-stage.js";
+import { ViewerTrack } from "./viewer-track.js";
 import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -29,10 +20,6 @@ import { t } from "../i18n/translation.js";
 
 /** Pages of older messages that are searched for the previous picture. */
 const PAGES = 10;
-/** Largest neighbour that is loaded in advance, in bytes after unpacking. */
-const PRELOAD_MAX = 12_000_000;
-/** Time after which a picture that does not come is shown as loading. */
-const PATIENCE_MS = 250;
 
 /**
  * @param {Opening} opening `from` is the element of the message in the conversation, where the user can reply.
@@ -40,10 +27,10 @@ const PATIENCE_MS = 250;
 export function openViewer({ chat, talk, nameOf, me, message, series, from }) {
   const source = series ?? { list: () => talk.messages.value, earlier: () => talk.earlier(100) };
   let now = message;
-  /** Number of the shown picture, so that a late one does not replace it. */
-  let turn = 0;
-  let freed = () => {};
-  const area = el("div", { class: "stage" });
+  /** Search for the picture before the oldest loaded one. @type {Promise<void> | undefined} */
+  let search;
+  const track = new ViewerTrack(chat);
+  const area = el("div", { class: "stage" }, track.element);
   const title = el("bdi");
   const time = el("small");
   const caption = el("p", { class: "viewer-caption", dir: "auto" });
@@ -84,9 +71,15 @@ export function openViewer({ chat, talk, nameOf, me, message, series, from }) {
   );
 
   const list = () => rowsOf(source.list().filter(isVisual).map(asWritten)).flatMap(inOrder);
-  const place = () => list().findIndex(({ key }) => key === now.key);
+  const neighbours = () => {
+    const all = list();
+    const place = all.findIndex(({ key }) => key === now.key);
+    return place < 0 ? [] : [all[place - 1], all[place + 1]];
+  };
   const { zoom, reset } = stage(area, {
-    picture: () => area.querySelector("img.full, video"),
+    picture: () => track.current?.element.querySelector("img.full, video") ?? null,
+    drag: (x) => track.drag(x),
+    release: () => track.release(),
     step: (by) => void step(by),
     close: () => dialog.close(),
     tap: () => dialog.classList.toggle("bare"),
@@ -94,99 +87,45 @@ export function openViewer({ chat, talk, nameOf, me, message, series, from }) {
 
   /** @param {1 | -1} by */
   async function step(by) {
-    let target = list()[place() + by];
-    for (let page = 0; !target && by < 0 && page < PAGES; page += 1) {
+    const start = now;
+    if (by < 0 && !neighbours()[0]) await findEarlier();
+    const target = neighbours()[by < 0 ? 0 : 1];
+    if (!target || !dialog.open || now.key !== start.key) return;
+    show(target);
+    if (by < 0 && !neighbours()[0]) void findEarlier();
+  }
+
+  function findEarlier() {
+    return (search ??= loadEarlier().finally(() => (search = undefined)));
+  }
+
+  async function loadEarlier() {
+    for (let page = 0; page < PAGES && dialog.open && !neighbours()[0]; page += 1) {
       // Without a connection, the oldest picture on this device is the first one.
       if (!(await source.earlier().catch(() => false))) break;
-      target = list()[place() + by];
     }
-    if (target && dialog.open) show(target);
-    else if (by < 0) previous.hidden = true;
+    if (!dialog.open) return;
+    const [before, after] = neighbours();
+    track.show(now, before, after);
+    previous.hidden = !before;
   }
 
   /** @param {Message} shown */
   function show(shown) {
-    now = shown;
-    turn += 1;
-    freed();
     const file = mediaOf(shown);
     if (!file) return;
+    now = shown;
     reset();
+    const [before, after] = neighbours();
+    track.show(shown, before, after);
     title.textContent = shown.from === me ? t("You") : nameOf(shown.from);
     time.textContent = exactTime(shown.at);
     caption.replaceChildren(...writtenNodes(shown, file.text ?? "", nameOf));
-    caption.hidden = !file.text;
+    // A caption would cover the controls of a video.
+    caption.hidden = !file.text || formOf(file) === "video";
     share.hidden = !canShare(file);
-    next.hidden = place() >= list().length - 1;
+    next.hidden = !after;
     previous.hidden = false;
-    void fill(shown, turn);
-    // The neighbours are there when the user wants them.
-    for (const by of [1, -1]) {
-      const other = list()[place() + by];
-      const form = other && mediaOf(other);
-      if (other && form && formOf(form) === "photo") {
-        loadAddress(chat, other, { sizeMax: PRELOAD_MAX }).catch(() => {
-          // The viewer loads the picture again when it is shown, and reports a failure then.
-        });
-      }
-    }
-  }
-
-  /**
-   * @param {Message} shown
-   * @param {number} of
-   */
-  async function fill(shown, of) {
-    const file = mediaOf(shown);
-    if (!file) return;
-    const thumb = thumbAddress(file);
-    const placeholder = el("img", { class: "thumb", alt: "", src: thumb });
-    placeholder.style.aspectRatio = `${file.w ?? 4} / ${file.h ?? 3}`;
-    const waiting = setTimeout(
-      () => {
-        area.replaceChildren(
-          ...(thumb ? [placeholder] : []),
-          el("span", { class: "spinner", role: "status", "aria-label": t("Loading") }),
-        );
-      },
-      area.childElementCount ? PATIENCE_MS : 0,
-    );
-    const offerToSave = (/** @type {string} */ text) => {
-      if (of !== turn) return;
-      area.replaceChildren(
-        el(
-          "div",
-          { class: "file-card" },
-          fileTile(file),
-          el("p", { role: "alert", text }),
-          el("small", { text: factsOf(file) }),
-          el("button", {
-            type: "button",
-            class: "button primary",
-            text: t("Save file"),
-            onclick: () => void saveFile(chat, shown),
-          }),
-        ),
-      );
-    };
-    try {
-      const isVideo = formOf(file) === "video";
-      const address = isVideo ? await chat.fileUrl(shown) : await loadAddress(chat, shown);
-      const content = isVideo
-        ? el("video", { controls: true, autoplay: true, playsInline: true, src: address, poster: thumb })
-        : el("img", { class: "full", alt: file.text ?? t("Photo"), src: address, draggable: false });
-      if (content instanceof HTMLImageElement) await content.decode();
-      else onUnplayable(content, () => offerToSave(t("This video cannot be played here.")));
-      if (of === turn) area.replaceChildren(content);
-      // A video in memory is freed when another one takes its place, or at once if it comes too late.
-      if (isVideo && of === turn) freed = () => URL.revokeObjectURL(address);
-      else if (isVideo) URL.revokeObjectURL(address);
-    } catch (error) {
-      if (isUndecodable(error)) offerToSave(t("This photo cannot be shown here."));
-      else if (of === turn) area.replaceChildren(el("p", { role: "alert", text: reasonOf(error) }));
-    } finally {
-      clearTimeout(waiting);
-    }
   }
 
   dialog.addEventListener("keydown", (event) => {
@@ -204,9 +143,7 @@ export function openViewer({ chat, talk, nameOf, me, message, series, from }) {
     run();
   });
   dialog.addEventListener("close", () => {
-    turn += 1;
-    freed();
-    area.replaceChildren();
+    track.close();
     dialog.remove();
   });
   document.body.append(dialog);
