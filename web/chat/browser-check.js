@@ -131,7 +131,7 @@
     });
     if (isAccepted) return start();
     var warning = t(
-      "Without encryption, the server can read what you write, and your encrypted conversations do not work here.",
+      "Without encryption, the server can read what you write, and your encrypted chats do not work here.",
     );
     var card = showNotice(title, texts.concat(warning));
     add(card, "button", "button plain", t("Continue without encryption")).onclick = function () {
@@ -153,7 +153,7 @@
         "The address begins with http://. There, browsers turn off encryption, photos, files, calls and notifications.",
       ),
       t(
-        "Open Rookery with https://, or ask its operator for such an address. On the server itself, http://localhost works, too.",
+        "Open Rookery with https://, or ask the server admin for such an address. On the server itself, http://localhost works, too.",
       ),
     ]);
   }

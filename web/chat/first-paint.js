@@ -105,7 +105,7 @@ async function applyLanguage() {
   text.textContent = "";
   await loadPageLanguage(language);
   const t = (/** @type {string} */ phrase) => pageLanguage().catalogue[phrase] || phrase;
-  text.textContent = t("Loading Rookery …");
+  text.textContent = t("Loading Rookery…");
 }
 
 // The chat shows the browser's question in its turn. The event can come before `ui/installation.js` is loaded.

@@ -25,11 +25,11 @@ browserTest("axe finds no barrier in the views of the chat", async (visit) => {
   await ann.getByRole("dialog").getByText("Devices").waitFor();
   await checkAccessibility(page, "settings");
   await ann.keyboard.press("Escape");
-  await ann.getByRole("button", { name: "New conversation" }).click();
+  await ann.getByRole("button", { name: "New chat" }).click();
   await ann.getByRole("button", { name: "New story" }).click();
-  await ann.getByRole("textbox", { name: "Text of the story" }).fill("At the lake");
+  await ann.getByRole("textbox", { name: "Story text" }).fill("At the lake");
   await checkAccessibility(page, "editor of a story");
-  await ann.getByRole("button", { name: "Send the story" }).click();
+  await ann.getByRole("button", { name: "Send story" }).click();
   await ann.getByRole("list", { name: "Stories" }).getByRole("button", { name: "Your story" }).click();
   await ann
     .getByRole("dialog", { name: /Your story/ })
@@ -63,7 +63,7 @@ browserTest("two people find each other and chat with the keyboard alone", async
   await keyboard.type("correct horse");
   await keyboard.press("Enter");
 
-  const add = page.getByRole("button", { name: "New conversation" });
+  const add = page.getByRole("button", { name: "New chat" });
   await add.waitFor();
   await tabTo(add);
   await keyboard.press("Enter");

@@ -140,7 +140,7 @@ browserTest("the preview shows warnings, asks about dates, and opens a folder of
   const page = await visit.join("Ann", { options: { viewport: { width: 390, height: 800 } } });
   const button = (name) => page.getByRole("button", { name, exact: true });
   const openSheet = async () => {
-    await button("New conversation").click();
+    await button("New chat").click();
     await page.getByRole("button", { name: "Import a chat" }).click();
   };
   const preview = async (text) => {
@@ -228,7 +228,7 @@ browserTest(
       rows(page).evaluateAll((all) => all.map((row) => /sticker|with-\w+/.exec(row.className)?.[0] ?? "text"));
     const preview = async (files) => {
       await ann.goto(`${visit.url}/chat/`);
-      await ann.getByRole("button", { name: "New conversation" }).click();
+      await ann.getByRole("button", { name: "New chat" }).click();
       await ann.getByRole("button", { name: "Import a chat" }).click();
       await ann.getByLabel("Choose the file").setInputFiles(files);
       await ann.getByRole("radio", { name: "None of them" }).check();

@@ -140,7 +140,7 @@ browserTest(
       ["Do not encrypt", "text"],
       ["Encrypt", "mls"],
     ]) {
-      await ann.getByRole("button", { name: "New conversation" }).click();
+      await ann.getByRole("button", { name: "New chat" }).click();
       await ann.getByRole("button", { name: "New group" }).click();
       await ann.getByLabel("Group name").fill(`Group ${kind}`);
       await ann.getByRole("searchbox", { name: "Find people" }).fill(script.user);

@@ -196,7 +196,11 @@ browserTest(
     await signIn(phone, visit.user("cleo"));
     await phone.getByRole("link", { name: /Ann/ }).click();
     await messages(phone).filter({ hasText: "not readable on this device" }).waitFor();
-    await ann.getByRole("status").filter({ hasText: "Cleo has new keys" }).getByRole("button", { name: "OK" }).click();
+    await ann
+      .getByRole("status")
+      .filter({ hasText: "safety number with Cleo has changed" })
+      .getByRole("button", { name: "OK" })
+      .click();
     await ann
       .getByRole("dialog", { name: "Send your messages of the last 30 days again?" })
       .getByRole("button", { name: "Send again" })
@@ -231,7 +235,7 @@ browserTest(
     await say(phone, "I have a new phone");
     await messages(ann).filter({ hasText: "I have a new phone" }).waitFor();
 
-    const notice = ann.getByRole("status").filter({ hasText: "Dan has new keys" });
+    const notice = ann.getByRole("status").filter({ hasText: "safety number with Dan has changed" });
     await notice.getByRole("button", { name: "OK" }).click();
     await ann.getByRole("button", { name: "Do not send" }).click();
     await notice.waitFor({ state: "detached" });

@@ -42,7 +42,7 @@ browserTest("the accounts of a demonstration do not move the sign-in form", asyn
 browserTest("messages keep their shape below the mouse", async (visit) => {
   const page = await visit.person("Ann");
   await page.setViewportSize({ width: 820, height: 700 });
-  await page.getByRole("button", { name: "New conversation" }).click();
+  await page.getByRole("button", { name: "New chat" }).click();
   await page.getByRole("button", { name: "Notes to yourself" }).click();
   await say(page, "This message has several lines in a window of this width. ".repeat(3), "Another one");
   // Each new check mark replaces the bubble.
@@ -58,7 +58,7 @@ browserTest("messages keep their shape below the mouse", async (visit) => {
 
 browserTest("the list names the author of a group's last message", async (visit) => {
   const [ann] = await Promise.all([visit.person("Ann"), visit.encryptedClient("Bob")]);
-  await ann.getByRole("button", { name: "New conversation" }).click();
+  await ann.getByRole("button", { name: "New chat" }).click();
   await ann.getByRole("button", { name: "New group" }).click();
   await ann.getByLabel("Group name").fill("Lake");
   await ann.getByRole("searchbox", { name: "Find people" }).fill(visit.user("bob"));
@@ -105,7 +105,7 @@ browserTest("a message is forwarded to another conversation", async (visit) => {
 
 browserTest("an archived conversation comes back with one click", async (visit) => {
   const page = await visit.person("Ann");
-  await page.getByRole("button", { name: "New conversation" }).click();
+  await page.getByRole("button", { name: "New chat" }).click();
   await page.getByRole("button", { name: "Notes to yourself" }).click();
   await say(page, "Milk and bread");
   const notes = page.getByRole("link", { name: "Notes to yourself" });
@@ -138,7 +138,7 @@ browserTest("the user can go on when the browser does not open its storage", asy
 
 browserTest("the last list is visible before any data is read, but not after logging out", async (visit) => {
   const page = await visit.join("Ann");
-  await page.getByRole("button", { name: "New conversation" }).click();
+  await page.getByRole("button", { name: "New chat" }).click();
   await page.getByRole("button", { name: "Notes to yourself" }).click();
   await say(page, "Buy milk");
   // Unsent messages would need another confirmation to log out.

@@ -86,10 +86,10 @@ async function visitSettings(ann) {
 }
 
 async function visitStories(ann) {
-  await click(ann, "New conversation");
+  await click(ann, "New chat");
   await click(ann, /New story/);
-  await field(ann, "Text of the story").fill("שלום");
-  await click(ann, "Send the story");
+  await field(ann, "Story text").fill("שלום");
+  await click(ann, "Send story");
   await click(ann, /Your story/);
   await click(ann, /Seen by/);
   await ann.reload();
@@ -157,7 +157,7 @@ async function visitMessages(ann, bob) {
   await choose(ann, "Add", "Payment request");
   await field(ann, "Amount.*").fill("12");
   await field(ann, "IBAN").fill("DE02 1203 0000 0000 2020 51");
-  await click(ann, "Send the request");
+  await click(ann, "Send request");
   await messages(ann).locator("payment-card").waitFor();
 }
 
@@ -276,7 +276,7 @@ async function visitImport(ann) {
   const textFile = (text) => ({ name: "_chat.txt", mimeType: "text/plain", buffer: Buffer.from(text) });
   const photo = { name: "icon-192.png", mimeType: "image/png", buffer: await readFile(PHOTO) };
   const lines = ["Bob joined", "Ann: α", "Bob: icon-192.png (file attached)", "Bob: <省略>", "ψ"];
-  await click(ann, "New conversation");
+  await click(ann, "New chat");
   await click(ann, /Import a chat/);
   await field(ann, "Choose the file").setInputFiles(textFile("ω"));
   await ann.getByRole("dialog").getByRole("alert").waitFor();
@@ -294,7 +294,7 @@ async function visitImport(ann) {
 }
 
 async function visitGroup(ann, visit) {
-  await click(ann, "New conversation");
+  await click(ann, "New chat");
   await click(ann, /New group/);
   await field(ann, "Group name").fill("λίμνη");
   await field(ann, "Find people").fill(visit.user("bob"));
@@ -327,7 +327,7 @@ async function visitLeftOutMember(ann, visit) {
   await ann.getByText(/turned on history/).waitFor();
   await ann.keyboard.press("Escape");
   await nodes.call("POST /v1/groups/{group}/members", { group, users: [user] }, token);
-  await ann.getByText(/cannot read new messages/).waitFor();
+  await ann.getByText(/to read new messages/).waitFor();
   await click(ann.locator("history-notice"), "Share");
   await click(ann.locator("history-notice"), "Cancel");
 }

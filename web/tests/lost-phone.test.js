@@ -126,8 +126,8 @@ browserTest(
     await writeTo(page, visit.user("ben"));
     await talkTo(ben, "anna");
     const number = await safetyNumber(ben);
-    await inspect(page, "Keep your chats if you lose this phone?");
-    await press(page, "Keep them");
+    await inspect(page, "Back up your chats");
+    await press(page, "Turn on");
     await read(page, "Your chats are not backed up");
     await press(page, "Create a recovery code");
     const code = await shownCode(page);
@@ -141,7 +141,7 @@ browserTest(
 
     await losePhone(page);
     await press(page, "I have a recovery code");
-    await read(page, "Get your chats back");
+    await read(page, "Restore your chats");
     await page.getByLabel("User name").fill("@Anna");
     for (const [wrong, text] of [
       [code.slice(1), "28 letters and digits"],
@@ -152,7 +152,7 @@ browserTest(
       await press(page, "Continue");
       await read(page, text);
     }
-    await inspect(page, "Get your chats back");
+    await inspect(page, "Restore your chats");
     await page.getByLabel("User name").clear();
     await holdUp(page, dataUrl("image/png", card));
     await press(page, "Scan the printed code");
@@ -180,7 +180,7 @@ browserTest(
     const authenticator = await addAuthenticator(page);
     const touches = async () => (await authenticator.passkeys())[0].signCount;
     await signUp(page, "Cleo");
-    await press(page, "Keep them");
+    await press(page, "Turn on");
     await press(page, "Use a passkey");
     await page.getByLabel("Current password").fill("correct horse");
     await press(page, "Continue");
@@ -197,7 +197,7 @@ browserTest(
     await read(page, "could not be backed up");
     await press(page, "Cancel");
     await press(page, "Backup");
-    await read(page, "Your space for backups is full");
+    await read(page, "Your backup storage is full. Delete chats");
     await page.unrouteAll();
     await press(page, "Back");
     await press(page, "Log out");
@@ -235,7 +235,7 @@ browserTest(
     await addAuthenticator(old, { hasPrf: false });
     await signUp(old, "Dora");
     await writeTo(old, "dora");
-    await press(old, "Keep them");
+    await press(old, "Turn on");
     await press(old, "Use a passkey");
     await old.getByLabel("Current password").fill("correct horse");
     await press(old, "Continue");

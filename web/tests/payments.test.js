@@ -15,13 +15,13 @@ browserTest("a payment request shows its amount and its way, and a damaged one i
   const sheet = await request();
   await sheet.getByLabel("Amount").fill("12.505");
   await sheet.getByLabel("IBAN").fill("DE02 1203 0000 0000 2020 52");
-  await sheet.getByRole("button", { name: "Send the request" }).click();
+  await sheet.getByRole("button", { name: "Send request" }).click();
   await sheet.getByText("Enter an amount such as €12.50.").waitFor();
   await sheet.getByText("This is not a valid IBAN").waitFor();
   await sheet.getByLabel("Amount").fill("12.50");
   await sheet.getByLabel("IBAN").fill("DE02 1203 0000 0000 2020 51");
   await sheet.getByLabel("What is it for?").fill("Dinner");
-  await sheet.getByRole("button", { name: "Send the request" }).click();
+  await sheet.getByRole("button", { name: "Send request" }).click();
 
   await bob.getByRole("link", { name: /Ann.*Payment request: 12,50/ }).click();
   const card = messages(bob).last();
@@ -33,10 +33,10 @@ browserTest("a payment request shows its amount and its way, and a damaged one i
   await sheet.getByRole("button", { name: "Payment link" }).click();
   await sheet.getByLabel("Amount").fill("1,250");
   await sheet.getByLabel("Link").fill("http://pay.example.org/ann");
-  await sheet.getByRole("button", { name: "Send the request" }).click();
+  await sheet.getByRole("button", { name: "Send request" }).click();
   await sheet.getByText("Enter a link that begins with https://.").waitFor();
   await sheet.getByLabel("Link").fill("https://pay.example.org/ann");
-  await sheet.getByRole("button", { name: "Send the request" }).click();
+  await sheet.getByRole("button", { name: "Send request" }).click();
   const link = messages(bob).last().getByRole("link", { name: "Open payment page" });
   await link.waitFor();
   await messages(bob).last().getByText("pay.example.org", { exact: true }).waitFor();

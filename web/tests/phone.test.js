@@ -42,7 +42,7 @@ browserTest("a new account has room for seven chats, one notice, and a button ne
   const notices = ann.locator(".offer section, .link-place > .shown").filter({ visible: true });
   const rows = ann.locator("talk-row");
   for (const [text, answer] of [
-    ["Keep your chats", "Not now"],
+    ["Back up your chats", "Not now"],
     ["This browser may delete your chats", "Got it"],
   ]) {
     await notices.filter({ hasText: text }).waitFor();
@@ -53,7 +53,7 @@ browserTest("a new account has room for seven chats, one notice, and a button ne
     );
     await press(ann, answer);
   }
-  const button = ann.getByRole("button", { name: "New conversation" });
+  const button = ann.getByRole("button", { name: "New chat" });
   await becomes(
     () => button.boundingBox(),
     (box) => box?.x > 300 && box.y > 740,

@@ -34,12 +34,12 @@ browserTest("a newcomer is led to notifications, installation and the backup, on
   await checkAccessibility(ann, "prompt and line in the list");
   await press("Install");
   await becomes(() => ann.evaluate(() => globalThis.isAskedToInstall), true);
-  await shows("Keep your chats if you lose this phone?");
+  await shows("Back up your chats");
   await press("Dismiss");
 
   await ann.reload();
   await ready(ann);
-  await shows("Keep your chats if you lose this phone?");
+  await shows("Back up your chats");
   await assertAbsent(remedy);
   await press("Settings");
   await remedy.waitFor();
@@ -51,7 +51,7 @@ browserTest("a newcomer is led to notifications, installation and the backup, on
     for (const key of ["notifications-offered", "install-advised"]) localStorage.setItem(key, "yes");
   });
   await ann.reload();
-  await shows("Keep your chats if you lose this phone?");
+  await shows("Back up your chats");
   await ann.locator(".status-line").getByRole("button", { name: "Turn on" }).waitFor();
 
   // A prompt that stays unanswered for a day gives way.
@@ -61,5 +61,5 @@ browserTest("a newcomer is led to notifications, installation and the backup, on
   });
   await ann.reload();
   await becomes(() => ann.evaluate(() => localStorage.getItem("notifications-offered")), "yes");
-  await shows("Keep your chats if you lose this phone?");
+  await shows("Back up your chats");
 });

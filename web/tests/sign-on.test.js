@@ -182,7 +182,7 @@ browserTest(
     await ready(old);
     await old.locator("talk-list").evaluate(async ({ chat }) => void (await chat.talk("u:rita").send("my note")));
     await old.evaluate(() => void (location.hash = ""));
-    await press(old, "Keep them");
+    await press(old, "Turn on");
     await press(old, "Create a recovery code");
     const code = await becomes(() => old.locator("code-card .digits").innerText(), /\w/);
     await press(old, "I have saved it");
@@ -196,11 +196,11 @@ browserTest(
     };
     await page.goto(notes);
     await press(page, "I have a recovery code");
-    await page.getByRole("heading", { name: "Get your chats back" }).waitFor();
+    await page.getByRole("heading", { name: "Restore your chats" }).waitFor();
     await page.getByLabel("User name").fill("rita");
     await enterCode();
-    await page.getByText("Sign in another way first").waitFor();
-    await press(page, "Sign in another way");
+    await page.getByText("Log in another way first").waitFor();
+    await press(page, "Log in another way");
     await button(page).click();
     await logInAtProvider(page, "00u5R1");
     await press(page, "Enter your recovery code");
@@ -243,7 +243,7 @@ browserTest(
       await Promise.all([popup.waitForEvent("close"), logInAtProvider(popup, subject)]);
     };
     await logOutAs("another");
-    await laptop.getByText("signed in with another account").waitFor();
+    await laptop.getByText("logged in with another account").waitFor();
     await logOutAs("lou");
     await button(phone).waitFor();
     await becomes(

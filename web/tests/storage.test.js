@@ -155,7 +155,7 @@ browserTest(
     const ann = await visit.join("Ann");
     await (await ann.context().newCDPSession(ann)).send("Network.clearBrowserCache");
     await ann.context().setOffline(true);
-    await ann.getByRole("button", { name: "New conversation" }).click();
+    await ann.getByRole("button", { name: "New chat" }).click();
     await ann.getByRole("dialog").getByText("New group").waitFor();
   },
   { allowed: UNREACHABLE, hasServiceWorker: true },

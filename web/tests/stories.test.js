@@ -19,7 +19,7 @@ import { becomes, eventually } from "./support/eventually.js";
 
 /** Writes a story, and waits until it is sent. @param {Page} page @param {string} text @param {string} [only] The only contact who gets it. */
 async function tell(page, text, only) {
-  await page.getByRole("button", { name: "New conversation" }).click();
+  await page.getByRole("button", { name: "New chat" }).click();
   await page.getByRole("dialog").getByRole("button", { name: "New story" }).click();
   const editor = page.getByRole("dialog", { name: "New story" });
   if (only) {
@@ -29,8 +29,8 @@ async function tell(page, text, only) {
     await page.getByRole("button", { name: "Close" }).last().click();
     await editor.getByRole("button", { name: "1 contact", exact: true }).waitFor();
   }
-  await editor.getByRole("textbox", { name: "Text of the story" }).fill(text);
-  await editor.getByRole("button", { name: "Send the story" }).click();
+  await editor.getByRole("textbox", { name: "Story text" }).fill(text);
+  await editor.getByRole("button", { name: "Send story" }).click();
   await editor.waitFor({ state: "detached" });
 }
 
@@ -106,7 +106,7 @@ browserTest("a story reaches the chosen contact, who answers it, and its author 
   await bob.getByRole("link", { name: /Ann/ }).click();
   await messages(bob)
     .filter({ hasText: "Is it warm?" })
-    .getByRole("button", { name: /Story.*Not available/ })
+    .getByRole("button", { name: /Story.*No longer available/ })
     .waitFor();
   await messages(bob).getByText("Hello").waitFor();
   await assertAbsent(messages(bob).nth(2));
@@ -126,7 +126,7 @@ browserTest(
     await bob.getByRole("heading", { name: "Chats" }).waitFor();
     // The stored page needs no connection.
     await ann.reload();
-    await ann.getByRole("button", { name: "New conversation" }).click();
+    await ann.getByRole("button", { name: "New chat" }).click();
     await ann.getByRole("button", { name: "New story" }).click();
     const editor = ann.getByRole("dialog", { name: "New story" });
     const chooser = ann.waitForEvent("filechooser");
@@ -142,7 +142,7 @@ browserTest(
     await (await chooser).setFiles({ name: "lake.png", mimeType: "image/png", buffer: Buffer.from(png, "base64") });
     await editor.getByRole("textbox", { name: "Caption" }).fill("Swimming season");
     await ann.context().setOffline(true);
-    await editor.getByRole("button", { name: "Send the story" }).click();
+    await editor.getByRole("button", { name: "Send story" }).click();
     await storyOf(ann, "Your story").click();
     const own = ann.getByRole("dialog", { name: /^Your story/ });
     await own.getByRole("img", { name: "Swimming season" }).waitFor();

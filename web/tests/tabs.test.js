@@ -77,7 +77,7 @@ browserTest("the ninth device is told to log out another one, and then connects"
     await ninth.getByRole("button", { name: "Log one out" }).waitFor({ state: "detached" });
     await ninth.getByRole("button", { name: "Back", exact: true }).click();
     await ninth.getByRole("button", { name: "Close" }).click();
-    await ninth.getByRole("button", { name: "New conversation" }).click();
+    await ninth.getByRole("button", { name: "New chat" }).click();
     await ninth.getByRole("button", { name: "Notes to yourself" }).click();
     await say(ninth, "Connected");
     await messages(ninth).getByRole("img", { name: TICK }).waitFor();

@@ -113,7 +113,7 @@ async function saveTasks(page, converter) {
   await page.locator("talk-view > .bar").getByRole("button", { name: "Actions" }).click();
   await page.getByRole("menuitem", { name: "Disappearing messages" }).click();
   await saveAndClose("timer", page.getByRole("dialog", { name: "Disappearing messages" }));
-  await page.getByRole("button", { name: "New conversation" }).click();
+  await page.getByRole("button", { name: "New chat" }).click();
   await page.getByRole("button", { name: "New group" }).click();
   await page.getByLabel("Group name").fill("Book club");
   await saveAndClose("new-group", page.locator("new-group-sheet"));

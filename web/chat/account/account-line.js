@@ -6,9 +6,9 @@ import { dismissNotice, noticeChanges, noticeOf } from "../notifications/account
 
 /** @type {Record<string, string | undefined>} */
 const TEXTS = {
-  deleted: t("Somebody had deleted your account. Your sign-in has brought it back."),
+  deleted: t("Somebody had deleted your account. Logging in has restored it."),
   passkey_removed: t("A passkey was removed from your account."),
-  secured: t("The thief is locked out. Go on with step 2."),
+  secured: t("The thief is locked out. Continue with step 2."),
 };
 
 export class AccountLine extends LiveElement {

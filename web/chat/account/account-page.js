@@ -39,7 +39,7 @@ export function openAccountPage(sheet) {
     refill(
       page,
       credentials.issuer &&
-        el("p", { class: "inset", text: t("You sign in through another service, so you have no password here.") }),
+        el("p", { class: "inset", text: t("You log in through another service, so you have no password here.") }),
       isLocal && options.password && passwordForm(chat, password, hasPasskeys && canUsePasskeys, back),
       isLocal &&
         (hasPasskeys || canUsePasskeys) &&
@@ -75,7 +75,7 @@ function passwordForm(chat, hasPassword, hasPasskey, done) {
       if (old.value) await chat.changePassword(old.value, next.value);
       else await chat.call("POST /v1/password", { proof: await confirmWithPasskey(chat), new: next.value });
       void encryption.value?.checkSpares();
-      toast(t("Password changed. Other devices must sign in again."));
+      toast(t("Password changed. Other devices must log in again."));
       done();
     } catch (problem) {
       const isWrong = old.value && Object(problem).code === "forbidden";
@@ -91,7 +91,7 @@ function passwordForm(chat, hasPassword, hasPasskey, done) {
     hiddenUserField(chat.me.value?.user ?? ""),
     hasPassword
       ? el("label", { class: "field" }, el("span", { text: t("Current password") }), old)
-      : el("p", { text: t("Your account has no password. You can add one as a second way to sign in.") }),
+      : el("p", { text: t("Your account has no password. You can add one as a second way to log in.") }),
     hasPassword && hasPasskey && el("p", { class: "note", text: t("Leave it empty to confirm with a passkey.") }),
     el("label", { class: "field" }, el("span", { text: t("New password") }), next),
     el("p", { class: "note", text: t("At least 8 characters.") }),
@@ -108,9 +108,9 @@ async function deleteAccount(sheet, user, hasIssuer) {
     el(
       "p",
       {},
-      el("b", { text: t("You sign in through another service. That login cannot get an account here again.") }),
+      el("b", { text: t("You log in through another service. That login cannot get an account here again.") }),
       " ",
-      t("Unless you have just signed in, another sign-in within 14 days brings the account back."),
+      t("Unless you have just logged in, another login within 14 days brings the account back."),
     );
   const answer = await ask({
     title: t("Delete your account?"),

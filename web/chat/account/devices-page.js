@@ -82,7 +82,7 @@ export function openDevicesPage(sheet) {
 /** Removes another device, after a warning. @param {SettingsSheet} sheet @param {import("../../client/rookery.js").Device} device */
 async function removeDevice(sheet, { device, label }) {
   const text = t(
-    "If it is online, it deletes its messages. Messages that only it has are then lost. It needs a new sign-in and your approval to read new ones.",
+    "If it is online, it deletes its messages. Messages that only it has are then lost. It needs a new login and your approval to read new ones.",
   );
   const choices = [{ value: "out", label: t("Log out", {}, "another device"), danger: true }];
   if (!(await ask({ title: t("Log out {device}?", { device: label || device }), text, choices }))) return;

@@ -19,7 +19,7 @@ import { stemOf, userNamesFor } from "./user-names.js";
 /** @import { PendingLink } from "../ui/pending-link.js" */
 /** @import { SignIn } from "./sign-in.js" */
 
-const RESET_TITLE = t("Get back into your account");
+const RESET_TITLE = t("Recover your account");
 
 /** Ends an attempt that the user has given up. It has no text. */
 class Cancellation extends Error {}
@@ -60,7 +60,7 @@ const lead = (...parts) => el("p", { class: "welcome-lead" }, ...parts);
 function showFailure(page, link, error) {
   if (link.user && causeOf(error) === "used") {
     // The answer to the registration was lost.
-    return page.showStart({ notice: lead(...tNodes("Sign in as {user} to continue.", { user: bdi(link.user) })) });
+    return page.showStart({ notice: lead(...tNodes("Log in as {user} to continue.", { user: bdi(link.user) })) });
   }
   const dead = deadLinkText(error);
   if (dead) finishLink(link);
@@ -77,8 +77,8 @@ function showFailure(page, link, error) {
 function showGroupLink(page, title) {
   const creates = page.options.registration;
   const text = creates
-    ? t("Create an account or sign in to join.")
-    : t("Sign in to join. If you have no account here, ask the sender of this link for an invitation.");
+    ? t("Create an account or log in to join.")
+    : t("Log in to join. If you have no account here, ask the sender of this link for an invitation.");
   page.showStart({ title, notice: lead(text), creates });
 }
 
@@ -117,8 +117,7 @@ function showWayToApp(page, link, title, goOn) {
 
 /** @param {SignIn} page @param {PendingLink} link @param {Part[]} title @param {boolean} withPasskey */
 function showInvitation(page, link, title, withPasskey) {
-  const showSignIn = () =>
-    page.showStart({ title, notice: lead(t("Sign in to accept the invitation.")), create: show });
+  const showSignIn = () => page.showStart({ title, notice: lead(t("Log in to accept the invitation.")), create: show });
   const show = () => {
     page.showCard(
       title,
@@ -148,10 +147,10 @@ function showInvitation(page, link, title, withPasskey) {
 async function confirmNamesake(name, showSignIn) {
   const answer = await ask({
     title: tNodes("{name} is already here. Is that you?", { name: bdi(name) }),
-    text: t("If you have joined before, also on another device, sign in to that account."),
+    text: t("If you have joined before, also on another device, log in to that account."),
     choices: [
       { value: "namesake", label: t("I am somebody else") },
-      { value: "member", label: t("Sign in") },
+      { value: "member", label: t("Log in") },
     ],
   });
   if (answer === "member") showSignIn();
@@ -204,7 +203,7 @@ function showReset(page, link, user, withPasskey) {
   page.showCard(
     [RESET_TITLE],
     lead(
-      ...tNodes("Choose how you sign in as {user}. Your old password and passkeys stop working.", {
+      ...tNodes("Choose how you log in as {user}. Your old password and passkeys stop working.", {
         user: el("b", {}, bdi(user)),
       }),
     ),
@@ -273,7 +272,7 @@ function showCredentialForm(page, withPasskey, purpose) {
     submit,
     after: [
       withPasskey &&
-        el("p", { class: "note", text: t("A passkey signs you in with your fingerprint, face or screen lock.") }),
+        el("p", { class: "note", text: t("A passkey logs you in with your fingerprint, face or screen lock.") }),
       hasChoice && textButton(other, () => showCredentialForm(page, !withPasskey, purpose)),
     ],
   });

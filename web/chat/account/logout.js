@@ -70,7 +70,7 @@ async function lossWarning({ chat }) {
 
 /** Returns whether all is saved, or the user accepts the loss. @param {Encryption} running */
 async function saveBackup(running) {
-  toast(t("Backing up your chats …"));
+  toast(t("Backing up your chats…"));
   try {
     await running.backUp();
     return true;
@@ -90,7 +90,7 @@ async function saveBackup(running) {
 export async function logOutOthers(sheet) {
   const choices = [{ value: "out", label: t("Log out others"), danger: true }];
   const text = t(
-    "All other devices must sign in again. They keep their messages. If one is lost or stolen, use “Log out” beside its name instead.",
+    "All other devices must log in again. They keep their messages. If one is lost or stolen, use “Log out” beside its name instead.",
   );
   if (!(await ask({ title: t("Log out all other devices?"), text, choices }))) return;
   if (await attempt(() => sheet.chat.logoutOthers())) toast(t("All other devices are logged out."));
@@ -101,7 +101,7 @@ export async function logOutOthers(sheet) {
 export async function logOutEverywhere(sheet) {
   const choices = [{ value: "out", label: t("Log out everywhere"), danger: true }];
   const text = t(
-    "All devices, also this one, must sign in again. They keep their messages. If one is lost or stolen, use “Log out” beside its name instead.",
+    "All devices, also this one, must log in again. They keep their messages. If one is lost or stolen, use “Log out” beside its name instead.",
   );
   if (!(await ask({ title: t("Log out on all devices?"), text, choices }))) return;
   if (!(await attempt(() => sheet.chat.logoutEverywhere({ keepData: true })))) return;

@@ -1,5 +1,6 @@
 // Page of the settings for notifications and their sound.
 
+import { withContact } from "../i18n/operator.js";
 import { t } from "../i18n/translation.js";
 import {
   ring,
@@ -84,13 +85,13 @@ async function sendTest(chat) {
   };
   let result = await send();
   if (result === "ended") result = await unsubscribe().then(send);
-  const refused = t("The push service of your browser has refused the test. Tell the operator of this server.");
+  const refused = withContact(t("The push service of your browser refused the test."));
   /** @type {Record<string, string>} */
   const texts = {
     accepted: t("Test sent. If nothing appears, check the notification settings of your device."),
     ended: refused,
     refused,
-    unreachable: t("This server cannot reach the push service of your browser. Tell its operator."),
+    unreachable: withContact(t("This server cannot reach the push service of your browser.")),
     off: REMEDIES["no-push"],
   };
   toast(texts[result]);

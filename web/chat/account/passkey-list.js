@@ -51,8 +51,8 @@ export function passkeyList(chat, credentials, canAdd, changed) {
     );
   });
   const text = isOnlyWay
-    ? t("This passkey is your only way to sign in. Add another one or a password, in case you lose it.")
-    : t("A passkey signs you in with your fingerprint, face or screen lock.");
+    ? t("This passkey is your only way to log in. Add another one or a password, in case you lose it.")
+    : t("A passkey logs you in with your fingerprint, face or screen lock.");
   return el(
     "section",
     { class: "card passkeys" },
@@ -111,7 +111,7 @@ export async function addPasskey(chat, { password: hasPassword }, typed) {
 
 /** @param {Chat} chat @param {string} id */
 async function removePasskey(chat, id) {
-  const text = t("It can no longer sign you in. Devices that are signed in stay signed in.");
+  const text = t("It can no longer log you in. Devices that are logged in stay logged in.");
   const choices = [{ value: "remove", label: t("Remove"), danger: true }];
   const content = encryption.value?.spares.value.list.some(({ kind }) => kind === "passkey")
     ? el("p", {

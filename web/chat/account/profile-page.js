@@ -20,7 +20,7 @@ export function openProfilePage(sheet) {
     rows: 2,
     dir: "auto",
     maxLength: 140,
-    placeholder: t("At work, On holiday …"),
+    placeholder: t("At work, On holiday…"),
   });
   const back = sheet.showPage(
     t("Your profile"),

@@ -26,10 +26,10 @@ export async function byProvider(chat, provider, freshMs) {
   const code = answer.get("code") ?? (await explain(providerError(answer)));
   const given = { code, verifier, redirect_uri: REDIRECT_URI };
   const { user, ticket } = await nodes.call("POST /v1/sso/code", given).catch(explain);
-  if (user !== chat.me.value?.user) throw new Error(t("You have signed in with another account. Nothing was changed."));
+  if (user !== chat.me.value?.user) throw new Error(t("You have logged in with another account. Nothing was changed."));
   const { token } = await nodes.call("POST /v1/sso/token", { ticket }).catch(explain);
   if (((await nodes.call("GET /v1/passkeys", {}, token)).fresh_ms ?? Infinity) > freshMs) return { token };
-  throw new Error(t("{provider} did not ask who you are. Sign out there, and try again.", { provider }));
+  throw new Error(t("{provider} did not ask who you are. Log out there, and try again.", { provider }));
 }
 
 /** Offers the provider's page until it answers, or the user gives up. @param {string} url @param {string} state @param {string} provider */

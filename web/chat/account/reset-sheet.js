@@ -15,7 +15,7 @@ export class ResetSheet extends HTMLElement {
     const signIn = Object.assign(new SignIn(), { chat: this.chat, link: this.detail.link });
     // The link can be that of another account.
     signIn.addEventListener("signed-in", () => location.reload());
-    this.replaceChildren(sheetBar(t("Get back into your account")), el("div", { class: "sheet-body" }, signIn));
+    this.replaceChildren(sheetBar(t("Recover your account")), el("div", { class: "sheet-body" }, signIn));
   }
 }
 customElements.define("reset-sheet", ResetSheet);

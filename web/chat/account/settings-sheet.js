@@ -107,7 +107,8 @@ export class SettingsSheet extends LiveElement {
     const state = reachability.value;
     const open = () => openNotificationsPage(this);
     if (state === "on") return pageRow("bell", t("Notifications"), soundIsOn() ? "" : t("Sound is off"), open);
-    const remedy = state === "not-asked" ? t("Off. Turn them on to hear of messages and calls.") : REMEDIES[state];
+    const remedy =
+      state === "not-asked" ? t("Off. Turn them on so you do not miss messages and calls.") : REMEDIES[state];
     return explainedRow("bell", t("Notifications"), remedy, open);
   }
 

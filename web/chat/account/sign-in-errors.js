@@ -1,6 +1,7 @@
 // Sign-in errors: texts for refused sign-ins, registrations and passkeys.
 
 import { refusalText } from "../i18n/refusal-text.js";
+import { withContact } from "../i18n/operator.js";
 import { t } from "../i18n/translation.js";
 
 /**
@@ -27,7 +28,7 @@ export function errorOf(error, user, creates) {
         ? [t("The user name “{user}” is taken. Choose another one.", { user }), "user"]
         : [t("Wrong user name or password."), "password"];
     case "forbidden":
-      return [creates ? t("This server does not accept new accounts. Ask its operator for one.") : reason];
+      return [creates ? withContact(t("This server does not accept new accounts.")) : reason];
     case "gone":
       return [t("This account was deleted."), "user"];
     case "rate_limited":
@@ -37,7 +38,7 @@ export function errorOf(error, user, creates) {
         }),
       ];
     case "unavailable":
-      if (limit === "disk_space") return [t("The disk of the server is full. Tell its operator.")];
+      if (limit === "disk_space") return [withContact(t("The server’s storage is full."))];
       return [t("The server cannot be reached. Check your connection and try again.")];
     default:
       return [reason || t("This did not work. Try again.")];

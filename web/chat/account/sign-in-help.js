@@ -1,5 +1,6 @@
 // Sign-in help: the dialogs for a forgotten password, and for a link that was copied from another app.
 
+import { operator } from "../i18n/operator.js";
 import { t } from "../i18n/translation.js";
 import { el } from "../ui/element.js";
 import { pastedAddress } from "../ui/pending-link.js";
@@ -12,7 +13,8 @@ export function explainReset(title, takesCodes) {
   return tell(
     title,
     t(
-      "Ask the person who runs this server for a reset link. With it, you choose a new password or passkey yourself. Open it where you have used Rookery before, because your messages are stored there.",
+      "Ask {isNamed, select, true {{name}} other {the server admin}} for a reset link. With it, you choose a new password or passkey yourself. Open it where you have used Rookery before, because your messages are stored there.",
+      operator(),
     ),
     takesCodes ? el("p", { text }) : undefined,
   );

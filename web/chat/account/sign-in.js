@@ -3,6 +3,7 @@
 
 import { demoAccounts, offerOther, recordLogin } from "../demo/demo.js";
 import { languageName } from "../i18n/language.js";
+import { operator } from "../i18n/operator.js";
 import { language, t, tNodes } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
@@ -21,15 +22,15 @@ import { userFrom } from "./user-names.js";
 /** @typedef {(Node | false | undefined)[]} Content */
 
 const EVICTED = t(
-  "This browser has deleted the messages that Rookery had stored here. Sign in again. If you have a backup, your passkey or recovery code brings them back. Another device of yours can also send them.",
+  "This browser has deleted the messages that Rookery had stored here. Log in again. If you have a backup, your passkey or recovery code brings them back. Another device of yours can also send them.",
 );
 
 const LOGGED_OUT = t(
-  "You were logged out, for example because of a new password. Sign in again: the messages that are stored on this device are kept.",
+  "You were logged out, for example because of a new password. Log in again: the messages that are stored on this device are kept.",
 );
 
 /** A session of an identity provider ends each day. */
-const SESSION_ENDED = t("Your session has ended. Sign in again: the messages that are stored on this device are kept.");
+const SESSION_ENDED = t("Your session has ended. Log in again: the messages that are stored on this device are kept.");
 
 /** Fires `shown` when the form is there, and `signed-in` after a success. */
 export class SignIn extends LiveElement {
@@ -60,7 +61,7 @@ export class SignIn extends LiveElement {
     this.ways.append(...otherWays(this, this.options));
     emit(this, "shown");
     if (this.chat.link.value.refusal?.reasonCode === "no_storage") {
-      const failure = t("Your browser does not open the messages that it has stored. You can sign in without them.");
+      const failure = t("Your browser does not open the messages that it has stored. You can log in without them.");
       this.#error.textContent = `${failure} ${t("If Rookery is open in another tab, open or close that tab first.")}`;
     }
   }
@@ -115,7 +116,7 @@ export class SignIn extends LiveElement {
         el(
           "div",
           { class: "segments", role: "group", "aria-label": t("Account") },
-          el("button", { type: "button", text: t("Sign in"), onclick: () => this.#show(false) }),
+          el("button", { type: "button", text: t("Log in"), onclick: () => this.#show(false) }),
           el("button", { type: "button", text: t("Create account"), onclick: create }),
         ),
       this.form,
@@ -161,7 +162,10 @@ export class SignIn extends LiveElement {
       button.setAttribute("aria-pressed", String(creates === (index === 1)));
     }
     if (creates && !this.options.registration) {
-      const text = t("You need an invitation for this server. Ask a member or its operator for a link.");
+      const text = t(
+        "You need an invitation for this server. Ask a member or {isNamed, select, true {{name}} other {the server admin}} for a link.",
+        operator(),
+      );
       return this.showForm({ fields: [el("p", { class: "welcome-lead", role: "status", text })] });
     }
     const passkey =
@@ -179,7 +183,7 @@ export class SignIn extends LiveElement {
       return this.showForm({ fields: names, label: t("Create account"), submit: () => this.#usePasskey() });
     this.showForm({
       fields: [...names, passwordField(creates)],
-      label: creates ? t("Create account") : t("Sign in"),
+      label: creates ? t("Create account") : t("Log in"),
       submit: () => this.#submit(),
       after: [passkey],
     });
@@ -282,7 +286,7 @@ export class SignIn extends LiveElement {
     return el(
       "div",
       { class: "welcome-demo" },
-      el("p", { text: t("This is a demonstration with invented people.") }),
+      el("p", { text: t("This is a demo with fictional people.") }),
       ...accounts.map((account) =>
         el(
           "button",
@@ -326,7 +330,7 @@ function contactNotice() {
     el(
       "p",
       { class: "welcome-lead" },
-      ...tNodes("Sign in or create an account to write to {user}.", { user: bdi(`@${user}`) }),
+      ...tNodes("Log in or create an account to write to {user}.", { user: bdi(`@${user}`) }),
     )
   );
 }

@@ -2,6 +2,7 @@
 
 import { Refusal } from "../../client/internal.js";
 import { server } from "../ui/server.js";
+import { operator, withContact } from "../i18n/operator.js";
 import { t, tNodes } from "../i18n/translation.js";
 import { bdi, el } from "../ui/element.js";
 import { pendingLink, recordProgress } from "../ui/pending-link.js";
@@ -135,18 +136,21 @@ export function signOnErrorOf(error, provider) {
   if (reasonCode === "unreachable") return errorOf(error)[0];
   switch (code) {
     case "access_denied":
-      return t("The sign-in was cancelled, or {provider} does not allow you to use this chat.", { provider });
+      return t("The login was cancelled, or {provider} does not allow you to use this chat.", { provider });
     case "unauthenticated":
-      return t("This sign-in has expired, was already used, or began in another tab. Sign in again.");
+      return t("This login has expired, was already used, or began in another tab. Log in again.");
     case "forbidden":
       if (fault.field === "invitation")
-        return t("You need an invitation for this server. Ask a member or its operator for a link.");
-      return t("Your account is locked. Ask the operator of this server.");
+        return t(
+          "You need an invitation for this server. Ask a member or {isNamed, select, true {{name}} other {the server admin}} for a link.",
+          operator(),
+        );
+      return withContact(t("Your account is locked."));
     case "unavailable":
-      return t("Sign-in with {provider} is not available at the moment. Try again later.", { provider });
+      return t("Login with {provider} is not available at the moment. Try again later.", { provider });
     case "internal":
     case "not_found":
-      return t("Sign-in with {provider} is not set up correctly. Tell the operator of this server.", { provider });
+      return withContact(t("Login with {provider} is not set up correctly.", { provider }));
     default:
       return errorOf(error)[0];
   }

@@ -44,8 +44,8 @@ export function openStoragePage(sheet) {
     }),
     el(
       "section",
-      { class: "card", role: "radiogroup", "aria-label": t("Load received files") },
-      el("h3", { text: t("Load received files") }),
+      { class: "card", role: "radiogroup", "aria-label": t("Media auto-download") },
+      el("h3", { text: t("Media auto-download") }),
       ...limits,
     ),
     chats,

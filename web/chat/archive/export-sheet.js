@@ -97,7 +97,7 @@ export class ExportSheet extends HTMLElement {
     const amount = el("small");
     this.#showPage(
       talkAvatar(this.chat, { conv: this.detail.conv, title, size: 88 }),
-      t("Exporting …"),
+      t("Exporting…"),
       bar,
       amount,
       el("p", { class: "note", text: t("Keep this open until the export is complete.") }),

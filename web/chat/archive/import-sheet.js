@@ -216,7 +216,7 @@ export class ImportSheet extends HTMLElement {
             text: isOver
               ? t("{count, plural, one {# message imported.} other {# messages imported.}}", { count: added })
               : state === "running"
-                ? t("Importing …")
+                ? t("Importing…")
                 : t("The import has stopped."),
           }),
           isOver ? undefined : this.#bar,
@@ -236,9 +236,7 @@ export class ImportSheet extends HTMLElement {
           state === "running"
             ? el("p", {
                 class: "note",
-                text: t(
-                  "You can go on chatting. If this page closes, choose the same file again: the import goes on where it has stopped.",
-                ),
+                text: t("You can keep chatting. If this page closes, choose the same file again to resume the import."),
               })
             : undefined,
         ),

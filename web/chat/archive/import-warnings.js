@@ -10,29 +10,29 @@ import { t } from "../i18n/translation.js";
 const TEXTS = {
   unread: (count) => [
     t("{count, plural, one {# line not understood} other {# lines not understood}}", { count }),
-    t("Such lines are not imported."),
+    t("These lines are not imported."),
   ],
   joined: (count) => [
     t("{count, plural, one {# line with another form of date} other {# lines with another form of date}}", { count }),
-    t("Such lines stay part of the message before them."),
+    t("These lines stay part of the message before them."),
   ],
   pasted: (count) => [
     t("{count, plural, one {# line may be part of another message} other {# lines may be part of other messages}}", {
       count,
     }),
-    t("Such texts are imported as messages."),
+    t("These texts are imported as messages."),
   ],
   undated: (count) => [
     t("{count, plural, one {# unreadable date} other {# unreadable dates}}", { count }),
-    t("Such messages get the time of a message beside them, or the day that you enter."),
+    t("These messages get the time of a message beside them, or the day that you enter."),
   ],
   marked: (count) => [
     t("{count, plural, one {# text may be a note of WhatsApp} other {# texts may be notes of WhatsApp}}", { count }),
-    t("Such texts are imported as messages."),
+    t("These texts are imported as messages."),
   ],
   author: (count) => [
     t("{count, plural, one {# uncertain name} other {# uncertain names}}", { count }),
-    t("Such names end at their first colon. The rest stays in the text."),
+    t("These names end at their first colon. The rest stays in the text."),
   ],
   partial: (count) => [
     t("{count, plural, one {# incomplete message} other {# incomplete messages}}", { count }),
@@ -44,7 +44,7 @@ const TEXTS = {
   ],
   unused: (count) => [
     t("{count, plural, one {# file without a message} other {# files without a message}}", { count }),
-    t("Such files are not imported."),
+    t("These files are not imported."),
   ],
 };
 

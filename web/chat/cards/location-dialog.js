@@ -13,7 +13,7 @@ const TIMEOUT_MS = 20_000;
 export async function askLocation() {
   const input = el("input", { dir: "ltr", autocomplete: "off", maxLength: 60 });
   // With the focus in the field, a phone would open its keyboard.
-  const status = el("p", { role: "status", tabIndex: -1, autofocus: true, text: t("Finding your location …") });
+  const status = el("p", { role: "status", tabIndex: -1, autofocus: true, text: t("Finding your location…") });
   const field = el("label", { class: "field" }, el("span", { text: t("Latitude and longitude") }), input);
   const form = el("form", { onsubmit: (/** @type {Event} */ event) => event.preventDefault() }, status, field);
   /** @type {import("../messages/card-text.js").Place | undefined} */

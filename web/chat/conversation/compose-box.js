@@ -129,7 +129,7 @@ export class ComposeBox extends LiveElement {
       this.watch(group, ({ myRole, post }) => {
         refuse(
           myRole === "gone"
-            ? t("You are not a member of this group any more.")
+            ? t("You are no longer a member of this group.")
             : post === "admins" && myRole !== "admin"
               ? t("Only admins can send messages in this group.")
               : "",

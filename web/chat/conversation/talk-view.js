@@ -69,7 +69,7 @@ export class TalkView extends LiveElement {
       "header",
       { class: "bar" },
       // On a phone, the heading of the list is hidden.
-      el("h1", { class: "unseen", text: t("Conversation") }),
+      el("h1", { class: "unseen", text: t("Chat") }),
       tool("back", t("Back to the list"), () => emit(this, "close-talk")),
       el(
         "button",
@@ -263,9 +263,7 @@ export class TalkView extends LiveElement {
       group
         ? el("span", {}, Object.assign(new HistoryNote(), { chat: this.chat, conv: this.conv }))
         : el("span", {
-            text: own
-              ? t("Only you see the messages that you write here.")
-              : t("This is the beginning of your conversation."),
+            text: own ? t("Only you see the messages that you write here.") : t("This is the beginning of your chat."),
           }),
       Object.assign(new EncryptionNote(), { conv: this.conv }),
       // Shown while there is no message.

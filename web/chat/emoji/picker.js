@@ -76,7 +76,7 @@ export class EmojiPicker {
   }
 
   async #load() {
-    this.#status.textContent = t("Loading …");
+    this.#status.textContent = t("Loading…");
     try {
       this.#list = await loadEmoji();
       this.#show();

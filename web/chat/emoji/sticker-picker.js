@@ -23,7 +23,7 @@ export class StickerPicker extends LiveElement {
   /** Content of the grid. A tap gets lost if its button is replaced, for example at the end of an upload. */
   #shown = "";
   #edit = el("button", { type: "button", class: "button plain", hidden: true, onclick: () => this.#toggleEditing() });
-  #status = el("p", { class: "picker-note", role: "status", text: t("Loading …") });
+  #status = el("p", { class: "picker-note", role: "status", text: t("Loading…") });
   #body = el("div", { class: "picker-body" });
 
   /** @param {import("../conversation/compose-box.js").ComposeBox} box */

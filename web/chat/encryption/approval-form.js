@@ -16,9 +16,9 @@ const DIGITS = 24;
 /** @type {Record<CodeRefusal, string>} */
 const REFUSALS = {
   no_device_code: t(
-    "This is not the code of a new device. Sign in on your new device, and scan the code that it shows.",
+    "This is not the code of a new device. Log in on your new device, and scan the code that it shows.",
   ),
-  other_account: t("This code belongs to another account. Sign in on your new device with your own account."),
+  other_account: t("This code belongs to another account. Log in on your new device with your own account."),
   not_waiting: t(
     "No device is waiting with this code. If it was already used, scan the code that your new device shows now.",
   ),
@@ -142,7 +142,7 @@ export class ApprovalForm {
    */
   async #approve({ device, name }, digits, mismatch) {
     this.#showError("");
-    Object.assign(this.#scanButton, { disabled: true, textContent: t("Approving …") });
+    Object.assign(this.#scanButton, { disabled: true, textContent: t("Approving…") });
     try {
       await this.#running.approve(device, digits);
       toast(t("{device} is approved. Keep this page open until your earlier messages are there.", { device: name }));

@@ -89,7 +89,7 @@ export class DeviceApproval extends LiveElement {
         onclick: async () => (await import("../recovery/new-device.js"))[way](this.chat, running),
       });
     return [
-      el("h2", { text: t("Get your chats back") }),
+      el("h2", { text: t("Restore your chats") }),
       button("passkey", t("Use your passkey"), "recoverByPasskey"),
       button("code", t("Enter your recovery code"), "recoverByCode"),
       el("h3", { text: t("Or use another device") }),
@@ -139,7 +139,7 @@ export class DeviceApproval extends LiveElement {
       !(await ask({
         title: t("Log out {device}?", { device: name }),
         text: t(
-          "Somebody else may be able to sign in to your account. Change your password or passkeys under Settings, Account.",
+          "Somebody else may be able to log in to your account. Change your password or passkeys under Settings, Account.",
         ),
         choices: [{ value: "out", label: t("Log out", {}, "another device"), danger: true }],
       }))

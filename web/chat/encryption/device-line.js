@@ -150,8 +150,8 @@ customElements.define("device-line", DeviceLine);
 
 /** Returns the line of a device without approval. @param {() => void} open @returns {[text: string, label?: string, run?: () => void]} */
 function waitingLine(open) {
-  if (isRecovering.value) return [t("Looking for your backup …")];
+  if (isRecovering.value) return [t("Looking for your backup…")];
   return encryption.value?.spares.value.list.length
-    ? [t("Your chats are not here yet."), t("Get them back"), open]
+    ? [t("Your chats are not here yet."), t("Restore"), open]
     : [t("This device is not approved yet."), t("Show code"), open];
 }

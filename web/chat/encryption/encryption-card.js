@@ -95,7 +95,13 @@ export class KeyNotice extends LiveElement {
   #show(user, name) {
     this.replaceChildren(
       icon("key"),
-      el("span", {}, ...tNodes("{name} has new keys, for example because of a new phone.", { name: bdi(name) })),
+      el(
+        "span",
+        {},
+        ...tNodes("Your safety number with {name} has changed, for example because of a new phone.", {
+          name: bdi(name),
+        }),
+      ),
       el("button", {
         type: "button",
         text: t("Compare"),
@@ -191,7 +197,7 @@ class EncryptionPage extends LiveElement {
         text: isLocked
           ? t("End-to-end encrypted")
           : state === "checking"
-            ? t("Checking …")
+            ? t("Checking…")
             : t("Not end-to-end encrypted"),
       }),
       el("p", {
@@ -200,7 +206,7 @@ class EncryptionPage extends LiveElement {
           : reason
             ? reasonOf(new Error(reason))
             : isLocked
-              ? t("Only the devices of the people in this conversation can read its messages. The server cannot.")
+              ? t("Only people in this chat can read its messages. Not even the server can.")
               : "",
       }),
       ...(keys ? this.#safetyNumber(keys, newKeys.length > 0) : []),

@@ -35,7 +35,7 @@ export class LeftOutNotice extends LiveElement {
       "span",
       {},
       ...tNodes(
-        "{count, plural, one {{names} has no valid keys} other {{names} have no valid keys}} and cannot read new messages. The group stays encrypted.",
+        "{count, plural, one {{names} needs} other {{names} need}} to open Rookery to read new messages. The group stays encrypted.",
         { names: listNodes([...named, ...others], "conjunction"), count: users.length },
       ),
     );

@@ -45,7 +45,7 @@ export class LinkLine extends LiveElement {
   #refused({ code, message }, button) {
     if (!/devices/.test(message)) return [el("span", { text: refusalText({ code }) ?? message })];
     return [
-      el("span", { text: t("You are signed in on 8 other devices.") }),
+      el("span", { text: t("You are logged in on 8 other devices.") }),
       button(t("Log one out"), () => emit(this, "open-sheet", { name: "settings", page: "devices" })),
     ];
   }

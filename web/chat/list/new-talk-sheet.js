@@ -46,7 +46,7 @@ export class NewTalkSheet extends HTMLElement {
       ),
     });
     picker.addEventListener("choose", (event) => this.#open(/** @type {CustomEvent} */ (event).detail.user));
-    this.replaceChildren(sheetBar(t("New conversation")), el("div", { class: "sheet-body" }, picker));
+    this.replaceChildren(sheetBar(t("New chat")), el("div", { class: "sheet-body" }, picker));
   }
 
   /** @param {string} user */

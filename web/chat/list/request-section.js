@@ -9,7 +9,7 @@ const FIRST = 3;
 export class RequestSection {
   #isExpanded = false;
   #toggle = el("button", { type: "button" });
-  #next = el("h2", { class: "heading", text: t("Conversations") });
+  #next = el("h2", { class: "heading", text: t("Recent") });
   /** Parent of the rows. */
   list = el("ul", { class: "talks" });
   element = el(

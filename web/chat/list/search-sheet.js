@@ -201,7 +201,7 @@ export class SearchSheet extends LiveElement {
           .slice(0, 10)
       : [];
     return [
-      ...section(words.length ? t("Conversations") : t("Recent"), rows),
+      ...section(words.length ? t("Chats") : t("Recent"), rows),
       ...section(
         t("People"),
         people.map(({ user, title, avatar: image }) => this.#row(`u:${user}`, title, image, `@${user}`)),
@@ -240,7 +240,7 @@ export class SearchSheet extends LiveElement {
       yield { conv, from, at, mid, text: shown, expiresAt: message.expiresAt };
     }
     if (signal.aborted) return;
-    this.#status.textContent = t("Searching older messages …");
+    this.#status.textContent = t("Searching older messages…");
     await new Promise((resolve) => setTimeout(resolve, LONG_PAUSE_MS));
     for await (const message of this.#older.search(text, signal))
       yield { ...message, text: message.body.replace(/\s+/g, " ") };
@@ -257,7 +257,7 @@ export class SearchSheet extends LiveElement {
       if (!signal.aborted) this.#showHits(hits, text);
     };
     show();
-    this.#status.textContent = t("Searching …");
+    this.#status.textContent = t("Searching…");
     try {
       for await (const hit of this.#findHits(text, signal)) {
         if (signal.aborted) return;
@@ -291,7 +291,7 @@ export class SearchSheet extends LiveElement {
         el("button", { type: "button", class: "button plain wide", text: t("Show more"), onclick }),
       );
     });
-    this.#status.textContent = t("Searching …");
+    this.#status.textContent = t("Searching…");
   }
 
   /** @param {string} user */

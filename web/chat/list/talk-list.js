@@ -68,8 +68,8 @@ export class TalkList extends LiveElement {
       {
         type: "button",
         class: "icon-button new-talk",
-        "aria-label": t("New conversation"),
-        title: t("New conversation"),
+        "aria-label": t("New chat"),
+        title: t("New chat"),
         onclick: sheet("new-talk"),
       },
       icon("pen"),
@@ -86,15 +86,7 @@ export class TalkList extends LiveElement {
     this.replaceChildren(
       header,
       el("search", {}, el("label", { class: "search-field" }, icon("search"), this.#search), this.#unread.element),
-      el(
-        "nav",
-        { "aria-label": t("Conversations") },
-        this.statusLine,
-        this.#stories,
-        this.#list,
-        this.#more,
-        this.steps,
-      ),
+      el("nav", { "aria-label": t("Chats") }, this.statusLine, this.#stories, this.#list, this.#more, this.steps),
       this.offer,
     );
     this.#list.addEventListener("click", (event) => {
@@ -327,7 +319,7 @@ export class TalkList extends LiveElement {
       "message",
       t("No chats yet"),
       t("Find someone by their user name, or invite a friend with your link."),
-      el("button", { type: "button", class: "button primary", text: t("New chat"), onclick: begin }),
+      el("button", { type: "button", class: "button primary", text: t("Start chatting"), onclick: begin }),
       el("button", {
         type: "button",
         class: "button plain",

@@ -134,7 +134,7 @@ function askFrame(photo, begin) {
     el("button", { type: "button", class: "icon-button", title: label, "aria-label": label, onclick }, icon(name));
   const button = (/** @type {string} */ kind, /** @type {string} */ text, /** @type {() => void} */ onclick) =>
     el("button", { type: "button", class: `button ${kind}`, text, onclick });
-  const title = t("Crop and turn");
+  const title = t("Crop and rotate");
   const dialog = el(
     "dialog",
     { class: "send-files crop", "aria-label": title },
@@ -148,7 +148,7 @@ function askFrame(photo, begin) {
     el(
       "div",
       { class: "crop-tools" },
-      tool("turn", t("Turn", {}, "photo"), () => field.show(turned(field.frame))),
+      tool("turn", t("Rotate"), () => field.show(turned(field.frame))),
       button("plain", t("Reset", {}, "photo"), () => field.show(WHOLE_PHOTO)),
       button("primary", t("Done"), () => dialog.close("done")),
     ),

@@ -166,7 +166,7 @@ class Gallery extends LiveElement {
     const found = this.#found;
     const before = found.length;
     let failure = "";
-    this.#end.textContent = t("Loading older messages …");
+    this.#end.textContent = t("Loading older messages…");
     // The next result can need a node.
     const timer = setInterval(() => found.length > before && this.#show(), SHOW_EVERY);
     try {

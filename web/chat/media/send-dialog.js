@@ -87,8 +87,8 @@ export function openSendFiles(from, { context, files, original = false, text = "
     {
       type: "button",
       class: "icon-button",
-      "aria-label": t("Crop and turn"),
-      title: t("Crop and turn"),
+      "aria-label": t("Crop and rotate"),
+      title: t("Crop and rotate"),
       onclick: () => chosen && void edit(chosen).catch(toastError),
     },
     icon("crop"),

@@ -388,7 +388,7 @@ async function sendUnencrypted(talk, message) {
   const isAgreed = await ask({
     title: t("Send without encryption?"),
     text: t(
-      "This conversation is encrypted, but this message cannot be. The server could read it. Your choice is for this message only.",
+      "This chat is encrypted, but this message cannot be. The server could read it. Your choice is for this message only.",
     ),
     choices: [{ value: "send", label: t("Send unencrypted"), danger: true }],
   });

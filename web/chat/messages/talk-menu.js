@@ -45,7 +45,7 @@ export function openTalkMenu(chat, conv, at, before = []) {
       run: () => set({ pinned: !pinned }, pinned ? t("Unpinned") : t("Pinned")),
     },
     {
-      label: muted ? t("Unmute") : t("Mute …"),
+      label: muted ? t("Unmute") : t("Mute…"),
       icon: muted ? "bell" : "bell-off",
       run: () => changeMuting(chat, conv, at),
     },

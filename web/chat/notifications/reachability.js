@@ -1,6 +1,7 @@
 // Reachability: whether this device can be notified while the chat is closed, and the remedy if not.
 
 import { live } from "../../client/internal.js";
+import { withContact } from "../i18n/operator.js";
 import { t } from "../i18n/translation.js";
 import { isInstalled, isIos } from "../ui/platform.js";
 
@@ -22,7 +23,9 @@ export const REMEDIES = {
   unsupported: t("This browser shows no notifications. Update it, or use another one."),
   "no-push": t("Here, notifications appear only while Rookery is open."),
   "browser-refuses": t("This browser cannot notify you while Rookery is closed. Check its settings."),
-  "server-refuses": t("This server does not permit the push service of your browser. Tell its operator."),
+  get "server-refuses"() {
+    return withContact(t("This server does not permit the push service of your browser."));
+  },
 };
 
 /** Result of the last attempt to subscribe. @type {PushFault | undefined} */

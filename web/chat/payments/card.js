@@ -51,7 +51,7 @@ export class PaymentCard extends LiveElement {
             type: "button",
             class: "account",
             "data-for": "iban",
-            title: t("Copy the account number"),
+            title: t("Copy account number"),
             onclick: () => void copy(iban, t("Account number copied")),
           },
           el("span", {}, el("b", {}, bdi(name)), el("span", { text: ibanText(iban), dir: "ltr" })),

@@ -118,7 +118,7 @@ export class PaymentSheet extends HTMLElement {
           this.#fields,
         ),
       ),
-      el("div", { class: "sheet-foot" }, el("button", { class: "button primary wide", text: t("Send the request") })),
+      el("div", { class: "sheet-foot" }, el("button", { class: "button primary wide", text: t("Send request") })),
     );
     form.addEventListener("input", ({ target }) => showProblem(/** @type {HTMLElement} */ (target), ""));
     this.replaceChildren(sheetBar(t("Payment request")), form);

@@ -1,6 +1,7 @@
 // Sheet that adds, lists and deletes the user's bots.
 
 import { encryption } from "../encryption/encryption.js";
+import { operator } from "../i18n/operator.js";
 import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { fullDate } from "../ui/dates.js";
@@ -62,7 +63,12 @@ export class BotsSheet extends LiveElement {
             "A bot is an account for a script, an alert or another program. Its messages are end-to-end encrypted.",
           ),
         }),
-        canAdd ? add : el("p", { class: "note", text: t("Ask the operator of this server for a bot.") }),
+        canAdd
+          ? add
+          : el("p", {
+              class: "note",
+              text: t("Ask {isNamed, select, true {{name}} other {the server admin}} for a bot.", operator()),
+            }),
       ),
       rows.length > 0 && el("section", { class: "card" }, el("h3", { text: t("Your bots") }), ...rows),
     );

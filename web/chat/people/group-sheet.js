@@ -453,7 +453,7 @@ export class GroupSheet extends LiveElement {
           ? el("button", {
               type: "button",
               class: "button danger plain",
-              text: t("Turn off the link"),
+              text: t("Turn off link"),
               onclick: async () => {
                 await this.#attempt(() => this.#talk.link(false));
                 forgetInvite(this.chat, conv);

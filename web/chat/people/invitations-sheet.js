@@ -64,7 +64,7 @@ export class InvitationsSheet extends LiveElement {
       el(
         "div",
         { class: "pair" },
-        numberField("uses", t("Usable by"), USES, 1, (count) =>
+        numberField("uses", t("Number of people"), USES, 1, (count) =>
           t("{count, plural, one {# person} other {# people}}", { count }),
         ),
         numberField("days", t("Valid for"), DAYS, 7, (count) =>

@@ -87,7 +87,7 @@ async function isMemberOfAll(chat, { groups }) {
 async function tellUserName(link) {
   await tell(
     t("Your user name"),
-    t("You need it with your password to sign in again. You also find it in the settings."),
+    t("You need it with your password to log in again. You also find it in the settings."),
     el("output", { class: "address", dir: "ltr", text: link.user }),
   );
   recordProgress(link, { hasPassword: false });

@@ -19,7 +19,7 @@ export class NewGroupSheet extends HTMLElement {
       required: true,
       maxLength: 80,
       autocomplete: "off",
-      placeholder: t("Family, Friday football …"),
+      placeholder: t("Family, Friday football…"),
       autofocus: true,
     });
     let icon = "";

@@ -1,6 +1,7 @@
 // Sheet that reports a person or a group to the operator, with the messages that the user chooses to reveal.
 
 import { allMessages, newCid, sendReport } from "../../client/internal.js";
+import { operator } from "../i18n/operator.js";
 import { t, tNodes } from "../i18n/translation.js";
 import { signEmoji, preview } from "../messages/kinds/table.js";
 import { isUnreadable } from "../messages/message-text.js";
@@ -82,9 +83,12 @@ export class ReportSheet extends HTMLElement {
           "p",
           { class: "disclosure" },
           el("b", {
-            text: t("The operator of this server can read the messages that you choose, and open their files."),
+            text: t(
+              "{isNamed, select, true {The server admin, {name},} other {The server admin}} can read the messages that you choose, and open their files.",
+              operator(),
+            ),
           }),
-          t("The operator also sees your user name. Your other messages are not revealed, and nobody else is told."),
+          t("The report includes your user name. Your other messages are not revealed, and nobody else is told."),
         ),
         el("label", { class: "field" }, el("span", { text: t("Reason") }), this.#reason),
         el("label", { class: "field" }, el("span", { text: t("Comment (optional)") }), this.#comment),
@@ -158,7 +162,7 @@ export class ReportSheet extends HTMLElement {
       if (this.#person && this.#block.checked) await this.chat.block(this.#person, true);
       await sendReport(this.chat.talk(this.detail.conv), report);
       closeSheet(this);
-      toast(t("Your report was sent to the operator."));
+      toast(t("Report sent"));
     } catch (error) {
       const { code, limit } = /** @type {Refusal} */ (error);
       const isTooLong = code === "too_large" && !limit;

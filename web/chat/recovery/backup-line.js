@@ -33,7 +33,7 @@ export const FAULTS = {
 
 export const NEEDS_SPARE = t("Your backup needs a new recovery code or passkey");
 
-const LOADING = t("Your chats are coming back, the newest first.");
+const LOADING = t("Restoring chats…");
 
 /** @param {Pick<Encryption, "backup" | "spares">} running */
 const faultOf = ({ backup, spares }) =>

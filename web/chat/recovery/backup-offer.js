@@ -15,18 +15,16 @@ import { delayOf, offerOf } from "./offer-rules.js";
 /** @type {Record<Offer, [question: string, text: string, label: string]>} */
 const TEXTS = {
   first: [
-    matchMedia("(hover: hover)").matches
-      ? t("Keep your chats if you lose this computer?")
-      : t("Keep your chats if you lose this phone?"),
-    t("A backup that only you can read brings them back."),
-    t("Keep them"),
+    t("Back up your chats"),
+    t("Restore them if you lose this device. Only you can read your backup."),
+    t("Turn on"),
   ],
   second: [
-    t("Add a second way to get your chats back?"),
+    t("Add a second recovery method?"),
     t("You have only one. If you lose it, nobody can open your backup."),
     t("Choose one"),
   ],
-  unsaved: [t("Have you saved your recovery code?"), t("You need it to get your chats back."), t("Check")],
+  unsaved: [t("Have you saved your recovery code?"), t("You need it to restore your chats."), t("Check")],
 };
 
 export class BackupOffer {

@@ -91,7 +91,7 @@ export class BackupPage extends LiveElement {
     const { device, backup, spares } = this.#running;
     const { notices, list } = spares.value;
     const ways = section(
-      t("Ways to get your chats back"),
+      t("Recovery methods"),
       ...list.flatMap((spare) => this.#spareRows(spare)),
       this.#codeAdvice(),
       ...this.#additions(),
@@ -165,7 +165,7 @@ export class BackupPage extends LiveElement {
     if (domain)
       return t("This passkey belongs to {domain}. It does not open your backup at the new address.", { domain });
     return domain === ""
-      ? t("This passkey no longer signs you in. If you do not have it any more, add another way.")
+      ? t("This passkey no longer logs you in. If you do not have it any more, add another way.")
       : "";
   }
 
@@ -217,7 +217,7 @@ export class BackupPage extends LiveElement {
     if (result !== "unsupported") return;
     const question = {
       title: t("This passkey cannot open a backup"),
-      text: t("It still signs you in. Use a recovery code for your chats."),
+      text: t("It still logs you in. Use a recovery code for your chats."),
       choices: [{ value: "code", label: t("Create a recovery code") }],
     };
     if (await ask(question)) await this.#addCode();

@@ -12,21 +12,25 @@ import { REASONS } from "./errors.js";
 
 /** @type {Record<Backup["state"], [title: string, text?: string]>} */
 const STATES = {
-  unknown: [t("Looking for your backup …")],
-  off: [t("Your chats are not backed up"), REASONS.backup_off],
+  unknown: [t("Looking for your backup…")],
+  get off() {
+    return /** @type {[string, string?]} */ ([t("Your chats are not backed up"), REASONS.backup_off]);
+  },
   none: [
     t("Your chats are not backed up"),
     t(
-      "Choose how you get them back if you lose this device. Rookery then saves them on the server, where only you can read them.",
+      "Choose how to restore them if you lose this device. Rookery then backs them up to the server, where only you can read them.",
     ),
   ],
   locked: [t("This device cannot open your backup yet"), REASONS.backup_locked],
-  loading: [t("Your chats are coming back"), t("The newest come first. You can already write.")],
+  loading: [t("Restoring chats…"), t("The newest come first. You can start chatting now.")],
   saved: [
     t("Your chats are backed up"),
-    t("Rookery saves new messages by itself while it is open. Stories and disappearing messages are left out."),
+    t(
+      "New messages are backed up automatically while Rookery is open. Stories and disappearing messages are not included.",
+    ),
   ],
-  failed: [t("The last backup has failed")],
+  failed: [t("The last backup failed")],
 };
 
 /** @param {string} text */
@@ -58,6 +62,6 @@ export function backupStatus(
     state === "loading" && el("progress", { value: progress, "aria-label": title }),
     state === "failed" && problem(REASONS[reasonCode ?? ""] ?? t("This did not work. Try again.")),
     !!notice && !isTold && problem(`${FAULTS[notice]} ${t("This has deleted nothing on this device.")}`),
-    !!filesLeftOut && problem(t("The space is full, so your oldest photos and files are not in the backup.")),
+    !!filesLeftOut && problem(t("Your backup storage is full, so your oldest photos and files are not backed up.")),
   );
 }

@@ -37,7 +37,7 @@ export class CodeCard extends HTMLElement {
       this.#card(),
       el("p", {
         text: t(
-          "On a new device, open the address above, and choose “I have a recovery code”. Or sign in as usual, and enter the code then.",
+          "On a new device, open the address above, and choose “I have a recovery code”. Or log in as usual, and enter the code then.",
         ),
       }),
       el("p", { text: t("Added on {date}", { date: fullDate(Date.now()) }) }),

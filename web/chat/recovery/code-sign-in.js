@@ -30,12 +30,12 @@ export function showCodeSignIn(page) {
       explain,
     );
   };
-  page.showCard([t("Get your chats back")], page.form);
+  page.showCard([t("Restore your chats")], page.form);
   page.showForm({
     fields: [name, field.element],
     label: t("Continue"),
     submit,
-    after: [textButton(t("Sign in another way"), () => void page.open())],
+    after: [textButton(t("Log in another way"), () => void page.open())],
   });
 }
 
@@ -47,6 +47,6 @@ function explain(error) {
   if (code === "unauthenticated")
     return [t("This code belongs to another user name, or it was removed. Check the user name, or try another code.")];
   if (causeOf(error) === "sign_in" || causeOf(error) === "disabled")
-    return [t("Sign in another way first. Rookery then asks for this code.")];
+    return [t("Log in another way first. Rookery then asks for this code.")];
   return errorOf(error);
 }

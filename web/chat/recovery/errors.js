@@ -1,6 +1,7 @@
 // Recovery errors: texts for refused codes and passkeys, and for a backup that fails.
 
 import { credentialErrorOf } from "../account/passkey-list.js";
+import { operator, withContact } from "../i18n/operator.js";
 import { t } from "../i18n/translation.js";
 
 /** Texts by `reasonCode`. @type {Record<string, string | undefined>} */
@@ -10,23 +11,38 @@ export const REASONS = {
   seal_spare_unknown: t("This code or passkey does not belong to the current backup of this account. Try another one."),
   seal_spare_removed: t("This code or passkey was removed from your backup. Use another one."),
   seal_spare_replaced: t(
-    "Another device has started over without your chats. If it is yours, restore them there. If not, log it out, change your password, sign in with another browser, and start over there.",
+    "Another device has started over without your chats. If it is yours, restore them there. If not, log it out, change your password, log in with another browser, and start over there.",
   ),
-  seal_spares_off: t("This server keeps no backups. Ask its operator."),
+  get seal_spares_off() {
+    return withContact(t("This server keeps no backups."));
+  },
   seal_too_many_spares: t("You can have up to 4 codes and passkeys. Remove one first."),
   seal_too_many_devices: t("You already have 8 devices. Log one out under Settings, Devices, and try again."),
   seal_device_not_approved: t("This device is not approved yet."),
   seal_devices_changed: t("This did not work. Try again."),
-  backup_off: t("This server keeps no backups. Ask its operator."),
+  get backup_off() {
+    return withContact(t("This server keeps no backups."));
+  },
   backup_no_spare: t("Add a recovery code or a passkey first."),
   backup_locked: t("Open Rookery on another device of yours, or use your recovery code or passkey here."),
-  backup_damaged: t(
-    "The backup on the server is damaged. The chats on this device are unchanged. Tell the operator before you replace the backup.",
-  ),
-  backup_foreign: t(
-    "None of your devices has made the backup on the server. The chats on this device are unchanged. Tell the operator before you replace the backup.",
-  ),
-  backup_full: t("Your space for backups is full. Delete chats that you do not need, or ask the operator for more."),
+  get backup_damaged() {
+    return withContact(
+      t("The backup on the server is damaged. The chats on this device are unchanged. Do not replace the backup yet."),
+    );
+  },
+  get backup_foreign() {
+    return withContact(
+      t(
+        "None of your devices has made the backup on the server. The chats on this device are unchanged. Do not replace the backup yet.",
+      ),
+    );
+  },
+  get backup_full() {
+    return t(
+      "Your backup storage is full. Delete chats that you do not need, or ask {isNamed, select, true {{name}} other {the server admin}} for more.",
+      operator(),
+    );
+  },
   backup_unreachable: t("The server cannot be reached. Check your connection and try again."),
 };
 

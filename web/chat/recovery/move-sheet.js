@@ -49,7 +49,7 @@ export class MoveSheet extends LiveElement {
       Object.assign(new DeviceApproval(), { chat }),
     );
     const steps = [
-      step(1, t("Sign in at the new address"), this.#signIn()),
+      step(1, t("Log in at the new address"), this.#signIn()),
       step(2, t("Approve the new device"), approval),
       step(3, t("Check the new device"), this.#check),
       step(4, t("Erase this address"), this.#erasure),
@@ -140,7 +140,7 @@ export class MoveSheet extends LiveElement {
     const others = (await storedUsers()).filter((user) => user !== chat.user).join(", ");
     await chat.signOut();
     if (others)
-      return tell(title, t("Other accounts still have chats here: {others}. Sign in and move each one.", { others }));
+      return tell(title, t("Other accounts still have chats here: {others}. Log in and move each one.", { others }));
     await eraseOrigin();
     // A reload would install the service worker again.
     location.replace(`${this.detail.url}/chat/`);

@@ -35,7 +35,7 @@ export async function signInAndRecover(chat, login, seed) {
 }
 
 /** @param {unknown} error */
-const explain = (error) => void tell(t("Your chats are not back yet"), recoveryErrorOf(error));
+const explain = (error) => void tell(t("Your chats are not restored yet"), recoveryErrorOf(error));
 
 /** Returns a field for the time of a theft, if this device can open replaced backups. @param {Encryption} running */
 function theftField({ device, backup }) {

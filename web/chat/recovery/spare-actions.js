@@ -53,7 +53,7 @@ export async function removeSpare(chat, running, name) {
         "You have no other one, and you cannot add this one again. If you then lose your devices, you lose your chats.",
       );
   const choices = [{ value: "remove", label: t("Remove"), danger: true }];
-  if (await ask({ title: t("Remove this way to get your chats back?"), text, choices }))
+  if (await ask({ title: t("Remove this recovery method?"), text, choices }))
     await confirmed(chat, () => running.remove(name));
 }
 

@@ -42,14 +42,14 @@ export async function theftSteps(sheet, openBackup) {
     step(
       `1. ${t("Lock the thief out")}`,
       t(
-        "This ends your password, your passkeys, your links and all sign-ins. Your backup stays. Sign in again afterwards.",
+        "This ends your password, your passkeys, your links and all logins. Your backup stays. Log in again afterwards.",
       ),
       field ? [hiddenUserField(chat.me.value?.user ?? ""), field] : [],
       [t("Lock the thief out"), lockOut],
     ),
     step(`2. ${t("Start over")}`, warning, [], [t("Start over"), startOver]),
     step(
-      `3. ${t("Get your chats back")}`,
+      `3. ${t("Restore your chats")}`,
       t("Your old code or passkey opens the backup for 30 more days. Use it now."),
       [],
       [t("Restore with a code"), withEncryption((running) => recoverByCode(chat, running))],
@@ -115,7 +115,7 @@ function step(title, text, fields, ...actions) {
 function errorOf(problem) {
   const { code, fault } = Object(problem);
   if (fault?.reason === "sign_in")
-    return t("First choose “Log out on all devices”, and sign in again. Then repeat this step.");
+    return t("First choose “Log out on all devices”, and log in again. Then repeat this step.");
   if (code === "conflict" && fault?.field === "password")
     return t("This is your current password. Choose another one.");
   return credentialErrorOf(problem);

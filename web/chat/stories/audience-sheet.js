@@ -13,7 +13,7 @@ import { t } from "../i18n/translation.js";
 /** @type {readonly [Audience["mode"], string, string][]} */
 const MODES = [
   ["all", t("All contacts"), t("People you have messaged")],
-  ["except", t("All contacts except …"), t("Nobody sees whom you exclude")],
+  ["except", t("All contacts except…"), t("Nobody sees whom you exclude")],
   ["only", t("Only some contacts"), ""],
 ];
 

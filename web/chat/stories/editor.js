@@ -32,7 +32,7 @@ export async function openEditor(chat) {
   const text = el("textarea", {
     class: "story-text",
     placeholder: t("Write something"),
-    "aria-label": t("Text of the story"),
+    "aria-label": t("Story text"),
     maxLength: LONGEST_TEXT,
     dir: "auto",
     rows: 1,
@@ -60,7 +60,7 @@ export async function openEditor(chat) {
   });
   const send = el(
     "button",
-    { type: "submit", class: "send", "aria-label": t("Send the story"), title: t("Send the story") },
+    { type: "submit", class: "send", "aria-label": t("Send story"), title: t("Send story") },
     icon("send"),
   );
   const form = el(

@@ -28,7 +28,7 @@ export class StoryQuote extends LiveElement {
     const content = story && contentOf(story);
     const thumb = content?.file && thumbAddress(content.file);
     const text = !content
-      ? t("Not available any more")
+      ? t("No longer available")
       : content.file
         ? content.file.text || (formOf(content.file) === "video" ? t("Video") : t("Photo"))
         : content.text.slice(0, 200);
@@ -42,7 +42,7 @@ export class StoryQuote extends LiveElement {
           onclick: () =>
             story
               ? emit(this, "open-story", { user: story.from, mid: story.mid })
-              : toast(t("This story is not available any more.")),
+              : toast(t("This story is no longer available.")),
         },
         el("b", {}, icon("story"), bdi(this.dataset.name ?? t("Story"))),
         el("span", { dir: "auto", text }),

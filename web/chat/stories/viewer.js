@@ -46,7 +46,7 @@ export async function openStories(chat, user, mid) {
           .filter((person, index) => !index || !person.isMuted)
           .map((person) => ({ ...person, items: person.stories.map((story) => [story]) }));
   const first = shows[0]?.items ?? [];
-  if (!first.length) return toast(t("This story is not available any more."));
+  if (!first.length) return toast(t("This story is no longer available."));
   new Viewer(chat, me, shows).open(mid ? first.findIndex((copies) => copies.some((story) => story.mid === mid)) : -1);
 }
 

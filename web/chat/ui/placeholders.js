@@ -7,7 +7,7 @@ import { icon } from "./icon.js";
 /** Returns grey shapes of list rows or of messages. @param {"items" | "bubbles"} [shape] @param {number} [count] */
 export function skeleton(shape = "items", count = 3) {
   const shapes = Array.from({ length: count }, () => el("div"));
-  return el("div", { class: `skeleton ${shape}` }, ...shapes, el("span", { class: "unseen", text: t("Loading …") }));
+  return el("div", { class: `skeleton ${shape}` }, ...shapes, el("span", { class: "unseen", text: t("Loading…") }));
 }
 
 /** @param {string} image Name of an icon. @param {string} title @param {string} [hint] @param {Node[]} actions */

@@ -1,5 +1,6 @@
 // Sign-in options: the ways in which this server lets people in, loaded once for each page.
 
+import { setOperatorName } from "../i18n/operator.js";
 import { reachServer } from "./server.js";
 
 /**
@@ -11,6 +12,7 @@ import { reachServer } from "./server.js";
  * @property {{ domain: string } | null} [passkeys]
  * @property {boolean} [recover] Whether users can sign in with a recovery code.
  * @property {"operators" | "users"} invite
+ * @property {string | null} [operator] Name of the person who runs the server.
  * @property {boolean} [bots] Whether users can add bots.
  * @property {boolean} [directory] Whether people can be found by a part of their name.
  * @property {boolean} [previews] Whether the node fetches link previews.
@@ -41,7 +43,10 @@ async function loadOptions() {
   const [url] = (await reachServer()).urls;
   const answer = await fetch(`${url}/v1/sign-in`, { signal: AbortSignal.timeout(WAIT_MS) });
   if (!answer.ok) throw new Error(`GET /v1/sign-in: status ${answer.status}`);
-  return answer.json();
+  /** @type {SignInOptions} */
+  const options = await answer.json();
+  setOperatorName(options.operator ?? "");
+  return options;
 }
 
 /** Whether one of the account's passkeys belongs to this address. @param {readonly { domain: string }[]} own @param {SignInOptions} options */

@@ -1,6 +1,7 @@
 // Short notices about a finished action, such as `Copied`, with at most one button.
 
 import { limitText, refusalText } from "../i18n/refusal-text.js";
+import { withContact } from "../i18n/operator.js";
 import { t } from "../i18n/translation.js";
 import { el } from "./element.js";
 
@@ -81,9 +82,11 @@ export function reasonOf(error) {
   if (ofLimit) return ofLimit;
   const { reasonCode, proxyStatus: status } = Object(error);
   if (reasonCode === "proxy_refused")
-    return t("A proxy in front of the server refuses this (status {status}). Tell the operator.", {
-      status: `${status}`,
-    });
+    return withContact(
+      t("A proxy in front of the server refuses this (status {status}).", {
+        status: `${status}`,
+      }),
+    );
   const { code, message = String(error) } = /** @type {{ code?: string, message?: string }} */ (error);
   // The encryption gives a reason of its own.
   const text = message.replace(/^the message was not encrypted: /, "");

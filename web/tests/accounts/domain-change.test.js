@@ -84,7 +84,7 @@ async function move(visit) {
     await chat.talk("u:anna").send("Hello choir");
     return JSON.parse((await chat.talk("u:anna").sendFile(new File(["Hello Ben"], "1"))).body);
   });
-  await press(old, "Keep them");
+  await press(old, "Turn on");
   await addPasskey(old);
 
   await expire(visit.cluster, file.id);

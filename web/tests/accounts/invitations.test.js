@@ -217,7 +217,7 @@ browserTest(
     await see(emil, "You are invited to the group Choir");
     await emil.getByLabel("User name").fill("emil");
     await emil.locator("#password").fill(password);
-    await press(emil, "Sign in");
+    await press(emil, "Log in");
     await press(emil.getByRole("dialog", { name: "Choir" }), "Join");
     await emil.locator("talk-view header").getByText("Choir").waitFor();
     await reopensChoir(emil, `${visit.url}/chat/#join/${secret}`);
@@ -243,10 +243,10 @@ browserTest(
     await press(tablet, "Cancel");
     await press(tablet, "Join with a passkey");
     await see(tablet, "Finn is already here. Is that you?");
-    await press(tablet, "Sign in");
+    await press(tablet, "Log in");
     await becomes(() => tablet.getByLabel("User name").inputValue(), "finn");
     await tablet.locator("#password").fill(password);
-    await press(tablet, "Sign in");
+    await press(tablet, "Log in");
     await tablet.waitForURL(/#g:/);
     assert.deepEqual(await authenticator.passkeys(), []);
   },

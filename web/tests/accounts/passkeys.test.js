@@ -64,7 +64,7 @@ browserTest(
 
     await press(page, "Settings");
     await press(page, "Account");
-    await see(page, "your only way to sign in");
+    await see(page, "your only way to log in");
     await assertAbsent(page.getByRole("button", { name: "Remove" }));
     await press(page, "Add a passkey");
     await press(page, "Continue");
@@ -83,7 +83,7 @@ browserTest(
 
     await page.getByLabel("User name").fill("anna");
     await page.locator("#password").fill("correct horse");
-    await press(page, "Sign in");
+    await press(page, "Log in");
     await press(page, "Settings");
     await press(page, "Account");
     for (const [password, result] of [
@@ -120,7 +120,7 @@ browserTest(
     await page.getByText("This link was already used").waitFor();
     await page.goto(await newLink());
     await page.reload();
-    await see(page, "Choose how you sign in as finn");
+    await see(page, "Choose how you log in as finn");
     await press(page, "Create a passkey");
     await hasItsNote(page);
     await page.waitForURL(({ hash }) => !hash);

@@ -62,7 +62,7 @@ async function signUp(visit, user) {
     .getByRole("link", { name: "Hello choir" })
     .getByRole("img", { name: /Sent|Delivered|Read/ })
     .waitFor();
-  await press(page, "Keep them");
+  await press(page, "Turn on");
   const code = await createCodeCard(page);
   await press(page, "Back");
   await press(page, "Close");

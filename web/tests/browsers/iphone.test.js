@@ -60,7 +60,7 @@ browserTest(
     );
 
     await app.getByRole("button", { name: "Back to the list" }).click();
-    await app.getByRole("button", { name: "New conversation" }).click();
+    await app.getByRole("button", { name: "New chat" }).click();
     await app.getByRole("button", { name: "I have a link" }).click();
     await app.getByRole("textbox", { name: "Link" }).fill(`${visit.url}/chat/#u:${bob.user}`);
     await app.getByRole("button", { name: "Open", exact: true }).click();

@@ -85,7 +85,7 @@ async function recover(person, partner) {
 
   await person.start({ isNewDevice: true });
   await person.press("I have a recovery code");
-  await person.sees("Get your chats back", "sign-in");
+  await person.sees("Restore your chats", "sign-in");
   await person.fill("sign-in [name=user]", person.user);
   await person.fill(".code-field textarea", code);
   await person.press("Continue");

@@ -109,7 +109,7 @@ browserTest("a new user gets first steps, and gives a new group its picture", as
   await button(steps, "Dismiss").click();
   await ann.reload();
   await ready(ann);
-  await button(ann, "New chat").click();
+  await button(ann, "Start chatting").click();
   await assertAbsent(steps);
 
   await button(ann, "New group").click();

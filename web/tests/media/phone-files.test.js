@@ -61,13 +61,13 @@ async function largeVideo(page) {
 }
 
 async function sendStory(ann, bob, { hasH264, ...video }) {
-  await press(ann, "New conversation");
+  await press(ann, "New chat");
   await ann.getByRole("dialog").getByRole("button", { name: "New story" }).click();
   const chooser = ann.waitForEvent("filechooser");
   await press(ann, "Photo or video");
   // Unknown bytes after the end could be anything.
   await (await chooser).setFiles({ ...video, buffer: Buffer.concat([video.buffer, Buffer.from(PLACE)]) });
-  await press(ann, "Send the story");
+  await press(ann, "Send story");
   await press(ann, "Send anyway");
   await bob.evaluate(() => addEventListener("play", ({ target }) => (window.storyWidth = target.videoWidth), true));
   await bob.getByRole("list", { name: "Stories" }).getByRole("button", { name: /Ann/ }).click();
@@ -82,7 +82,7 @@ async function importFiles(page) {
     AVI,
   ];
   const text = files.map(({ name }) => `24/12/2020, 14:06 - Ann: ${name} (file attached)`).join("\n");
-  await press(page, "New conversation");
+  await press(page, "New chat");
   await page.getByRole("button", { name: "Import a chat" }).click();
   await page
     .getByLabel("Choose the file")

@@ -105,15 +105,15 @@ browserTest("a photo arrives cropped and turned, and a video without its cut par
   const dialog = page.getByRole("dialog", { name: "Send files" });
   await dialog.waitFor();
   await checkAccessibility(page, "dialog before sending");
-  await press(dialog, "Crop and turn");
-  const crop = page.getByRole("dialog", { name: "Crop and turn" });
+  await press(dialog, "Crop and rotate");
+  const crop = page.getByRole("dialog", { name: "Crop and rotate" });
   const field = await crop.locator(".crop-field").boundingBox();
   await page.mouse.move(field.x + field.width, field.y + field.height);
   await page.mouse.down();
   await page.mouse.move(field.x + field.width, field.y + field.height / 2);
   await page.mouse.up();
   await crop.getByRole("button", { name: "Bottom right corner" }).press("ArrowUp");
-  await press(crop, "Turn");
+  await press(crop, "Rotate");
   await checkAccessibility(page, "crop dialog");
   await press(crop, "Done");
   await press(dialog, "Send");
@@ -163,7 +163,7 @@ browserTest(
     const still = await quarters(plain);
     const file = { ...still, buffer: asMotionPhoto(still.buffer) };
     const dialog = await attach(page, "Photos and videos", [file]);
-    await press(dialog, "Crop and turn");
+    await press(dialog, "Crop and rotate");
     await press(page.getByRole("dialog", { name: "Pictures cannot be edited in this browser" }), "OK");
     await press(dialog, "Send");
 

@@ -31,7 +31,7 @@ browserTest("a group names a member with bad key packages, and goes on encrypted
   await ann.getByRole("link", { name: /Choir/ }).click();
   await say(ann, "We sing on Friday");
   await until(bob.talk(`g:${group}`).messages, (all) => all.some(({ body }) => body === "We sing on Friday"));
-  const notice = ann.getByRole("status").filter({ hasText: `@${user} has no valid keys` });
+  const notice = ann.getByRole("status").filter({ hasText: `@${user} needs to open Rookery` });
   await notice.waitFor();
   await checkAccessibility(ann, "left-out member");
   const { messages } = await nodes.call("GET /v1/groups/{group}/messages", { group }, token);

@@ -6,7 +6,7 @@ import { attach, photo } from "../support/attachments.js";
 import { browserTest, enterPassword, messages, say, talkTo } from "../support/browser.js";
 import { becomes } from "../support/eventually.js";
 
-const REASON = "The disk of the server is full. Tell its operator.";
+const REASON = "The server’s storage is full. Contact the server admin.";
 const ROOM = "free_min_mib = 77";
 
 browserTest(

@@ -16,7 +16,7 @@ browserTest("people who are invited to an imported chat see it as the admin's wo
   );
   const click = (name) => ann.getByRole("button", { name, exact: true }).click();
   const buffer = Buffer.from("24/12/2020, 14:05 - Ann: Hello\n25/12/2020, 09:00 - Tom: Merry Christmas");
-  await click("New conversation");
+  await click("New chat");
   await click(/Import a chat/);
   await ann
     .getByLabel("Choose the file")

@@ -50,7 +50,7 @@ browserTest(
 
     await messages(joe).getByText(INSULT).click({ button: "right" });
     await joe.getByRole("menuitem", { name: "Report" }).click();
-    await joe.getByText("The operator of this server can read the messages that you choose").waitFor();
+    await joe.getByText("The server admin can read the messages that you choose").waitFor();
     await joe.getByRole("checkbox", { name: "my secret" }).waitFor();
     await assertAbsent(joe.getByRole("checkbox", { name: "my secret", checked: true }));
     await joe.getByRole("checkbox", { name: "Photo" }).check();
@@ -58,7 +58,7 @@ browserTest(
     await joe.getByLabel("Comment").fill("<b>every day</b>");
     await checkAccessibility(joe, "report");
     await press(joe, "Report and reveal 2 messages");
-    await joe.getByText("Your report was sent").waitFor();
+    await joe.getByText("Report sent").waitFor();
 
     await joe.locator("talk-view header").getByRole("button", { name: /Eve/ }).click();
     await dialog(joe).getByRole("button", { name: "Unblock Eve" }).waitFor();

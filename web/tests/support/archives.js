@@ -2,7 +2,7 @@
 
 /** Chooses a file in the import sheet, and the person who is the user. */
 export async function startImport(page, files, me) {
-  await page.getByRole("button", { name: "New conversation" }).click();
+  await page.getByRole("button", { name: "New chat" }).click();
   await page.getByRole("button", { name: "Import a chat" }).click();
   await page.getByLabel("Choose the file").setInputFiles(files);
   await page.getByRole("radio", { name: me }).check();

@@ -49,14 +49,14 @@ export const linkFinished = (page) => page.waitForFunction(() => !sessionStorage
 
 /** Opens the sheet with the invitations. On a phone, the list of conversations must be visible. @param {Page} page */
 export async function openInvitations(page) {
-  await page.getByRole("button", { name: "New conversation" }).click();
+  await page.getByRole("button", { name: "New chat" }).click();
   await page.getByRole("dialog").getByRole("button", { name: "Invite by link" }).click();
   await page.getByRole("heading", { name: "Invite people" }).waitFor();
 }
 
 /** Creates an invitation in the open sheet, and returns its link. @param {Page} page @param {{ uses?: 1 | 5 | 30, group?: string }} [choices] */
 export async function createInvitation(page, { uses = 1, group } = {}) {
-  await page.getByLabel("Usable by").selectOption(`${uses}`);
+  await page.getByLabel("Number of people").selectOption(`${uses}`);
   if (group) await page.getByRole("checkbox", { name: group }).check();
   await page.getByRole("button", { name: "Create invitation" }).click();
   return becomes(() => page.locator("invitations-sheet output").innerText(), /^http/);

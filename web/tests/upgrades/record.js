@@ -24,7 +24,8 @@ async function writeGroup(visit, ann, bob) {
 /** Writes the encrypted backup of a page's user. Returns its recovery code. */
 async function writeBackup(page) {
   const press = (name) => page.getByRole("button", { name }).click();
-  await press("Keep them");
+  // Up to 0.5.0, the button says "Keep them".
+  await press(/^(Turn on|Keep them)$/);
   await press("Create a recovery code");
   const code = await page.locator("code-card .digits").innerText();
   await press("I have saved it");
