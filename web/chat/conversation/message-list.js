@@ -1,10 +1,13 @@
 // The messages of a conversation in a scrolling area. Nothing moves while the user reads.
+//
+// A change of the messages is only noted, and the next frame draws it. The window of rows always has what is drawn.
 
 import { backupProgress } from "../encryption/backup-progress.js";
 import { formatNumber, t } from "../i18n/translation.js";
 import { attention, isAttended } from "../ui/attention.js";
-import { clockTime, sameDay } from "../ui/dates.js";
-import { el, emit, LiveElement } from "../ui/element.js";
+import { sameDay, sameMinute } from "../ui/dates.js";
+import { el, emit, LiveElement, updateChildren } from "../ui/element.js";
+import { cancelDraw, drawNow, isDrawDue, requestDraw } from "../ui/frame.js";
 import { Announcer } from "./announcer.js";
 import { gestures } from "./gestures.js";
 import { icon } from "../ui/icon.js";
@@ -24,6 +27,8 @@ import { FloatingDay, keepAvatarInView } from "./scroll-marks.js";
 
 /** Distance from an end of the rows at which more are added, in pixels. */
 const NEAR = 1_200;
+/** Distance above the view up to which rows stay when the window shrinks, in pixels. */
+const KEPT = 2 * NEAR;
 /** Longest wait for the first unread message. */
 const PATIENCE_MS = 400;
 /** Distance from the end within which the view is at the newest message, in pixels. */
@@ -34,7 +39,10 @@ export class MessageList extends LiveElement {
   #context = /** @type {any} */ (undefined);
   /** Set before the element is connected. @type {import("../../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
+  /** The loaded messages, which the next frame draws. @type {readonly Message[]} */
+  #messages = [];
   #window = new RowWindow();
+  #draw = () => this.#drawChanges();
   /** @type {Map<string, MessageRow>} */
   #rows = new Map();
   /** Index in the list of each `mid`, for quotes. Made when it is needed. @type {Map<string, number> | undefined} */
@@ -53,6 +61,10 @@ export class MessageList extends LiveElement {
 
   /** Whether the view stays at the newest message. */
   #following = true;
+  /** Whether the next frame goes to the newest message, wherever the view is. */
+  #isEndDue = false;
+  /** Whether the next frame looks for the first unread message. */
+  #isUnreadDue = false;
   #place = new ScrollPlace(this.#scroll, this.#list);
   /** Newest message that the user has seen. @type {string | undefined} */
   #seen;
@@ -74,7 +86,7 @@ export class MessageList extends LiveElement {
   /** @param {Context} context */
   set context(context) {
     this.#context = context;
-    if (this.isConnected) this.#place.keep(() => this.#render());
+    this.#requestDraw();
   }
 
   /** Text above the first message of the conversation. @param {Node[]} nodes */
@@ -110,7 +122,7 @@ export class MessageList extends LiveElement {
       reply: (row) => emit(row, "reply-to", row.message),
     });
     this.watch(talk.messages, (list) => this.#changed(list));
-    this.watch(talk.firstUnread, (first) => this.#open(first));
+    this.watch(talk.firstUnread, () => this.#requestUnread());
     this.watch(backupProgress, () => {
       if (!this.#complete) return;
       this.#complete = false;
@@ -125,6 +137,10 @@ export class MessageList extends LiveElement {
       this.#scrolled();
     });
     resize.observe(this.#scroll);
+    this.onDisconnect(() => {
+      resize.disconnect();
+      cancelDraw(this.#draw);
+    });
   }
 
   /**
@@ -135,7 +151,10 @@ export class MessageList extends LiveElement {
    */
   async reveal(mid, from) {
     const { talk } = this.#context;
-    const search = () => this.#window.list.findLastIndex((message) => message.mid === mid);
+    const search = () => {
+      if (isDrawDue(this.#draw)) drawNow(this.#draw);
+      return this.#window.list.findLastIndex((message) => message.mid === mid);
+    };
     let index = search();
     if (index < 0) {
       try {
@@ -158,15 +177,13 @@ export class MessageList extends LiveElement {
   newest() {
     this.#returns = [];
     this.#line = undefined;
-    if (!this.#window.atEnd) this.#window.newest();
-    this.#following = true;
-    this.#render();
-    this.#toEnd();
+    this.#isEndDue = true;
+    this.#requestDraw();
   }
 
   /** The newest message that can be answered. */
   get answerable() {
-    return this.#window.list.findLast(
+    return this.#messages.findLast(
       (message) => !message.change && !message.erased && !isUnreadable(message) && message.mid,
     );
   }
@@ -206,41 +223,42 @@ export class MessageList extends LiveElement {
     this.#scroll.scrollTo({ top: scrollHeight, behavior: movement() });
   }
 
-  /**
-   * Opens the conversation at the place where the user stopped reading.
-   *
-   * @param {Message | undefined} first
-   */
-  #open(first) {
-    if (first && !this.#opened) {
-      this.#changed(this.#context.talk.messages.value);
-      return;
-    }
-    if (!first || this.#touched) return;
+  #requestDraw() {
+    if (this.isConnected) requestDraw(this.#draw);
+  }
+
+  #requestUnread() {
+    this.#isUnreadDue = true;
+    this.#requestDraw();
+  }
+
+  /** Moves the window to the place where the user stopped reading. Returns whether it has set the line there. */
+  #findUnread() {
+    const { talk } = this.#context;
+    const first = talk.firstUnread.value;
+    if (!first || this.#touched) return false;
     // A new device has only the last message at first, and then finds earlier unread ones.
     if (this.#line?.isFirst && this.#line.key !== first.key) this.#line = undefined;
-    if (this.#line) return;
-    const index = indexOf(this.#window.list, first.key);
+    if (this.#line) return false;
+    const { list, from, to } = this.#window;
+    const index = indexOf(list, first.key);
     if (index < 0) {
       this.#isSeeking = true;
-      void this.#context.talk.around(first).then(
+      void talk.around(first).then(
         () => {
           this.#isSeeking = false;
-          if (!this.#line && indexOf(this.#window.list, first.key) >= 0) this.#open(first);
+          if (!this.#line && indexOf(this.#messages, first.key) >= 0) this.#requestUnread();
         },
         () => {
           // Without a connection, the view stays at the newest messages.
         },
       );
-      return;
+      return false;
     }
-    const { list } = this.#window;
     this.#line = { key: first.key, count: list.slice(index).filter(countsAsUnread).length, isFirst: true };
     this.#seen = list[index - 1]?.key;
-    if (!this.#rows.has(first.key)) this.#window.around(index);
-    this.#render();
-    this.#toEnd();
-    this.#scrolled();
+    if (index < from || index >= to) this.#window.around(index);
+    return true;
   }
 
   /** Whether the first unread message is still looked for. The newest ones would otherwise be shown for a moment. */
@@ -250,7 +268,7 @@ export class MessageList extends LiveElement {
     if (!unread || talk.firstUnread.value || this.#late) return false;
     setTimeout(() => {
       this.#late = true;
-      if (!this.#opened && this.isConnected) this.#changed(talk.messages.value);
+      if (!this.#opened) this.#requestDraw();
     }, PATIENCE_MS);
     return true;
   }
@@ -258,21 +276,10 @@ export class MessageList extends LiveElement {
   /** @param {readonly Message[]} stored */
   #changed(stored) {
     const list = stored.map(asWritten);
-    const before = this.#window.list;
-    this.#byMid = undefined;
+    const before = this.#messages;
+    this.#messages = list;
     this.#announcer.follow(list, this.#context, this.#log.ariaBusy === "true" || !(this.#opened || this.#complete));
     if (list[0]?.sharedBy && list[0].key !== before[0]?.key) this.#complete = false;
-    if (!this.#opened && list.length) {
-      if (this.#awaitsUnread()) return;
-      this.#opened = true;
-      this.#window.replace(list);
-      this.#seen = list.at(-1)?.key;
-      this.#render();
-      this.#toEnd();
-      this.#open(this.#context.talk.firstUnread.value);
-      this.#scrolled();
-      return;
-    }
     const newest = list.at(-1);
     const arrived = newest && this.#opened && newest.key !== before.at(-1)?.key;
     if (arrived && countsAsUnread(newest) && !isAttended()) {
@@ -281,14 +288,36 @@ export class MessageList extends LiveElement {
           ? { key: this.#line.key, count: this.#line.count + 1 }
           : { key: newest.key, count: 1 };
     }
-    const following = this.#following && this.#window.atEnd;
-    this.#place.keep(() => {
+    this.#requestDraw();
+  }
+
+  /** Draws all changes since the last frame. Returns the function that then puts the view into its place. */
+  #drawChanges() {
+    const [list, before] = [this.#messages, this.#window.list];
+    const isOpening = !this.#opened && list.length > 0;
+    if (isOpening && this.#awaitsUnread()) return undefined;
+    const follows = this.#isEndDue || (list !== before && this.#following && this.#window.atEnd);
+    if (!follows) this.#place.remember();
+    if (list !== before) {
+      this.#byMid = undefined;
       this.#window.replace(list);
-      this.#render();
-    });
-    if (following) this.#toEnd();
-    if (arrived && following) this.#rows.get(newest.key)?.classList.add("arrived");
-    this.#scrolled();
+    }
+    if (this.#isEndDue && !this.#window.atEnd) this.#window.newest();
+    if (isOpening) {
+      this.#opened = true;
+      this.#seen = list.at(-1)?.key;
+    }
+    const hasNewLine = this.#opened && (isOpening || this.#isUnreadDue) && this.#findUnread();
+    this.#isEndDue = this.#isUnreadDue = false;
+    this.#render();
+    const newest = list.at(-1);
+    if (newest && follows && !isOpening && newest.key !== before.at(-1)?.key)
+      this.#rows.get(newest.key)?.classList.add("arrived");
+    return () => {
+      if (follows || isOpening || hasNewLine) this.#toEnd();
+      else this.#place.restore();
+      this.#scrolled();
+    };
   }
 
   /** Makes the elements equal to the window. Rows that stay are not touched. */
@@ -323,7 +352,7 @@ export class MessageList extends LiveElement {
           quoted: this.#quoted(each),
           first: !isBlock(before, message) || this.#line?.key === message.key,
           last: !isBlock(newest, after) || this.#line?.key === after?.key,
-          timed: !isBlock(newest, after) || clockTime(newest.at) !== clockTime(after?.at ?? 0),
+          timed: !isBlock(newest, after) || !sameMinute(newest.at, after?.at ?? 0),
           day: !before || !sameDay(before.at, message.at),
           unread: this.#line?.key === message.key ? this.#line.count : 0,
         });
@@ -332,7 +361,10 @@ export class MessageList extends LiveElement {
       }
       before = newest;
     });
-    this.#head.hidden = !(this.#complete && from === 0);
+    const hasBeginning = this.#complete && from === 0;
+    this.#head.toggleAttribute("hidden", !hasBeginning);
+    this.#head.classList.toggle("alone", !rows.length);
+    this.#placeholder.toggleAttribute("hidden", hasBeginning || rows.length > 0);
   }
 
   /** @param {string} key */
@@ -364,16 +396,33 @@ export class MessageList extends LiveElement {
     this.#showMarks();
     if (scrollTop < NEAR) this.#more("up");
     else if (below < NEAR && !this.#window.atEnd) this.#more("down");
+    else if (this.#following && below < 2) this.#shrink();
+    this.#showDown(this.#following || (below < 240 && this.#window.atEnd && !this.#returns.length));
+    if (this.#following) this.#returns = [];
+  }
+
+  /** Updates the button that leads to the newest message. @param {boolean} isHidden */
+  #showDown(isHidden) {
+    this.#down.toggleAttribute("hidden", isHidden);
+    if (isHidden) return;
     const unseen = this.#unseen();
-    this.#down.hidden = this.#following || (below < 240 && this.#window.atEnd && !this.#returns.length);
-    this.#count.textContent = unseen ? formatNumber(unseen) : "";
-    this.#count.hidden = !unseen;
+    updateChildren(this.#count, unseen ? [new Text(formatNumber(unseen))] : []);
+    this.#count.toggleAttribute("hidden", !unseen);
     this.#down.ariaLabel = this.#returns.length
       ? t("Back to the reply")
       : unseen
         ? t("Go to the newest message, {count, number, ::group-off} unread", { count: unseen })
         : t("Go to the newest message");
-    if (this.#following) this.#returns = [];
+  }
+
+  /** Removes the rows far above the view, which rests at the newest message. Each row makes each change more expensive. */
+  #shrink() {
+    if (!this.#window.canShrink) return;
+    // A selected text can begin in those rows.
+    if (getSelection()?.type === "Range" && getSelection()?.containsNode(this.#list, true)) return;
+    const row = this.#place.rowAt(-KEPT);
+    if (row instanceof MessageRow && this.#window.shrink(indexOf(this.#window.list, row.message.key)))
+      this.#place.keep(() => this.#render());
   }
 
   /**
@@ -397,10 +446,8 @@ export class MessageList extends LiveElement {
     load.then(
       (found) => {
         this.#loading = false;
-        if (found === false) {
-          this.#complete = true;
-          this.#place.keep(() => this.#render());
-        } else if (this.isConnected) this.#scrolled();
+        if (found === false) this.#complete = true;
+        this.#requestDraw();
       },
       (error) => {
         this.#placeholder.replaceChildren(el("div", { class: "change-line" }, el("span", { text: reasonOf(error) })));
@@ -422,7 +469,7 @@ export class MessageList extends LiveElement {
 
   /** @param {string} key */
   #isSeen(key) {
-    const { list } = this.#window;
+    const list = this.#messages;
     return this.#seen !== undefined && indexOf(list, key) <= indexOf(list, this.#seen);
   }
 
@@ -439,9 +486,9 @@ export class MessageList extends LiveElement {
     return this.#seen ? 0 : count;
   }
 
-  /** Reports visible messages as read, if the user is looking. */
+  /** Reports visible messages as read, if the user is looking. A frame that is due does so after it has drawn. */
   #look() {
-    if (!isAttended() || !this.#opened) return;
+    if (!isAttended() || !this.#opened || isDrawDue(this.#draw)) return;
     const row = this.#place.last;
     const { list } = this.#window;
     const key = row instanceof MessageRow && !this.#isSeen(row.message.key) ? row.message.key : undefined;

@@ -7,6 +7,8 @@ const MOST = 500;
 /** Rows when a conversation is opened, and rows that are added while the user scrolls. */
 const FIRST = 100;
 const STEP = 80;
+/** Fewest rows that leave the page together. Removing one for each new message would move all others each time. */
+const SURPLUS = 20;
 
 /**
  * A range of the loaded messages: `list[from]` to `list[to - 1]`. It never crosses a gap in the loaded messages.
@@ -50,6 +52,23 @@ export class RowWindow {
   newest() {
     this.to = this.list.length;
     this.from = Math.max(this.to - FIRST, this.#start(this.to - 1));
+  }
+
+  /** Whether the range has grown well beyond its size at the opening. */
+  get canShrink() {
+    return this.to - this.from >= FIRST + SURPLUS;
+  }
+
+  /**
+   * Drops older rows, down to the size at the opening. False if too few would go.
+   *
+   * @param {number} needed Index of the oldest message that must stay.
+   */
+  shrink(needed) {
+    const from = Math.min(needed, this.to - FIRST);
+    if (from < this.from + SURPLUS) return false;
+    this.from = from;
+    return true;
   }
 
   /**

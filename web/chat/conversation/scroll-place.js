@@ -32,19 +32,24 @@ export class ScrollPlace {
     return this.#rows.findLast(([row]) => row.isConnected && row.getBoundingClientRect().bottom <= bottom)?.[0];
   }
 
-  /** Remembers the visible rows. */
-  remember() {
-    const { top, bottom } = this.area.getBoundingClientRect();
+  /** Returns the first row that ends below a line. @param {number} offset Distance of the line from the top of the area. */
+  rowAt(offset) {
+    const line = this.area.getBoundingClientRect().top + offset;
     const rows = this.list.children;
     let low = 0;
     for (let high = rows.length; low < high;) {
       const middle = (low + high) >> 1;
-      if (/** @type {Element} */ (rows[middle]).getBoundingClientRect().bottom <= top) low = middle + 1;
+      if (/** @type {Element} */ (rows[middle]).getBoundingClientRect().bottom <= line) low = middle + 1;
       else high = middle;
     }
+    return rows.item(low);
+  }
+
+  /** Remembers the visible rows. */
+  remember() {
+    const { top, bottom } = this.area.getBoundingClientRect();
     this.#rows = [];
-    for (; low < rows.length; low += 1) {
-      const row = /** @type {Element} */ (rows[low]);
+    for (let row = this.rowAt(0); row; row = row.nextElementSibling) {
       const place = topOf(row);
       if (place > bottom) break;
       this.#rows.push([row, place - top]);

@@ -117,9 +117,7 @@ export class TalkList extends LiveElement {
       },
     );
     this.#list.addEventListener("keydown", (event) => this.#key(event));
-    this.watch(chat.conversations, () => this.#show());
-    this.watch(chat.blocked, () => this.#show());
-    this.watch(chat.link, () => this.#show());
+    this.drawFrom([chat.conversations, chat.blocked, chat.link], () => this.#show());
     this.watch(unseen, () => this.#rows.forEach((row) => row.showStory()));
     this.watch(chat.me, (me) => {
       if (!me) return;

@@ -4,7 +4,7 @@ import { formatNumber, t, tNodes } from "../i18n/translation.js";
 import { unseen } from "../stories/inbox.js";
 import { talkAvatar } from "../ui/avatar.js";
 import { botMarkOf } from "../ui/bot-mark.js";
-import { bdi, el, LiveElement } from "../ui/element.js";
+import { bdi, el, LiveElement, updateChildren } from "../ui/element.js";
 import { shortTime } from "../ui/dates.js";
 import { authorPrefix, previewNodes } from "../messages/message-nodes.js";
 import { authorOf } from "../messages/message-text.js";
@@ -23,6 +23,17 @@ export class TalkRow extends LiveElement {
   conversation = /** @type {any} */ (undefined);
   #chat;
   #time = el("time");
+  #top = el("span", { class: "top" });
+  #text = el("span", { class: "last" });
+  #marks = el("span", { class: "marks" });
+  #link = el(
+    "a",
+    { class: "item", draggable: false },
+    el("span", { class: "avatar" }),
+    el("span", { class: "item-text" }, this.#top, el("span", { class: "bottom" }, this.#text, this.#marks)),
+  );
+  /** Values from which the picture was made. */
+  #pictured = "";
   #online = false;
   #current = false;
   #isVisible = false;
@@ -75,7 +86,7 @@ export class TalkRow extends LiveElement {
 
   showTime() {
     const newest = newestIn(this.conversation);
-    this.#time.textContent = newest ? shortTime(newest.at) : "";
+    updateChildren(this.#time, newest ? [new Text(shortTime(newest.at))] : []);
   }
 
   /** Shows whether the person has a story that the user has not seen. */
@@ -105,29 +116,54 @@ export class TalkRow extends LiveElement {
     });
   }
 
+  /** Changes only the parts that differ, such as a check mark. */
   #render() {
-    const {
-      conv,
-      title,
-      avatar: picture,
-      last,
-      reaction,
-      unread,
-      typing,
-      draft,
-      mutedUntil,
-      pinned,
-    } = this.conversation;
+    const { conv, title, avatar, unread, markedUnread, mutedUntil } = this.conversation;
+    const muted = mutedUntil > Date.now();
+    const pictured = JSON.stringify([title, avatar]);
+    // A picture that could not be loaded gets another attempt.
+    if (pictured !== this.#pictured || (avatar && !this.querySelector(".avatar > img"))) {
+      const image = talkAvatar(this.#chat, { conv, title, avatar });
+      image.classList.toggle("online", this.#online);
+      this.#link.firstElementChild?.replaceWith(image);
+      this.#pictured = pictured;
+    }
+    this.#showTitle();
+    this.showTime();
+    this.#time.classList.toggle("unread", unread ? !muted : !!markedUnread);
+    updateChildren(this.#text, this.#lastLine().childNodes);
+    updateChildren(this.#marks, marksOf(this.conversation, muted).childNodes);
+    this.classList.toggle("current", this.#current);
+    this.#link.ariaCurrent = this.#current ? "page" : null;
+    if (!this.hasChildNodes()) {
+      this.#link.href = `#${conv}`;
+      this.append(this.#link);
+    }
+    this.showStory();
+  }
+
+  #showTitle() {
+    const { conv, title } = this.conversation;
+    const tag = tagOf(this.#chat, this.conversation);
+    const isNotes = conv === `u:${this.#chat.me.value?.user}`;
+    const nodes = [
+      el("b", { text: isNotes ? t("Notes to yourself") : cleanName(title), dir: "auto" }),
+      botMarkOf(this.#chat, conv),
+      tag && el("bdi", { class: "tag", text: tag }),
+    ].filter((node) => node instanceof Node);
+    const shown = [...this.#top.children].slice(0, -1);
+    if (shown.length !== nodes.length || nodes.some((node, index) => !node.isEqualNode(shown[index])))
+      this.#top.replaceChildren(...nodes, this.#time);
+  }
+
+  /** Returns the line below the title: the last message, or what has happened since. */
+  #lastLine() {
+    const { conv, last, reaction, typing, draft } = this.conversation;
     const me = this.#chat.me.value?.user ?? "";
     const group = conv.startsWith("g:");
     const nameOf = (/** @type {string} */ user) =>
       user.startsWith("~") ? importedName(user) : shortName(this.#chat, user);
-    const tag = tagOf(this.#chat, this.conversation);
-    const muted = mutedUntil > Date.now();
-    const image = talkAvatar(this.#chat, { conv, title, avatar: picture });
-    image.classList.toggle("online", this.#online);
-
-    const text = el("span", { class: "last" });
+    const text = el("span");
     if (isBlocked(this.#chat, conv)) text.append(t("Blocked"));
     else if (typing.length) {
       const nodes = group ? tNodes("{name} is typing", { name: bdi(nameOf(typing[0] ?? "")) }) : [t("typing")];
@@ -151,50 +187,30 @@ export class TalkRow extends LiveElement {
         text.append(el("span", {}, ...authorPrefix(author === me ? t("You") : nameOf(author))));
       text.append(el("bdi", {}, ...previewNodes(last, nameOf, me)));
     } else text.append(t("No messages yet"));
-    this.showTime();
-    const marks = el("span", { class: "marks" });
-    if (muted) marks.append(labelled("bell-off", t("Muted")));
-    if (pinned) marks.append(labelled("pin", t("Pinned")));
-    if (unread && this.conversation.mentioned) marks.append(labelled("mention", t("Mentions you")));
-    if (unread) {
-      marks.append(
-        el(
-          "span",
-          { class: muted ? "badge quiet" : "badge" },
-          unread > 999 ? `${formatNumber(999)}+` : formatNumber(unread),
-          el("span", { class: "unseen" }, " ", t("{count, plural, other {unread}}", { count: unread })),
-        ),
-      );
-    } else if (this.conversation.markedUnread)
-      marks.append(el("span", { class: "badge marked" }, el("span", { class: "unseen", text: t("Marked as unread") })));
-    this.#time.classList.toggle("unread", unread ? !muted : !!this.conversation.markedUnread);
-    const focused = this.contains(document.activeElement);
-    this.classList.toggle("current", this.#current);
-    this.replaceChildren(
-      el(
-        "a",
-        { href: `#${conv}`, class: "item", draggable: false, "aria-current": this.#current ? "page" : undefined },
-        image,
-        el(
-          "span",
-          { class: "item-text" },
-          el(
-            "span",
-            { class: "top" },
-            el("b", { text: conv === `u:${me}` ? t("Notes to yourself") : cleanName(title), dir: "auto" }),
-            botMarkOf(this.#chat, conv),
-            tag && el("bdi", { class: "tag", text: tag }),
-            this.#time,
-          ),
-          el("span", { class: "bottom" }, text, marks),
-        ),
-      ),
-    );
-    this.showStory();
-    if (focused) this.querySelector("a")?.focus();
+    return text;
   }
 }
 customElements.define("talk-row", TalkRow);
+
+/** Returns the icons and the badge at the end of a row. @param {Conversation} conversation @param {boolean} muted */
+function marksOf({ pinned, unread, mentioned, markedUnread }, muted) {
+  const marks = el("span");
+  if (muted) marks.append(labelled("bell-off", t("Muted")));
+  if (pinned) marks.append(labelled("pin", t("Pinned")));
+  if (unread && mentioned) marks.append(labelled("mention", t("Mentions you")));
+  if (unread) {
+    marks.append(
+      el(
+        "span",
+        { class: muted ? "badge quiet" : "badge" },
+        unread > 999 ? `${formatNumber(999)}+` : formatNumber(unread),
+        el("span", { class: "unseen" }, " ", t("{count, plural, other {unread}}", { count: unread })),
+      ),
+    );
+  } else if (markedUnread)
+    marks.append(el("span", { class: "badge marked" }, el("span", { class: "unseen", text: t("Marked as unread") })));
+  return marks;
+}
 
 /** @param {Conversation} conversation */
 const newestIn = ({ reaction, last }) => reaction ?? last;

@@ -4,8 +4,8 @@ import { clientFieldsOf, isUnencrypted } from "../../client/internal.js";
 import { formatList, formatNumber, t, tNodes } from "../i18n/translation.js";
 import { avatar, tintOf } from "../ui/avatar.js";
 import { botMark } from "../ui/bot-mark.js";
-import { clockTime, dayName, exactTime } from "../ui/dates.js";
-import { bdi, el, emit } from "../ui/element.js";
+import { clockTime, dayName, exactTime, sameDay } from "../ui/dates.js";
+import { bdi, el, emit, updateChildren } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { buttonsNode, linkCommands } from "./bot-buttons.js";
 import { changeNodes } from "./change-text.js";
@@ -29,7 +29,7 @@ import { reasonOf, toastError } from "../ui/toast.js";
  */
 
 /**
- * Everything that a row shows. A row renders again only if one of the values differs.
+ * Everything that a row shows. A row renders again only if its content differs. Its marks change in place: see `hasSameContent`.
  *
  * @typedef {object} Shown
  * @property {Message} message
@@ -56,6 +56,9 @@ export const TICKS = /** @type {const} */ ({
 /** The progress of a message, from its beginning to its end. */
 const ORDER = ["refused", "waiting", "sent", "delivered", "read", "received"];
 
+/** @type {readonly (keyof Shown)[]} */
+const FIELDS = ["message", "context", "album", "quoted", "first", "last", "timed", "day", "unread"];
+
 /** Senders that the line about unreadable messages names. */
 const NAMES_MAX = 3;
 
@@ -66,6 +69,8 @@ export class MessageRow extends HTMLElement {
   #media;
   /** Whether the user has chosen to see this message of a blocked person. */
   #isRevealed = false;
+  /** Whether the row is the placeholder for a message that throws. */
+  #hasFailed = false;
 
   /** The message of this row. */
   get message() {
@@ -96,14 +101,9 @@ export class MessageRow extends HTMLElement {
   /** @param {Shown} next */
   show(next) {
     const now = this.#shown;
-    if (
-      now &&
-      Object.keys(next).every((name) =>
-        isEqual(now[/** @type {keyof Shown} */ (name)], next[/** @type {keyof Shown} */ (name)]),
-      )
-    )
-      return;
+    if (now && FIELDS.every((name) => isEqual(now[name], next[name]))) return;
     this.#shown = next;
+    if (now && !this.#hasFailed && hasSameContent(now, next)) return this.#updateMarks(now, next);
     // Rendering replaces the buttons of the row, so the focus moves to the button with the same purpose.
     const focused = this.contains(document.activeElement) ? document.activeElement : undefined;
     this.#render(next);
@@ -115,18 +115,38 @@ export class MessageRow extends HTMLElement {
     }
   }
 
+  /** Changes time, check marks and the end of the block, and leaves the content alone. @param {Shown} before @param {Shown} shown */
+  #updateMarks(before, shown) {
+    const { message, context, album = [message], last, timed } = shown;
+    if (!album.length) return;
+    if (last !== before.last) {
+      this.classList.toggle("last", last);
+      this.querySelector(":scope > .line > :is(.avatar, .no-avatar)")?.replaceWith(authorPicture(shown));
+    }
+    const meta = this.querySelector(".meta");
+    if (!meta) return;
+    const hasFiles = this.contains(this.#media ?? null);
+    if (hasFiles) this.#media?.show(album, context);
+    const next = hasFiles ? albumMetaNode(album, timed) : metaNode(message, timed);
+    if (meta.className !== next.className) meta.className = next.className;
+    updateChildren(meta, next.childNodes);
+  }
+
   /** A message that throws becomes a placeholder, so that the other rows stay, and an admin can delete it. @param {Shown} shown */
   #render(shown) {
+    this.#hasFailed = false;
     try {
       this.#fill(shown);
     } catch (error) {
+      this.#hasFailed = true;
       console.error("cannot show a message:", error);
       this.#fill({ ...shown, message: withoutContent(shown.message), album: undefined });
     }
   }
 
   /** @param {Shown} shown */
-  #fill({ message, context, album, quoted, first, last, timed, day, unread }) {
+  #fill(shown) {
+    const { message, context, album, quoted, first, last, timed, day, unread } = shown;
     const isLine = message.change !== undefined || isUnreadable(message);
     const own = message.from === context.me && !isLine;
     const isFolded = message.blocked && !message.erased && !this.#isRevealed;
@@ -153,6 +173,7 @@ export class MessageRow extends HTMLElement {
       own && "own",
       first && "first",
       last && "last",
+      context.group && !own && "indented",
       large && "large",
       isLine && "change",
       all.some(({ state }) => state === "refused") && "refused",
@@ -215,10 +236,7 @@ export class MessageRow extends HTMLElement {
     const buttons = buttonsNode(message, context);
     if (buttons) bubble.append(buttons);
     const line = el("div", { class: "line" });
-    if (context.group && !own) {
-      const author = { title: name, id: message.from, size: 32, avatar: context.avatarOf?.(message.from) };
-      line.append(last ? avatar(author) : el("span", { class: "no-avatar" }));
-    }
+    if (context.group && !own) line.append(authorPicture(shown));
     line.append(bubble);
     this.append(line);
     for (const each of all) {
@@ -254,10 +272,9 @@ export class MessageRow extends HTMLElement {
   #file(album, context, timed) {
     this.#media ??= /** @type {MediaBox} */ (document.createElement("media-box"));
     this.#media.show(album, context);
-    const slowest = album.reduce((a, b) => (ORDER.indexOf(b.state) < ORDER.indexOf(a.state) ? b : a));
     const described = album.find((message) => mediaOf(message)?.text);
     const text = described && mediaOf(described)?.text;
-    const meta = metaNode(slowest, timed || !text, album.some(isUnencrypted));
+    const meta = albumMetaNode(album, timed);
     const words = text && el("span", {}, ...writtenNodes(described, text, context.nameOf));
     if (words) linkCommands(words, described, context);
     return el(
@@ -428,6 +445,40 @@ function isEqual(a, b) {
     a === b ||
     (Array.isArray(a) && Array.isArray(b) && a.length === b.length && a.every((one, index) => one === b[index]))
   );
+}
+
+/** Whether two states of a row differ only in what `#updateMarks` changes. @param {Shown} a @param {Shown} b */
+function hasSameContent(a, b) {
+  const contentOf = (/** @type {Shown} */ { message, album, quoted, first, day, unread }) =>
+    JSON.stringify([
+      withoutMarks(message),
+      album?.map(withoutMarks),
+      quoted && withoutMarks(quoted),
+      first,
+      day,
+      unread,
+    ]);
+  return a.context === b.context && sameDay(a.message.at, b.message.at) && contentOf(a) === contentOf(b);
+}
+
+/** Returns a message without the fields that change on its way to the recipients. @param {Message} message */
+function withoutMarks(message) {
+  // The buttons of other kinds act on their message, which needs its id for that.
+  const mid = message.kind === "text" ? undefined : message.mid;
+  return { ...message, mid, state: 0, at: 0, expiresAt: 0, progress: 0, gapAfter: 0 };
+}
+
+/** Returns the picture beside the last message of a block, or its empty place. @param {Shown} shown */
+function authorPicture({ message: { from }, context, last }) {
+  if (!last) return el("span", { class: "no-avatar" });
+  return avatar({ title: context.nameOf(from), id: from, size: 32, avatar: context.avatarOf?.(from) });
+}
+
+/** Time and check marks of files: those of the slowest one. @param {readonly Message[]} album @param {boolean} timed */
+function albumMetaNode(album, timed) {
+  const slowest = album.reduce((a, b) => (ORDER.indexOf(b.state) < ORDER.indexOf(a.state) ? b : a));
+  const hasCaption = album.some((message) => mediaOf(message)?.text);
+  return metaNode(slowest, timed || !hasCaption, album.some(isUnencrypted));
 }
 
 /** Whether the text was first written in another conversation. @param {Message} message */

@@ -58,6 +58,18 @@ test("at most 500 messages are in the page", () => {
   assert.deepEqual(shown(window), [4_501, 5_000]);
 });
 
+test("a window that has grown shrinks to its first size, but keeps the rows near the view", () => {
+  const window = opened(messages(0, 1_000));
+  window.replace(messages(0, 1_019));
+  assert.equal(window.shrink(1_000), false);
+  while (window.to - window.from < 400) window.up();
+  assert.equal(window.shrink(700), true);
+  assert.deepEqual(shown(window), [700, 1_018]);
+  assert.equal(window.shrink(1_000), true);
+  assert.deepEqual(shown(window), [919, 1_018]);
+  assert.equal(window.canShrink, false);
+});
+
 test("messages before and after a gap are never in the page together", () => {
   const window = opened(messages(0, 200, 149));
   assert.deepEqual(shown(window), [150, 199]);

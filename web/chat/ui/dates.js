@@ -64,6 +64,9 @@ export function sameDay(a, b) {
   return Math.abs(a - b) < 2 * DAY && new Date(a).getDate() === new Date(b).getDate();
 }
 
+/** Whether two times are in the same minute. @param {number} a @param {number} b */
+export const sameMinute = (a, b) => Math.floor(a / 60_000) === Math.floor(b / 60_000);
+
 /**
  * Title of a day between messages: `Today`, `Monday`, `Fri 3 April`.
  *

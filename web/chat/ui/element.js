@@ -1,5 +1,7 @@
 // Creates DOM elements. Text arguments always become text nodes, never HTML.
 
+import { cancelDraw, requestDraw } from "./frame.js";
+
 /**
  * Creates an element with attributes, event handlers and children.
  *
@@ -34,6 +36,23 @@ export function el(tag, properties = {}, ...children) {
 }
 
 /**
+ * Gives an element new children, but keeps each old one that looks like the new one in its place. The browser then has
+ * nothing to compute for it. Event handlers are not compared.
+ *
+ * @param {Element} parent
+ * @param {Iterable<Node>} children
+ */
+export function updateChildren(parent, children) {
+  const [before, after] = [[...parent.childNodes], [...children]];
+  for (const [index, child] of after.entries()) {
+    const old = before[index];
+    if (!old) parent.append(child);
+    else if (!old.isEqualNode(child)) old.replaceWith(child);
+  }
+  for (const old of before.slice(after.length)) old.remove();
+}
+
+/**
  * Tells the elements around about an action: `open-sheet`, `open-talk` …
  *
  * @param {Element} from
@@ -63,6 +82,21 @@ export class LiveElement extends HTMLElement {
    */
   watch(live, show) {
     this.#ends.push(live.subscribe(show));
+  }
+
+  /**
+   * Calls `draw` at once, and then once in each frame before which one of the values has changed.
+   *
+   * @param {readonly { subscribe(listener: (value: unknown) => void): () => void }[]} lives
+   * @param {() => void} draw
+   */
+  drawFrom(lives, draw) {
+    const inFrame = () => void draw();
+    let isSubscribed = false;
+    for (const live of lives) this.watch(live, () => isSubscribed && requestDraw(inFrame));
+    isSubscribed = true;
+    this.#ends.push(() => cancelDraw(inFrame));
+    draw();
   }
 
   /**
