@@ -7,6 +7,7 @@ import { forgetSmallAvatars } from "./ui/avatar.js";
 import { demoLogin } from "./demo/demo.js";
 import { bdi, el } from "./ui/element.js";
 import { hideComposingKeys, shortcutOf } from "./ui/keys.js";
+import { closeLayers, listAddress, openLayer, setListAddress, startLayers } from "./ui/layers.js";
 import { SignIn } from "./account/sign-in.js";
 import { isBackFromProvider, watchSessionEnd } from "./account/sign-on.js";
 import { keepStories } from "./stories/inbox.js";
@@ -152,6 +153,8 @@ function layout() {
 let { list, place, lines, app } = layout();
 /** @type {TalkView | undefined} */
 let view;
+/** The open conversation, and the end of its layer. @type {{ conv: Conv, release: () => void } | undefined} */
+let talking;
 
 /** Modules that the first page does not wait for. Resolves with whether all have arrived. */
 const modules = firstPage
@@ -163,20 +166,23 @@ chat.link.subscribe(({ state }) => {
   const signIn = /** @type {SignIn | null} */ (document.querySelector("body > sign-in"));
   if (state === "signed-out") {
     if (signIn) return;
+    startLayers();
     // Nothing of this user stays for the next one. A visitor who followed a link to a person signs in first.
-    const conv = addressed();
-    if (conv && (app.isConnected || conv.startsWith("g:"))) history.replaceState(null, "", location.pathname);
+    closeLayers();
+    if (conversationOf(listAddress())?.startsWith("g:")) setListAddress("");
+    takeBotLink();
     delete document.documentElement.dataset.ready;
     app.remove();
     forgetSmallAvatars();
     ({ list, place, lines, app } = layout());
     view = undefined;
-    document.querySelectorAll("dialog").forEach((dialog) => dialog.close());
     document.body.prepend(Object.assign(new SignIn(), { chat }));
   } else if (chat.me.value && !app.isConnected) {
     signIn?.remove();
     document.body.prepend(app);
-    show();
+    startLayers();
+    takeBotLink();
+    followAddress();
     loadRest();
     void markReady(signIn?.attempt);
   }
@@ -212,11 +218,6 @@ function notLoaded(error) {
   return false;
 }
 
-/** The conversation that the address names. */
-function addressed() {
-  return conversationOf(location.hash);
-}
-
 /**
  * Some programs write the colon of a copied address as `%3A`.
  *
@@ -227,9 +228,9 @@ function conversationOf(hash) {
   return /^[ug]:[\w.-]+$/.test(name) ? /** @type {Conv} */ (name) : undefined;
 }
 
-/** Shows the conversation of the address, or the place where one would be. */
+/** Shows the open conversation, or the place where one would be. */
 function show() {
-  const conv = addressed();
+  const conv = talking?.conv;
   app.classList.toggle("talking", conv !== undefined);
   list.current = conv;
   if (view?.isConnected && view.conv === conv) return;
@@ -262,35 +263,43 @@ function show() {
   // A phone would cover half of the messages with its keyboard.
   if (matchMedia("(hover: hover)").matches && !sideColumn()?.matches(":focus-within")) view?.focus();
 }
-window.addEventListener("hashchange", () => {
-  document.querySelectorAll("dialog").forEach((dialog) => dialog.close());
-  show();
+
+/** Shows the conversation that the address names, or else the list. */
+function followAddress() {
+  const conv = conversationOf(listAddress());
+  if (!conv) return show();
+  setListAddress("");
+  open(conv);
+}
+window.addEventListener("open-address", () => {
+  // The next conversation takes the place of the open one without a movement.
+  const isConversation = !!conversationOf(listAddress());
+  closeLayers(({ address }) => !(address && isConversation));
   takeBotLink();
+  if (app.isConnected) followAddress();
 });
-takeBotLink();
 
 /** Explains the link of a bot, and removes its secret from the address. */
 function takeBotLink() {
-  if (!location.hash.startsWith("#bot/")) return;
-  const address = location.href;
-  history.replaceState(null, "", location.pathname);
+  if (!listAddress().startsWith("#bot/")) return;
+  const address = new URL(listAddress(), location.href).href;
+  setListAddress("");
   firstPage
     .then(() => import("./people/bot-link.js"))
     .then(({ explainBotLink }) => explainBotLink(address))
     .catch(toastError);
 }
 
-/** @param {Conv} conv */
+/** Opens a conversation in the place of the open one, so Back leads to the list. @param {Conv} conv */
 function open(conv) {
-  if (addressed() === conv) return;
-  // Between two conversations there is no entry of the history: *back* leads to the list.
-  if (addressed()) {
-    history.replaceState(history.state, "", `#${conv}`);
+  if (talking?.conv === conv || !app.isConnected) return;
+  talking?.release();
+  const close = () => {
+    talking = undefined;
     show();
-  } else {
-    history.pushState({ list: true }, "", `#${conv}`);
-    show();
-  }
+  };
+  talking = { conv, release: openLayer({ address: `#${conv}`, element: place, close }) };
+  show();
 }
 
 /** On a phone, the conversation can take the focus only after it has moved in. */
@@ -328,14 +337,7 @@ document.addEventListener("open-talk", (event) => {
 document.addEventListener("new-story", () => {
   import("./stories/editor.js").then(({ openEditor }) => openEditor(chat)).catch(toastError);
 });
-document.addEventListener("close-talk", () => {
-  // The entry before this one is the list, unless the page was opened with this conversation.
-  if (history.state?.list) history.back();
-  else {
-    history.replaceState(null, "", location.pathname);
-    show();
-  }
-});
+document.addEventListener("close-talk", () => closeLayers(({ isList }) => !isList));
 
 document.addEventListener("click", (event) => {
   // Links of the list open like any other conversation, so that the history stays short.

@@ -179,7 +179,7 @@ export class SettingsSheet extends LiveElement {
   #openAnotherAccount() {
     const signIn = Object.assign(new SignIn(), { chat: this.chat });
     signIn.addEventListener("signed-in", () => {
-      history.replaceState(null, "", location.pathname);
+      history.replaceState(history.state, "", location.pathname);
       location.reload();
     });
     this.showPage(t("Another account"), signIn);

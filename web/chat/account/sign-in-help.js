@@ -3,6 +3,7 @@
 import { operator } from "../i18n/operator.js";
 import { t } from "../i18n/translation.js";
 import { el } from "../ui/element.js";
+import { openAddress } from "../ui/layers.js";
 import { pastedAddress } from "../ui/pending-link.js";
 import { ask, tell } from "../ui/sheet.js";
 import { AS_TYPED } from "./sign-in-fields.js";
@@ -44,5 +45,5 @@ export async function askForLink() {
     choices: [{ value: "open", label: t("Open") }],
   });
   const address = entered();
-  if (answer && address) location.replace(address);
+  if (answer && address) openAddress(new URL(address).hash);
 }

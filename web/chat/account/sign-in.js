@@ -8,6 +8,7 @@ import { language, t, tNodes } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { listAddress } from "../ui/layers.js";
 import { pendingLink } from "../ui/pending-link.js";
 import { offersPasskeys, signInOptions } from "../ui/sign-in-options.js";
 import { toastError } from "../ui/toast.js";
@@ -56,7 +57,7 @@ export class SignIn extends LiveElement {
     // Accounts that appear later would move the form below the mouse.
     [this.#accounts, this.options] = await Promise.all([demoAccounts(), signInOptions()]);
     if (!this.isConnected) return;
-    if (this.#isWholePage) this.listen(window, "hashchange", () => void this.open());
+    if (this.#isWholePage) this.listen(window, "open-address", () => void this.open());
     await this.open();
     this.ways.append(...otherWays(this, this.options));
     emit(this, "shown");
@@ -324,7 +325,7 @@ function languageButton() {
 
 /** Says whose personal link the visitor has followed. Only signed-in users can read the person's name. */
 function contactNotice() {
-  const user = /^#u(?::|%3a)([\w.-]{1,64})$/i.exec(location.hash)?.[1];
+  const user = /^#u(?::|%3a)([\w.-]{1,64})$/i.exec(listAddress())?.[1];
   return (
     !!user &&
     el(

@@ -5,6 +5,7 @@ import { server } from "../ui/server.js";
 import { operator, withContact } from "../i18n/operator.js";
 import { t, tNodes } from "../i18n/translation.js";
 import { bdi, el } from "../ui/element.js";
+import { currentAddress, setListAddress } from "../ui/layers.js";
 import { pendingLink, recordProgress } from "../ui/pending-link.js";
 import { errorOf } from "./sign-in-errors.js";
 import { textButton } from "./sign-in-fields.js";
@@ -41,7 +42,8 @@ export function watchSessionEnd(chat) {
   chat.link.subscribe(({ state }) => {
     user = chat.me.value?.user ?? user;
     if (state === "live") answer = place = undefined;
-    if (state === "signed-out" && /^#[ug](:|%3a)/i.test(location.hash)) place ??= { hash: location.hash, user };
+    const hash = currentAddress();
+    if (state === "signed-out" && /^#[ug](:|%3a)/i.test(hash)) place ??= { hash, user };
   });
 }
 
@@ -71,7 +73,7 @@ export function signOnButton(page, { sso }) {
 /** @param {Chat} chat @param {boolean} isSecondAccount */
 async function openProvider(chat, isSecondAccount) {
   const { url, state, verifier } = await server.call("POST /v1/sso/start", { redirect_uri: REDIRECT_URI });
-  const hash = isSecondAccount ? "" : location.hash;
+  const hash = isSecondAccount ? "" : currentAddress();
   sessionStorage.setItem(FLOW, JSON.stringify({ state, verifier, hash, place, isSecondAccount }));
   // Without a prompt, the provider would choose the previous account again.
   location.assign(isSecondAccount || chat.link.value.isErased ? `${url}&prompt=login` : url);
@@ -114,7 +116,7 @@ async function completeSignOn(chat, { query, flow }) {
   const given = { code, verifier: flow.verifier, redirect_uri: REDIRECT_URI, invitation };
   const { user, ticket, invited } = await server.call("POST /v1/sso/code", given);
   if (link && invited) recordProgress(link, { user, hasPassword: false });
-  if (place && !location.hash && (place.user ?? user) === user) history.replaceState(null, "", place.hash);
+  if (place && !currentAddress() && (place.user ?? user) === user) setListAddress(place.hash);
   await chat.signIn({
     user,
     issue: async (device) => (await server.call("POST /v1/sso/token", { ticket, ...device })).token,

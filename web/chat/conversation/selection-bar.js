@@ -8,6 +8,7 @@ import { preview } from "../messages/kinds/table.js";
 import { writtenText } from "../messages/message-text.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { openLayer } from "../ui/layers.js";
 import { copy, toast } from "../ui/toast.js";
 import { isForwardable } from "./forwarded-messages.js";
 
@@ -52,9 +53,7 @@ export class SelectionBar extends LiveElement {
     for (const name of ["click", "keydown"]) this.#list.addEventListener(name, (event) => this.#choose(event), options);
     for (const name of ["pointerdown", "contextmenu", "dblclick"])
       this.#list.addEventListener(name, (event) => event.stopPropagation(), options);
-    // Android's Back key ends the selection, and does not leave the chat.
-    const { CloseWatcher } = /** @type {any} */ (window);
-    if (CloseWatcher) new CloseWatcher({ signal: this.#end.signal }).addEventListener("close", () => this.#close());
+    this.onDisconnect(openLayer({ element: this, close: () => this.#close() }));
     this.#list.classList.add("selecting");
     this.#observer.observe(this.#list, { childList: true, subtree: true });
     this.watch(this.#context.talk.messages, () => this.#show());

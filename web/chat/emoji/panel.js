@@ -3,6 +3,7 @@
 import { t } from "../i18n/translation.js";
 import { el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { openLayer } from "../ui/layers.js";
 import { EmojiPicker } from "./picker.js";
 import { StickerPicker } from "./sticker-picker.js";
 
@@ -20,8 +21,6 @@ class EmojiPanel extends LiveElement {
   #input;
   #button;
   #isDocked = matchMedia("(pointer: coarse)").matches;
-  /** Receiver of Android's Back, which closes the panel as it closes a keyboard. @type {EventTarget & { destroy(): void } | undefined} */
-  #back;
 
   /** @param {ComposeBox} box @param {HTMLTextAreaElement} input @param {Element} button */
   constructor(box, input, button) {
@@ -43,6 +42,7 @@ class EmojiPanel extends LiveElement {
     this.ariaLabel = t("Emoji and stickers");
     this.replaceChildren(emoji.element, this.#bar(emoji.element));
     this.#button.ariaExpanded = "true";
+    this.onDisconnect(openLayer({ element: this, close: () => this.remove() }));
     this.listen(this.#box, "keydown", (event) => {
       if (event.key !== "Escape") return;
       event.preventDefault();
@@ -58,7 +58,6 @@ class EmojiPanel extends LiveElement {
   /** @override */
   disconnectedCallback() {
     super.disconnectedCallback();
-    this.#back?.destroy();
     this.#input.removeAttribute("inputmode");
     this.#button.ariaExpanded = "false";
     this.#button.replaceChildren(icon("smile"));
@@ -77,9 +76,6 @@ class EmojiPanel extends LiveElement {
     this.#input.blur();
     this.#button.replaceChildren(icon("keyboard"));
     this.listen(this.#input, "click", () => this.returnToInput());
-    const { CloseWatcher } = /** @type {any} */ (window);
-    this.#back = CloseWatcher && new CloseWatcher();
-    this.#back?.addEventListener("close", () => this.remove());
   }
 
   /** Returns the switch between emoji and stickers. @param {HTMLElement} emoji */

@@ -4,6 +4,7 @@
 import { isPublicAccount } from "../demo/demo.js";
 import { DeviceApproval } from "./device-approval.js";
 import { el, emit, LiveElement } from "../ui/element.js";
+import { showDialogAsLayer } from "../ui/layers.js";
 import { encryption, requests } from "./encryption.js";
 import { isRecovering } from "./recovery-state.js";
 import { toast } from "../ui/toast.js";
@@ -140,7 +141,7 @@ export class DeviceLine extends LiveElement {
     this.#explanation = dialog;
     document.body.append(dialog);
     // Not modal: a call that rings meanwhile must be above it.
-    dialog.show();
+    showDialogAsLayer(dialog);
     // The focus on a button would scroll the code out of a small window.
     dialog.focus();
     dialog.scrollTop = 0;

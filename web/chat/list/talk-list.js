@@ -4,6 +4,7 @@ import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { openAddress } from "../ui/layers.js";
 import { pastedAddress } from "../ui/pending-link.js";
 import { signInOptions } from "../ui/sign-in-options.js";
 import { isNamed, searchWords } from "../people/search-words.js";
@@ -252,7 +253,7 @@ export class TalkList extends LiveElement {
     const address = pastedAddress(this.#filter);
     if (!address) return false;
     this.#clearSearch();
-    location.replace(address);
+    openAddress(new URL(address).hash);
     return true;
   }
 

@@ -154,7 +154,7 @@ export function followInvites(chat) {
     // Another link may have been opened meanwhile.
     await follow();
   };
-  addEventListener("hashchange", () => follow().catch(toastError));
+  addEventListener("open-address", () => follow().catch(toastError));
   chat.link.subscribe(({ isErased }) => {
     if (isErased) forgetInvites();
     follow().catch(toastError);

@@ -1,6 +1,7 @@
 // Busy tabs: calls, recordings and other work that a reload would destroy. An update of the page waits for their end.
 
 import { live } from "../../client/internal.js";
+import { historySettled } from "./layers.js";
 
 /** Lock that all busy tabs share. The browser releases it when a tab closes or crashes. */
 const LOCK = "rookery busy";
@@ -43,6 +44,7 @@ export async function idle() {
 export async function reloadWhenIdle(chat) {
   for (await idle(); chat.data.hasUnsaved; await idle())
     await new Promise((resolve) => setTimeout(resolve, UNSAVED_POLL_MS));
+  await historySettled();
   location.reload();
 }
 

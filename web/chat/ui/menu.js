@@ -2,6 +2,7 @@
 
 import { el, isRightToLeft } from "./element.js";
 import { icon } from "./icon.js";
+import { openLayer } from "./layers.js";
 import { visibleHeight } from "./viewport.js";
 
 /**
@@ -13,15 +14,13 @@ import { visibleHeight } from "./viewport.js";
 /** Closes the open menu. @type {(() => void) | undefined} */
 let open;
 
-window.addEventListener("hashchange", () => open?.());
-
 /** Closes the open menu, if there is one. */
 export function closeMenu() {
   open?.();
 }
 
 /**
- * Opens a menu. It closes after a choice, with Escape, and with a click elsewhere. The focus then returns.
+ * Opens a menu. It closes after a choice, with Escape or Back, and with a click elsewhere. The focus then returns.
  *
  * @param {Element | { x: number, y: number }} at The button that opens it, or a point in the window.
  * @param {readonly (Entry | HTMLElement | "-" | false | undefined)[]} entries An element can be a row of emoji or a note.
@@ -37,6 +36,7 @@ export function openMenu(at, entries, dialog) {
   const close = () => {
     if (open !== close) return;
     open = undefined;
+    release();
     document.removeEventListener("pointerdown", outside, true);
     const lost = menu.contains(document.activeElement) || document.activeElement === document.body;
     menu.dispatchEvent(new Event("close"));
@@ -90,6 +90,7 @@ export function openMenu(at, entries, dialog) {
   // Inside an open dialog, elements outside of it are inert. Screen readers find a menu better inside the main part.
   const from = at instanceof Element ? at : before;
   (from?.closest("dialog") ?? from?.closest("main") ?? document.body).append(menu);
+  const release = openLayer({ element: menu, close });
   menu.showPopover();
   placeMenu(menu, at);
   document.addEventListener("pointerdown", outside, true);

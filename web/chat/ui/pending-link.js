@@ -4,6 +4,8 @@
 //   #join/SECRET            joins a group
 //   #reset/SECRET           replaces a forgotten password
 
+import { listAddress, setListAddress } from "./layers.js";
+
 /**
  * @typedef {object} PendingLink
  * @property {"invite" | "join" | "reset"} kind
@@ -43,7 +45,7 @@ export function pastedAddress(text) {
 /** Returns the link in the address, or else the one that was there before. @returns {PendingLink | undefined} */
 export function pendingLink() {
   const stored = JSON.parse(sessionStorage.getItem(KEY) ?? "null") ?? undefined;
-  const opened = parseLink(location.hash);
+  const opened = parseLink(listAddress());
   if (!opened || (stored && addressOf(opened) === addressOf(stored))) return stored;
   sessionStorage.setItem(KEY, JSON.stringify(opened));
   return opened;
@@ -57,7 +59,7 @@ export function recordProgress(link, progress) {
 
 /** Removes the secret from the address. Before the sign-in it stays, so that the user can change to another browser. */
 export function hideLink() {
-  if (parseLink(location.hash)) history.replaceState(history.state, "", location.pathname);
+  if (parseLink(listAddress())) setListAddress("");
 }
 
 /** Forgets a link. One that was opened later stays. @param {PendingLink} link */

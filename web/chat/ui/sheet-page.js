@@ -3,9 +3,13 @@
 import { t } from "../i18n/translation.js";
 import { el } from "./element.js";
 import { icon } from "./icon.js";
+import { openLayer } from "./layers.js";
+
+/** End of the layer of each sheet's page. @type {WeakMap<HTMLElement, () => void>} */
+const releases = new WeakMap();
 
 /**
- * Shows a further page inside a sheet, with a button that leads back. Escape leads back, too.
+ * Shows a further page inside a sheet, in the place of any other. Its button, Escape and Back lead back.
  *
  * @param {HTMLElement} sheet
  * @param {string} title
@@ -13,17 +17,12 @@ import { icon } from "./icon.js";
  * @param {(Node | false | undefined)[]} content
  */
 export function showPage(sheet, title, back, ...content) {
-  const dialog = sheet.closest("dialog");
+  releases.get(sheet)?.();
+  releases.set(sheet, openLayer({ element: sheet, close: (isBack) => isBack && back() }));
   const leave = () => {
-    dialog?.removeEventListener("cancel", cancel);
+    releases.get(sheet)?.();
     back();
   };
-  const cancel = (/** @type {Event} */ event) => {
-    if (event.target !== dialog) return;
-    event.preventDefault();
-    leave();
-  };
-  dialog?.addEventListener("cancel", cancel);
   const button = el(
     "button",
     { type: "button", class: "icon-button", "aria-label": t("Back"), onclick: leave },

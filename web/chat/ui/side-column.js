@@ -1,5 +1,7 @@
 // Third column of a wide window: a sheet beside the conversation, which stays usable.
 
+import { showDialogAsLayer } from "./layers.js";
+
 /** Windows with room for three columns. dialogs.css has the same width. */
 const WIDE = "(width >= 1200px)";
 /** Names of the sheets that are read together with a conversation. */
@@ -18,7 +20,7 @@ export function dock(dialog) {
   sideColumn()?.close();
   dialog.classList.add("docked");
   dialog.ariaLabel = dialog.querySelector("h2")?.textContent ?? null;
-  dialog.show();
+  showDialogAsLayer(dialog);
   const wide = matchMedia(WIDE);
   const undock = () => {
     if (wide.matches || !dialog.open || hasModal()) return;

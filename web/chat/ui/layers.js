@@ -1,0 +1,181 @@
+// Layers: all that Back closes, one at a time. The only owner of the browser's history. `layer-stack.js` has the rules.
+// Each modal dialog is a layer by itself. Other layers call `openLayer`.
+
+import { unwatchBackKey, watchBackKey } from "./back-key.js";
+import { LayerStack } from "./layer-stack.js";
+
+/**
+ * @typedef {object} OpenLayer
+ * @property {(isBack: boolean) => void} close Removes it from the screen. `isBack`: the user returns to the layer below.
+ * @property {Element} [element] Its place in the page. It closes with the layer whose element contains this one.
+ * @property {string} [address]
+ * @property {boolean} [isList]
+ * @property {OpenLayer} [owner]
+ */
+
+/** Time after which a traversal of the history counts as lost, in milliseconds. */
+const TRAVERSAL_MS = 2_000;
+
+/** @type {LayerStack<OpenLayer>} */
+let stack = new LayerStack({ address: "" });
+/** Set while the history follows the stack. @type {MutationObserver | undefined} */
+let dialogs;
+/** @type {WeakSet<HTMLDialogElement>} */
+const nonModal = new WeakSet();
+let isUpdateDue = false;
+let timer = 0;
+/** Callers of `historySettled`. @type {(() => void)[]} */
+const waiting = [];
+
+/** Takes over the history. Open the conversation of the address in the same task, so that a reload keeps its entry. */
+export function startLayers() {
+  if (dialogs) return;
+  stack = new LayerStack(currentEntry());
+  dialogs = new MutationObserver((records) => {
+    addModalDialogs(records);
+    updateSoon();
+  });
+  dialogs.observe(document.body, { subtree: true, attributeFilter: ["open"] });
+  history.scrollRestoration = "manual";
+  followHistory();
+  document.addEventListener("cancel", closeInsideDialog, true);
+  updateSoon();
+}
+
+/**
+ * Adds a layer. Returns the function to call when it closes for another reason than `close`.
+ *
+ * @param {Omit<OpenLayer, "owner">} layer
+ */
+export function openLayer(layer) {
+  const { element } = layer;
+  // A sheet can show a page before its dialog opens.
+  const dialog = element?.parentElement?.closest("dialog");
+  if (dialog) addDialog(dialog);
+  const owner = element && stack.layers.findLast((each) => each.element !== element && each.element?.contains(element));
+  const added = { ...layer, owner };
+  stack.add(added);
+  updateSoon();
+  return () => closeAll(stack.remove((each) => each === added).filter((each) => each !== added));
+}
+
+/** Makes a dialog that is not modal a layer, until it closes. @param {HTMLDialogElement} dialog */
+export function showDialogAsLayer(dialog) {
+  nonModal.add(dialog);
+  dialog.show();
+  addDialog(dialog);
+}
+
+/** Closes all layers, or the chosen ones. @param {(layer: OpenLayer) => boolean} [isChosen] */
+export function closeLayers(isChosen = () => true) {
+  addModalDialogs();
+  closeAll(stack.remove(isChosen));
+}
+
+/** Returns the fragment of the address. `location.hash` can lag behind it. */
+export const currentAddress = () => (dialogs ? stack.address : location.hash);
+
+/** Returns the fragment that the address has without a conversation. */
+export const listAddress = () => (dialogs ? stack.listAddress : location.hash);
+
+/** Changes that fragment, and opens nothing. @param {string} address */
+export function setListAddress(address) {
+  stack.listAddress = address;
+  updateSoon();
+}
+
+/** Opens a fragment as a link would. The window gets the event `open-address`. @param {string} address */
+export function openAddress(address) {
+  setListAddress(address);
+  dispatchEvent(new Event("open-address"));
+}
+
+/** Resolves when the history matches the layers. A traversal would cancel a reload. @returns {Promise<void>} */
+export function historySettled() {
+  return new Promise((resolve) => {
+    waiting.push(resolve);
+    updateSoon();
+  });
+}
+
+const currentEntry = () => ({ depth: history.state?.depth, address: location.hash });
+
+function followHistory() {
+  /** @type {"push" | "replace" | "traverse" | undefined} */
+  let cause;
+  const { navigation } = /** @type {any} */ (window);
+  navigation?.addEventListener("currententrychange", (/** @type {any} */ event) => (cause = event.navigationType));
+  addEventListener("popstate", () => {
+    const entry = currentEntry();
+    // Without the Navigation API: a link adds an entry, unless it names the current address.
+    const { closed, opened } = stack.arrive(entry, cause ?? (entry.address === stack.address ? "replace" : "push"));
+    closeAll(closed, true);
+    if (opened !== undefined) openAddress(opened);
+  });
+}
+
+/** Escape and Android's Back reach a modal dialog directly. They first close its menu or page. @param {Event} event */
+function closeInsideDialog(event) {
+  const { target } = event;
+  if (!(target instanceof HTMLDialogElement) || !event.cancelable) return;
+  const inner = stack.layers.findLast(({ element }) => element && element !== target && target.contains(element));
+  if (!inner) return;
+  event.preventDefault();
+  goBackFrom(inner);
+}
+
+/** @param {OpenLayer} layer */
+function goBackFrom(layer) {
+  const closed = stack.remove((each) => each === layer);
+  closeAll(closed, true);
+}
+
+/** @param {OpenLayer[]} layers Removed layers, the topmost first. @param {boolean} [isBack] */
+function closeAll(layers, isBack = false) {
+  updateSoon();
+  for (const layer of layers) layer.close(isBack && layer === layers.at(-1));
+}
+
+/** A call that becomes small stays open, but is no layer. @param {HTMLDialogElement} dialog */
+const isLayer = (dialog) => dialog.matches(":modal") || (nonModal.has(dialog) && dialog.open && dialog.isConnected);
+
+/** @param {HTMLDialogElement} dialog */
+function addDialog(dialog) {
+  if (stack.layers.some(({ element }) => element === dialog)) return;
+  openLayer({ element: dialog, close: () => isLayer(dialog) && dialog.close() });
+}
+
+function addModalDialogs(records = dialogs?.takeRecords() ?? []) {
+  for (const { target } of records) if (target instanceof HTMLDialogElement && isLayer(target)) addDialog(target);
+}
+
+/** A layer that opens in the same task takes the entry of one that has closed. */
+function updateSoon() {
+  if (isUpdateDue) return;
+  isUpdateDue = true;
+  queueMicrotask(() => {
+    closeLayers(({ element }) => element instanceof HTMLDialogElement && !isLayer(element));
+    isUpdateDue = false;
+    perform(dialogs ? stack.steps(currentEntry()) : []);
+  });
+}
+
+/** @param {import("./layer-stack.js").Step[]} steps */
+function perform(steps) {
+  if (!stack.isTraversing) {
+    clearTimeout(timer);
+    for (const resolve of waiting.splice(0)) resolve();
+  }
+  if (!steps.length) return;
+  if (stack.isTraversing) {
+    clearTimeout(timer);
+    timer = window.setTimeout(() => perform(stack.timeOut(currentEntry())), TRAVERSAL_MS);
+  }
+  unwatchBackKey();
+  for (const step of steps) {
+    if (step.type === "go") history.go(step.delta);
+    else history[`${step.type}State`]({ depth: step.depth }, "", location.pathname + location.search + step.address);
+  }
+  const top = stack.layers.at(-1);
+  if (top?.address && steps.at(-1)?.type === "push") watchBackKey(() => goBackFrom(top));
+}
