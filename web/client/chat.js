@@ -205,6 +205,7 @@ export class Client {
   /** Shows data that was read again. @param {Conv[]} [convs] Conversations whose messages may have changed. Default: all. */
   reloaded(convs) {
     this.privacyState.show();
+    this.people.showNicknames();
     this.talks.refresh(convs);
     this.leader?.reloaded();
   }
@@ -467,6 +468,11 @@ export class Client {
   /** @param {string} user @param {boolean} [on] */
   block(user, on) {
     return this.privacyState.block(user, on);
+  }
+
+  /** @param {string} user @param {string} name */
+  setNickname(user, name) {
+    return this.people.setNickname(user, name);
   }
 
   /** @param {{ dormant?: boolean }} [options] */

@@ -18,6 +18,7 @@ export { CONTENT_FIELDS, contentFieldsIn, editedFields, withoutContentFields } f
 export { DELETE, readDeletion } from "./model/deletion.js";
 export { fileOf, toBase64url } from "./model/file.js";
 export { fitsInto, isEncryptedOnly, outerKindOf } from "./model/kinds.js";
+export { NICKNAMES, readNickname, replacesNickname } from "./model/nickname.js";
 export {
   LATE_FILE,
   attachmentOf,
@@ -58,6 +59,7 @@ export { WriteQueue } from "./storage/write-queue.js";
 /** @typedef {import("./storage/write-queue.js").Failure} Failure */
 /** @typedef {import("./http.js").Fault} Fault */
 /** @template T @typedef {import("./live.js").Live<T>} Live */
+/** @typedef {import("./model/nickname.js").Nickname} Nickname */
 /** @typedef {import("./group-readers.js").ReadersRow} ReadersRow */
 /** @typedef {import("./model/row.js").Row} Row */
 /** @typedef {import("./storage/data.js").SessionRow} SessionRow */

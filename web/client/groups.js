@@ -3,6 +3,7 @@
 import { readersKey, withReaders } from "./group-readers.js";
 import { live } from "./live.js";
 import { newCid } from "./model/draft.js";
+import { nicknameField } from "./model/nickname.js";
 import { Talk } from "./talk.js";
 
 /** @import * as rookery from "./rookery.js" */
@@ -74,7 +75,7 @@ export class GroupTalk extends Talk {
     await chat.ready;
     /** @type {any} */
     let next = chat.tables.people.get(conv);
-    if (next) group.set(withReaders(next, chat.data, conv));
+    if (next) this.#show(next);
     try {
       next = await requestAbout(this, "group.info", {});
       const me = next.members.find((/** @type {{ user: string }} */ { user }) => user === chat.user);
@@ -86,15 +87,14 @@ export class GroupTalk extends Talk {
     // The group may have changed during the request.
     if (this.changes !== changes) return this.load();
     if (!next) return;
-    group.set(withReaders(next, chat.data, conv));
+    this.#show(next);
     await chat.data.commit([{ table: "people", key: conv, row: next }]);
   }
 
   /** @override @param {Touched | undefined} touched @param {Change[]} changes */
   changed(touched, changes) {
     super.changed(touched, changes);
-    if (touched?.isWhole || changes.some(({ key }) => key === readersKey(this.conv)))
-      this.group.set(withReaders(this.group.peek(), this.chat.data, this.conv));
+    if (touched?.isWhole || changes.some(({ key }) => key === readersKey(this.conv))) this.#show(this.group.peek());
     // A restore of the cluster can undo changes of the group.
     if (!touched?.hasGroupChange && !changes.some(({ key }) => key === "log")) return;
     this.changes++;
@@ -107,6 +107,22 @@ export class GroupTalk extends Talk {
     if (!group.members.some((member) => member.user === user && member.name !== name)) return;
     const members = group.members.map((member) => (member.user === user ? { ...member, name } : member));
     this.group.set({ ...group, members });
+  }
+
+  showNicknames() {
+    this.#show(this.group.peek());
+  }
+
+  /** Shows a group with what only this device knows: unlisted readers, and nicknames. @param {Group} described */
+  #show(described) {
+    const { data } = this.chat;
+    const group = withReaders(described, data, this.conv);
+    const members = group.members.map(({ nickname, ...member }) => ({
+      ...member,
+      ...nicknameField(data.tables.nicknames, member.user),
+    }));
+    const isSame = members.every(({ nickname }, i) => nickname === group.members[i].nickname);
+    this.group.set(isSame ? group : { ...group, members });
   }
 }
 

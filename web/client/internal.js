@@ -26,6 +26,7 @@ export { bodyOf, clientFieldsOf, readUnnamed } from "./model/content-parser.js";
 export { newCid } from "./model/draft.js";
 export { fileOf, statedSize } from "./model/file.js";
 export { maySend } from "./model/kinds.js";
+export { NICKNAME_MAX } from "./model/nickname.js";
 export { project } from "./model/projection.js";
 export { LATE_FILE, isEdit, isSilent, isUnencrypted, isUnreadable } from "./model/row.js";
 export { unreadOf } from "./model/summary.js";

@@ -20,7 +20,7 @@ import { Tabs } from "./tabs.js";
  * Part of the chat that this module uses.
  *
  * @typedef {Pick<Client, "announce" | "changed" | "data" | "handleNotice" | "lead" | "leader" | "link" | "list"
- *   | "me" | "messages" | "name" | "nodes" | "options" | "post" | "privacyState" | "reload" | "remember"
+ *   | "me" | "messages" | "name" | "nodes" | "options" | "people" | "post" | "privacyState" | "reload" | "remember"
  *   | "remembered" | "replaced" | "session" | "stop" | "storage" | "storageState" | "tables" | "tabs" | "talks"
  *   | "user">} Host
  */
@@ -158,6 +158,7 @@ export class Lifecycle {
     chat.session = session;
     chat.remember(user);
     chat.privacyState.show();
+    chat.people.showNicknames();
     chat.me.set({ user, device });
     chat.list.refresh();
     chat.link.set({ state: "connecting" });
@@ -437,6 +438,7 @@ export class Lifecycle {
     chat.data = new Data();
     chat.me.set(undefined);
     chat.privacyState.show();
+    chat.people.showNicknames();
     chat.list.refresh();
     chat.talks.reset();
   }

@@ -1,6 +1,8 @@
-// People: profiles and presence.
+// People: profiles, nicknames and presence.
 
+import { Refusal } from "./http.js";
 import { live } from "./live.js";
+import { nicknameField, readNickname } from "./model/nickname.js";
 
 /** @import { Person } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -10,7 +12,7 @@ import { live } from "./live.js";
  * Part of the chat that this module uses.
  *
  * @typedef {Pick<Client, "call" | "data" | "emit" | "link" | "me" | "privacyState" | "profile" | "ready" | "request"
- *   | "tables" | "talk">} Host
+ *   | "signedIn" | "tables" | "talk">} Host
  */
 
 /** Time for which a profile without a current tag is not loaded again, in milliseconds. */
@@ -57,7 +59,30 @@ export class People {
   /** Shows changes of a person. @param {string} user @param {Partial<Person>} [presence] */
   show(user, presence) {
     const person = this.#people.get(user);
-    person?.set({ ...person.peek(), ...this.#chat.tables.people.get(user), ...presence });
+    if (!person) return;
+    const { people, nicknames } = this.#chat.tables;
+    const { nickname, ...shown } = person.peek();
+    person.set({ ...shown, ...people.get(user), ...nicknameField(nicknames, user), ...presence });
+  }
+
+  /** Shows the nicknames that were read again, or those of another account. */
+  showNicknames() {
+    const { nicknames } = this.#chat.tables;
+    for (const [user, person] of this.#people)
+      if (person.peek().nickname !== nicknameField(nicknames, user).nickname) this.show(user);
+  }
+
+  /** Stores a nickname. The encryption tells the user's other devices. @param {string} user @param {string} name */
+  async setNickname(user, name) {
+    await this.#chat.signedIn;
+    const { data } = this.#chat;
+    const old = data.tables.nicknames.get(user);
+    // The change must win over the shown one, whatever the clock says.
+    const at = Math.max(Math.round(Date.now() - data.clockAhead), (old?.at ?? 0) + 1);
+    const row = readNickname({ user, name, at });
+    if (!row) throw new Refusal({ code: "bad_request", message: "`setNickname` needs a user name and a text" });
+    if (row.name !== (old?.name ?? ""))
+      await data.commit([{ table: "nicknames", key: user, row: { ...row, isLocal: true } }]);
   }
 
   /** Loads a profile that is missing, is older than `maxAge`, or has another tag. @param {string} user @param {number} maxAge @returns {Promise<void>} */

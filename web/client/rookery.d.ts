@@ -148,6 +148,11 @@ export interface Chat {
    * before 0.6.0, name and picture are loaded again if they are older than ten minutes.
    */
   person(user: string): Live<Person>;
+  /**
+   * Sets your own name for a user, of up to 64 characters. An empty one removes it. Works without a connection. Your other
+   * devices and the backup get it only encrypted, so without the encryption it stays on this device.
+   */
+  setNickname(user: string, name: string): Promise<void>;
   /** Creates a group. The request is repeated until it is answered, and the group is created once. */
   createGroup(title: string, members: readonly string[]): Promise<GroupTalk>;
   /** Joins a group by the secret of its link (`GroupTalk.link`). */
@@ -259,7 +264,7 @@ export interface Chat {
 /** Entry of the conversation list. */
 export interface Conversation {
   readonly conv: Conv;
-  /** Title of the group, or name of the other user. Default: their user name. */
+  /** Title of the group, or nickname or name of the other user. Default: their user name. */
   readonly title: string;
   readonly avatar?: string;
   readonly last?: Message;
@@ -646,6 +651,8 @@ export function keepFile(chat: Chat, file: MediaFile): Promise<void>;
 
 export interface Person extends Profile {
   readonly user: string;
+  /** Your own name for this user. Show it in the place of `name`, and put it into no message. */
+  readonly nickname?: string;
   readonly online: boolean;
   /** Undefined if the user hides it from you. */
   readonly lastSeen?: number;
@@ -689,6 +696,8 @@ export interface Group {
   readonly members: readonly {
     readonly user: string;
     readonly name?: string;
+    /** Your own name for this user. */
+    readonly nickname?: string;
     readonly role: "admin" | "member";
     /** Whether the user has keys of this encrypted group, although the nodes do not list them. Show it. */
     readonly unlisted?: boolean;

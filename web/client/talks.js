@@ -66,6 +66,9 @@ export class Talks {
         people.show(name);
         for (const talk of this.#talks.values()) if (row && talk instanceof GroupTalk) talk.showName(name, row.name);
         convs.add(/** @type {Conv} */ (name.startsWith("g:") ? name : `u:${name}`));
+      } else if (table === "nicknames") {
+        people.show(name);
+        convs.add(`u:${name}`);
       } else if (table === "drafts") convs.add(/** @type {Conv} */ (name));
       else if (conv) convs.add(conv);
       if (messageIn(change)) this.get(row.conv).setTyping(row.from, false);
@@ -75,6 +78,8 @@ export class Talks {
           this.#chat.emit("undone", sent.conv, new Refusal(sent.refusal));
       }
     }
+    if (changes.some(({ table }) => table === "nicknames"))
+      for (const talk of this.#talks.values()) if (talk instanceof GroupTalk) talk.showNicknames();
     // One conversation holds the settings of all others.
     const isAll = changes.some(({ key, row }) => row?.kind === ".state" || key === "clockAhead" || key === "blocked");
     for (const [conv, talk] of this.#talks) if (isAll || convs.has(conv)) talk.changed(touched.get(conv), changes);

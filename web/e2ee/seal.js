@@ -12,13 +12,15 @@
 // After a long absence, `kept-invitations.js` finds invitations that have left the log, and `ended-chains.js` the keys of senders
 // who have started over.
 // `reader-watch/` reports members of an MLS group whom no event or chain explains.
-// `backup/` keeps all messages on the nodes, encrypted for the spare keys.
+// `backup/` keeps all messages on the nodes, encrypted for the spare keys. `nicknames.js` tells the user's devices the
+// user's own names for other users.
 // `group-history/` gives new members of a group its earlier messages. `bot-chains.js` tells which members only write.
 //
 // `encrypted-conversations.js` forbids a return to clear text, and `clear-text-marks.js` marks clear text that arrives anyway.
 
 import {
   DELETE,
+  NICKNAMES,
   conversationId,
   fitsInto,
   holesOf,
@@ -45,6 +47,7 @@ import { Inbound } from "./inbound.js";
 import { Invitations } from "./invitation-files.js";
 import { SHARED_STORE, keyStoreOf } from "./key-store.js";
 import { ANSWER, LinkProofs } from "./link-proofs.js";
+import { Nicknames } from "./nicknames.js";
 import { clusterTime, openedFields } from "./opened-message.js";
 import { Outbound } from "./outbound.js";
 import { OwnDevice, REQUEST } from "./own-device.js";
@@ -150,6 +153,7 @@ class Session {
     /** @type {ReaderWatch} */
     this.watch = new ReaderWatch({ chat, device: this.device, vault, directory, readers, memberships });
     const post = this.earlier.post.bind(this.earlier);
+    this.nicknames = new Nicknames(chat, this.device, vault, post);
     const ended = () => this.earlier.resume();
     /** @type {Backup} */
     this.backup = new Backup({
@@ -193,6 +197,7 @@ class Session {
   stop() {
     this.backup.stop();
     this.expiry.stop();
+    this.nicknames.stop();
     this.earlier.stop();
     this.watch.stop();
     this.device.stop();
@@ -407,7 +412,7 @@ class Encryption {
   /** @param {Events["message"]} message */
   async open(message) {
     const { kind = "" } = message;
-    const { backup, conversations, device, earlier, marks, inbound, proofs } = await this.#ready();
+    const { backup, conversations, device, earlier, marks, nicknames, inbound, proofs } = await this.#ready();
     if (kind === REQUEST) return void (await device.requested(message));
     if (kind === SPARE_HINT) {
       if (message.from !== device.user) return;
@@ -426,6 +431,7 @@ class Encryption {
     if (content.formerKeys && (isEncryptedOnly(content.kind) || [CALL_KEY, DELETE, BACKUP].includes(content.kind)))
       return;
     if (content.kind === BACKUP) return void (await backup.receive(message, content.body));
+    if (content.kind === NICKNAMES) return void (await nicknames.receive(message, content.body));
     if (content.kind === SETTING) return earlier.history.openSetting(message, content.body);
     if (content.kind !== ANSWER) return openedFields(message, content, clusterTime(this.#chat));
     await proofs.receive(message.from, content.body, message.at);

@@ -35,7 +35,7 @@ const BLOCK = 128;
 /** Content of a message, in bytes. */
 export const CONTENT_MAX = 20 * 1_024;
 /** Kinds that travel in the body of a kind that all clients hide. The chat in the terminal prints unknown ones as text. */
-const WRAPPED = [".history", ".shared", ".backup"];
+const WRAPPED = [".history", ".shared", ".backup", ".nicknames"];
 const WRAPPER = ".welcome";
 
 /** Whether a message from a node is encrypted. @param {{ kind?: string }} message */
@@ -135,8 +135,13 @@ export function unpack(bytes) {
   const { kind, body, ...others } = Object(JSON.parse(textOf(bytes)));
   if (typeof kind !== "string" || typeof body !== "string")
     throw new Error("an encrypted message has an unknown content");
+  return unwrapped({ kind, body }) ?? { kind, body, ...readFields(others) };
+}
+
+/** Returns the content in the body of another one. Undefined if it has none. @param {Content} content @returns {Content | undefined} */
+export function unwrapped({ kind, body }) {
   const inner = kind === WRAPPER && WRAPPED.find((each) => body.startsWith(`${each} `));
-  return inner ? { kind: inner, body: body.slice(inner.length + 1) } : { kind, body, ...readFields(others) };
+  return inner ? { kind: inner, body: body.slice(inner.length + 1) } : undefined;
 }
 
 /** @param {readonly GroupRow[]} rows @returns {Change[]} */

@@ -33,6 +33,7 @@ impl Kind {
             ".timer" | ".pin" => (Senders::Posters, false),
             ".history" | ".shared" => (Senders::Admins, true),
             ".press" | ".answer" | ".addressed" | ".erase-request" => (Senders::Members, true),
+            ".nicknames" => (Senders::Oneself, true),
             ".state" | ".delete" => (Senders::Oneself, false),
             _ if is_silent => (Senders::Members, false),
             _ => (Senders::Posters, false),

@@ -3,6 +3,7 @@
 import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { bdi, el } from "../ui/element.js";
+import { plainName } from "../ui/names.js";
 import { refill } from "../ui/sheet-page.js";
 import { signInOptions } from "../ui/sign-in-options.js";
 import { attempt, radioRow, switchRow } from "./settings-controls.js";
@@ -42,7 +43,7 @@ export async function openPrivacyPage(sheet) {
   const blockedRows = () =>
     chat.blocked.value.size
       ? [...chat.blocked.value].map((user) => {
-          const title = chat.person(user).value.name || user;
+          const title = plainName(chat.person(user).value);
           return el(
             "div",
             { class: "item" },

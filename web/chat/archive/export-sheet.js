@@ -35,6 +35,8 @@ export class ExportSheet extends HTMLElement {
   get #title() {
     const { conv } = this.detail;
     if (conv === `u:${this.chat.me.value?.user}`) return t("Notes to yourself");
+    // An export is for other people, too, so it has no nickname.
+    if (conv[0] === "u") return this.chat.person(conv.slice(2)).value.name || conv.slice(2);
     return this.chat.conversations.value.find((each) => each.conv === conv)?.title ?? conv.slice(2);
   }
 

@@ -4,7 +4,7 @@ import { avatar } from "../ui/avatar.js";
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { t } from "../i18n/translation.js";
-import { fullName } from "../ui/names.js";
+import { fullName, plainName } from "../ui/names.js";
 import { StreamPlayer } from "./stream-player.js";
 
 /** @import { Person } from "../../client/rookery.js" */
@@ -37,9 +37,9 @@ class Tile {
 
   /** @param {Call} call @param {string} user @param {boolean} [isOwn] */
   constructor(call, user, isOwn) {
-    this.end = call.chat.person(user).subscribe((/** @type {Person} */ { name, avatar: picture }) => {
-      this.#name.textContent = isOwn ? t("You") : fullName(call.chat, user, name);
-      this.#avatar.replaceChildren(avatar({ title: name || user, id: user, avatar: picture, size: 96 }));
+    this.end = call.chat.person(user).subscribe((/** @type {Person} */ person) => {
+      this.#name.textContent = isOwn ? t("You") : fullName(call.chat, user, person.name);
+      this.#avatar.replaceChildren(avatar({ title: plainName(person), id: user, avatar: person.avatar, size: 96 }));
     });
   }
 

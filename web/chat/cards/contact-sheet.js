@@ -19,7 +19,8 @@ export class ContactSheet extends HTMLElement {
     send.addEventListener("click", () => {
       send.disabled = true;
       closeSheet(this);
-      for (const { user, title } of picker.chosen.values()) this.detail.send(contactText({ user, name: title }));
+      // The shown title can be a private nickname.
+      for (const { user, name = "" } of picker.chosen.values()) this.detail.send(contactText({ user, name }));
     });
     this.replaceChildren(
       sheetBar(t("Send contacts")),

@@ -14,7 +14,7 @@ import { EncryptionNote, KeyNotice } from "../encryption/encryption-card.js";
 import { HistoryNote, HistoryNotice } from "../encryption/group-history.js";
 import { LeftOutNotice } from "../encryption/left-out-notice.js";
 import { icon } from "../ui/icon.js";
-import { fullName, importedName, isRequest, namesakesOf, needsUserName, shortName } from "../ui/names.js";
+import { fullName, importedName, isRequest, namesakesOf, needsUserName, plainName, shortName } from "../ui/names.js";
 import { cleanName } from "../ui/namesakes.js";
 import { toastError } from "../ui/toast.js";
 import { RequestCard } from "../requests/request-card.js";
@@ -190,9 +190,10 @@ export class TalkView extends LiveElement {
     const { chat, conv } = this;
     let shown = "";
     const show = () => {
-      const { name, avatar: own, bot } = chat.person(user).value;
+      const person = chat.person(user).value;
+      const { avatar: own, bot } = person;
       if (bot) this.querySelector("call-buttons")?.remove();
-      const title = user === chat.me.value?.user ? t("Notes to yourself") : cleanName(name || user);
+      const title = user === chat.me.value?.user ? t("Notes to yourself") : cleanName(plainName(person));
       const picture = isRequest(chat, conv) ? undefined : own;
       if (shown !== `${title} ${picture}`) this.#identity(title, picture);
       shown = `${title} ${picture}`;

@@ -4,6 +4,7 @@ import { isInvented } from "../demo/demo.js";
 import { listNodes, t, tNodes } from "../i18n/translation.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { plainName } from "../ui/names.js";
 import { encryptionOf } from "./encryption.js";
 
 /** Members that the notice names. */
@@ -44,9 +45,10 @@ export class LeftOutNotice extends LiveElement {
   /** Adds the user name, because a member can choose the name of another one. @param {string} user */
   #name(user) {
     const element = el("span", {});
-    this.watch(this.chat.person(user), ({ name }) =>
-      element.replaceChildren(...(name && name !== user ? [bdi(name), " "] : []), bdi(`@${user}`)),
-    );
+    this.watch(this.chat.person(user), (person) => {
+      const name = plainName(person);
+      element.replaceChildren(...(name === user ? [] : [bdi(name), " "]), bdi(`@${user}`));
+    });
     return element;
   }
 }

@@ -14,7 +14,7 @@ export async function suggestedPeople(chat) {
   const { people, next } = await chat.call("GET /v1/directory", { limit: SUGGESTED });
   const rows = people
     .filter(({ user }) => !chat.blocked.value.has(user))
-    .map((profile) => row("open-talk", { conv: `u:${profile.user}` }, ...personNodes(personOf(profile))));
+    .map((profile) => row("open-talk", { conv: `u:${profile.user}` }, ...personNodes(personOf(chat, profile))));
   if (!rows.length) return [];
   if (next) {
     const label = el("span", { class: "item-text" }, el("b", { text: t("Find people") }));

@@ -14,9 +14,9 @@ const MOST = 6;
 const BEGUN = /(?<![\p{sc=Latin}\w@./-])[@＠]([\p{L}\p{M}\p{N}._-]*)$/u;
 
 /** Whether a text begins a name of a member. Chinese and Japanese names have no spaces. @param {string} typed @param {Member} member */
-function beginsName(typed, { user, name = "" }) {
+function beginsName(typed, { user, name = "", nickname = "" }) {
   const text = fold(typed);
-  return fold(` ${user} ${name}`).includes(/^[\p{sc=Han}\p{sc=Hiragana}]/u.test(text) ? text : ` ${text}`);
+  return fold(` ${user} ${name} ${nickname}`).includes(/^[\p{sc=Han}\p{sc=Hiragana}]/u.test(text) ? text : ` ${text}`);
 }
 
 /** @param {Talk} talk @returns {readonly Member[]} */
@@ -28,10 +28,10 @@ export const mentionSource = (members, me) => ({
   suggest(before) {
     const begun = BEGUN.exec(before);
     const found = begun ? members().filter((member) => member.user !== me && beginsName(begun[1], member)) : [];
-    return found.slice(0, MOST).map(({ user, name = user }) => ({
+    return found.slice(0, MOST).map(({ user, name = user, nickname = name }) => ({
       nodes: [
-        avatar({ title: name, id: user, size: 32 }),
-        el("span", { class: "item-text" }, el("b", {}, bdi(name)), el("small", {}, bdi(`@${user}`))),
+        avatar({ title: nickname, id: user, size: 32 }),
+        el("span", { class: "item-text" }, el("b", {}, bdi(nickname)), el("small", {}, bdi(`@${user}`))),
       ],
       take: (input) =>
         input.setRangeText(`@${labelOf({ user, name }, members())} `, begun?.index ?? 0, before.length, "end"),

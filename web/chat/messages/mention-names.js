@@ -1,9 +1,10 @@
 // Names in mentions: the input shows the names of members, and messages have their user names.
+// The input never has a nickname, because a mention that is edited leaves as it is.
 
 import { fold } from "../../client/internal.js";
 import { cleanName } from "../ui/namesakes.js";
 
-/** @typedef {{ user: string, name?: string }} Member */
+/** @typedef {{ user: string, name?: string, nickname?: string }} Member */
 
 /**
  * Returns the name by which the input shows a member. It is the user name if the other one could mean somebody else.

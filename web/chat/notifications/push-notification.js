@@ -21,7 +21,7 @@ import {
 import { storePushedRing } from "./pushed-rings.js";
 import { callActions, callTag, listTray, messageActions, READ_TAG, reviseTray, showBadge, showInTray } from "./tray.js";
 import { bodyOf, LINES_MAX } from "./tray-rules.js";
-import { cleanName, Namesakes, peopleIn, withUserName } from "../ui/namesakes.js";
+import { Namesakes, peopleIn, withUserName } from "../ui/namesakes.js";
 
 /** @import { Conv } from "../../client/rookery.js" */
 /** @import { Cut, Nodes, Row, SessionRow, Summary } from "../../client/internal.js" */
@@ -51,12 +51,13 @@ const RING_SHOWN = 25_000;
 /**
  * Rows of this device that a push needs.
  *
- * @typedef {{ talks: Map<string, Summary>, people: Map<string, any>, session?: SessionRow, position?: { n: number },
- *   language?: string, isSilenced?: boolean, isHidden?: boolean, isRequest?: boolean, picture?: { small: string } }} Stored
+ * @typedef {{ talks: Map<string, Summary>, people: Map<string, any>, nicknames: Map<string, { user: string, name: string }>,
+ *   session?: SessionRow, position?: { n: number }, language?: string, isSilenced?: boolean, isHidden?: boolean,
+ *   isRequest?: boolean, picture?: { small: string } }} Stored
  */
 
 /** Stands for a database that cannot be read. @type {Stored} */
-const NOTHING_STORED = { talks: new Map(), people: new Map() };
+const NOTHING_STORED = { talks: new Map(), people: new Map(), nicknames: new Map() };
 
 /**
  * Shows a notification and leaves it visible: browsers end a subscription whose pushes show nothing.
@@ -85,7 +86,7 @@ async function showMessages(registration, push, stored, inTime, inReadTime) {
   const isCall = kind === "signal";
   const name = conv.slice(2);
   const [talk, person] = [talks.get(conv), people.get(conv[0] === "g" ? conv : name)];
-  const nameOf = namesIn(user, talks, people);
+  const nameOf = namesIn(user, stored);
   // Another device may have accepted a stored request.
   const mayBeRequest = !!session && conv[0] === "u" && (!!stored.isRequest || !talk?.at);
   const nodes = session && (mayBeRequest || !isCall) ? await inTime(reachNodes(session)) : undefined;
@@ -250,20 +251,23 @@ async function readDevice({ user, conv = "u:" }) {
   return { ...list, session, position, language, isSilenced, isHidden, isRequest, picture };
 }
 
-/** Reads the stored conversations and profiles. @param {string} user */
+/** Reads the stored conversations, profiles and nicknames. @param {string} user */
 async function readList(user) {
-  const copy = await readSnapshot(databaseOf(user), [["talks"], ["people"]]);
+  const copy = await readSnapshot(databaseOf(user), [["talks"], ["people"], ["nicknames"]]);
   const rowsOf = async (/** @type {string} */ table) =>
     new Map(/** @type {[string, any][]} */ (await copy.read(table, { from: "", to: "\uffff" })));
-  return { talks: await rowsOf("talks"), people: await rowsOf("people") };
+  return { talks: await rowsOf("talks"), people: await rowsOf("people"), nicknames: await rowsOf("nicknames") };
 }
 
-/** Returns a function that names people as the tabs do. @param {string} me @param {Map<string, Summary>} talks @param {Map<string, any>} people */
-function namesIn(me, talks, people) {
+/** Returns a function that names people as the tabs do. @param {string} me @param {Stored} stored */
+function namesIn(me, { talks, people, nicknames }) {
   const convs = [...talks].flatMap(([conv, { at }]) => (at ? conv : []));
-  const namesakes = new Namesakes(peopleIn([`u:${me}`, ...convs], (key) => people.get(key)));
+  const namesakes = new Namesakes(
+    peopleIn([`u:${me}`, ...convs], (key) => people.get(key)),
+    [...nicknames.values()],
+  );
   return (/** @type {string} */ user, /** @type {string} */ name = people.get(user)?.name || user) =>
-    namesakes.isAmbiguous(user, name) ? withUserName(user, name) : cleanName(name);
+    namesakes.fullName(user, nicknames.get(user)?.name || name);
 }
 
 /**

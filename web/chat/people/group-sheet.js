@@ -17,7 +17,7 @@ import { reportButton } from "./report-button.js";
 import { ask, closeSheet, isFilled, sheetBar } from "../ui/sheet.js";
 import { refill, showPage } from "../ui/sheet-page.js";
 import { t } from "../i18n/translation.js";
-import { fullName } from "../ui/names.js";
+import { fullName, plainName } from "../ui/names.js";
 import { toastGroupError } from "./blocks.js";
 import { ACCESS, loadOutdated, outdatedWarning } from "./bot-access.js";
 import { botMark } from "../ui/bot-mark.js";
@@ -209,7 +209,7 @@ export class GroupSheet extends LiveElement {
     const me = this.chat.me.value?.user;
     const rank = (/** @type {Member} */ { user, role }) =>
       user === me ? 0 : role === "admin" ? 1 : this.#bots?.has(user) ? 2 : 3;
-    const sorted = [...members].sort((a, b) => rank(a) - rank(b) || (a.name || a.user).localeCompare(b.name || b.user));
+    const sorted = [...members].sort((a, b) => rank(a) - rank(b) || plainName(a).localeCompare(plainName(b)));
     return el(
       "section",
       { class: "card" },
@@ -231,7 +231,7 @@ export class GroupSheet extends LiveElement {
           ),
         admin && this.#canAddBots && el("li", {}, this.#addBotButton()),
         ...sorted.slice(0, this.#all ? Infinity : MEMBERS).map((member) => {
-          const title = member.name || member.user;
+          const title = plainName(member);
           const { avatar: picture, bot } = this.chat.person(member.user).value;
           const isBot = !!bot || !!this.#bots?.has(member.user);
           // Nodes can invent a profile. Without the chain of a writer, a member gets all keys.

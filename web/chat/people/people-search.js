@@ -1,10 +1,11 @@
 // People search: asks the cluster for people, in its directory and by their exact user name.
 
+import { nicknameOf } from "../ui/names.js";
 import { signInOptions } from "../ui/sign-in-options.js";
 import { searchWords } from "./search-words.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
-/** @typedef {{ user: string, title: string, avatar?: string }} Person */
+/** @typedef {{ user: string, title: string, name?: string, avatar?: string }} Person `title` can be a nickname, and `name` is that of the profile. */
 
 /** User names. */
 const USER = /^[a-z0-9._-]{1,64}$/;
@@ -63,17 +64,17 @@ export class PeopleSearch {
 
   async #loadPage() {
     const page = await this.#chat.call("GET /v1/directory", { q: this.#text, after: this.next, limit: PAGE });
-    this.listed.push(...page.people.map(personOf));
+    this.listed.push(...page.people.map((profile) => personOf(this.#chat, profile)));
     this.next = page.next;
   }
 
   /** @param {string} user */
   async #lookUp(user) {
-    this.exact = personOf(await this.#chat.call("GET /v1/users/{user}/profile", { user }));
+    this.exact = personOf(this.#chat, await this.#chat.call("GET /v1/users/{user}/profile", { user }));
   }
 }
 
-/** @param {{ user: string, name?: string, avatar?: string }} profile @returns {Person} */
-export function personOf({ user, name, avatar }) {
-  return { user, title: name || user, avatar };
+/** @param {Chat} chat @param {{ user: string, name?: string, avatar?: string }} profile @returns {Person} */
+export function personOf(chat, { user, name, avatar }) {
+  return { user, title: nicknameOf(chat, user) || name || user, name, avatar };
 }

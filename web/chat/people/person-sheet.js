@@ -1,4 +1,4 @@
-// Sheet about a person: profile, presence, common groups, muting and blocking.
+// Sheet about a person: profile, nickname, presence, common groups, muting and blocking.
 
 import { avatar } from "../ui/avatar.js";
 import { presence } from "../ui/dates.js";
@@ -11,7 +11,8 @@ import { reportButton } from "./report-button.js";
 import { closeSheet, sheetBar } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
 import { formatList, t, tNodes } from "../i18n/translation.js";
-import { fullName, isRequest, shortName } from "../ui/names.js";
+import { fullName, isRequest, plainName, shortName } from "../ui/names.js";
+import { openNicknamePage } from "./nickname-page.js";
 import { personNodes } from "./people-picker.js";
 import { changeBlocking } from "./blocks.js";
 
@@ -66,7 +67,7 @@ export class PersonSheet extends LiveElement {
       detail: { user },
     } = this;
     const person = chat.person(user).value;
-    const title = person.name || user;
+    const title = plainName(person);
     const me = user === chat.me.value?.user;
     const blocked = chat.blocked.value.has(user);
     const request = isRequest(chat, `u:${user}`);
@@ -83,7 +84,7 @@ export class PersonSheet extends LiveElement {
           id: user,
           isBot: !!person.bot,
           avatar: request ? undefined : person.avatar,
-          lines: [`@${user}`, me ? t("This is you") : presence(person)],
+          lines: [person.nickname ? (person.name ?? "") : "", `@${user}`, me ? t("This is you") : presence(person)],
         },
         largeButton("message", t("Message", {}, "verb"), () => this.#openTalk(`u:${user}`)),
         !me && chat.conversations.value.some(({ conv }) => conv === `u:${user}`) && muteButton(chat, `u:${user}`),
@@ -92,6 +93,7 @@ export class PersonSheet extends LiveElement {
           emit(document.body, "open-sheet", { name: "search", conv: `u:${user}` });
         }),
       ),
+      !me && !request && this.#nicknameCard(person.nickname),
       person.bot && this.#ownerCard(person.bot.owner),
       person.about
         ? el("section", { class: "card" }, el("h4", { text: t("About") }), el("p", { text: person.about, dir: "auto" }))
@@ -164,9 +166,29 @@ export class PersonSheet extends LiveElement {
     );
   }
 
+  /** @param {string} [nickname] */
+  #nicknameCard(nickname) {
+    const back = () => {
+      this.#showHome();
+      /** @type {HTMLElement | null} */ (this.querySelector('[data-for="nickname"]'))?.focus();
+    };
+    const onclick = () => openNicknamePage(this, this.chat, this.detail.user, back);
+    return el(
+      "section",
+      { class: "card" },
+      el(
+        "button",
+        { type: "button", class: "item", "data-for": "nickname", onclick },
+        icon("edit"),
+        el("span", { class: "item-text" }, el("b", { text: nickname ? t("Edit nickname") : t("Add nickname") })),
+        icon("forward"),
+      ),
+    );
+  }
+
   /** @param {string} user */
   #ownerCard(user) {
-    const { name, avatar: picture } = this.chat.person(user).value;
+    const owner = this.chat.person(user).value;
     const open = () => {
       closeSheet(this);
       emit(document.body, "open-sheet", { name: "person", user });
@@ -178,7 +200,7 @@ export class PersonSheet extends LiveElement {
       el(
         "button",
         { type: "button", class: "item", "data-for": "owner", onclick: open },
-        ...personNodes({ user, title: name || user, avatar: picture }),
+        ...personNodes({ user, title: plainName(owner), avatar: owner.avatar }),
       ),
     );
   }

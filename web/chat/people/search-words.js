@@ -10,9 +10,9 @@ export function searchWords(text) {
     .filter(Boolean);
 }
 
-/** Returns whether the names of a person contain each word. @param {{ user: string, title: string }} person @param {string[]} words */
-export function hasWords({ user, title }, words) {
-  return hasAll(`${user} ${title}`, words);
+/** Returns whether the names of a person contain each word. @param {{ user: string, title: string, name?: string }} person @param {string[]} words */
+export function hasWords({ user, title, name = "" }, words) {
+  return hasAll(`${user} ${title} ${name}`, words);
 }
 
 /** Like `hasWords`, for a conversation. The id of a group is no name. @param {{ conv: string, title: string }} conversation @param {string[]} words */

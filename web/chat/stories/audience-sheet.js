@@ -2,6 +2,7 @@
 
 import { avatar } from "../ui/avatar.js";
 import { bdi, el } from "../ui/element.js";
+import { plainName } from "../ui/names.js";
 import { sheetBar } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
 import { audience, contacts, setAudience } from "./actions.js";
@@ -79,15 +80,16 @@ export class StoryAudienceSheet extends HTMLElement {
             "ul",
             { class: "list" },
             ...this.#contacts.map((user) => {
-              const { name, avatar: picture } = this.chat.person(user).value;
+              const person = this.chat.person(user).value;
+              const name = plainName(person);
               return el(
                 "li",
                 {},
                 el(
                   "label",
                   { class: "item" },
-                  avatar({ title: name || user, id: user, avatar: picture, size: 44 }),
-                  el("span", { class: "item-text" }, el("b", {}, bdi(name || user)), el("small", {}, bdi(`@${user}`))),
+                  avatar({ title: name, id: user, avatar: person.avatar, size: 44 }),
+                  el("span", { class: "item-text" }, el("b", {}, bdi(name)), el("small", {}, bdi(`@${user}`))),
                   el("input", {
                     type: "checkbox",
                     class: "pick",

@@ -6,7 +6,7 @@ import { bdi, el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { reasonOf } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
-import { fullName } from "../ui/names.js";
+import { fullName, plainName } from "../ui/names.js";
 
 /** @typedef {import("./inbox.js").Story & { refusal?: object }} Copy */
 
@@ -28,11 +28,11 @@ export function readersPanel(chat, copies, changed, isOpen = false) {
     "ul",
     { class: "list", "aria-label": t("People who get this story"), tabIndex: 0 },
     ...readers.map(({ copy, user, seen }) => {
-      const { name, avatar: picture } = chat.person(user).value;
+      const person = chat.person(user).value;
       return el(
         "li",
         { class: "item" },
-        avatar({ title: name || user, id: user, avatar: picture, size: 40 }),
+        avatar({ title: plainName(person), id: user, avatar: person.avatar, size: 40 }),
         el(
           "span",
           { class: "item-text" },

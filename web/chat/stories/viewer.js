@@ -14,7 +14,7 @@ import { StoryStage } from "./stage.js";
 import { loadStyle } from "./style-loader.js";
 import { toast, toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
-import { fullName } from "../ui/names.js";
+import { fullName, plainName } from "../ui/names.js";
 
 /** @import { Chat } from "../../client/rookery.js" */
 /** @import { Story } from "./inbox.js" */
@@ -157,9 +157,9 @@ class Viewer {
     if (!story) return this.#dialog.close();
     const bars = this.#items.map((_, index) => el("i", {}, el("i", { class: index < item ? "over" : "" })));
     this.#bars.replaceChildren(...bars);
-    const { name, avatar: picture } = this.#chat.person(story.from).value;
+    const author = this.#chat.person(story.from).value;
     const title = story.from === this.#me ? t("Your story") : fullName(this.#chat, story.from);
-    this.#avatar.replaceChildren(avatar({ title: name || story.from, id: story.from, avatar: picture, size: 40 }));
+    this.#avatar.replaceChildren(avatar({ title: plainName(author), id: story.from, avatar: author.avatar, size: 40 }));
     this.#name.textContent = title;
     const time = exactTime(story.at);
     this.#time.textContent = this.#copies.some(isUnencrypted) ? t("Not encrypted · {time}", { time }) : time;

@@ -72,3 +72,14 @@ test("a name cannot hide its end or reverse its letters", () => {
   assert.equal(cleanName("\u202emuM"), "muM");
   assert.equal(cleanName("Ann 👩‍👧"), "Ann 👩‍👧");
 });
+
+test("a nickname needs no user name, and others cannot pass for that person by either name", () => {
+  const people = [
+    { user: "ann", name: "Ann Lee" },
+    { user: "eve", name: "Mum" },
+  ];
+  const namesakes = new Namesakes(people, [{ user: "ann", name: "Mum" }]);
+  assert.equal(namesakes.fullName("ann", "Mum"), "Mum");
+  assert.equal(namesakes.fullName("eve", "Mum"), "Mum (@eve)");
+  assert.equal(namesakes.fullName("eve", "Ann Lee"), "Ann Lee (@eve)");
+});

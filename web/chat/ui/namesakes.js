@@ -87,10 +87,18 @@ export class Namesakes {
   #byName = new Map();
   /** @type {Map<string, Set<string>>} */
   #byFirstName = new Map();
+  /** @type {Map<string, string>} */
+  #nicknames;
 
-  /** @param {Iterable<{ user: string, name?: string }>} people */
-  constructor(people) {
-    for (const { user, name } of people) {
+  /**
+   * @param {Iterable<{ user: string, name?: string }>} people
+   * @param {readonly { user: string, name: string }[]} [nicknames] The user's own names for people. Nobody else may pass for
+   *   such a person by either name.
+   */
+  constructor(people, nicknames = []) {
+    const given = nicknames.filter(({ name }) => name);
+    this.#nicknames = new Map(given.map(({ user, name }) => [user, name]));
+    for (const { user, name } of [...people, ...given]) {
       add(this.#byName, name || user, user);
       add(this.#byFirstName, firstName(name || user), user);
     }
@@ -103,7 +111,14 @@ export class Namesakes {
 
   /** Whether a name must be shown with its user name. @param {string} user @param {string} name */
   isAmbiguous(user, name) {
-    return this.isShared(user, name) || isSuspect(name) || !cleanName(name);
+    if (!cleanName(name)) return true;
+    // No stranger can have chosen a nickname.
+    return this.#nicknames.get(user) !== name && (this.isShared(user, name) || isSuspect(name));
+  }
+
+  /** Returns `Mum`, or `Mum (@eve)` for a namesake. @param {string} user @param {string} name */
+  fullName(user, name) {
+    return this.isAmbiguous(user, name) ? withUserName(user, name) : cleanName(name);
   }
 
   /** Whether the first word of a name identifies the person. @param {string} user @param {string} name */

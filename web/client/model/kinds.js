@@ -18,6 +18,7 @@ const KINDS = new Map([
   [".answer", { isEncryptedOnly: true }],
   [".addressed", { isEncryptedOnly: true }],
   [".erase-request", { isEncryptedOnly: true }],
+  [".nicknames", { senders: "oneself", isEncryptedOnly: true }],
   [".state", { senders: "oneself" }],
   [".delete", { senders: "oneself" }],
 ]);

@@ -6,6 +6,7 @@ import { WriteQueue } from "./write-queue.js";
 /** @import { BotProfile, Conv, Key, Position, Profile, Store } from "../rookery.js" */
 /** @import { CallRecord } from "../model/call-record.js" */
 /** @import { Cut, Purge } from "../model/deletion.js" */
+/** @import { Nickname } from "../model/nickname.js" */
 /** @import { Row } from "../model/row.js" */
 /** @import { Summary } from "../model/summary.js" */
 /** @import { Locks } from "./locks.js" */
@@ -46,6 +47,7 @@ import { WriteQueue } from "./write-queue.js";
 export class Data {
   /**
    * - `people`: profiles, with their tag and the time of their request. Groups are stored by their conversation.
+   * - `nicknames`: the user's own names for other users.
    * - `requests`: conversations that are message requests.
    * - `drafts`: unsent text of each conversation.
    * - `replies`: `mid` of the message that the draft of a conversation answers.
@@ -59,12 +61,14 @@ export class Data {
    *   people: Map<string, Profile & { at: number, tag?: string, icon?: string, bot?: BotProfile }>,
    *   drafts: Map<string, string>, floors: Map<string, number>, requests: Map<Conv, true>, self: Map<string, any>,
    *   deleted: Map<string, Conv>, cuts: Map<string, Cut[]>, purges: Map<string, Purge>, replies: Map<string, string>,
-   *   revisions: Map<string, number>, edits: Map<string, { mid: string, body: string }>, calls: Map<string, CallRecord> }}
+   *   revisions: Map<string, number>, edits: Map<string, { mid: string, body: string }>, calls: Map<string, CallRecord>,
+   *   nicknames: Map<string, Nickname> }}
    */
   tables = {
     talks: new Map(),
     outbox: new Map(),
     people: new Map(),
+    nicknames: new Map(),
     requests: new Map(),
     drafts: new Map(),
     replies: new Map(),

@@ -12,7 +12,7 @@ function setUp(t, tag) {
   t.mock.timers.enable({ apis: ["Date", "setTimeout"], now: 0 });
   const node = { name: "Ann", tag, requests: 0 };
   const tell = () => node.tag && people.handleEvent({ ev: "profile", d: { user: "ann", tag: node.tag } });
-  const tables = { people: new Map([["ann", { name: "Ann", tag, at: 0 }]]) };
+  const tables = { people: new Map([["ann", { name: "Ann", tag, at: 0 }]]), nicknames: new Map() };
   const commit = async ([{ key, row }]) => {
     tables.people.set(key, row);
     people.show(key);

@@ -27,7 +27,7 @@ export class List {
   /** @param {Conv} conv @param {Row | undefined} unsent @param {CallRecord[]} calls Those with a line. @returns {Conversation} */
   #item(conv, unsent, calls) {
     const { data } = this.#host;
-    const { people, drafts } = data.tables;
+    const { people, drafts, nicknames } = data.tables;
     const projector = new Projector(this.#host, conv);
     const { summary, state } = projector;
     const last = unsent ?? summary.last;
@@ -36,9 +36,10 @@ export class List {
     const reaction = unsent || call ? undefined : shownReaction(summary, data);
     const name = conv.slice(2);
     const person = people.get(conv[0] === "g" ? conv : name);
+    const nickname = conv[0] === "u" && nicknames.get(name)?.name;
     return {
       conv,
-      title: summary.title ?? person?.name ?? name,
+      title: nickname || (summary.title ?? person?.name ?? name),
       unread: unreadOf(summary) + calls.filter(({ isUnread }) => isUnread).length,
       ...(isMentioned(summary) && { mentioned: true }),
       typing: this.#host.talk(conv).typing.peek(),

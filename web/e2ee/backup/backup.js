@@ -67,6 +67,7 @@ function waitAfter(change, user) {
   const isOwnErasure = messageIn(change)?.erased && row.from === user && !row.ttl_s;
   if (isOwnErasure || isNewGap(change) || (table === "outbox" && row?.kind === DELETE && !row.sealed && !row.refusal))
     return 0;
+  if (table === "nicknames" && row?.isLocal) return 0;
   if (isLocal && sent && !sent.ttl_s && (!isSilent(sent) || sent.reply_to)) return OWN_AFTER;
   return changedConversation(change) ? WRITE_AFTER : Infinity;
 }

@@ -6,6 +6,7 @@
 import { messagesOf, readTimer } from "../../client/encryption-port.js";
 import { contactRecords, takeContacts } from "../contact-records.js";
 import { allAudiences, takeAudiences } from "../earlier-messages/audiences.js";
+import { allNicknames, takeNicknames } from "../nicknames.js";
 import { coverageLine, keepCoverage } from "./coverages.js";
 import { hashOfRecord } from "./inventory.js";
 import { keyOf } from "./lines.js";
@@ -18,6 +19,8 @@ import { keyOf } from "./lines.js";
 /** @typedef {{ key: string, hash: string, compared?: boolean }} Base */
 
 const TABLE = "backup-bases";
+/** Start of the name of a setting that is a nickname. Releases without nicknames keep such a line up to date, too. */
+const NICKNAME = "nickname ";
 
 export class Records {
   #parts;
@@ -65,7 +68,18 @@ export class Records {
     }
     // These never change.
     const audiences = (await allAudiences(vault)).filter((line) => !this.#inventory.entries.has(keyOf(line) ?? ""));
-    return [...lines, ...audiences.map((line) => ({ ...line, at: directory.clock.now() }))];
+    return [
+      ...lines,
+      ...this.#unsavedNicknames(),
+      ...audiences.map((line) => ({ ...line, at: directory.clock.now() })),
+    ];
+  }
+
+  /** All devices agree on a nickname by the time of its change, so it needs no base. @returns {Line[]} */
+  #unsavedNicknames() {
+    return allNicknames(this.#parts.chat)
+      .map(({ user, name, at }) => ({ setting: NICKNAME + user, value: name, at }))
+      .filter((line) => line.at > (this.#inventory.entries.get(keyOf(line) ?? "")?.at ?? 0));
   }
 
   /** Returns the record for the coverage of this device. @param {Coverage} coverage */
@@ -88,6 +102,10 @@ export class Records {
       vault,
       lines.filter((line) => line.audience),
     );
+    const nicknames = lines.flatMap(({ setting, value: name, at }) =>
+      `${setting}`.startsWith(NICKNAME) ? { user: setting.slice(NICKNAME.length), name, at } : [],
+    );
+    if (nicknames.length) await takeNicknames(this.#parts.chat, nicknames);
     const records = lines.filter((line) => line.talk || line.setting || line.coverage || (line.contact && isTrusted));
     for (const [key = "", line] of new Map(records.sort((a, b) => a.at - b.at).map((each) => [keyOf(each), each]))) {
       if (!key || line.at <= (this.#inventory.entries.get(key)?.at ?? 0)) continue;

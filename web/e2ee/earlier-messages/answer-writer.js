@@ -6,6 +6,7 @@ import { earlierOf, readable } from "../chat-rows.js";
 import { audienceIn, writtenFields } from "../content-form.js";
 import { isSpare } from "../device-chain.js";
 import { envelopeOf } from "../envelope.js";
+import { sendNicknames } from "../nicknames.js";
 import { CONTENT_MAX, expiredGroupRows, streamOf, streamsFor } from "../streams.js";
 import { storeText } from "./answer-files.js";
 import { findAudience, isRecordedChain } from "./audiences.js";
@@ -221,6 +222,7 @@ export class AnswerWriter {
     const deletions = messagesOf(this.#chat).deletions.all;
     while (deletions.length)
       await this.#post(`u:${me}`, { kind: DELETE, body: JSON.stringify(deletions.splice(0, DELETIONS)) });
+    await sendNicknames(this.#chat, me, this.#post);
     // Later messages can be missing in the pages.
     const coverage = coverageOf(messagesOf(this.#chat), this.#chat.data, after);
     // The keys of the contacts come first, because the new device may be about to write to them.

@@ -4,7 +4,7 @@
 // sends messages again, `answer-reader.js` stores them, and `answer-files.js` carries long answers as files.
 // `audiences.js` records for whom a message was encrypted, and `transfer.js` asks the user's other devices for all messages.
 
-import { DELETE, holesOf, isNewGap } from "../../client/encryption-port.js";
+import { DELETE, NICKNAMES, holesOf, isNewGap } from "../../client/encryption-port.js";
 import { isWriter } from "../bot-chains.js";
 import { readableContent } from "../chat-rows.js";
 import { withRetry } from "../device-directory.js";
@@ -131,8 +131,8 @@ export class EarlierMessages {
     const content =
       (await this.#answerReader.content(message)) ??
       (await readableContent(this.#chat, { conv, mid, from, reply_to: target }));
-    // Only its own encryption proves who has sent a deletion or a setting.
-    if (content && content.kind !== DELETE && content.kind !== SETTING) return content;
+    // Only its own encryption proves who has sent a deletion, a nickname or a setting.
+    if (content && ![DELETE, NICKNAMES, SETTING].includes(content.kind)) return content;
     if (isWanted(message) && !(await this.#vault.get("wanted", mid))) {
       await this.#vault.write([wantedRow(message, Date.now())]);
       this.schedule(COLLECT);

@@ -15,8 +15,9 @@ export class Device {
   store = memoryStore();
   vault = memoryStore();
   theme;
-  /** Opens the chat. A test can use that of another library. */
+  /** Open the chat and its encryption. A test can use those of another library. */
   open = open;
+  openSeal = openSeal;
 
   constructor(url, user, code) {
     Object.assign(this, { url, user, code, conv: `u:${user}` });
@@ -32,7 +33,7 @@ export class Device {
     };
     const settings = { theme: { get: () => this.theme, set: (value) => (this.theme = value) } };
     this.chat = this.open(this.url, this.user, { store: this.store, seal });
-    this.encryption = openSeal(this.chat, this.vault, { settings });
+    this.encryption = this.openSeal(this.chat, this.vault, { settings });
   }
 
   async start() {
