@@ -20,6 +20,7 @@ const ROWS = [
   ["archive"],
   ["calls", "stories", "payments"],
   ["media", "previews"],
+  ["actions"],
   ["encryption"],
   ["notifications"],
   ["messages"],

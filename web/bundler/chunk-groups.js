@@ -18,7 +18,7 @@ const SESSION = [
     "messages/disappearing",
     "encryption/encryption",
     "ui/avatar-cache",
-    "conversation/gestures",
+    "ui/long-press",
     "updates",
     "people/invite-links",
     "list/connection-line",

@@ -15,6 +15,7 @@ import { waitsForFiles } from "./outbox/order.js";
 import { remove, reportRead, unreportedRead } from "./outbox/rows.js";
 import { press } from "./presses.js";
 import { deleteCallLine, readCallLines } from "./views/call-lines.js";
+import { FollowedMessages } from "./views/followed-messages.js";
 import { MessageList } from "./views/message-list.js";
 import { Pins } from "./views/pins.js";
 import { Projector } from "./views/projector.js";
@@ -56,6 +57,8 @@ export class Talk {
   #projector;
   /** @type {Pins} */
   #pins;
+  /** @type {FollowedMessages} */
+  #followed;
 
   /** @type {Live<readonly string[]>} */
   typing = live(/** @type {readonly string[]} */ ([]));
@@ -77,6 +80,7 @@ export class Talk {
     this.firstUnread = this.view.firstUnread;
     this.#pins = new Pins(this, chat);
     this.pins = this.#pins.shown;
+    this.#followed = new FollowedMessages(this);
   }
 
   // Reading
@@ -108,6 +112,17 @@ export class Talk {
     return row && this.project(row, stored?.relations ?? (await chat.messages.relations(conv, mid)));
   }
 
+  /**
+   * Calls `show` with the stored form of a message, and again after each change, until the returned function is called.
+   * A deleted message is undefined.
+   *
+   * @param {string} mid @param {(message: Message | undefined) => void} show
+   * @param {Message} [known] Stands in for a message that is not stored, while there is no connection.
+   */
+  follow(mid, show, known) {
+    return this.#followed.add({ mid, show, last: known });
+  }
+
   /** @param {Message} message */
   async around({ mid = "" }) {
     const { chat, conv } = this;
@@ -136,6 +151,7 @@ export class Talk {
     // Typing must not take longer with many loaded messages.
     if (!touched && changes.every(({ table }) => table === "drafts" || table === "edits")) return;
     this.#pins.changed(touched, changes);
+    this.#followed.changed(touched, changes);
     if (this.timer.isWatched) this.#showTimer();
     const affectsAll = (/** @type {Change} */ change) =>
       change.key === "clockAhead" || change.key === "blocked" || isWithdrawalChange(change);

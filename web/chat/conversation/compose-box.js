@@ -11,7 +11,8 @@ import { asWritten } from "../messages/imported-messages.js";
 import { CompletionList } from "../messages/completion-list.js";
 import { membersOf, mentionSource, mentionsIn } from "../messages/mention-list.js";
 import { withNames, withUserNames } from "../messages/mention-names.js";
-import { previewNodes } from "../messages/message-nodes.js";
+import { followMessage } from "../messages/present-message.js";
+import { fillQuote } from "../messages/quote.js";
 import { duration } from "../messages/duration.js";
 import { bodyWith, mediaOf, writtenText } from "../messages/message-text.js";
 import { PreviewBar } from "../previews/preview-bar.js";
@@ -41,6 +42,8 @@ export class ComposeBox extends LiveElement {
   #banner = el("div", { class: "banner", hidden: true });
   /** @type {{ message: Message, edit: boolean } | undefined} */
   #about;
+  /** Ends the updates of the message in the banner. */
+  #endFollowing = () => {};
   /** Whether the user has changed the text in this element. */
   #typed = false;
   /** Text that was in the input before a correction began. */
@@ -182,10 +185,10 @@ export class ComposeBox extends LiveElement {
       ),
     );
     this.watch(talk.messages, () => {
-      void this.#refreshBanner();
       this.#label();
       this.#showBots();
     });
+    this.onDisconnect(() => this.#endFollowing());
     this.watch(talk.timer, () => this.#label());
     this.#resize();
   }
@@ -227,16 +230,6 @@ export class ComposeBox extends LiveElement {
     // The user can write while it waits.
     this.#form.before(recorder);
     this.#useRecorder(recorder);
-  }
-
-  /** Follows edits, deletion and expiry of the message in the banner. */
-  async #refreshBanner() {
-    const about = this.#about;
-    if (!about?.message.mid) return;
-    const message = await this.context.talk.find(about.message.mid).catch(() => about.message);
-    if (about !== this.#about) return;
-    if (!message || message.erased) this.#end();
-    else if (message.body !== about.message.body) this.#showBanner(asWritten(message), about.edit);
   }
 
   /** Puts the cursor into the input. @override */
@@ -415,8 +408,20 @@ export class ComposeBox extends LiveElement {
     this.context.talk.draftEdit = { mid: message.mid ?? "", body: bodyWith(message, this.#text) };
   }
 
-  /** @param {Message} message @param {boolean} edit */
+  /** Shows a message above the input, and follows its edits, deletion and expiry. @param {Message} message @param {boolean} edit */
   #showBanner(message, edit) {
+    this.#endFollowing();
+    this.#fillBanner(message, edit);
+    if (!this.isConnected) return;
+    this.#endFollowing = followMessage(this.context.talk, message, (present) => {
+      if (!present) this.#end();
+      else if (present.body !== this.#about?.message.body || present.blocked !== this.#about.message.blocked)
+        this.#fillBanner(present, edit);
+    });
+  }
+
+  /** @param {Message} message @param {boolean} edit */
+  #fillBanner(message, edit) {
     const { me, nameOf } = this.context;
     this.#about = { message, edit };
     const title = edit
@@ -427,12 +432,7 @@ export class ComposeBox extends LiveElement {
     this.#banner.className = `banner tint-${tintOf(message.from)}`;
     this.#banner.replaceChildren(
       icon(edit ? "edit" : "reply"),
-      el(
-        "span",
-        { class: "quote" },
-        el("b", {}, ...title),
-        el("span", { dir: "auto" }, ...previewNodes(message, nameOf, me)),
-      ),
+      fillQuote(el("span", { class: "quote" }), title, message, this.context),
       el(
         "button",
         {
@@ -456,11 +456,13 @@ export class ComposeBox extends LiveElement {
     if (!this.#about) return;
     const { edit } = this.#about;
     this.#about = undefined;
+    this.#endFollowing();
     if (edit) {
       this.#input.value = this.#before;
       this.context.talk.draftEdit = undefined;
     }
     this.#banner.hidden = true;
+    this.#banner.replaceChildren();
     this.#resize();
   }
 

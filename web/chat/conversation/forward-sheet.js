@@ -1,23 +1,35 @@
 // Sheet that sends copies of messages to the chosen conversations.
 
 import { listNodes, t, tNodes } from "../i18n/translation.js";
+import { isForwardable } from "../messages/kinds/table.js";
+import { previewNodes } from "../messages/message-nodes.js";
+import { formOf, isSticker, mediaOf } from "../messages/message-text.js";
+import { MessageSet } from "../messages/present-message.js";
+import { thumbnailOf } from "../messages/thumbnail.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { fullName } from "../ui/names.js";
 import { closeSheet, moveInList, sheetBar } from "../ui/sheet.js";
 import { toast } from "../ui/toast.js";
-import { forwardMessages, isForwardable } from "./forwarded-messages.js";
+import { forwardMessages } from "./forwarded-messages.js";
 import { onChangedRecipients, recipientItem, recipientsFor } from "./recipients.js";
 
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
+/** @typedef {import("../../client/rookery.js").Message} Message */
 
 /** Maximum number of conversations that get the messages at once. */
 const CHOSEN_MAX = 10;
+/** Maximum number of thumbnails beside the count. */
+const THUMBNAILS_MAX = 4;
 
 export class ForwardSheet extends LiveElement {
   /** @type {import("../../client/rookery.js").Chat} */
   chat = /** @type {any} */ (undefined);
-  /** @type {{ messages: readonly import("../../client/rookery.js").Message[], done?: () => void }} */
+  /** @type {{ messages: readonly Message[], done?: () => void }} */
   detail = /** @type {any} */ (undefined);
+  /** A message can be edited, deleted or disappear while the user chooses. @type {MessageSet | undefined} */
+  #present;
+  #subject = el("div", { class: "forward-subject" });
   #search = el("input", {
     type: "search",
     placeholder: t("Search"),
@@ -46,12 +58,43 @@ export class ForwardSheet extends LiveElement {
       sheetBar(t("Forward to")),
       el("label", { class: "search-field search-top" }, icon("search"), this.#search),
       el("div", { class: "sheet-body" }, this.#list),
-      el("div", { class: "sheet-foot" }, this.#names, this.#button),
+      el("div", { class: "sheet-foot" }, this.#subject, this.#names, this.#button),
     );
     this.watch(
       this.chat.conversations,
       onChangedRecipients(this.chat, () => this.#show()),
     );
+    const { messages } = this.detail;
+    const present = (this.#present = new MessageSet(this.chat.talk(messages[0].conv), () => this.#showSubject()));
+    for (const message of messages) present.add(message);
+    this.onDisconnect(() => present.clear());
+    this.#showSubject();
+  }
+
+  get #messages() {
+    return this.#present?.messages.filter(isForwardable) ?? [];
+  }
+
+  /** Shows what is about to be sent. */
+  #showSubject() {
+    const { chat } = this;
+    const messages = this.#messages;
+    const thumbnails = messages.flatMap((message) => thumbnailOf(message) ?? []).slice(0, THUMBNAILS_MAX);
+    const [only] = messages.length === 1 ? messages : [];
+    const hasText = only && (mediaOf(only)?.text || !thumbnailOf(only) || formOfMessage(only) === "file");
+    const text = hasText && previewNodes(only, (user) => fullName(chat, user), chat.me.value?.user ?? "");
+    this.#subject.replaceChildren(
+      ...thumbnails,
+      el(
+        "span",
+        { class: "item-text" },
+        el("b", { text: countOf(messages) }),
+        text && el("small", { dir: "auto" }, ...text),
+      ),
+    );
+    if (messages.length || this.inert) return;
+    closeSheet(this);
+    toast(t("This message is not available."));
   }
 
   #show() {
@@ -80,12 +123,7 @@ export class ForwardSheet extends LiveElement {
     // A second click would send all messages again.
     this.inert = true;
     closeSheet(this);
-    // A message can be edited, deleted or disappear while the user chooses.
-    const keys = new Set(this.detail.messages.map(({ key }) => key));
-    const source = this.chat.talk(this.detail.messages[0].conv).messages.value;
-    const messages = source.filter((message) => keys.has(message.key) && message.mid && isForwardable(message));
-    if (!messages.length) return toast(t("This message is not available."));
-    forwardMessages(this.chat, messages, convs);
+    forwardMessages(this.chat, this.#messages, convs);
     this.detail.done?.();
     if (convs.length > 1) return toast(t("{count, plural, other {Forwarded to # chats}}", { count: convs.length }));
     toast(tNodes("Forwarded to {name}", { name: bdi(title) }), {
@@ -95,3 +133,18 @@ export class ForwardSheet extends LiveElement {
   }
 }
 customElements.define("forward-sheet", ForwardSheet);
+
+/** @param {Message} message */
+function formOfMessage(message) {
+  const file = mediaOf(message);
+  return file && !isSticker(message) ? formOf(file) : undefined;
+}
+
+/** Returns a text such as `3 photos`. @param {readonly Message[]} messages */
+function countOf(messages) {
+  const count = messages.length;
+  const areAll = (/** @type {string} */ form) => count && messages.every((message) => formOfMessage(message) === form);
+  if (areAll("photo")) return t("{count, plural, one {# photo} other {# photos}}", { count });
+  if (areAll("video")) return t("{count, plural, one {# video} other {# videos}}", { count });
+  return t("{count, plural, one {# message} other {# messages}}", { count });
+}

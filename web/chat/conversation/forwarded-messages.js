@@ -8,9 +8,6 @@ import { previewOf } from "../messages/preview-card.js";
 /** @import { Chat, Conv, Message } from "../../client/rookery.js" */
 /** @import { Client } from "../../client/internal.js" */
 
-/** @param {Message} message */
-export const isForwardable = (message) => !message.erased && kindOf(message).forward(message) !== undefined;
-
 /**
  * Puts copies into the outbox. Each copy shows its own refusal. The drafts of the conversations stay.
  *

@@ -2,8 +2,9 @@
 
 import { recipientsOf } from "../../client/internal.js";
 import { t, tNodes } from "../i18n/translation.js";
-import { asWritten } from "../messages/imported-messages.js";
 import { previewNodes } from "../messages/message-nodes.js";
+import { canSend } from "../messages/permissions.js";
+import { followMessage } from "../messages/present-message.js";
 import { avatar } from "../ui/avatar.js";
 import { exactTime } from "../ui/dates.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
@@ -28,17 +29,29 @@ export class MessageInfoSheet extends LiveElement {
   #readers = el("div");
 
   connectedCallback() {
-    const { conv, key } = this.detail.message;
+    const { message } = this.detail;
+    const talk = this.chat.talk(message.conv);
     const body = el("div", { class: "sheet-body", tabIndex: 0 }, this.#choices, this.#readers);
     this.replaceChildren(sheetBar(t("Message info")), body);
-    this.watch(this.chat.talk(conv).messages, (messages) => {
-      const old = this.#message;
-      this.#message = messages.findLast((each) => each.key === key && !each.erased);
-      if (!this.#message) return closeSheet(this);
-      if (this.#message !== old) this.#showChoices(asWritten(this.#message));
-      if (this.#message.state !== old?.state) void this.#showReaders();
+    this.#show(message);
+    this.onDisconnect(followMessage(talk, message, (present) => this.#show(present)));
+    // Check marks change without a write to their message.
+    this.watch(talk.messages, (messages) => {
+      const state = messages.findLast(({ key }) => key === message.key)?.state;
+      if (!this.#message || !state || state === this.#message.state || this.#message.state === "received") return;
+      this.#message = { ...this.#message, state };
+      void this.#showReaders();
     });
     this.repeat(READERS_EVERY, () => void this.#showReaders());
+  }
+
+  /** @param {Message | undefined} message */
+  #show(message) {
+    const old = this.#message;
+    this.#message = message;
+    if (!message) return closeSheet(this);
+    if (JSON.stringify(message) !== JSON.stringify(old)) this.#showChoices(message);
+    if (message.state !== old?.state) void this.#showReaders();
   }
 
   /** @param {Message} message */
@@ -54,6 +67,7 @@ export class MessageInfoSheet extends LiveElement {
         closeSheet(this);
       },
     });
+    remove.hidden = !canSend(this.chat.talk(message.conv), ".reaction");
     this.#choices.replaceChildren(
       el(
         "div",
@@ -67,7 +81,7 @@ export class MessageInfoSheet extends LiveElement {
   }
 
   async #showReaders() {
-    const message = this.#message && asWritten(this.#message);
+    const message = this.#message;
     if (!message || message.state === "received" || message.sharedBy) return;
     const note = (/** @type {string} */ text) => el("p", { class: "note padded", text });
     try {

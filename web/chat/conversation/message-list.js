@@ -6,7 +6,7 @@ import { backupProgress } from "../encryption/backup-progress.js";
 import { formatNumber, t } from "../i18n/translation.js";
 import { attention, isAttended } from "../ui/attention.js";
 import { sameDay, sameMinute } from "../ui/dates.js";
-import { el, emit, LiveElement, updateChildren } from "../ui/element.js";
+import { el, LiveElement, updateChildren } from "../ui/element.js";
 import { cancelDraw, drawNow, isDrawDue, requestDraw } from "../ui/frame.js";
 import { Announcer } from "./announcer.js";
 import { gestures } from "./gestures.js";
@@ -18,6 +18,7 @@ import { MessageRow } from "../messages/message-row.js";
 import { isUnreadable } from "../messages/message-text.js";
 import { indexOf, RowWindow } from "./row-window.js";
 import { ScrollPlace } from "./scroll-place.js";
+import { picturesOf, subjectAt } from "./subject.js";
 import { skeleton } from "../ui/placeholders.js";
 import { reasonOf, toast } from "../ui/toast.js";
 import { FloatingDay, keepAvatarInView } from "./scroll-marks.js";
@@ -116,10 +117,10 @@ export class MessageList extends LiveElement {
       void this.reveal(mid, from);
     });
     gestures(this.#list, {
-      menu: (row, at) => void this.#menu(row, at),
-      react: (row, at) =>
-        void import("./message-menu.js").then(({ openReactions }) => openReactions(row, this.#context, at)),
-      reply: (row) => emit(row, "reply-to", row.message),
+      place: () => ({ ...this.#context, view: this }),
+      menu: (subject, at) => void this.#menu(subject, at),
+      react: (subject, at) =>
+        void import("./message-menu.js").then((menu) => menu.openMessageReactions(subject, this.#context, at)),
     });
     this.watch(talk.messages, (list) => this.#changed(list));
     this.watch(talk.firstUnread, () => this.#requestUnread());
@@ -201,10 +202,11 @@ export class MessageList extends LiveElement {
     let row = this.#rows.get(key);
     // The first message of an album shows all of its pictures.
     while (row?.matches(".inside")) row = /** @type {MessageRow} */ (row.previousElementSibling);
-    row?.scrollIntoView({ block: "center", behavior: near ? movement() : "instant" });
+    const picture = row && picturesOf(row).find(({ message }) => message.key === key)?.picture;
+    (picture ?? row)?.scrollIntoView({ block: "center", behavior: near ? movement() : "instant" });
     if (!document.activeElement?.closest(".docked")) row?.enter();
-    row?.classList.add("found");
-    setTimeout(() => row?.classList.remove("found"), 1_800);
+    for (const each of [row, picture]) each?.classList.add("found");
+    setTimeout(() => [row, picture].forEach((each) => each?.classList.remove("found")), 1_800);
     this.#scrolled();
   }
 
@@ -511,12 +513,12 @@ export class MessageList extends LiveElement {
   }
 
   /**
-   * @param {MessageRow} row
+   * @param {import("./subject.js").Subject} subject
    * @param {Element | { x: number, y: number }} at
    */
-  async #menu(row, at) {
+  async #menu(subject, at) {
     const { openMessageMenu } = await import("./message-menu.js");
-    openMessageMenu(row, this.#context, at);
+    openMessageMenu(subject, this.#context, at);
   }
 
   /** @param {KeyboardEvent} event */
@@ -543,7 +545,8 @@ export class MessageList extends LiveElement {
     } else if (inRow && (event.key === "Enter" || event.key === " ")) {
       const row = /** @type {MessageRow} */ (rows[focused]);
       event.preventDefault();
-      void this.#menu(row, row.querySelector(".bubble") ?? row);
+      const subject = subjectAt(row);
+      if (subject) void this.#menu(subject, row.querySelector(".bubble") ?? row);
     }
   }
 }

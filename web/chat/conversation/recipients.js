@@ -7,7 +7,7 @@ import { talkAvatar } from "../ui/avatar.js";
 import { botMarkOf } from "../ui/bot-mark.js";
 import { bdi, el } from "../ui/element.js";
 import { isRequest } from "../ui/names.js";
-import { canSend } from "./permissions.js";
+import { canSend } from "../messages/permissions.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
 /** @typedef {{ conv: Conv, title: string, avatar?: string }} Recipient */

@@ -19,7 +19,7 @@ import { cleanName } from "../ui/namesakes.js";
 import { toastError } from "../ui/toast.js";
 import { RequestCard } from "../requests/request-card.js";
 import { MessageList } from "./message-list.js";
-import { canSend } from "./permissions.js";
+import { canSend } from "../messages/permissions.js";
 import { PinBar } from "./pin-bar.js";
 import { TimerButton } from "./timer-button.js";
 import { LinkState } from "../list/connection-state.js";
@@ -104,13 +104,17 @@ export class TalkView extends LiveElement {
       bots.set(each, !each.startsWith("~") && !!chat.person(each).value.bot);
       return !!bots.get(each);
     };
+    /** The buttons of reactions and polls depend on it. */
+    let couldReact = canSend(talk, ".reaction");
     const update = () => {
+      const canReact = canSend(talk, ".reaction");
       const request = isRequest(chat, conv);
       const isRenamed = [...names].some(([each, shown]) => nameOf(each) !== shown);
       const isNew =
         [...avatars].some(([each, shown]) => avatarOf(each) !== shown) ||
         [...bots].some(([each, shown]) => isBot(each) !== shown);
-      if (isRenamed || isNew || this.#compose.context?.request !== request) {
+      if (isRenamed || isNew || canReact !== couldReact || this.#compose.context?.request !== request) {
+        couldReact = canReact;
         const context = { chat, talk, me, group: group !== undefined, request, nameOf, avatarOf, isBot };
         this.#list.context = context;
         this.#compose.context = context;

@@ -6,7 +6,7 @@ import { el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { toast } from "../ui/toast.js";
 import { duration, shortDuration } from "../messages/duration.js";
-import { canSend } from "./permissions.js";
+import { canSend } from "../messages/permissions.js";
 
 export class TimerButton extends LiveElement {
   /** Set before the element is connected. @type {import("../../client/rookery.js").Talk} */

@@ -111,7 +111,7 @@ export class TalkList extends LiveElement {
       if (!document.querySelector(".menu")) this.#menu(/** @type {Element} */ (event.target), at);
     });
     // The first touch comes later than this part.
-    import("../conversation/gestures.js").then(
+    import("../ui/long-press.js").then(
       ({ onLongPress }) => onLongPress(this.#list, (target, at) => this.#menu(target, at)),
       () => {
         // app.js reports the missing module. The menu still opens with `contextmenu`.

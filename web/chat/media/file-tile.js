@@ -2,7 +2,8 @@
 
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { extensionOf, thumbAddress } from "./media-files.js";
+import { thumbAddress } from "../messages/thumbnail.js";
+import { extensionOf } from "./media-files.js";
 
 const TINTS = [
   { tint: 0, extensions: /^PDF$/ },

@@ -1,18 +1,23 @@
 // Gallery of a conversation, as a page of the sheet about a person or group: pictures and videos, files, and links.
 
 import { findMessages, isDeletion, isEdit } from "../../client/internal.js";
-import { dateFormat, shortTime } from "../ui/dates.js";
+import { openActionMenu } from "../actions/menu.js";
+import { saveFile } from "../actions/saved-files.js";
+import { SelectionBar } from "../actions/selection-bar.js";
+import { dateFormat, exactTime, shortTime } from "../ui/dates.js";
 import { bdi, el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { onLongPress } from "../ui/long-press.js";
+import { preview } from "../messages/kinds/table.js";
 import { asWritten } from "../messages/imported-messages.js";
 import { fileTile } from "./file-tile.js";
-import { factsOf, saveFile } from "./media-files.js";
+import { factsOf } from "./media-files.js";
 import { MediaPicture } from "./media-picture.js";
 import { formOf, isSticker, mediaOf } from "../messages/message-text.js";
 import { webLinksIn } from "../messages/preview-card.js";
 import { refill, showPage } from "../ui/sheet-page.js";
 import { isVisual } from "./viewer.js";
-import { t } from "../i18n/translation.js";
+import { formatList, t } from "../i18n/translation.js";
 import { emptyState } from "../ui/placeholders.js";
 
 /** @import { Change, Client } from "../../client/internal.js" */
@@ -108,6 +113,10 @@ class Gallery extends LiveElement {
   #entries = new Map();
   /** Results of the query, newest first. @type {Message[]} */
   #found = [];
+  /** Messages that have changed since the query began, by id. Undefined after a deletion. @type {Map<string, Message | undefined>} */
+  #changed = new Map();
+  /** @type {SelectionBar | undefined} */
+  #selection;
   /** Missing after the last result. @type {AsyncGenerator<Message> | undefined} */
   #query;
   #cancel = new AbortController();
@@ -127,12 +136,77 @@ class Gallery extends LiveElement {
     const isOutdating = (/** @type {Change} */ change) =>
       change.row?.conv === talk.conv && (isDeletion(change) || change.row.erased || isEdit(change.row));
     this.onDisconnect(
-      /** @type {Client} */ (chat).on("changed", (changes) => changes.some(isOutdating) && this.#open(this.#view)),
+      /** @type {Client} */ (chat).on("changed", (changes) => this.#follow(changes.filter(isOutdating))),
     );
     this.onDisconnect(() => {
       this.#cancel.abort();
       this.#near.disconnect();
+      this.#selection?.remove();
     });
+    onLongPress(this.#content, (target) => void this.#openMenu(target));
+    this.#content.addEventListener("contextmenu", (event) => {
+      const target = /** @type {Element} */ (event.target);
+      if (!this.#messageAt(target)) return;
+      event.preventDefault();
+      void this.#openMenu(target);
+    });
+  }
+
+  /** Reads single messages again, so that the user keeps the place in a long gallery. @param {Change[]} changes */
+  #follow(changes) {
+    const mids = new Set(changes.map(({ row }) => (isEdit(row) ? row.reply_to : row.mid)));
+    // The whole chat was cleared.
+    if (mids.has(undefined)) return this.#open(this.#view);
+    for (const mid of mids)
+      void this.context.talk
+        .find(mid)
+        // The message is not on this device, and no node answers.
+        .catch(() => undefined)
+        .then((message) => {
+          this.#changed.set(mid, message);
+          if (message) this.#entries.delete(message.key);
+          this.#show();
+        });
+  }
+
+  /** Links keep the menu of the browser. @param {Element} target */
+  #messageAt(target) {
+    return this.#view === "links"
+      ? undefined
+      : this.#messages().find(({ key }) => this.#entries.get(key)?.contains(target));
+  }
+
+  /** @param {Element} target */
+  async #openMenu(target) {
+    const shown = this.#messageAt(target);
+    const entry = shown && this.#entries.get(shown.key);
+    if (!entry) return;
+    // Results of the query follow neither stars nor reactions.
+    const message = shown.mid ? await this.context.talk.find(shown.mid).catch(() => shown) : shown;
+    // A long press also causes the event `contextmenu`.
+    if (!message || !entry.isConnected || entry.matches(".held")) return;
+    const select = (/** @type {readonly Message[]} */ messages) => this.#select(messages);
+    const menu = openActionMenu(asWritten(message), { ...this.context, select }, entry);
+    entry.classList.add("held");
+    menu.addEventListener("close", () => entry.classList.remove("held"));
+  }
+
+  /** @param {readonly Message[]} first */
+  #select(first) {
+    const { nameOf, me } = this.context;
+    const itemOf = (/** @type {Message} */ message) => {
+      const element = this.#entries.get(message.key);
+      const label = () => formatList([preview(message, nameOf, me), exactTime(message.at)]);
+      return element ? { element, holder: element, messages: [message], label } : [];
+    };
+    const area = {
+      element: this.#content,
+      items: () => this.#messages().map(asWritten).flatMap(itemOf),
+      messages: () => this.#messages(),
+      focus: () => this.#tabs.querySelector("button")?.focus({ preventScroll: true }),
+    };
+    this.#selection = new SelectionBar(area, this.context, first);
+    this.closest(".sheet-body")?.after(this.#selection);
   }
 
   /** Begins a query. @param {keyof typeof VIEWS} view */
@@ -143,6 +217,8 @@ class Gallery extends LiveElement {
     this.#cancel = new AbortController();
     this.#view = view;
     this.#found = [];
+    this.#changed.clear();
+    this.#selection?.remove();
     this.#loading = undefined;
     this.#entries.clear();
     this.#query = findMessages(/** @type {Client} */ (chat), {
@@ -178,9 +254,8 @@ class Gallery extends LiveElement {
     if (signal.aborted) return false;
     if (found.length < before + PAGE) this.#query = undefined;
     this.#loading = undefined;
+    this.#end.textContent = failure;
     this.#show();
-    const { image, empty } = VIEWS[this.#view];
-    this.#end.replaceChildren(failure || (this.#entries.size ? "" : emptyState(image, "", empty)));
     // The browser tells again whether the end of the page is near.
     this.#near.disconnect();
     if (this.#query) this.#near.observe(this.#end);
@@ -189,7 +264,9 @@ class Gallery extends LiveElement {
 
   /** Returns the results, oldest first. The open chat adds new and unsent messages. */
   #messages() {
-    const all = [...this.#found.toReversed(), ...this.context.talk.messages.value];
+    const found = this.#found.toReversed().filter(({ mid = "" }) => !this.#changed.has(mid));
+    const changed = [...this.#changed.values()].filter((message) => !!message);
+    const all = [...found, ...changed, ...this.context.talk.messages.value];
     const distinct = new Map(all.map((message) => [message.mid ?? message.key, message]));
     return [...distinct.values()].filter(VIEWS[this.#view].has).sort((a, b) => a.at - b.at);
   }
@@ -226,7 +303,9 @@ class Gallery extends LiveElement {
       ]),
     );
     if (focused instanceof HTMLElement) focused.focus({ preventScroll: true });
+    const { image, empty } = VIEWS[this.#view];
     if (months.size) this.#end.querySelector(".empty")?.remove();
+    else if (!this.#query && !this.#end.textContent) this.#end.append(emptyState(image, "", empty));
   }
 
   /** @param {Message} message */
@@ -238,7 +317,7 @@ class Gallery extends LiveElement {
   /** @param {Message} message */
   #fileOf(message) {
     const file = /** @type {import("../../client/rookery.js").MediaFile} */ (mediaOf(message));
-    return el(
+    const button = el(
       "button",
       { type: "button", class: "item", title: t("Save"), onclick: () => void saveFile(this.context.chat, message) },
       fileTile(file),
@@ -249,6 +328,7 @@ class Gallery extends LiveElement {
         el("small", { text: [factsOf(file), shortTime(message.at)].filter(Boolean).join(" · ") }),
       ),
     );
+    return el("div", { class: "gallery-file" }, button);
   }
 
   /** @param {Message} message */

@@ -1,10 +1,10 @@
-// Files of messages in this page: addresses of loaded pictures, saving, and texts about files.
+// Files of messages in this page: addresses of loaded pictures, and texts about files.
 
-import { el } from "../ui/element.js";
-import { formOf, mediaOf } from "../messages/message-text.js";
-import { ask } from "../ui/sheet.js";
-import { toast, toastError } from "../ui/toast.js";
+import { mediaOf } from "../messages/message-text.js";
 import { t } from "../i18n/translation.js";
+
+export { saveFile } from "../actions/saved-files.js";
+export { thumbAddress } from "../messages/thumbnail.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */
@@ -12,8 +12,6 @@ import { t } from "../i18n/translation.js";
 
 /** Pictures that stay in memory. */
 const KEPT = 120;
-/** Time in which the browser begins to save a file. */
-const SAVE_MS = 60_000;
 
 /** Addresses of loaded pictures by `fileKey`, the one used last at the end. @type {Map<string, string>} */
 const addresses = new Map();
@@ -57,74 +55,6 @@ export async function loadAddress(chat, message, options) {
     addresses.delete(key);
   }
   return address;
-}
-
-/**
- * Address of the small picture that is a part of the message.
- *
- * @param {Pick<MediaFile, "thumb">} file
- */
-export function thumbAddress({ thumb }) {
-  if (!thumb) return undefined;
-  const type = thumb.startsWith("_9j_") ? "jpeg" : "webp";
-  return `data:image/${type};base64,${thumb.replaceAll("-", "+").replaceAll("_", "/")}`;
-}
-
-/**
- * Saves a file of a message to the user's disk.
- *
- * @param {Chat} chat
- * @param {Message} message
- * @param {Parameters<Chat["openFile"]>[1]} [options]
- */
-export async function saveFile(chat, message, options) {
-  const file = mediaOf(message);
-  if (!file) return;
-  try {
-    const address = URL.createObjectURL(await chat.openFile(message, options));
-    el("a", { href: address, download: fileName(file, message.at) }).click();
-    setTimeout(() => URL.revokeObjectURL(address), SAVE_MS);
-  } catch (error) {
-    if (!options?.signal?.aborted) toastError(error);
-  }
-}
-
-/** Whether the browser can give a file to other apps. @param {MediaFile} file */
-export const canShare = (file) =>
-  !!navigator.canShare?.({ files: [new File([], fileName(file, 0), { type: file.type })] });
-
-/** Offers the file of a message to other apps. @param {Chat} chat @param {Message} message */
-export async function shareFile(chat, message) {
-  const file = mediaOf(message);
-  if (!file) return;
-  const content = await chat.openFile(message);
-  const files = [new File([content], fileName(file, message.at), { type: content.type })];
-  const share = () =>
-    navigator.share({ files }).catch((error) => {
-      // The browser also rejects when the user closes its dialog.
-      if (error.name !== "AbortError") toast(t("This file cannot be shared here. Save it instead."));
-    });
-  // A click allows the dialog only for some seconds, and a download can take longer.
-  const isLate = navigator.userActivation?.isActive === false;
-  if (!isLate || (await ask({ title: t("The file is ready"), choices: [{ value: "share", label: t("Share") }] })))
-    await share();
-}
-
-/**
- * Name for a saved file. Pictures from a camera or the clipboard often have none.
- *
- * @param {MediaFile} file
- * @param {number} at
- */
-function fileName(file, at) {
-  if (file.name) return file.name;
-  const day = new Date(at).toISOString().slice(0, 19).replace("T", " ").replaceAll(":", ".");
-  const end =
-    file.type
-      .split("/")[1]
-      ?.replace(/[+;].*/, "")
-      .replace("jpeg", "jpg") ?? "bin";
-  return `Rookery ${formOf(file)} ${day}.${end}`;
 }
 
 /** Size of a file for people: `340 KB`, `2.4 MB`. @param {number} bytes */

@@ -1,14 +1,14 @@
 // Viewer: one picture or video of a conversation in the whole window, with the next and the previous one.
 
 import { exactTime } from "../ui/dates.js";
-import { el, emit, isRightToLeft } from "../ui/element.js";
+import { el, isRightToLeft } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { asWritten } from "../messages/imported-messages.js";
-import { canShare, saveFile, shareFile } from "./media-files.js";
 import { inOrder, rowsOf } from "../messages/message-blocks.js";
 import { writtenNodes } from "../messages/message-nodes.js";
 import { formOf, isSticker, mediaOf } from "../messages/message-text.js";
-import { toastError } from "../ui/toast.js";
+import { followMessage } from "../messages/present-message.js";
+import { ViewerActions } from "./viewer-actions.js";
 import { stage } from "./viewer-stage.js";
 import { ViewerTrack } from "./viewer-track.js";
 import { t } from "../i18n/translation.js";
@@ -29,6 +29,11 @@ export function openViewer({ chat, talk, nameOf, me, message, series, from }) {
   let now = message;
   /** Search for the picture before the oldest loaded one. @type {Promise<void> | undefined} */
   let search;
+  /** Keys of messages that are deleted. The series can learn of that later. @type {Set<string>} */
+  const gone = new Set();
+  /** Pictures that were beside the shown one. One of them takes its place if it is deleted. @type {(Message | undefined)[]} */
+  let heirs = [];
+  let endFollowing = () => {};
   const track = new ViewerTrack(chat);
   const area = el("div", { class: "stage" }, track.element);
   const title = el("bdi");
@@ -42,7 +47,8 @@ export function openViewer({ chat, talk, nameOf, me, message, series, from }) {
     );
   const previous = tool("back", t("Previous"), () => void step(-1), "step previous");
   const next = tool("forward", t("Next"), () => void step(1), "step next");
-  const share = tool("export", t("Share"), () => void shareFile(chat, now).catch(toastError));
+  const view = from?.closest("talk-view") ?? undefined;
+  const actions = new ViewerActions({ chat, talk, nameOf, me, view }, () => dialog.close());
   const dialog = el(
     "dialog",
     { class: "viewer", "aria-label": t("Photos and videos") },
@@ -51,26 +57,17 @@ export function openViewer({ chat, talk, nameOf, me, message, series, from }) {
       {},
       tool("close", t("Close"), () => dialog.close()),
       el("span", { class: "item-text" }, el("b", {}, title), time),
-      from
-        ? tool("reply", t("Reply"), () => {
-            dialog.close();
-            emit(from, "reply-to", now);
-          })
-        : tool("message", t("Show in chat"), () => {
-            document.querySelectorAll("dialog").forEach((each) => each.close());
-            emit(document.body, "open-talk", { conv: talk.conv, mid: now.mid });
-          }),
-      tool("share", t("Forward"), () => emit(document.body, "open-sheet", { name: "forward", messages: [now] })),
-      share,
-      tool("save", t("Save"), () => void saveFile(chat, now)),
     ),
     area,
     previous,
     next,
-    caption,
+    el("footer", {}, caption, actions.element),
   );
 
-  const list = () => rowsOf(source.list().filter(isVisual).map(asWritten)).flatMap(inOrder);
+  const list = () =>
+    rowsOf(source.list().filter(isVisual).map(asWritten))
+      .flatMap(inOrder)
+      .filter(({ key }) => !gone.has(key));
   const neighbours = () => {
     const all = list();
     const place = all.findIndex(({ key }) => key === now.key);
@@ -105,27 +102,41 @@ export function openViewer({ chat, talk, nameOf, me, message, series, from }) {
       if (!(await source.earlier().catch(() => false))) break;
     }
     if (!dialog.open) return;
-    const [before, after] = neighbours();
+    const [before, after] = (heirs = neighbours());
     track.show(now, before, after);
     previous.hidden = !before;
   }
 
   /** @param {Message} shown */
   function show(shown) {
-    const file = mediaOf(shown);
-    if (!file) return;
-    now = shown;
     reset();
-    const [before, after] = neighbours();
+    previous.hidden = false;
+    endFollowing();
+    update(shown);
+    endFollowing = followMessage(talk, shown, update);
+  }
+
+  /** Shows the present form of the picture. @param {Message | undefined} shown */
+  function update(shown) {
+    const file = shown && isVisual(shown) && mediaOf(shown);
+    if (!file) return showHeir();
+    now = shown;
+    const [before, after] = (heirs = neighbours());
     track.show(shown, before, after);
     title.textContent = shown.from === me ? t("You") : nameOf(shown.from);
     time.textContent = exactTime(shown.at);
     caption.replaceChildren(...writtenNodes(shown, file.text ?? "", nameOf));
     // A caption would cover the controls of a video.
     caption.hidden = !file.text || formOf(file) === "video";
-    share.hidden = !canShare(file);
     next.hidden = !after;
-    previous.hidden = false;
+    actions.show(shown);
+  }
+
+  function showHeir() {
+    gone.add(now.key);
+    const heir = heirs.findLast((each) => each && !gone.has(each.key));
+    if (heir) show(heir);
+    else dialog.close();
   }
 
   dialog.addEventListener("keydown", (event) => {
@@ -138,11 +149,13 @@ export function openViewer({ chat, talk, nameOf, me, message, series, from }) {
       0: reset,
     }[event.key];
     // These keys move the position of a video.
-    if (!run || event.ctrlKey || event.metaKey || event.target instanceof HTMLVideoElement) return;
+    if (!run || event.defaultPrevented || event.ctrlKey || event.metaKey || event.target instanceof HTMLVideoElement)
+      return;
     event.preventDefault();
     run();
   });
   dialog.addEventListener("close", () => {
+    endFollowing();
     track.close();
     dialog.remove();
   });

@@ -1,4 +1,4 @@
-// Deletion for the user alone: the questions before a message is deleted, and before a chat is cleared or deleted.
+// Deletion: the questions before messages are deleted, and before a chat is cleared or deleted.
 
 import { t } from "../i18n/translation.js";
 import { el, emit } from "../ui/element.js";
@@ -7,35 +7,59 @@ import { toast, toastError } from "../ui/toast.js";
 
 /** @import { Chat, Conv, GroupTalk, Message, Talk } from "../../client/rookery.js" */
 
-/** @param {Talk} talk @param {Message} message @param {readonly Message[]} album Pictures that were sent with the message. */
-export async function confirmDeleteMessage(talk, message, album) {
-  const sent = album.filter(({ mid }) => mid);
-  const isAlbum = sent.length > 1;
-  const all = { value: "all", label: t("Delete all {count, number}", { count: sent.length }), danger: true };
-  const one = { value: "one", label: isAlbum ? t("Delete this one") : t("Delete"), danger: true };
-  const answer = await ask({
-    title: isAlbum ? t("Delete for yourself?") : t("Delete this message for yourself?"),
-    text: t("It is deleted on all your devices. Other people keep it. You cannot undo this."),
-    choices: isAlbum ? [all, one] : [one],
+/**
+ * Returns whether messages were deleted.
+ *
+ * @param {Talk} talk @param {readonly Message[]} messages
+ * @param {readonly Message[]} [album] Pictures that were sent with a single message. The user can choose all of them.
+ */
+export async function confirmDeleteMessages(talk, messages, album = []) {
+  const count = messages.length;
+  const chosen = await askWhich(messages, album, {
+    title:
+      count > 1
+        ? t("{count, plural, one {Delete # message for yourself?} other {Delete # messages for yourself?}}", { count })
+        : album.length > 1
+          ? t("Delete for yourself?")
+          : t("Delete this message for yourself?"),
+    text:
+      count > 1
+        ? t("The selection is deleted on all your devices. Other people keep their copies. You cannot undo this.")
+        : t("It is deleted on all your devices. Other people keep it. You cannot undo this."),
   });
-  const chosen = answer === "all" ? sent : [message];
-  if (answer) await carryOut(() => Promise.all(chosen.map((each) => talk.deleteForMe(each))));
-}
-
-/** Returns whether the messages were deleted. @param {Talk} talk @param {readonly Message[]} messages */
-export async function confirmDeleteMessages(talk, messages) {
-  const answer = await ask({
-    title: t("{count, plural, one {Delete # message for yourself?} other {Delete # messages for yourself?}}", {
-      count: messages.length,
-    }),
-    text: t("The selection is deleted on all your devices. Other people keep their copies. You cannot undo this."),
-    choices: [{ value: "delete", label: t("Delete"), danger: true }],
-  });
-  if (!answer) return false;
+  if (!chosen) return false;
   return carryOut(async () => {
     // Each deletion can replace the list of stars.
-    for (const message of messages) await talk.deleteForMe(message);
+    for (const message of chosen) await talk.deleteForMe(message);
   });
+}
+
+/** Deletes for everyone. Rejects at the first refusal. @type {typeof confirmDeleteMessages} */
+export async function confirmEraseMessages(talk, messages, album = []) {
+  const count = messages.length;
+  const chosen = await askWhich(messages, album, {
+    title:
+      count > 1
+        ? t("{count, plural, one {Delete # message for everyone?} other {Delete # messages for everyone?}}", { count })
+        : album.length > 1
+          ? t("Delete for everyone?")
+          : t("Delete this message for everyone?"),
+    text:
+      count > 1
+        ? t("They are deleted on all devices. The others see that messages were deleted.")
+        : t("It is deleted on all devices. The others see that a message was deleted."),
+  });
+  for (const message of chosen ?? []) await talk.erase(message);
+  return !!chosen;
+}
+
+/** Returns the messages to delete. @param {readonly Message[]} messages @param {readonly Message[]} album @param {{ title: string, text: string }} question */
+async function askWhich(messages, album, question) {
+  const isAlbum = album.length > 1;
+  const all = { value: "all", label: t("Delete all {count, number}", { count: album.length }), danger: true };
+  const given = { value: "given", label: isAlbum ? t("Delete this one") : t("Delete"), danger: true };
+  const answer = await ask({ ...question, choices: isAlbum ? [all, given] : [given] });
+  return answer ? (answer === "all" ? album : messages) : undefined;
 }
 
 /** The notes to oneself contain the sticker collection. @param {Chat} chat @param {Conv} conv */

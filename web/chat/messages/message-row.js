@@ -1,7 +1,7 @@
 // One message: its bubble, quote, reactions and check marks. Changes of a group are shown as a line.
 
 import { clientFieldsOf, isUnencrypted } from "../../client/internal.js";
-import { formatList, formatNumber, t, tNodes } from "../i18n/translation.js";
+import { formatList, t, tNodes } from "../i18n/translation.js";
 import { avatar, tintOf } from "../ui/avatar.js";
 import { botMark } from "../ui/bot-mark.js";
 import { clockTime, dayName, exactTime, sameDay } from "../ui/dates.js";
@@ -10,9 +10,11 @@ import { icon } from "../ui/icon.js";
 import { buttonsNode, linkCommands } from "./bot-buttons.js";
 import { changeNodes } from "./change-text.js";
 import { authorPrefix, previewNodes, writtenNodes } from "./message-nodes.js";
-import { authorOf, formOf, isFewEmoji, isSticker, isUnreadable, mediaOf } from "./message-text.js";
+import { formOf, isFewEmoji, isSticker, isUnreadable, mediaOf } from "./message-text.js";
 import { kindOf, preview } from "./kinds/table.js";
 import { viewOf } from "./kinds/views.js";
+import { MessageQuote } from "./quote.js";
+import { reactionsNode } from "./reactions.js";
 import { reasonOf, toastError } from "../ui/toast.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -108,9 +110,11 @@ export class MessageRow extends HTMLElement {
     const focused = this.contains(document.activeElement) ? document.activeElement : undefined;
     this.#render(next);
     if (focused && focused !== this) {
-      const same = [...this.querySelectorAll("button")].find(
-        (button) => button.dataset.for === /** @type {HTMLElement} */ (focused).dataset.for,
-      );
+      const buttons = [...this.querySelectorAll("button")];
+      // The pictures of an album stay, and their buttons have one purpose.
+      const same =
+        buttons.find((button) => button === focused) ??
+        buttons.find((button) => button.dataset.for === /** @type {HTMLElement} */ (focused).dataset.for);
       (same ?? this).focus({ preventScroll: true });
     }
   }
@@ -164,6 +168,7 @@ export class MessageRow extends HTMLElement {
     this.tabIndex = -1;
     if (album?.length === 0) {
       this.className = "inside";
+      this.removeAttribute("tabindex");
       this.replaceChildren();
       return;
     }
@@ -240,14 +245,9 @@ export class MessageRow extends HTMLElement {
     line.append(bubble);
     this.append(line);
     for (const each of all) {
-      if (each.reactions.length && !each.erased) this.append(this.#reactions(each, context));
+      this.#addReactions(each, context);
       if (each.state === "refused") this.append(this.#refusal(each, context));
     }
-  }
-
-  /** @param {Message} message */
-  #openInfo(message) {
-    emit(this, "open-sheet", { name: "message-info", message });
   }
 
   #foldedLine() {
@@ -311,71 +311,23 @@ export class MessageRow extends HTMLElement {
    * @param {Message | undefined} original
    * @param {Context} context
    */
-  #quote(mid, original, { talk, me, nameOf, request }) {
-    if (!request && clientFieldsOf(this.message).story) {
+  #quote(mid, original, context) {
+    if (!context.request && clientFieldsOf(this.message).story) {
       const quote = document.createElement("story-quote");
       quote.dataset.mid = mid;
-      quote.dataset.name = this.message.from === me ? t("Story") : t("Your story");
+      quote.dataset.name = this.message.from === context.me ? t("Story") : t("Your story");
       return quote;
     }
-    const name = el("b");
-    const text = el("span", { dir: "auto" });
-    const fill = (/** @type {Message | undefined} */ found) => {
-      const author = found && authorOf(found);
-      name.replaceChildren(!author ? t("Reply", {}, "noun") : author === me ? t("You") : bdi(nameOf(author)));
-      text.replaceChildren(...(found ? previewNodes(found, nameOf, me) : [t("The original message is not available")]));
-      if (author) button.classList.add(`tint-${tintOf(author)}`);
-    };
-    const button = el(
-      "button",
-      {
-        type: "button",
-        class: "quote",
-        "data-for": "quote",
-        onclick: () => emit(this, "open-message", { mid, from: this.message.key }),
-      },
-      name,
-      text,
-    );
-    if (original) fill(original);
-    // The quote itself says that the message is not available.
-    else talk.find(mid).then(fill, () => fill(undefined));
-    return button;
+    return new MessageQuote(this.message, original, context);
   }
 
-  /**
-   * @param {Message} message
-   * @param {Context} context
-   */
-  #reactions(message, { me, nameOf, talk }) {
-    return el(
-      "div",
-      { class: "reactions" },
-      ...message.reactions.map(({ emoji, users, unencrypted }) => {
-        const own = users.includes(me);
-        const list = formatList(users.map((user) => (user === me ? t("You") : nameOf(user))));
-        const names = unencrypted ? t("{names} (not encrypted)", { names: list }) : list;
-        return el(
-          "button",
-          {
-            type: "button",
-            class: "reaction",
-            title: names,
-            "aria-label": `${emoji} ${names}`,
-            "aria-pressed": own,
-            "data-for": emoji,
-            // A finger gets no tooltip.
-            onclick: (/** @type {PointerEvent} */ { pointerType }) =>
-              pointerType === "touch" || matchMedia("(hover: none)").matches
-                ? this.#openInfo(message)
-                : void talk.react(message, own ? "" : emoji).catch(toastError),
-          },
-          el("span", { text: emoji }),
-          users.length > 1 ? ` ${formatNumber(users.length)}` : null,
-          unencrypted && icon("lock-open"),
-        );
-      }),
-    );
+  /** The reactions to a picture of an album stand on that picture. @param {Message} message @param {Context} context */
+  #addReactions(message, context) {
+    const pictures = this.album.length > 1 ? this.querySelectorAll("media-picture") : [];
+    const picture = [...pictures].find((each) => each.getAttribute("data-message") === message.key);
+    picture?.querySelector(".reactions")?.remove();
+    const reactions = reactionsNode(message, context);
+    if (reactions) (picture ?? this).append(reactions);
   }
 
   /**

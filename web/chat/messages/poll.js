@@ -4,6 +4,7 @@ import { formatList, formatNumber, t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { canSend } from "./permissions.js";
 
 /** @import { Message } from "../../client/rookery.js" */
 
@@ -19,7 +20,7 @@ const FACES_MAX = 3;
  * @param {() => void} showVotes
  */
 export function pollNode({ question, options, many, unencrypted, unnamed }, context, vote, showVotes) {
-  const { me, nameOf, avatarOf, request } = context;
+  const { talk, me, nameOf, avatarOf, request } = context;
   const faceOf = (/** @type {string} */ id) =>
     avatar({ title: nameOf(id), id, avatar: request ? undefined : avatarOf?.(id), size: 22 });
   const voters = new Set(options.flatMap(({ users }) => users));
@@ -48,6 +49,7 @@ export function pollNode({ question, options, many, unencrypted, unnamed }, cont
           type: "button",
           class: "option",
           "aria-pressed": chosen,
+          disabled: !canSend(talk, ".vote"),
           title: formatList(users.map((user) => (user === me ? t("You") : nameOf(user)))),
           "data-for": `option ${index}`,
           onclick: () => choose(index),

@@ -2,7 +2,7 @@
 
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { thumbAddress } from "../media/media-files.js";
+import { thumbAddress } from "../messages/thumbnail.js";
 import { formOf } from "../messages/message-text.js";
 import { stories } from "./inbox.js";
 import { contentOf } from "./rules.js";
@@ -37,7 +37,7 @@ export class StoryQuote extends LiveElement {
         "button",
         {
           type: "button",
-          class: "quote",
+          class: thumb ? "quote with-thumbnail" : "quote",
           "data-for": "quote",
           onclick: () =>
             story
@@ -46,7 +46,7 @@ export class StoryQuote extends LiveElement {
         },
         el("b", {}, icon("story"), bdi(this.dataset.name ?? t("Story"))),
         el("span", { dir: "auto", text }),
-        thumb ? el("img", { alt: "", src: thumb }) : null,
+        thumb ? el("img", { class: "thumbnail", alt: "", src: thumb }) : null,
       ),
     );
   }

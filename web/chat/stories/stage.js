@@ -2,7 +2,7 @@
 
 import { mediaEvent } from "../../client/internal.js";
 import { el } from "../ui/element.js";
-import { thumbAddress } from "../media/media-files.js";
+import { thumbAddress } from "../messages/thumbnail.js";
 import { textNodes } from "../messages/message-nodes.js";
 import { formOf } from "../messages/message-text.js";
 import { fileMessage } from "./actions.js";

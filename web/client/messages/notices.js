@@ -36,6 +36,7 @@ export function touchedBy(changes) {
       part.hasPin ||= row?.kind === PIN;
       part.hasGroupChange ||= !!row?.change;
     } else if (table === "deleted" && row) of(row).times.add(timeOf(`${key}`));
+    else if (table === "erasures" && row) of(key[0]).times.add(timeOf(key[1]));
     else if (table === "cuts") of(key).isWhole = true;
     else if (table === "floors") of(key).times.add("");
     else if (table === "talks") of(key);

@@ -48,6 +48,9 @@ export function kindOf(message) {
   return kind.accepts(message) ? kind : unknown;
 }
 
+/** @param {Message} message */
+export const isForwardable = (message) => !message.erased && kindOf(message).forward(message) !== undefined;
+
 /** One line that stands for a message in the list, in a quote and in the input. @param {Message} message @param {NameOf} nameOf @param {string} me */
 export function preview(message, nameOf, me) {
   if (message.change) return changeText(message.change, nameOf, me);

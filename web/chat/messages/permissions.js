@@ -1,4 +1,4 @@
-// Permissions: the kinds of messages that menus offer in a conversation.
+// Permissions: the kinds of messages that screens offer in a conversation.
 
 import { maySend } from "../../client/internal.js";
 

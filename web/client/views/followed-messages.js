@@ -1,0 +1,74 @@
+// Followed messages: single messages that a screen shows apart from the timeline, such as a quote or a selection.
+
+import { isSilent, timeOf } from "../model/row.js";
+
+/** @import { Conv, Message } from "../rookery.js" */
+/** @import { Touched } from "../messages/notices.js" */
+/** @import { Change } from "../storage/data.js" */
+/**
+ * @typedef {object} Follower
+ * @property {string} mid
+ * @property {(message: Message | undefined) => void} show
+ * @property {Message} [last] Shown while neither this device nor a node can give the message.
+ * @property {Promise<unknown>} [reading] Newest read. Earlier ones are ignored.
+ * @property {ReturnType<typeof setTimeout>} [expiryTimer]
+ */
+
+const DAY = 86_400_000;
+
+export class FollowedMessages {
+  #talk;
+  /** @type {Set<Follower>} */
+  #followers = new Set();
+
+  /** @param {{ conv: Conv, find(mid: string): Promise<Message | undefined> }} talk */
+  constructor(talk) {
+    this.#talk = talk;
+  }
+
+  /** Returns the function that ends the calls of `show`. @param {Pick<Follower, "mid" | "show" | "last">} given */
+  add(given) {
+    /** @type {Follower} */
+    const follower = { ...given };
+    this.#followers.add(follower);
+    void this.#read(follower);
+    return () => {
+      clearTimeout(follower.expiryTimer);
+      this.#followers.delete(follower);
+    };
+  }
+
+  /** Follows a write. @param {Touched | undefined} touched @param {Change[]} changes For the outbox and for settings. */
+  changed(touched, changes) {
+    const isSetting = changes.some(
+      ({ key, row }) => key === "blocked" || key === "clockAhead" || row?.kind === ".state",
+    );
+    for (const follower of this.#followers) {
+      const isTouched = touched?.isWhole || touched?.times.has(timeOf(follower.mid));
+      // The write can be a deletion.
+      if (isTouched) follower.last = undefined;
+      if (isTouched || isSetting || changes.some(({ row }) => row?.reply_to === follower.mid && isSilent(row)))
+        void this.#read(follower);
+    }
+  }
+
+  /** @param {Follower} follower */
+  async #read(follower) {
+    const reading = this.#talk.find(follower.mid).catch(() => follower.last);
+    follower.reading = reading;
+    const found = await reading;
+    if (follower.reading !== reading || !this.#followers.has(follower)) return;
+    // Nodes find a message of any conversation by its id.
+    const message = (follower.last = found?.conv === this.#talk.conv ? found : undefined);
+    clearTimeout(follower.expiryTimer);
+    const left = message?.expiresAt && !message.erased ? message.expiresAt - Date.now() : undefined;
+    if (left !== undefined) {
+      const expire = () => {
+        if (left <= DAY) follower.last = undefined;
+        void this.#read(follower);
+      };
+      follower.expiryTimer = setTimeout(expire, Math.min(left, DAY));
+    }
+    follower.show(message);
+  }
+}
