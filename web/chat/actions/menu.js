@@ -7,6 +7,7 @@ import { exactTime } from "../ui/dates.js";
 import { el } from "../ui/element.js";
 import { closeMenu, openMenu } from "../ui/menu.js";
 import { toastError } from "../ui/toast.js";
+import { visibleHeight } from "../ui/viewport.js";
 import { canReact, isSent, offersOf } from "./table.js";
 
 /** @import { Message } from "../../client/rookery.js" */
@@ -14,6 +15,8 @@ import { canReact, isSent, offersOf } from "./table.js";
 /** Button that opens a menu, or a point in the window. @typedef {Element | { x: number, y: number }} Anchor */
 
 const QUICK = ["👍", "❤️", "😂", "😮", "😢", "🙏"];
+/** Distance between a menu, its element and the edges, in pixels. */
+const GAP = 8;
 
 /** @param {Message} message @param {Place} place @param {Anchor} at */
 export function openActionMenu(message, place, at) {
@@ -27,6 +30,15 @@ export function openActionMenu(message, place, at) {
     ...last,
     isSent(message) && el("p", { class: "note", text: `${exactTime(message.at)}${progress}` }),
   ]);
+}
+
+/** Shortens a menu that covers its element, so that it fits above or below. It scrolls then. @param {HTMLElement} menu @param {Element} element */
+export function uncover(menu, element) {
+  const { top, bottom } = element.getBoundingClientRect();
+  const [above, below] = [top - 2 * GAP, visibleHeight() - bottom - 2 * GAP];
+  if (menu.offsetHeight <= Math.max(above, below)) return;
+  menu.style.maxHeight = `${Math.max(above, below)}px`;
+  menu.style.top = `${above > below ? GAP : bottom + GAP}px`;
 }
 
 /** @param {Message} message @param {Place} place @param {Anchor} at */

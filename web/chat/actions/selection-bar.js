@@ -130,16 +130,16 @@ export class SelectionBar extends LiveElement {
   #show() {
     const count = t("{count, plural, other {# selected}}", { count: this.#selected.size });
     if (this.#count.textContent !== count) this.#count.textContent = count;
-    const buttons = NAMES.flatMap((name) => this.#offerOf(name) ?? []).map((offer) => this.#buttonOf(offer));
+    const messages = this.#messages;
+    const buttons = NAMES.flatMap((name) => this.#offerOf(name, messages) ?? []).map((offer) => this.#buttonOf(offer));
     // A new button would lose a tap that has begun.
     if (buttons.map(({ textContent }) => textContent).join("") !== this.#buttons.textContent)
       refill(this.#buttons, ...buttons);
     this.#markItems();
   }
 
-  /** @param {ActionName} name @returns {Offer | undefined} */
-  #offerOf(name) {
-    const messages = this.#messages;
+  /** @param {ActionName} name @param {readonly Message[]} messages @returns {Offer | undefined} */
+  #offerOf(name, messages) {
     if (name !== "forward" || this.#place.request || messages.every(isForwardable))
       return offerOf(name, messages, this.#place);
     const run = () => toast(t("Polls, calls and payment requests cannot be forwarded."));
@@ -148,7 +148,7 @@ export class SelectionBar extends LiveElement {
 
   /** @param {Offer} offer */
   #buttonOf({ name, label, icon: image, danger }) {
-    const onclick = () => this.#offerOf(name)?.run();
+    const onclick = () => this.#offerOf(name, this.#messages)?.run();
     return el(
       "button",
       { type: "button", class: danger ? "danger" : undefined, "data-for": name, onclick },

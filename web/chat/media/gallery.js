@@ -1,7 +1,7 @@
 // Gallery of a conversation, as a page of the sheet about a person or group: pictures and videos, files, and links.
 
 import { findMessages, isDeletion, isEdit } from "../../client/internal.js";
-import { openActionMenu } from "../actions/menu.js";
+import { openActionMenu, uncover } from "../actions/menu.js";
 import { saveFile } from "../actions/saved-files.js";
 import { SelectionBar } from "../actions/selection-bar.js";
 import { dateFormat, exactTime, shortTime } from "../ui/dates.js";
@@ -187,6 +187,7 @@ class Gallery extends LiveElement {
     if (!message || !entry.isConnected || entry.matches(".held")) return;
     const select = (/** @type {readonly Message[]} */ messages) => this.#select(messages);
     const menu = openActionMenu(asWritten(message), { ...this.context, select }, entry);
+    uncover(menu, entry);
     entry.classList.add("held");
     menu.addEventListener("close", () => entry.classList.remove("held"));
   }

@@ -1,8 +1,9 @@
 // Files of a message: an album of pictures, a recording, or a file with its name.
 
+import { saveFile } from "../actions/saved-files.js";
 import { el } from "../ui/element.js";
 import { filePage, fileTile } from "./file-tile.js";
-import { factsOf, fileKey, saveFile } from "./media-files.js";
+import { factsOf, fileKey } from "./media-files.js";
 import { MediaPicture } from "./media-picture.js";
 import { inOrder, linesOf } from "../messages/message-blocks.js";
 import { formOf, mediaOf } from "../messages/message-text.js";

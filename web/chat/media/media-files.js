@@ -3,9 +3,6 @@
 import { mediaOf } from "../messages/message-text.js";
 import { t } from "../i18n/translation.js";
 
-export { saveFile } from "../actions/saved-files.js";
-export { thumbAddress } from "../messages/thumbnail.js";
-
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").MediaFile} MediaFile */
 /** @typedef {import("../../client/rookery.js").Message} Message */

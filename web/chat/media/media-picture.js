@@ -1,20 +1,14 @@
 // One picture or video in a conversation: its thumbnail, the picture itself, and the progress of its file.
 
 import { statedSize } from "../../client/internal.js";
+import { saveFile } from "../actions/saved-files.js";
 import { el } from "../ui/element.js";
 import { preview } from "../messages/kinds/table.js";
 import { formOf, isSticker, lengthOf, mediaOf } from "../messages/message-text.js";
+import { thumbAddress } from "../messages/thumbnail.js";
 import { icon } from "../ui/icon.js";
 import { planRetry } from "./download-retry.js";
-import {
-  extensionOf,
-  isUndecodable,
-  knownAddress,
-  loadAddress,
-  saveFile,
-  sizeOf,
-  thumbAddress,
-} from "./media-files.js";
+import { extensionOf, isUndecodable, knownAddress, loadAddress, sizeOf } from "./media-files.js";
 import { ringButton, setPart } from "../ui/progress-ring.js";
 import { reasonOf } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";

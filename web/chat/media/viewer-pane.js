@@ -1,10 +1,12 @@
 // Viewer pane: one picture or video of the viewer, in the middle or waiting beside it.
 
+import { saveFile } from "../actions/saved-files.js";
 import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { fileTile } from "./file-tile.js";
-import { factsOf, isUndecodable, loadAddress, onUnplayable, saveFile, thumbAddress } from "./media-files.js";
+import { factsOf, isUndecodable, loadAddress, onUnplayable } from "./media-files.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
+import { thumbAddress } from "../messages/thumbnail.js";
 import { reasonOf } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 

@@ -154,7 +154,13 @@ export function openViewer({ chat, talk, nameOf, me, message, series, from }) {
     event.preventDefault();
     run();
   });
+  // A neighbour can be deleted, or arrive.
+  const endWatching = talk.messages.subscribe(() => {
+    const beside = dialog.open ? neighbours() : [];
+    if (beside.some((each, index) => each?.key !== heirs[index]?.key)) update(now);
+  });
   dialog.addEventListener("close", () => {
+    endWatching();
     endFollowing();
     track.close();
     dialog.remove();

@@ -213,6 +213,7 @@ test("the unread mark reaches the user's other devices, and nobody else", async 
 
 test("forwarded messages keep their order and previews, and the draft of a chat stays", async () => {
   globalThis.HTMLElement ??= class {};
+  globalThis.addEventListener ??= () => {};
   globalThis.navigator ??= { language: "en", languages: ["en"] };
   const { forwardMessages } = await import("../../chat/conversation/forwarded-messages.js");
   // Only an encrypted content has these fields.
@@ -227,4 +228,23 @@ test("forwarded messages keep their order and previews, and the draft of a chat 
   forwardMessages(chat, [await say(preview.url, { ...fields, buttons: [[{ text: "Go", data: "go" }]] })], ["u:eve"]);
   const copy = [...chat.tables.outbox.values()].at(-1);
   assert.deepEqual([copy.preview, copy.spans, copy.buttons], [preview, fields.spans, undefined]);
+});
+
+test("a followed message shows its edit, and goes with its erasure, its deletion or its time", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
+  const { chat, event, say } = await device();
+  const all = [await say("a"), await say("b"), await say("c", { ttl_s: 60 }), await say("d", { conv: "u:bob" })];
+  const shown = [];
+  const ends = all.map(({ mid }, index) =>
+    chat.talk(conv).follow(mid, (message) => (shown[index] = message?.erased ? "erased" : message?.body)),
+  );
+  await say("A", { kind: ".edit", reply_to: all[0].mid });
+  await settle();
+  assert.deepEqual(shown, ["A", "b", "c", undefined]);
+  await event("erased", { mid: all[0].mid });
+  await chat.talk(conv).deleteForMe(all[1]);
+  t.mock.timers.tick(64_000);
+  await settle();
+  assert.deepEqual(shown, ["erased", undefined, "erased", undefined]);
+  for (const end of ends) end();
 });

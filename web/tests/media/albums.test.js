@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { fileOf } from "../../client/rookery.js";
 import { until } from "../../client/tests/cluster.js";
+import { oldMessages } from "../../e2ee/tests/backup/history.js";
 import { attach, photo } from "../support/attachments.js";
 import { checkAccessibility } from "../support/axe.js";
 import { assertAbsent, boxOf, browserTest, makeContacts, messages, talkTo, TICK } from "../support/browser.js";
@@ -29,7 +30,7 @@ async function forwardTo(page, name, count) {
   await sheet.waitFor({ state: "detached" });
 }
 
-/** The node has the library's messages, which the test reads and answers without a screen. */
+/** Ann sends an album to Bob, who has no screen. */
 async function openChatWith(visit) {
   const [ann, bob] = await Promise.all([visit.join("Ann", { options: PHONE }), visit.plainClient("Bob")]);
   await makeContacts(ann, bob);
@@ -40,7 +41,7 @@ async function openChatWith(visit) {
   const all = await until(talk.messages, (list) => namesIn(list).length === COLOURS.length);
   await messages(ann).getByRole("img", { name: TICK }).waitFor();
   const photos = COLOURS.map((colour) => all.find((message) => namesIn([message])[0] === colour));
-  return { ann, bob, talk, photos };
+  return { ann, talk, photos };
 }
 
 async function actOnOnePhoto({ ann, talk, photos }) {
@@ -91,46 +92,52 @@ async function actOnSelection({ ann, talk, photos }) {
   await assertAbsent(messages(ann).locator(".quote img"));
 }
 
-/** After a reload, the chat loads only the texts that have followed the photos. */
-async function actOnOldPhoto({ ann, talk, photos }) {
-  await Promise.all(Array.from({ length: 80 }, (_, index) => talk.send(`Text ${index}`)));
-  await talk.send({ body: "That one", replyTo: photos[0] });
-  await until(talk.messages, (all) => all.at(-1).state === "read");
-  await ann.reload();
-  const quote = messages(ann).filter({ hasText: "That one" }).locator(".quote");
-  await quote.locator("img").waitFor();
-  await ann.locator("talk-view .identity").tap();
-  await tap(ann, "Media, files and links");
-  const tiles = pictures(ann.locator("chat-gallery"));
-  await becomes(() => tiles.count(), 3);
-  const red = ann.locator(`chat-gallery [data-message="${await keyOf(ann, talk, photos[0])}"]`);
-  await choose(red, "Forward");
-  await forwardTo(ann, "Notes to yourself", "1 photo");
-  await ann.getByText("Forwarded to Notes to yourself").waitFor();
-
-  await red.tap();
+async function actInViewer({ ann, talk, photos }) {
+  await pictures(messages(ann)).first().tap();
   const viewer = ann.getByRole("dialog", { name: "Photos and videos" });
   await tap(viewer, "React");
   await tap(viewer, "😂", "menuitemradio");
   await viewer.getByRole("button", { name: "😂 You" }).waitFor();
-  await checkAccessibility(ann, "viewer with a reaction");
   await tap(viewer, "Delete");
   await tap(viewer, "Delete for everyone", "menuitem");
   await tap(ann.getByRole("dialog", { name: "Delete this message for everyone?" }), "Delete");
-  await red.waitFor({ state: "detached" });
-  await viewer.getByRole("button", { name: "😂 You" }).waitFor({ state: "detached" });
+  await until(talk.messages, (all) => all.find(({ mid }) => mid === photos[0].mid).erased);
+  // The next photo takes its place.
+  await viewer.getByRole("button", { name: "❤️ Bob" }).waitFor();
   await tap(viewer, "Close");
-  await ann.locator("message-row .quote img").waitFor({ state: "detached" });
 }
 
-const keyOf = (page, talk, { mid }) =>
-  page
-    .locator("talk-list")
-    .evaluate(async ({ chat }, [user, id]) => (await chat.talk(`u:${user}`).find(id)).key, [talk.chat.user, mid]);
+/** The photo is too old for the open chat to load it. */
+async function actOnOldPhoto({ ann, talk, photos }, eve) {
+  const texts = Array.from({ length: 300 }, (_, index) => `Text ${index}`);
+  const changes = oldMessages(`u:${eve.user}`, [{ kind: "media", body: photos[2].body }, ...texts]);
+  Object.assign(changes.at(-2).row, { reply_to: changes[0].row.mid });
+  await ann.locator("talk-list").evaluate(({ chat }, all) => chat.data.commit(all), changes);
+  await tap(ann, "Back to the list");
+  await talkTo(ann, eve.user);
+  await eve.talk(talk.conv).send("Hello");
+  const thumbnail = ann.locator("message-row .quote img");
+  await thumbnail.waitFor();
+  await assertAbsent(pictures(messages(ann)));
+  await ann.locator("talk-view .identity").tap();
+  await tap(ann, "Media, files and links");
+  const tile = pictures(ann.locator("chat-gallery"));
+  await choose(tile, "Forward");
+  await forwardTo(ann, "Bob", "1 photo");
+  await until(talk.messages, (all) => namesIn(all).join() === "blue,blue,blue");
+  await choose(tile, "Select");
+  await tap(ann, "Delete for me");
+  await tap(ann.getByRole("dialog", { name: "Delete this message for yourself?" }), "Delete");
+  await tile.waitFor({ state: "detached" });
+  await thumbnail.waitFor({ state: "detached" });
+}
 
 browserTest("each photo of an album has its own actions, also long after it was sent", async (visit) => {
   const scene = await openChatWith(visit);
   await actOnOnePhoto(scene);
   await actOnSelection(scene);
-  await actOnOldPhoto(scene);
+  await actInViewer(scene);
+  const eve = await visit.plainClient("Eve");
+  await makeContacts(scene.ann, eve);
+  await actOnOldPhoto(scene, eve);
 });

@@ -1,0 +1,58 @@
+// Tests of the table of actions: what it offers for which messages, roles and screens.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+globalThis.HTMLElement ??= class {};
+globalThis.addEventListener ??= () => {};
+globalThis.navigator ??= { language: "en", languages: ["en"] };
+const { canReact, offersOf } = await import("../actions/table.js");
+const { thumbnailOf } = await import("../messages/thumbnail.js");
+
+const FILE = { id: "a".repeat(32), key: "A".repeat(43), size: 9, type: "image/webp", thumb: "AAAA" };
+const text = (more) => ({ mid: "1", from: "ann", at: Date.now(), kind: "text", body: "Hi", reactions: [], ...more });
+const photo = (more) => text({ kind: "media", body: JSON.stringify(FILE), ...more });
+
+/** Returns Ann's open group. */
+function place({ myRole = "member", post = "all", ...more } = {}) {
+  return { me: "ann", view: {}, talk: { group: { value: { myRole, post } }, pins: { value: [] } }, ...more };
+}
+const offered = (messages, where) => offersOf(messages, place(where)).map(({ name }) => name);
+
+test("actions that send something follow the user's role", () => {
+  const sending = (where) => offered([text()], where).filter((name) => ["reply", "edit", "pin"].includes(name));
+  assert.deepEqual(sending(), ["reply", "edit", "pin"]);
+  assert.deepEqual(sending({ post: "admins", myRole: "admin" }), ["reply", "edit", "pin"]);
+  assert.deepEqual([sending({ post: "admins" }), sending({ myRole: "gone" })], [[], []]);
+  assert.deepEqual(
+    [{ post: "admins" }, { myRole: "gone" }].map((where) => canReact(text(), place(where))),
+    [true, false],
+  );
+});
+
+test("a selection is deleted for everyone only if each of its messages can be", () => {
+  assert.deepEqual(offered([text(), photo()]), ["save", "copy", "forward", "deleteForMe", "erase"]);
+  for (const other of [{ from: "bob" }, { at: Date.now() - 49 * 3_600_000 }]) {
+    assert.ok(!offered([text(), photo(other)]).includes("erase"));
+    assert.ok(offered([text(), photo(other)], { myRole: "admin" }).includes("erase"));
+  }
+  assert.deepEqual(offered([]), []);
+});
+
+test("erased and unsent messages have only the actions that need no node's copy", () => {
+  assert.deepEqual(offered([text({ erased: true })]), ["deleteForMe"]);
+  assert.deepEqual(offered([text({ mid: undefined, state: "refused" })]), ["copy", "retry", "discard"]);
+});
+
+test("the photo of a message request is neither saved nor forwarded", () => {
+  assert.deepEqual(offered([photo({ from: "bob" })], { request: true }), ["reply", "star", "report", "deleteForMe"]);
+});
+
+test("a message request, a blocked person and an erased message have no thumbnail", (t) => {
+  globalThis.document = { createElement: () => ({ alt: "", src: "", draggable: true, append() {} }) };
+  t.after(() => delete globalThis.document);
+  assert.equal(thumbnailOf(photo()).src, "data:image/webp;base64,AAAA");
+  assert.equal(thumbnailOf(photo(), { request: true }), undefined);
+  assert.equal(thumbnailOf(photo({ blocked: true })), undefined);
+  assert.equal(thumbnailOf(photo({ erased: true })), undefined);
+});
