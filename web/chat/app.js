@@ -234,8 +234,7 @@ function show() {
   app.classList.toggle("talking", conv !== undefined);
   list.current = conv;
   if (view?.isConnected && view.conv === conv) return;
-  // Only the search in all chats is of use beside another conversation.
-  if (!sideColumn()?.querySelector(".everywhere")) sideColumn()?.close();
+  sideColumn()?.close();
   if (conv && !View) {
     place.replaceChildren(skeleton("bubbles", 9));
     return void viewing.then(() => (View ? show() : place.replaceChildren()));
@@ -261,7 +260,7 @@ function show() {
       ),
   );
   // A phone would cover half of the messages with its keyboard.
-  if (matchMedia("(hover: hover)").matches && !sideColumn()?.matches(":focus-within")) view?.focus();
+  if (matchMedia("(hover: hover)").matches) view?.focus();
 }
 
 /** Shows the conversation that the address names, or else the list. */

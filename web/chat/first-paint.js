@@ -24,7 +24,7 @@ function stored(element) {
   return [
     element.localName,
     Object.fromEntries([...element.attributes].map(({ name, value }) => [name, value])),
-    [...element.childNodes]
+    [...(element.hasAttribute("data-unstored") ? [] : element.childNodes)]
       .slice(0, ROWS)
       .map((node) => (node instanceof Element ? stored(node) : (node.textContent ?? ""))),
   ];

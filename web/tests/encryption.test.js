@@ -171,8 +171,7 @@ browserTest(
     await talk.send("After the approval");
     await messages(phone).filter({ hasText: "After the approval" }).waitFor();
     await phone.getByRole("searchbox", { name: "Search" }).fill("Postcard 1999");
-    await phone.getByRole("button", { name: /^Search messages for/ }).click();
-    await phone.getByRole("dialog").getByText("Postcard 1999 from the lake").click();
+    await phone.locator("talk-list .found").getByText("Postcard 1999 from the lake").click();
     await messages(phone).filter({ hasText: "Postcard 1998 from the lake" }).waitFor();
   },
   { nodes: 3 },

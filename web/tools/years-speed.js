@@ -77,10 +77,9 @@ async function measure(page, conv) {
       }
     },
     async "type a search, until its hit"() {
-      await emit("open-sheet", { name: "search" });
-      await page.locator("search-sheet input").pressSequentially(WORD, { delay: KEY_MS });
-      await page.locator("search-sheet .found").waitFor();
-      await page.evaluate(`document.querySelector("dialog")?.close()`);
+      await page.locator("talk-list search input").pressSequentially(WORD, { delay: KEY_MS });
+      await page.locator("talk-list .found").waitFor();
+      await page.keyboard.press("Escape");
     },
     async "reach the oldest document"() {
       await page.locator("talk-view .identity").click();

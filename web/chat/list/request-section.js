@@ -2,12 +2,14 @@
 
 import { t } from "../i18n/translation.js";
 import { el } from "../ui/element.js";
+import { layerSwitch } from "../ui/layers.js";
 
 /** Number of requests that are shown until the user asks for all. */
 const FIRST = 3;
 
 export class RequestSection {
   #isExpanded = false;
+  #setLayer;
   #toggle = el("button", { type: "button" });
   #next = el("h2", { class: "heading", text: t("Recent") });
   /** Parent of the rows. */
@@ -22,10 +24,12 @@ export class RequestSection {
 
   /** @param {() => void} refresh Shows the list again. */
   constructor(refresh) {
-    this.#toggle.addEventListener("click", () => {
-      this.#isExpanded = !this.#isExpanded;
+    const expand = (/** @type {boolean} */ isExpanded) => {
+      this.#isExpanded = isExpanded;
       refresh();
-    });
+    };
+    this.#setLayer = layerSwitch({ isList: true, close: () => expand(false) });
+    this.#toggle.addEventListener("click", () => expand(!this.#isExpanded));
   }
 
   /** Returns the requests that get a row. @template T @param {readonly T[]} requests */
@@ -35,6 +39,8 @@ export class RequestSection {
 
   /** @param {number} count Number of requests. @param {boolean} hasOthers Whether other conversations follow. */
   show(count, hasOthers) {
+    this.#isExpanded &&= count > FIRST;
+    this.#setLayer(this.#isExpanded);
     this.element.hidden = !count;
     this.#next.hidden = !hasOthers;
     this.#toggle.hidden = count <= FIRST;

@@ -4,9 +4,10 @@ import { t } from "../i18n/translation.js";
 import { avatar } from "../ui/avatar.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
-import { openAddress } from "../ui/layers.js";
+import { layerSwitch, openAddress } from "../ui/layers.js";
 import { pastedAddress } from "../ui/pending-link.js";
 import { signInOptions } from "../ui/sign-in-options.js";
+import { toastError } from "../ui/toast.js";
 import { isNamed, searchWords } from "../people/search-words.js";
 import { unseen } from "../stories/inbox.js";
 import { RequestSection } from "./request-section.js";
@@ -18,6 +19,7 @@ import { emptyState, skeleton } from "../ui/placeholders.js";
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("../../client/rookery.js").Conv} Conv */
 /** @typedef {import("../../client/rookery.js").Conversation} Conversation */
+/** @typedef {import("./message-results.js").MessageResults} MessageResults */
 
 export class TalkList extends LiveElement {
   /** Set before the element is connected. @type {Chat} */
@@ -29,8 +31,24 @@ export class TalkList extends LiveElement {
   #current;
   #archive = false;
   #filter = "";
+  #setArchiveLayer = layerSwitch({ isList: true, close: (isBack) => this.#showArchive(false, isBack) });
+  #setSearchLayer = layerSwitch({
+    isList: true,
+    close: () => {
+      this.#search.blur();
+      this.#clearSearch();
+    },
+  });
+  /** Found messages, while the search field has a text. @type {Promise<MessageResults> | undefined} */
+  #results;
 
-  #search = el("input", { type: "search", placeholder: t("Search"), "aria-label": t("Search"), autocomplete: "off" });
+  #search = el("input", {
+    type: "search",
+    placeholder: t("Search"),
+    "aria-label": t("Search"),
+    autocomplete: "off",
+    enterKeyHint: "search",
+  });
   #title = el("h1", { text: t("Chats") });
   #ownAvatar = el("button", {
     type: "button",
@@ -44,6 +62,8 @@ export class TalkList extends LiveElement {
   #chats = el("ul", { class: "talks" });
   #list = el("div", {}, this.#requests.element, this.#chats);
   #more = el("div", { class: "more" });
+  /** Place of the found messages. The stored list of the first paint must not keep their texts. */
+  #found = el("div", { "data-unstored": "" });
   /** People of the directory, below an empty list. @type {HTMLElement | undefined} */
   #suggested;
   /** Place of a prompt: below the conversations, and on a phone above them. */
@@ -87,7 +107,16 @@ export class TalkList extends LiveElement {
     this.replaceChildren(
       header,
       el("search", {}, el("label", { class: "search-field" }, icon("search"), this.#search), this.#unread.element),
-      el("nav", { "aria-label": t("Chats") }, this.statusLine, this.#stories, this.#list, this.#more, this.steps),
+      el(
+        "nav",
+        { "aria-label": t("Chats") },
+        this.statusLine,
+        this.#stories,
+        this.#list,
+        this.#more,
+        this.#found,
+        this.steps,
+      ),
       this.offer,
     );
     this.#list.addEventListener("click", (event) => {
@@ -99,10 +128,10 @@ export class TalkList extends LiveElement {
       event.stopPropagation();
       emit(this, "open-story", { user: row.conversation.conv.slice(2) });
     });
-    this.#search.addEventListener("input", () => {
-      this.#filter = this.#search.value.trim();
-      this.#show();
-    });
+    this.#search.addEventListener("input", () => this.#find());
+    this.#found.addEventListener("open-hit", (event) =>
+      emit(this, "open-talk", /** @type {CustomEvent} */ (event).detail),
+    );
     this.#search.addEventListener("keydown", (event) => this.#searchKey(event));
     this.#list.addEventListener("contextmenu", (event) => {
       event.preventDefault();
@@ -117,7 +146,8 @@ export class TalkList extends LiveElement {
         // app.js reports the missing module. The menu still opens with `contextmenu`.
       },
     );
-    this.#list.addEventListener("keydown", (event) => this.#key(event));
+    for (const part of [this.#list, this.#more, this.#found])
+      part.addEventListener("keydown", (event) => this.#key(event));
     this.drawFrom([chat.conversations, chat.blocked, chat.link], () => this.#show());
     this.watch(unseen, () => this.#rows.forEach((row) => row.showStory()));
     this.watch(chat.me, (me) => {
@@ -170,10 +200,10 @@ export class TalkList extends LiveElement {
   }
 
   /** @param {boolean} archive */
-  #showArchive(archive) {
+  #showArchive(archive, movesFocus = true) {
     this.#archive = archive;
     this.#show();
-    this.#list.querySelector("a")?.focus();
+    if (movesFocus) this.#list.querySelector("a")?.focus();
   }
 
   #visible({ requests, chats } = this.#sections()) {
@@ -221,6 +251,7 @@ export class TalkList extends LiveElement {
     this.#requests.show(requests.length, chats.length > 0);
     this.#title.textContent = this.#archive ? t("Archive") : t("Chats");
     this.#back.hidden = !this.#archive;
+    this.#setArchiveLayer(this.#archive);
     this.#stories.classList.toggle("away", this.#archive || this.#filter !== "");
     this.#ownAvatar.hidden = this.#archive;
     const archived = all.filter((each) => each.archived);
@@ -229,7 +260,7 @@ export class TalkList extends LiveElement {
     if (this.#unread.isOn && !this.#unread.element.hidden && !convs.size) more.push(this.#unread.empty);
     // The secret of a link must not reach the nodes as a word to find.
     if (pastedAddress(this.#filter)) more.push(this.#linkEntry());
-    else if (this.#filter) more.push(this.#searchEntry(), this.#peopleEntry());
+    else if (this.#filter) more.push(this.#peopleEntry());
     else if (!this.#archive && archived.length) more.push(this.#archiveEntry(archived));
     this.#isLoaded ||= this.chat.link.value.state === "live";
     if (!all.length && !this.#filter)
@@ -258,19 +289,34 @@ export class TalkList extends LiveElement {
   }
 
   #clearSearch() {
-    this.#search.value = this.#filter = "";
-    this.#show();
+    this.#search.value = "";
+    this.#find();
   }
 
-  #searchEntry() {
-    const words = this.#search.value.trim();
-    const search = () => emit(this, "open-sheet", { name: "search", words });
-    return el(
-      "button",
-      { type: "button", class: "item accent", onclick: search },
-      icon("search"),
-      el("span", { class: "item-text", text: t("Search messages for “{words}”", { words }) }),
-    );
+  /** Filters the chats at once. The messages follow when the user pauses. */
+  #find() {
+    const text = (this.#filter = this.#search.value.trim());
+    this.#setSearchLayer(text !== "");
+    this.#show();
+    if (!text) {
+      this.#withResults((results) => results.end());
+      this.#results = undefined;
+      return;
+    }
+    this.#results ??= import("./message-results.js").then(({ MessageResults }) => {
+      const results = new MessageResults(this.chat);
+      this.#found.append(results.element);
+      return results;
+    });
+    this.#withResults((results) => {
+      results.hasOtherResults = this.#rows.size > 0;
+      results.find(pastedAddress(text) ? "" : text);
+    });
+  }
+
+  /** @param {(results: MessageResults) => unknown} use */
+  #withResults(use) {
+    this.#results?.then(use).catch(toastError);
   }
 
   /** The words may be those of an encrypted message, so the cluster gets them only after this choice. */
@@ -335,12 +381,27 @@ export class TalkList extends LiveElement {
       this.#clearSearch();
     } else if (event.key === "ArrowDown") {
       event.preventDefault();
-      this.#list.querySelector("a")?.focus();
-    } else if (event.key === "Enter" && !this.#openLink()) {
-      // A stranger can have the name that the user has typed.
-      const first = this.#sections().chats[0] ?? this.#visible()[0];
-      if (first && this.#filter) this.#leaveSearch(first.conv);
-    }
+      this.#entries()[0]?.focus();
+    } else if (event.key === "Enter" && this.#filter && !this.#openLink()) this.#submitSearch();
+  }
+
+  /** Opens the first found chat, or searches the messages at once. The key of a phone only searches. */
+  #submitSearch() {
+    const isPhone = matchMedia("(pointer: coarse)").matches;
+    // A stranger can have the name that the user has typed.
+    const first = this.#sections().chats[0] ?? this.#visible()[0];
+    if (first && !isPhone) return this.#leaveSearch(first.conv);
+    // The keyboard would cover the results.
+    if (isPhone) this.#search.blur();
+    this.#withResults((results) => results.findNow());
+  }
+
+  /** Returns the rows between which the arrow keys move. */
+  #entries() {
+    const buttons = this.#filter
+      ? [this.#more, this.#found].flatMap((part) => [...part.querySelectorAll("button")])
+      : [];
+    return [...this.#list.querySelectorAll("a"), ...buttons];
   }
 
   /** @param {Conv} conv */
@@ -352,7 +413,7 @@ export class TalkList extends LiveElement {
   /** @param {KeyboardEvent} event */
   #key(event) {
     if ((event.key !== "ArrowDown" && event.key !== "ArrowUp") || event.altKey) return;
-    const links = [...this.#list.querySelectorAll("a")];
+    const links = this.#entries();
     const now = links.indexOf(/** @type {HTMLAnchorElement} */ (document.activeElement));
     event.preventDefault();
     if (now === 0 && event.key === "ArrowUp") this.#search.focus();

@@ -2,6 +2,7 @@
 
 import { t } from "../i18n/translation.js";
 import { el } from "../ui/element.js";
+import { layerSwitch } from "../ui/layers.js";
 import { emptyState } from "../ui/placeholders.js";
 
 /** @param {import("../../client/rookery.js").Conversation} conversation */
@@ -15,14 +16,18 @@ export class UnreadFilter {
 
   /** @param {() => void} refresh Shows the list again. */
   constructor(refresh) {
-    const button = (/** @type {string} */ text, /** @type {boolean} */ isOn) => {
-      const onclick = (/** @type {Event} */ { currentTarget }) => {
-        this.isOn = isOn;
-        for (const each of this.element.children) each.ariaPressed = String(each === currentTarget);
-        refresh();
-      };
-      return el("button", { type: "button", text, "aria-pressed": !isOn, onclick });
+    const setLayer = layerSwitch({ isList: true, close: () => choose(false) });
+    const choose = (/** @type {boolean} */ isOn) => {
+      this.isOn = isOn;
+      setLayer(isOn);
+      all.ariaPressed = String(!isOn);
+      unread.ariaPressed = String(isOn);
+      refresh();
     };
-    this.element.append(button(t("All", {}, "chats"), false), button(t("Unread", {}, "chats"), true));
+    const button = (/** @type {string} */ text, /** @type {boolean} */ isOn) =>
+      el("button", { type: "button", text, "aria-pressed": !isOn, onclick: () => choose(isOn) });
+    const all = button(t("All", {}, "chats"), false);
+    const unread = button(t("Unread", {}, "chats"), true);
+    this.element.append(all, unread);
   }
 }

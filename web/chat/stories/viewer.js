@@ -5,6 +5,7 @@ import { avatar } from "../ui/avatar.js";
 import { exactTime } from "../ui/dates.js";
 import { el, emit, isRightToLeft } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
+import { layerSwitch } from "../ui/layers.js";
 import { closeMenu, openMenu } from "../ui/menu.js";
 import { ask } from "../ui/sheet.js";
 import { answer, deleteStory, mute, ownStories, people, reportSeen } from "./actions.js";
@@ -62,6 +63,10 @@ class Viewer {
   #time = el("small");
   #area = el("div", { class: "story-stage", "aria-live": "polite" });
   #foot = el("footer");
+  #setReadersLayer = layerSwitch({
+    element: this.#foot,
+    close: (isBack) => isBack && this.#foot.querySelector("button")?.click(),
+  });
   #pause = this.#tool("pause", t("Pause"), () => this.#hold(!this.#stage.isPaused));
   #stage;
   #dialog;
@@ -168,13 +173,22 @@ class Viewer {
       number: item + 1,
       total: this.#items.length,
     });
-    if (story.from === this.#me)
-      this.#foot.replaceChildren(readersPanel(this.#chat, this.#copies, (isOpen) => this.#hold(isOpen)));
+    if (story.from === this.#me) this.#showReaders(false);
     else if (!isSame) this.#foot.replaceChildren(this.#answerForm(title));
     this.#hold(false);
     void this.#stage
       .show(story, /** @type {HTMLElement} */ (bars[item]?.firstElementChild))
       .then((isShown) => isShown && reportSeen(this.#chat, story));
+  }
+
+  /** @param {boolean} isOpen Whether their list is open. */
+  #showReaders(isOpen) {
+    const changed = (/** @type {boolean} */ isOpened) => {
+      this.#setReadersLayer(isOpened);
+      this.#hold(isOpened);
+    };
+    this.#setReadersLayer(isOpen);
+    this.#foot.replaceChildren(readersPanel(this.#chat, this.#copies, changed, isOpen));
   }
 
   /** Leaves a story that was deleted, or whose time is over. Shows the readers of own stories. */
@@ -188,8 +202,7 @@ class Viewer {
       this.#shows = [{ user: this.#me, isMuted: false, items }];
       if (now < 0) return this.#show(person, Math.min(item, items.length - 1));
       this.#at = [0, now];
-      const panel = this.#foot.querySelector(".open") !== null;
-      this.#foot.replaceChildren(readersPanel(this.#chat, this.#copies, (isOpen) => this.#hold(isOpen), panel));
+      this.#showReaders(this.#foot.querySelector(".open") !== null);
     } else if (!stories.value.has(story.mid)) {
       this.#stage.stop();
       this.#shows = this.#shows.map((show) => ({

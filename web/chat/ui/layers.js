@@ -1,4 +1,4 @@
-// Layers: all that Back closes, one at a time. The only owner of the browser's history. `layer-stack.js` has the rules.
+// Layers: all that Back closes, one at a time. Owns the browser's history. `layer-stack.js` has the rules.
 // Each modal dialog is a layer by itself. Other layers call `openLayer`.
 
 import { unwatchBackKey, watchBackKey } from "./back-key.js";
@@ -7,7 +7,7 @@ import { LayerStack } from "./layer-stack.js";
 /**
  * @typedef {object} OpenLayer
  * @property {(isBack: boolean) => void} close Removes it from the screen. `isBack`: the user returns to the layer below.
- * @property {Element} [element] Its place in the page. It closes with the layer whose element contains this one.
+ * @property {Element} [element] Its place in the page. It closes with the dialog or conversation around it.
  * @property {string} [address]
  * @property {boolean} [isList]
  * @property {OpenLayer} [owner]
@@ -52,14 +52,33 @@ export function openLayer(layer) {
   // A sheet can show a page before its dialog opens.
   const dialog = element?.parentElement?.closest("dialog");
   if (dialog) addDialog(dialog);
-  const owner = element && stack.layers.findLast((each) => each.element !== element && each.element?.contains(element));
+  const owner = stack.layers.find((each) =>
+    dialog ? each.element === dialog : each.address && element && each.element?.contains(element),
+  );
   const added = { ...layer, owner };
   stack.add(added);
   updateSoon();
   return () => closeAll(stack.remove((each) => each === added).filter((each) => each !== added));
 }
 
-/** Makes a dialog that is not modal a layer, until it closes. @param {HTMLDialogElement} dialog */
+/** Returns a function that adds or removes a layer, as a state goes on or off. @param {Omit<OpenLayer, "owner">} layer */
+export function layerSwitch(layer) {
+  /** @type {(() => void) | undefined} */
+  let release;
+  const close = (/** @type {boolean} */ isBack) => {
+    release = undefined;
+    layer.close(isBack);
+  };
+  return (/** @type {boolean} */ isOn) => {
+    if (isOn) release ??= openLayer({ ...layer, close });
+    else {
+      release?.();
+      release = undefined;
+    }
+  };
+}
+
+/** Shows a dialog that is not modal. It is a layer until it closes. @param {HTMLDialogElement} dialog */
 export function showDialogAsLayer(dialog) {
   nonModal.add(dialog);
   dialog.show();
