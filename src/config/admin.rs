@@ -6,10 +6,12 @@ use serde::Deserialize;
 
 use super::Secret;
 
-/// Token and audit log of operators.
+/// Name, token and audit log of operators.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Admin {
+    /// Name of the operator for users, 1 to 64 characters. `None` if the chat names nobody.
+    pub name: Option<String>,
     /// Token for the admin API, 16 to 1024 bytes. `None` derives it from `auth.token_secret`.
     pub token: Option<Secret>,
     /// File of the audit log. `None` disables it. Absolute if the configuration was read from a

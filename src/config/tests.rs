@@ -147,6 +147,7 @@ fn wrong_types_are_refused() {
             "domain name",
         );
     }
+    check("#name = \"Ann\"", "name = \" \"", "admin.name", "1 to 64");
     check("open_registration = true", "open_registration = 1", "auth.open_registration", "`1`");
 }
 

@@ -87,6 +87,8 @@ pub struct Rest {
     directory: bool,
     all_known: bool,
     inviters: Inviters,
+    /// Name of the operator for users.
+    operator: Option<String>,
     /// Whether the cluster accepts the tokens that it issues at a login.
     own_tokens: bool,
     passkeys: Option<RelyingParty>,
@@ -127,6 +129,7 @@ impl Rest {
             directory: auth.directory,
             all_known: auth.all_known,
             inviters: auth.invite,
+            operator: config.admin.name.clone(),
             own_tokens: auth.own_tokens,
             passkeys: RelyingParty::of(auth),
             former_passkeys: former_hosts.map(|host| RelyingParty::at(host, auth)).collect(),

@@ -26,6 +26,9 @@ pub(super) struct SignInOptions {
     recover: bool,
     /// People who can create invitations: only `operators`, or also `users`.
     invite: &'static str,
+    /// Name of the person who runs the server, or `null` if `admin.name` is not set.
+    #[schema(required = true)]
+    operator: Option<String>,
     /// Whether users can add bots.
     bots: bool,
     /// Whether users can search the directory of people.
@@ -69,6 +72,7 @@ pub(super) async fn options(
         registration: rest.open_registration,
         password: rest.login,
         recover: rest.recovery.has_login(),
+        operator: rest.operator.clone(),
         bots: rest.has_bots(),
         directory: rest.directory,
         previews: rest.previews.is_some(),

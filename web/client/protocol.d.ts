@@ -1838,6 +1838,8 @@ export type SignInOptions = {
   directory: boolean;
   /** People who can create invitations: only `operators`, or also `users`. */
   invite: string;
+  /** Name of the person who runs the server, or `null` if `admin.name` is not set. */
+  operator: string | null;
   /** Settings of passkeys, or `null` if they are disabled. */
   passkeys: PasskeyOptions | null;
   /** Whether users can log in with a password. */

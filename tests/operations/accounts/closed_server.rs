@@ -21,7 +21,7 @@ pub(super) struct Client {
 
 impl ClosedServer {
     pub(super) async fn start(nodes: u16) -> Self {
-        let settings = "[admin]\naudit_log = 'audit.jsonl'\n\
+        let settings = "[admin]\nname = 'Ann Lee'\naudit_log = 'audit.jsonl'\n\
                         [limits]\nlogins_per_address_per_minute = 10\n\
                         http_requests_per_second = 10000\nhttp_requests_per_address_per_second = 10000";
         let server = Self { cluster: Cluster::prepared(ROOKERY, nodes, settings) };

@@ -58,6 +58,7 @@ auth.issuer = { issuer = "http://127.0.0.1:SPARE", client_id = "me", client_secr
 auth.issuer = { public_key = "DIR/key.pem", session_hours = 1, user_name_claims = ["nick"] }
 auth.issuer = { public_key = "DIR/key.pem", admit = { everybody = true, invited = true } }
 auth.issuer = { public_key = "DIR/key.pem", admit = { mail_domains = ["example.org"], claims = { groups = ["chat"] } } }
+admin.name = "Ann"
 admin.token = "another-token-for-tests-only"
 admin.audit_log = "DIR/audit.jsonl"
 mailbox.expiry_days = 1
