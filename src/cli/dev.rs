@@ -10,7 +10,7 @@ mod processes;
 
 use std::time::Duration;
 
-use rookery::admin::leaderless;
+use rookery::admin::{AdminTokens, leaderless};
 use rookery::config::{Config, Node};
 use rustix::process::Signal;
 
@@ -138,6 +138,10 @@ impl<'a> DevCluster<'a> {
         let urls: Vec<&str> = self.config.nodes.iter().map(|node| node.url.as_str()).collect();
         say(format_args!("ready {}", urls.join(" ")));
         let admin: Vec<String> = self.config.nodes.iter().map(|node| node.admin_url()).collect();
+        // A token of the user's own choice stays out of the output: it can be valid elsewhere, too.
+        if let Some(url) = admin.first().filter(|_| self.config.admin.token.is_none()) {
+            eprintln!("manage people: {url}/#people/{}", AdminTokens::of(self.config).newest());
+        }
         eprintln!("admin addresses: {}; Ctrl-C stops all nodes", admin.join(" "));
     }
 

@@ -100,11 +100,20 @@ async function refresh() {
 
 /** Shows the part of the page that the address names. */
 function route() {
+  takeTokenOfLink();
   clearTimeout(next);
   closeDialogs();
   for (const part of PARTS) byId(`to-${part}`).ariaCurrent = part === wantedPart() ? "page" : null;
   const showPart = { cluster: refresh, people: showPeople, reports: showReports }[wantedPart()];
   showPart();
+}
+
+/** Moves the admin token from the address into the tab's storage. `rookery dev` prints such a link. */
+function takeTokenOfLink() {
+  const token = /^#people\/(.+)/.exec(location.hash)?.[1];
+  if (!token) return;
+  adminToken.remember(token);
+  history.replaceState(null, "", "#people");
 }
 
 function showReports() {

@@ -45,7 +45,21 @@ function notes({ warnings = [], hints = [], backup, time }) {
   const hours = Math.floor((time - (backup.last ?? time)) / 3_600_000);
   const age = hours > 0 ? `${plural(hours, "hour")} old` : "less than an hour old";
   const failure = backup.failure ? ` A backup on node ${backup.failure.node} failed: ${backup.failure.error}` : "";
-  return [...all, (backup.last ? `The last backup is ${age}.` : "There is no backup yet.") + failure];
+  return [
+    ...all,
+    (backup.last ? `The last backup is ${age}.` : "Make the first backup with `rookery backup`.") + failure,
+  ];
+}
+
+/**
+ * Returns the danger to a complete cluster for the headline, if there is one.
+ *
+ * @param {Cluster} cluster
+ */
+function danger({ warnings = [], backup }) {
+  if (backup && !backup.last) return "has no backup yet";
+  if (backup?.failure) return "a backup has failed";
+  return warnings.length > 0 ? "needs attention" : undefined;
 }
 
 /**
@@ -97,6 +111,8 @@ export class Health {
   show(cluster, now) {
     const electing = election(cluster);
     const missing = (cluster.missing ?? []).filter(({ part }) => !(electing && part === "leaders"));
+    const risk = danger(cluster);
+    const headline = risk ? `The cluster is complete, but ${risk}.` : "The cluster is complete.";
     const state = JSON.stringify([electing, missing.map(({ text }) => text), notes(cluster)]);
     if (state !== this.#shown) {
       this.#shown = state;
@@ -104,11 +120,11 @@ export class Health {
       this.element.replaceChildren(
         ...(missing.length > 0
           ? this.#incomplete(cluster, missing)
-          : [el("h1", { text: "The cluster is complete." }), el("p", { text: electing ?? tolerance(cluster) })]),
+          : [el("h1", { text: headline }), el("p", { text: electing ?? tolerance(cluster) })]),
         ...notes(cluster).map((text) => el("p", {}, ...withCode(text))),
       );
     }
-    this.element.className = missing.length === 0 ? "good" : missing[0].part === "leaders" ? "bad" : "warning";
+    this.element.className = missing[0]?.part === "leaders" ? "bad" : missing.length > 0 || risk ? "warning" : "good";
     for (const [part, element] of this.#ages) {
       const since = missing.find(({ text }) => text === part.text)?.since;
       const text = sentence(age(cluster, since, now));

@@ -171,6 +171,7 @@ const browser = await chromium.launch({ executablePath: program, args: QUIET });
 try {
   const [url = ""] = cluster.urls;
   const converter = await browser.newPage();
+  await cluster.command("backup");
   await saveOperatorsPage(browser, url, converter);
   await saveApproval(browser, url);
 

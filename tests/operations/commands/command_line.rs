@@ -139,6 +139,10 @@ async fn dev_offers_invented_people_with_conversations() {
         assert!(conversations.iter().any(|one| one["unread"].as_u64() > Some(0)), "{list}");
         assert!(conversations.iter().any(|one| one["title"] == "Lake weekend"), "{list}");
     }
+    let line = dev.says("manage people: ");
+    let (admin, token) = line["manage people: ".len()..].split_once("/#people/").unwrap();
+    let users = web::call(Method::GET, &format!("{admin}/admin/users"), Some(token), None).await;
+    assert!(users.unwrap().body.to_string().contains("mia-keller"));
 
     let ports = Block::reserve();
     let port = ports.port();

@@ -191,3 +191,15 @@ browserTest(
   },
   OPTIONS,
 );
+
+browserTest(
+  "a link with the token opens the people, and the token leaves the address",
+  async (visit) => {
+    const page = await (await visit.profile()).newPage();
+    const listed = page.waitForResponse(/\/admin\/users/);
+    await page.goto(`${adminUrl(visit)}/#people/${TOKEN}`);
+    assert.equal((await listed).status(), 200);
+    assert.equal(page.url(), `${adminUrl(visit)}/#people`);
+  },
+  OPTIONS,
+);
