@@ -44,6 +44,8 @@ browserTest(
     const mia = await lookAround(visit, "Mia");
     await mia.getByRole("link", { name: /^Ana Ruiz/ }).waitFor();
     await assertAbsent(mia.getByRole("heading", { name: "Message requests" }));
+    await mia.getByRole("link", { name: /^Leo Brandt/ }).click();
+    await mia.getByRole("button", { name: "Demo: encryption starts when both log in" }).waitFor();
     await mia.getByRole("link", { name: /Lake weekend/ }).click();
     const photo = messages(mia).filter({ hasText: "Our hut" });
     await photo.scrollIntoViewIfNeeded();

@@ -270,7 +270,7 @@ export class TalkView extends LiveElement {
         : el("span", {
             text: own ? t("Only you see the messages that you write here.") : t("This is the beginning of your chat."),
           }),
-      Object.assign(new EncryptionNote(), { conv: this.conv }),
+      Object.assign(new EncryptionNote(), { chat: this.chat, conv: this.conv }),
       // Shown while there is no message.
       !own &&
         el("button", {

@@ -60,12 +60,6 @@ export class DeviceApproval extends LiveElement {
       el("p", { text: t("Or enter these digits there:") }),
       digitBlocks(digits, t("Digits of this device")),
       el("p", { class: "note", text: t("Until then, this device cannot read your messages.") }),
-      // With this note, "Later" would be below the edge of a phone.
-      !running.spares.value.list.length &&
-        el("p", {
-          class: "note",
-          text: t("If you have used Rookery in this browser before, the browser has deleted its messages."),
-        }),
       el("button", {
         type: "button",
         class: "button plain small",

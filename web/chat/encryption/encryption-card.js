@@ -1,5 +1,6 @@
 // Encryption of a conversation: a note at its beginning, a notice about new keys, and a page with the safety number.
 
+import { isInvented } from "../demo/demo.js";
 import { digitBlocks } from "./device-approval.js";
 import { bdi, el, emit, LiveElement } from "../ui/element.js";
 import { encryption, encryptionOf } from "./encryption.js";
@@ -18,12 +19,19 @@ const isOpen = (state) => state === "open";
 
 /** One line at the beginning of a conversation. It opens the details. */
 export class EncryptionNote extends LiveElement {
+  /** Set before the element is connected. @type {import("../../client/rookery.js").Chat} */
+  chat = /** @type {any} */ (undefined);
   /** Set before the element is connected. @type {Conv} */
   conv = /** @type {any} */ (undefined);
 
   connectedCallback() {
+    // An invented person has no keys until a visitor opens that account.
+    const isDemo = this.conv.startsWith("u:") && isInvented(this.chat.me.value?.user ?? "", this.conv.slice(2));
+    const [openImage, openText] = isDemo
+      ? ["info", t("Demo: encryption starts when both log in")]
+      : ["lock-open", t("Messages are not end-to-end encrypted")];
     this.watch(encryptionOf(this.conv), ({ state }) => {
-      const text = isOpen(state) ? t("Messages are not end-to-end encrypted") : t("Messages are end-to-end encrypted");
+      const text = isOpen(state) ? openText : t("Messages are end-to-end encrypted");
       this.replaceChildren(
         state === "checking"
           ? ""
@@ -33,7 +41,7 @@ export class EncryptionNote extends LiveElement {
                 type: "button",
                 onclick: () => emit(this, "open-sheet", { ...sheetOf(this.conv), page: "encryption" }),
               },
-              icon(isOpen(state) ? "lock-open" : "lock"),
+              icon(isOpen(state) ? openImage : "lock"),
               text,
             ),
       );

@@ -16,37 +16,43 @@ export class NewTalkSheet extends HTMLElement {
 
   connectedCallback() {
     const { chat } = this;
+    const closeAnd = (/** @type {() => unknown} */ run) => () => {
+      closeSheet(this);
+      run();
+    };
+    const openSheet = (/** @type {string} */ name) => closeAnd(() => emit(document.body, "open-sheet", { name }));
     const picker = Object.assign(new PeoplePicker(), {
       chat,
       words: this.detail.words ?? "",
-      lead: el(
+      commands: el(
         "ul",
         { class: "list" },
-        entry("group", t("New group"), () => {
-          closeSheet(this);
-          emit(document.body, "open-sheet", { name: "new-group" });
-        }),
-        entry("story", t("New story"), () => {
-          closeSheet(this);
-          emit(document.body, "new-story");
-        }),
-        entry("link", t("Invite by link"), () => {
-          closeSheet(this);
-          void inviteByLink(chat);
-        }),
-        entry("link", t("I have a link"), () => {
-          closeSheet(this);
-          void askForLink();
-        }),
         entry("bookmark", t("Notes to yourself"), () => this.#open(chat.me.value?.user ?? "")),
-        entry("import", t("Import a chat"), () => {
-          closeSheet(this);
-          emit(document.body, "open-sheet", { name: "import" });
-        }),
+        entry(
+          "link",
+          t("Invite by link"),
+          closeAnd(() => inviteByLink(chat)),
+        ),
+        entry("link", t("I have a link"), closeAnd(askForLink)),
+        entry("import", t("Import a chat"), openSheet("import")),
       ),
     });
     picker.addEventListener("choose", (event) => this.#open(/** @type {CustomEvent} */ (event).detail.user));
-    this.replaceChildren(sheetBar(t("New chat")), el("div", { class: "sheet-body" }, picker));
+    this.replaceChildren(
+      sheetBar(t("New chat")),
+      el("div", { class: "sheet-body" }, picker),
+      // The frequent commands stay in reach, however many people there are.
+      el(
+        "div",
+        { class: "sheet-foot pair" },
+        footButton("group", t("New group"), openSheet("new-group")),
+        footButton(
+          "story",
+          t("New story"),
+          closeAnd(() => emit(document.body, "new-story")),
+        ),
+      ),
+    );
   }
 
   /** @param {string} user */
@@ -73,4 +79,9 @@ function entry(image, label, run) {
       el("span", { class: "item-text" }, el("b", { text: label })),
     ),
   );
+}
+
+/** @param {string} image @param {string} label @param {() => void} run */
+function footButton(image, label, run) {
+  return el("button", { type: "button", class: "button", onclick: run }, icon(image), label);
 }

@@ -26,8 +26,8 @@ export class PeoplePicker extends LiveElement {
   many = false;
   /** Users that are not offered. @type {ReadonlySet<string>} */
   without = new Set();
-  /** Element above the people, shown while nothing was entered. @type {HTMLElement | undefined} */
-  lead;
+  /** Element below the people, shown while nothing was entered. @type {HTMLElement | undefined} */
+  commands;
   /** Text of the search field at the beginning. */
   words = "";
   /** @type {Map<string, Known>} */
@@ -68,10 +68,10 @@ export class PeoplePicker extends LiveElement {
     this.replaceChildren(
       el("label", { class: "search-field" }, icon("search"), this.#search),
       this.#chips,
-      ...(this.lead ? [this.lead] : []),
       this.#list,
       this.#more,
       this.#note,
+      ...(this.commands ? [this.commands] : []),
     );
     const groups = this.chat.conversations.value.filter(({ conv }) => conv.startsWith("g:")).slice(0, GROUPS);
     for (const { conv } of groups) {
@@ -122,7 +122,7 @@ export class PeoplePicker extends LiveElement {
   #show() {
     const words = searchWords(this.#search.value);
     const people = this.#people();
-    if (this.lead) this.lead.hidden = words.length > 0;
+    if (this.commands) this.commands.hidden = words.length > 0;
     this.#note.textContent = this.#noteFor(words, people.length);
     this.#more.hidden = !this.#remote?.next;
     this.#showRows(people);
@@ -233,7 +233,7 @@ export class PeoplePicker extends LiveElement {
     const rows = /** @type {HTMLElement[]} */ ([...this.querySelectorAll("button.item, .pick")]).filter((row) =>
       row.checkVisibility(),
     );
-    // Enter chooses a person, and not one of the entries above.
+    // Enter chooses a person, and not a command.
     moveInList(
       event,
       this.#search,

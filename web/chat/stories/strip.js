@@ -1,4 +1,5 @@
 // Line of stories above the conversation list: one button for each person, and one for a further story.
+// Without stories it is empty, and the first one begins in *New chat*.
 
 import { avatar } from "../ui/avatar.js";
 import { isPublicAccount } from "../demo/demo.js";
@@ -42,13 +43,12 @@ export class StoryStrip extends LiveElement {
       const label = shortName(chat, person.user, title);
       return { ...person, stories: [], title: fullName(chat, person.user, title), label, picture };
     });
-    const hasChats = chat.conversations.value.some(({ request }) => !request);
-    const shown = JSON.stringify([own, others, hasChats]);
+    const shown = JSON.stringify([own, others]);
     if (shown === this.#shown) return;
     this.#shown = shown;
     const news = others.filter(({ isUnseen, isMuted }) => isUnseen && !isMuted).map(({ user }) => user);
     if (news.join() !== [...unseen.value].join()) unseen.set(new Set(news));
-    if (!own && !others.length) return this.replaceChildren(hasChats ? firstStoryButton() : "");
+    if (!own && !others.length) return this.replaceChildren();
     const me = chat.me.value?.user ?? "";
     const { name, avatar: picture } = chat.person(me).value;
     const focused =
@@ -87,21 +87,6 @@ export class StoryStrip extends LiveElement {
   }
 }
 customElements.define("story-strip", StoryStrip);
-
-/** Returns the low row that stands for the stories while there are none. */
-function firstStoryButton() {
-  return el(
-    "button",
-    { type: "button", class: "item", onclick: () => emit(document.body, "new-story") },
-    icon("add"),
-    el(
-      "span",
-      { class: "item-text" },
-      el("b", { text: t("Post a story") }),
-      el("small", { text: t("Visible for 24 hours") }),
-    ),
-  );
-}
 
 /**
  * @param {string} title

@@ -117,7 +117,6 @@ browserTest("a new user gets first steps, and gives a new group its picture", as
   await ann.getByLabel("Group name").fill("Team 2");
   await button(ann, "Create group").click();
   await ann.locator(".identity img").waitFor();
-  await ann.getByRole("button", { name: "Post a story" }).waitFor();
 
   await ann.locator(".identity").click();
   await ann.getByRole("dialog", { name: "Group info" }).waitFor();
