@@ -85,7 +85,8 @@ export class MediaBox extends HTMLElement {
         const line = pictures.slice(next, next + count);
         line.forEach((picture, index) => {
           picture.style.aspectRatio = "";
-          picture.style.flexGrow = String(shapes[next + index]);
+          // A sum below 1 would leave a part of the line empty.
+          picture.style.flexGrow = String(shapes[next + index] / NARROW);
         });
         const sum = shapes.slice(next, next + count).reduce((all, shape) => all + shape, 0);
         next += count;

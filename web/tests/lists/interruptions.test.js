@@ -34,11 +34,7 @@ browserTest("the draft of a chat without messages is shown after a reload", asyn
 browserTest("the Back key ends a selection, and the chat stays open", async (visit) => {
   const ann = await openEmptyChat(visit);
   await sendAndChoose(ann, "Select");
-  // Escape is the same close request as Android's Back, if no handler of the page takes it.
-  await ann.evaluate(() =>
-    addEventListener("keydown", (event) => event.stopPropagation(), { capture: true, once: true }),
-  );
-  await ann.keyboard.press("Escape");
+  await ann.goBack();
   await ann.locator("selection-bar").waitFor({ state: "detached" });
   await becomes(() => input(ann).isVisible(), true);
 });
