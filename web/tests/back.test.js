@@ -96,6 +96,18 @@ async function raceWithLink(page, conv) {
   await heading(page, "Chats").waitFor();
 }
 
+/** Android's key is a close request, as Escape is. Chromium would skip the entry of a chat that opens without a gesture. */
+async function leaveNotifiedChat(page, conv) {
+  await page.evaluate((open) => {
+    Object.defineProperty(navigator.userActivation, "isActive", { value: false });
+    navigator.serviceWorker.dispatchEvent(new MessageEvent("message", { data: { open } }));
+  }, conv);
+  await input(page).waitFor();
+  await page.keyboard.press("Escape");
+  await heading(page, "Chats").waitFor();
+  await hasDepth(page, 0);
+}
+
 browserTest("Back closes one layer at a time, down to the list, and returns to search results", async (visit) => {
   const first = await visit.join("Ann", { options: PHONE });
   await first.locator("talk-list").evaluate(async ({ chat }) => {
@@ -103,11 +115,13 @@ browserTest("Back closes one layer at a time, down to the list, and returns to s
     await (await chat.createGroup("Choir", [])).set({ archived: true });
   });
   await first.getByRole("button", { name: /^Archive/ }).waitFor();
+  const notes = `u:${visit.user("ann")}`;
+  await leaveNotifiedChat(first, notes);
+
   const page = await first.context().newPage();
   await first.close();
   await page.addInitScript({ path: AXE });
   await page.addInitScript(() => delete window.CloseWatcher);
-  const notes = `u:${visit.user("ann")}`;
   await page.goto(`${visit.url}/chat/#${notes}`);
   await ready(page);
 

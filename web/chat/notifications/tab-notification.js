@@ -2,6 +2,8 @@
 
 import { t } from "../i18n/translation.js";
 import { emit } from "../ui/element.js";
+import { isBusy } from "../ui/busy-tabs.js";
+import { openAddress } from "../ui/layers.js";
 import { fullName, fullTitle, isRequest } from "../ui/names.js";
 import { countText, linesOf, TEXT_HIDDEN } from "./notification-text.js";
 import { smallPicture } from "./pictures.js";
@@ -55,8 +57,14 @@ export async function showNotification(chat, { conv, from, mid }, silent) {
   notification.addEventListener("click", () => {
     window.focus();
     notification.close();
-    emit(document.body, "open-talk", { conv });
+    showNotifiedChat(conv);
   });
+}
+
+/** Opens the chat of a notification in the place of all layers, unless they hold unfinished work. @param {string} conv */
+export function showNotifiedChat(conv) {
+  if (isBusy()) emit(document.body, "open-talk", { conv });
+  else openAddress(`#${conv}`);
 }
 
 /**

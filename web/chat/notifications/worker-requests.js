@@ -1,7 +1,7 @@
 // Worker requests: a tab carries out what the service worker asks for, after a push or a click on a notification.
 
 import { emit } from "../ui/element.js";
-import { tidyTray } from "./tab-notification.js";
+import { showNotifiedChat, tidyTray } from "./tab-notification.js";
 
 /** @import { Client } from "../../client/internal.js" */
 /** @import { TabAction } from "./worker-actions.js" */
@@ -15,7 +15,7 @@ export function serveWorker(chat) {
     if (!data) return;
     const isOwn = !!data.user && data.user === chat.me.value?.user;
     const done = () => port?.postMessage(true);
-    if (data.open) emit(document.body, "open-talk", { conv: data.open });
+    if (data.open) showNotifiedChat(data.open);
     if (data.isPushed) void tidyTray(chat, false);
     if (data.replaced && data.replaced === chat.me.value?.user) reclaimConnection(chat);
     // The page can still be loading its account.

@@ -35,6 +35,8 @@ export function busyWhileOpen(dialog) {
   dialog.addEventListener("close", beginBusy(), { once: true });
 }
 
+export const isBusy = () => tasks.value > 0;
+
 /** Resolves when this tab is not busy. */
 export async function idle() {
   for await (const count of tasks) if (!count) return;
@@ -51,5 +53,5 @@ export async function reloadWhenIdle(chat) {
 /** Whether this tab or another one is busy. */
 export async function isAnyBusy() {
   const { held = [] } = (await navigator.locks?.query()) ?? {};
-  return tasks.value > 0 || held.some(({ name }) => name === LOCK);
+  return isBusy() || held.some(({ name }) => name === LOCK);
 }
