@@ -3,7 +3,8 @@
 
 import { filesOf } from "./media/files.js";
 import { openFile } from "./media/open.js";
-import { fileOf, statedSize } from "./model/file.js";
+import { fileOf } from "./model/file.js";
+import { statedSize } from "./model/stated-size.js";
 import { attachmentOf, isSilent, timeOf } from "./model/row.js";
 import { Projector } from "./views/projector.js";
 

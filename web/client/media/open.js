@@ -1,7 +1,8 @@
 // Open: the decrypted content of a file.
 
 import { Refusal } from "../http.js";
-import { fileOf, statedSize } from "../model/file.js";
+import { fileOf } from "../model/file.js";
+import { statedSize } from "../model/stated-size.js";
 import { unpack } from "./compression.js";
 import { filesOf } from "./files.js";
 import { PIECE, importKey, storedRange, unseal } from "./format.js";
