@@ -16,6 +16,7 @@ export { editListsOf, hasCutPart, hidesPart } from "./media/metadata/edit-lists.
 export { withoutMetadata } from "./media/metadata/removal.js";
 export { prepareFile, thumbOf } from "./media/prepare.js";
 export { startRetryTimer } from "./media/retry-timer.js";
+export { decodeScaled } from "./media/scaled-jpeg.js";
 export { keepFile } from "./media/send.js";
 export { renamed, visualTypeOf } from "./media/visual-type.js";
 export { startWorker } from "./media/workers.js";
@@ -31,6 +32,7 @@ export { project } from "./model/projection.js";
 export { LATE_FILE, isEdit, isSilent, isUnencrypted, isUnreadable } from "./model/row.js";
 export { statedSize } from "./model/stated-size.js";
 export { unreadOf } from "./model/summary.js";
+export { hasOriginal } from "./outbox/originals.js";
 export { recentCalls, recipientsOf, starredMessages } from "./queries.js";
 export { sendReport } from "./report.js";
 export { notify } from "./seal.js";

@@ -244,6 +244,7 @@ export class Leader {
     const wire = this.#wire;
     // A timer that is late means that the browser has frozen this tab.
     if (op === "delay") return wire?.delay ?? 0;
+    if (op === "prepares") return true;
     if (op === "withdrawn") return this.dispatcher.confirmWithdrawal(d.cid);
     if (op === "withdraw") return this.dispatcher.withdrawUnsent(d);
     if (!wire) throw offline();

@@ -1,6 +1,7 @@
 // Message actions: reactions, edits, polls, stars, settings, and second attempts after a refusal.
 
 import { changedStars } from "./model/settings.js";
+import { ensurePreparingLeader, hasOriginal } from "./outbox/originals.js";
 import { findRow, retry } from "./outbox/rows.js";
 import * as withdrawals from "./outbox/withdrawals.js";
 
@@ -88,10 +89,12 @@ export async function completeStates(chat) {
   }
 }
 
-/** @param {Talk} talk @param {Message} message @param {{ unencrypted?: boolean }} [options] */
-export async function sendAgain({ chat, conv }, { key }, { unencrypted } = {}) {
+/** @param {Talk} talk @param {Message} message @param {Parameters<typeof retry>[2]} [options] */
+export async function sendAgain({ chat, conv }, { key }, options) {
+  const old = findRow(chat.data, conv, key);
+  if (old && hasOriginal(old)) await ensurePreparingLeader(chat);
   const row = findRow(chat.data, conv, key);
-  if (row) await retry(chat, row, unencrypted);
+  if (row) await retry(chat, row, options);
 }
 
 /** @param {Talk} talk @param {Pick<Message, "key"> & Partial<Message>} message */

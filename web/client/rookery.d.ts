@@ -329,9 +329,10 @@ export interface Talk {
   sendFile(file: Blob | Message, options?: FileOptions): Promise<Message>;
   /**
    * Sends a refused message again. With `unencrypted`, a message whose refusal has `isDowngrade` is sent as clear text.
-   * Ask the user first. A message that has expired is sent as a new one, and the old one is deleted for the user.
+   * With `confirmed`, a file that `askFirst` has stopped is sent as it is. For both, ask the user first.
+   * A message that has expired is sent as a new one, and the old one is deleted for the user.
    */
-  again(message: Message, options?: { unencrypted?: boolean }): void;
+  again(message: Message, options?: { unencrypted?: boolean; confirmed?: boolean }): void;
   /**
    * Deletes a waiting or refused message. Resolves with true if no node will ever have it. Otherwise the client erases it for
    * everyone if it turns up. Resolves with false for a message that has its `mid`, and deletes it for the user only if it has
@@ -608,6 +609,12 @@ export interface FileOptions extends Omit<Draft, "kind" | "body">, Partial<Omit<
    * outside of browsers, only `compressVideo` uses the quality.
    */
   quality?: "standard" | "best" | "original";
+  /**
+   * For `sendFile` in a browser: a photo or video that would tell more than its sender sees is refused before its upload,
+   * with the `reasonCode` `may_have_location` or `has_cut_part`. Ask the user, and call `again` with `confirmed`.
+   * The file is prepared even if `w` and `h` are given. With the quality `original`, it only gets its thumbnail.
+   */
+  askFirst?: boolean;
 }
 
 /** Picture or video, ready to be sent: `talk.sendFile(prepared.file, { ...prepared, caption })`. */
@@ -771,6 +778,8 @@ export type ReasonCode =
   | "file_not_uploaded"
   | "file_lost" // the file of an unsent message has left this device
   | "file_unreadable"
+  | "may_have_location" // see `askFirst`
+  | "has_cut_part"
   | "file_expired" // no node has the file any more
   | "file_damaged"
   | "file_too_large"

@@ -271,7 +271,7 @@ export class Talk {
     return this.#queued(() => clear(this, true));
   }
 
-  /** @param {Message} message @param {{ unencrypted?: boolean }} [options] */
+  /** @param {Message} message @param {{ unencrypted?: boolean, confirmed?: boolean }} [options] */
   again(message, options) {
     return this.#queued(() =>
       isExpired(message) ? sendExpiredAgain(this, message) : actions.sendAgain(this, message, options),

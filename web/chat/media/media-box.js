@@ -1,5 +1,6 @@
 // Files of a message: an album of pictures, a recording, or a file with its name.
 
+import { hasOriginal } from "../../client/internal.js";
 import { saveFile } from "../actions/saved-files.js";
 import { el } from "../ui/element.js";
 import { filePage, fileTile } from "./file-tile.js";
@@ -123,7 +124,7 @@ export class MediaBox extends HTMLElement {
           { class: "file-text" },
           el("b", { dir: "auto", title: name, text: name }),
           el("small", { text: factsOf(file) }),
-          isPhoto ? el("small", { text: t("This photo cannot be shown here.") }) : null,
+          isPhoto && !hasOriginal(message) ? el("small", { text: t("This photo cannot be shown here.") }) : null,
         ),
         mark,
       ),

@@ -1,5 +1,6 @@
 // Files of messages in this page: addresses of loaded pictures, and texts about files.
 
+import { hasOriginal } from "../../client/internal.js";
 import { mediaOf } from "../messages/message-text.js";
 import { t } from "../i18n/translation.js";
 
@@ -10,12 +11,15 @@ import { t } from "../i18n/translation.js";
 /** Pictures that stay in memory. */
 const KEPT = 120;
 
-/** Addresses of loaded pictures by `fileKey`, the one used last at the end. @type {Map<string, string>} */
+/** Addresses of loaded pictures by `addressKey`, the one used last at the end. @type {Map<string, string>} */
 const addresses = new Map();
 
 /** Key of the file that a message shows now. An edit can replace a received one, and an own one gets its id late. @param {Message} message */
 export const fileKey = (message) =>
   message.state === "received" ? `${message.key} ${mediaOf(message)?.id}` : message.key;
+
+/** The smaller file takes the place of a photo that is not shrunk yet. @param {Message} message */
+const addressKey = (message) => `${fileKey(message)} ${hasOriginal(message)}`;
 
 /**
  * Address of a picture that is already loaded.
@@ -23,7 +27,7 @@ export const fileKey = (message) =>
  * @param {Message} message
  */
 export function knownAddress(message) {
-  const key = fileKey(message);
+  const key = addressKey(message);
   const address = addresses.get(key);
   if (address) {
     addresses.delete(key);
@@ -45,7 +49,7 @@ export async function loadAddress(chat, message, options) {
   const blob = await chat.openFile(message, options);
   // The viewer and the conversation can load the same picture at the same time.
   const address = knownAddress(message) ?? URL.createObjectURL(blob);
-  addresses.set(fileKey(message), address);
+  addresses.set(addressKey(message), address);
   for (const [key, old] of addresses) {
     if (addresses.size <= KEPT) break;
     URL.revokeObjectURL(old);

@@ -1,6 +1,6 @@
 // One picture or video in a conversation: its thumbnail, the picture itself, and the progress of its file.
 
-import { statedSize } from "../../client/internal.js";
+import { hasOriginal, statedSize } from "../../client/internal.js";
 import { saveFile } from "../actions/saved-files.js";
 import { el } from "../ui/element.js";
 import { preview } from "../messages/kinds/table.js";
@@ -9,6 +9,7 @@ import { thumbAddress } from "../messages/thumbnail.js";
 import { icon } from "../ui/icon.js";
 import { planRetry } from "./download-retry.js";
 import { extensionOf, isUndecodable, knownAddress, loadAddress, sizeOf } from "./media-files.js";
+import { previewOf } from "./photo-preview.js";
 import { ringButton, setPart } from "../ui/progress-ring.js";
 import { reasonOf } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
@@ -18,20 +19,35 @@ import { t } from "../i18n/translation.js";
 
 /** Pictures are loaded this far outside of the visible part. */
 const NEAR = "1000px";
+/** Areas in which pictures scroll. */
+const SCROLLER = ".scroll, .sheet-body";
 /** Larger pictures are loaded when the user asks for them, in bytes. */
 const LOAD_MAX = 12_000_000;
 /** The same while the browser saves data. */
 const SAVING_LOAD_MAX = 50_000;
 /** Time without a picture after which the ring is shown. */
 const PATIENCE_MS = 300;
+/** Side of a square with as many pixels as the preview of a photo that is not shrunk yet. */
+const PREVIEW_SIDE = 500;
 
-const visible = new IntersectionObserver(
-  (entries) => {
-    for (const { isIntersecting, target } of entries)
-      if (isIntersecting) /** @type {MediaPicture} */ (target).loadWhenNear();
-  },
-  { rootMargin: NEAR },
-);
+/** @type {WeakMap<Element, IntersectionObserver>} */
+const observers = new WeakMap();
+
+/** Returns the observer of the area in which a picture scrolls. A margin has no effect on any other root. @param {Element} picture */
+function observerFor(picture) {
+  const root = picture.closest(SCROLLER) ?? document.documentElement;
+  const observer =
+    observers.get(root) ??
+    new IntersectionObserver(
+      (entries) => {
+        for (const { isIntersecting, target } of entries)
+          if (isIntersecting) /** @type {MediaPicture} */ (target).loadWhenNear();
+      },
+      { root: root === document.documentElement ? null : root, rootMargin: NEAR },
+    );
+  observers.set(root, observer);
+  return observer;
+}
 
 export class MediaPicture extends HTMLElement {
   /** @type {Message} */
@@ -48,6 +64,10 @@ export class MediaPicture extends HTMLElement {
   #ring;
   /** Ends the loading. @type {AbortController | undefined} */
   #loading;
+  /** Set while the picture waits to come near the visible part. @type {IntersectionObserver | undefined} */
+  #observer;
+  /** Set while a preview stands in for a photo that is not shrunk yet. @type {AbortController | undefined} */
+  #previewing;
   /** Number of attempts in a row that have found no connection. */
   #failures = 0;
   #cancelRetry = () => {};
@@ -56,11 +76,13 @@ export class MediaPicture extends HTMLElement {
 
   connectedCallback() {
     if (this.#failures) this.#planRetry();
-    if (!this.isSmall && !this.matches(".loaded, .failed, .stopped")) visible.observe(this);
+    if (this.isSmall || this.matches(".loaded, .failed, .stopped")) return;
+    this.#observer = observerFor(this);
+    this.#observer.observe(this);
   }
 
   disconnectedCallback() {
-    visible.unobserve(this);
+    this.#observer?.unobserve(this);
     this.#cancelRetry();
   }
 
@@ -110,7 +132,8 @@ export class MediaPicture extends HTMLElement {
       ? t("Sticker")
       : openLabel(isVideo, file.text ? preview(message, context.nameOf, context.me) : undefined);
     this.#open.ariaLabel = file.ms ? `${label}, ${lengthOf(file.ms)}` : label;
-    const known = !this.isSmall && knownAddress(message);
+    if (this.#previewing && !hasOriginal(message)) this.#endPreview();
+    const known = !this.isSmall && !hasOriginal(message) && knownAddress(message);
     // A second address would interrupt the decoding, and the browser would report a damaged picture.
     if (known && !this.#picture.src && !this.#loading) void this.load();
     this.#showSending();
@@ -118,13 +141,29 @@ export class MediaPicture extends HTMLElement {
 
   /** The picture is near the visible part. Videos are loaded when they are opened. */
   loadWhenNear() {
+    this.#observer?.unobserve(this);
     const file = mediaOf(this.message);
-    if (!file || formOf(file) === "video") return visible.unobserve(this);
-    visible.unobserve(this);
-    if (this.#picture.src || this.#loading) return;
+    if (!file || formOf(file) === "video" || this.#picture.src || this.#loading) return;
+    if (hasOriginal(this.message)) return void this.#showPreview();
     const size = statedSize(file);
     if (size > this.#sizeMax) this.#offerLarge(t("Load photo, {size}", { size: sizeOf(size) }));
     else void this.load();
+  }
+
+  async #showPreview() {
+    if (this.#previewing) return;
+    const { signal } = (this.#previewing = new AbortController());
+    const photo = await this.#context.chat.openFile(this.message).catch(() => {
+      // The outbox refuses a message whose file is lost, and its row says so.
+    });
+    const preview = photo && (await previewOf(photo, PREVIEW_SIDE, signal));
+    if (preview && !signal.aborted) this.#picture.before(preview);
+  }
+
+  #endPreview() {
+    this.#previewing?.abort();
+    this.#previewing = undefined;
+    this.loadWhenNear();
   }
 
   /** @param {string} label */
@@ -171,6 +210,9 @@ export class MediaPicture extends HTMLElement {
     this.#picture.src = address;
     await this.#picture.decode();
     this.classList.add("loaded");
+    const preview = this.querySelector("canvas");
+    if (preview)
+      void Promise.allSettled(this.#picture.getAnimations().map((fade) => fade.finished)).then(() => preview.remove());
   }
 
   /** @param {any} error */

@@ -1,11 +1,9 @@
 // Dialog before files are sent: a large preview, captions, the quality of pictures, and the removal of single files.
 
 import { visualTypeOf } from "../../client/internal.js";
-import { compressedVideo } from "./compressed-video.js";
-import { allowsSending } from "./sending-questions.js";
 import { filesOf, chooseFiles } from "./file-input.js";
 import { filePage, fileTile } from "./file-tile.js";
-import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
+import { busyWhileOpen } from "../ui/busy-tabs.js";
 import { disappearing } from "../messages/disappearing.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -13,11 +11,13 @@ import { extensionOf, onUnplayable, sizeOf } from "./media-files.js";
 import { membersOf, mentionsIn } from "../messages/mention-list.js";
 import { withUserNames } from "../messages/mention-names.js";
 import { pdfThumbOf } from "./pdf-thumb.js";
+import { previewOf, sizeOfPhoto } from "./photo-preview.js";
+import { questionOf } from "../messages/file-questions.js";
 import { toast, toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
-/** @typedef {import("../../client/rookery.js").PreparedFile} PreparedFile */
+/** @typedef {import("../../client/internal.js").Talk} Talk */
 /** @typedef {import("../messages/message-row.js").Context} Context */
 /**
  * @typedef {object} Item
@@ -26,15 +26,18 @@ import { t } from "../i18n/translation.js";
  * @property {import("./crop-frame.js").Frame} [frame]
  * @property {string} address
  * @property {string} caption
- * @property {AbortController} [preparing]
- * @property {Promise<void>} [prepared]
- * @property {PreparedFile & { isFinal?: boolean }} [ready] A video that `isFinal` needs no further compression.
+ * @property {AbortController} released Ends the work on the previews of `file`.
+ * @property {HTMLElement} tile Small preview.
+ * @property {string} [thumb] First page of a PDF file.
  */
 
 /** Files that can be sent at once. */
 const MOST = 30;
 /** Pictures of one album. */
 const ALBUM = 10;
+/** Sides of squares with as many pixels as the small and the large preview of a photo. */
+const TILE_SIDE = 200;
+const STAGE_SIDE = 1_400;
 
 /**
  * @param {Element} from The input of the conversation.
@@ -47,15 +50,14 @@ export function openSendFiles(from, { context, files, original = false, text = "
   /** @type {Item | undefined} */
   let chosen;
   let best = false;
-  let isSubmitted = false;
   /** Whether a photo is being cropped. Until its new file is there, the whole photo would be sent. */
   let isEditing = false;
-  const closed = new AbortController();
+  /** Content in the large preview, and the end of the work on it. @type {{ file: File, left: AbortController } | undefined} */
+  let staged;
 
   const title = el("h2");
   const stage = el("div", { class: "send-stage" });
   const note = el("p", { class: "send-note", role: "status" });
-  const progress = el("progress", { "aria-label": t("Preparing…") });
   const submit = el("button", { class: "send", "aria-label": t("Send") }, icon("send"));
   const strip = el("ul", { class: "send-strip", "aria-label": t("Files") });
   const caption = el("textarea", {
@@ -78,8 +80,6 @@ export function openSendFiles(from, { context, files, original = false, text = "
       toast(
         best ? t("Photos and videos are sent in best quality.") : t("Photos and videos are sent in standard quality."),
       );
-      for (const item of items) prepare(item);
-      showNote();
     },
   });
   const crop = el(
@@ -110,7 +110,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
       class: "send-foot",
       onsubmit: (/** @type {Event} */ event) => {
         event.preventDefault();
-        void busyWith(confirmAndSend());
+        if (dialog.open && !isEditing) send();
       },
     },
     el("div", { class: "input" }, caption),
@@ -157,7 +157,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
     add([...(event.dataTransfer?.files ?? [])]);
   });
   dialog.addEventListener("close", () => {
-    closed.abort();
+    staged?.left.abort();
     items.forEach(release);
     dialog.remove();
   });
@@ -166,63 +166,44 @@ export function openSendFiles(from, { context, files, original = false, text = "
   function add(added) {
     if (items.length + added.length > MOST)
       toast(t("{limit, plural, other {You can send up to # files at once.}}", { limit: MOST }));
-    for (const file of added.slice(0, MOST - items.length)) {
-      const item = { source: file, file, address: URL.createObjectURL(file), caption: "" };
-      if (!items.length) item.caption = text;
+    const accepted = added.slice(0, MOST - items.length);
+    for (const file of accepted) {
+      const item = { source: file, caption: items.length ? "" : text, ...contentOf(file) };
       items.push(item);
-      prepare(item);
       if (extensionOf(file) === "PDF") void addPage(item);
       chosen ??= item;
     }
     show();
   }
 
-  /** Makes a picture ready while the user writes the caption. @param {Item} item */
-  function prepare(item) {
-    const { file } = item;
-    item.ready = visualTypeOf(file) ? undefined : (item.ready ?? { file });
-    if (item.ready) return;
-    progress.removeAttribute("value");
-    item.preparing?.abort();
-    item.preparing = new AbortController();
-    const { signal } = item.preparing;
-    const onProgress = (/** @type {number} */ part) => void (progress.value = part);
-    item.prepared = prepareVisual(file, original, { best, signal, onProgress }).then((ready) => {
-      if (!signal.aborted) item.ready = ready;
-      showNote();
-    });
-  }
-
   /** @param {Item} item */
   async function edit(item) {
-    crop.disabled = isEditing = true;
-    showNote();
+    crop.disabled = submit.disabled = isEditing = true;
     try {
       const cropped = await (await import("./crop-dialog.js")).cropPhoto(item.source, item.frame);
       if (!cropped || !dialog.open) return;
       release(item);
-      Object.assign(item, cropped, { address: URL.createObjectURL(cropped.file) });
-      prepare(item);
+      Object.assign(item, cropped, contentOf(cropped.file));
+      showLarge(item);
     } finally {
-      crop.disabled = isEditing = false;
+      crop.disabled = submit.disabled = isEditing = false;
       show();
     }
   }
 
   /** Adds the first page of a PDF file as its thumbnail. Sending does not wait for it. @param {Item} item */
   async function addPage(item) {
-    const thumb = await pdfThumbOf(item.file, closed.signal);
-    if (!thumb) return;
-    item.ready = { file: item.file, thumb };
-    if (item === chosen) stage.replaceChildren(largePreview(item));
+    item.thumb = await pdfThumbOf(item.file, item.released.signal);
+    if (item.thumb && item === chosen) showLarge(item);
   }
 
-  function showNote() {
-    submit.disabled = isEditing || items.some(({ ready }) => !ready);
-    if (submit.disabled) note.replaceChildren(t("Preparing…"), progress);
-    else if (original && items.some(({ file }) => visualTypeOf(file)))
-      note.textContent = t("Files are sent unchanged, with any location that they contain.");
-    else note.textContent = "";
+  /** @param {Item} item */
+  function showLarge(item) {
+    staged?.left.abort();
+    staged = { file: item.file, left: new AbortController() };
+    const { signal } = staged.left;
+    stage.replaceChildren();
+    void largePreview(item, signal).then((preview) => signal.aborted || stage.replaceChildren(preview));
   }
 
   /** @param {Item} item */
@@ -247,8 +228,9 @@ export function openSendFiles(from, { context, files, original = false, text = "
           : t("{count, plural, =1 {Send file} other {Send # files}}", { count });
     quality.hidden = !(photos || videos) || original;
     crop.hidden = original || !/^image\/(?!gif)/.test((chosen && visualTypeOf(chosen.source)) ?? "");
-    showNote();
-    stage.replaceChildren(chosen ? largePreview(chosen) : "");
+    const isUnchanged = original && (photos || videos);
+    note.textContent = isUnchanged ? t("Files are sent unchanged, with any location that they contain.") : "";
+    if (chosen && chosen.file !== staged?.file) showLarge(chosen);
     caption.value = chosen?.caption ?? "";
     strip.replaceChildren(
       ...items.map((item, index) =>
@@ -267,7 +249,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
                 caption.focus();
               },
             },
-            thumbnail(item),
+            item.tile,
           ),
           el(
             "button",
@@ -287,44 +269,34 @@ export function openSendFiles(from, { context, files, original = false, text = "
     );
   }
 
-  async function confirmAndSend() {
-    if (isSubmitted || isEditing) return;
-    isSubmitted = true;
-    // Enter can come early, and the user can add files meanwhile.
-    while (dialog.open && items.some(({ ready }) => !ready)) await Promise.all(items.map(({ prepared }) => prepared));
-    // A file of the kind *File* keeps its location, as its note says.
-    const facts = items.map(({ file, ready }) => ({
-      ...ready,
-      name: file.name,
-      ...(original && { mayHaveLocation: false }),
-    }));
-    if (dialog.open && !isEditing && (await allowsSending(facts))) send();
-    isSubmitted = false;
-  }
-
   function send() {
-    const { talk } = context;
+    const talk = /** @type {Talk} */ (context.talk);
     const ttl = disappearing(talk);
     const album = items.length > 1 ? crypto.getRandomValues(new Uint32Array(2)).join("-") : undefined;
     done();
     dialog.close();
-    for (const [index, { file, ready, caption: written }] of items.entries()) {
+    for (const [index, { file, thumb, caption: written }] of items.entries()) {
       const words = withUserNames(membersOf(talk), written.trim());
       const mentions = mentionsIn(talk, words);
-      const { file: smaller, isFinal, ...about } = ready ?? { file };
+      const type = visualTypeOf(file);
+      /** @type {import("../../client/rookery.js").FileOptions} */
+      const options = {
+        askFirst: true,
+        thumb,
+        ...(!original && { type }),
+        ...(words && { caption: words }),
+        quality: original || !type ? "original" : best ? "best" : "standard",
+        ...(album && { client: { album: `${album}-${Math.floor(index / ALBUM)}`, place: index } }),
+        ...(index === 0 && replyTo && { replyTo }),
+        ...(mentions.length && { mentions }),
+        ...(ttl && { ttl }),
+      };
       talk
-        .sendFile(original ? file : smaller, {
-          ...about,
-          name: original ? file.name : (about.name ?? file.name),
-          ...(words && { caption: words }),
-          quality: original || isFinal || !visualTypeOf(file) ? "original" : best ? "best" : "standard",
-          ...(album && { client: { album: `${album}-${Math.floor(index / ALBUM)}`, place: index } }),
-          ...(index === 0 && replyTo && { replyTo }),
-          ...(mentions.length && { mentions }),
-          ...(ttl && { ttl }),
-        })
-        .catch(() => {
-          // The row of the message shows a refusal.
+        // With its size, the message has its final shape from the start.
+        .sendLateFile(async () => [file, { ...options, ...(type?.startsWith("image/") && (await sizeOfPhoto(file))) }])
+        .catch((refusal) => {
+          // The row of the message shows each refusal. A question can come after the user has left the chat.
+          if (questionOf(refusal) && !from.isConnected) toast(t("A file was not sent. Open its chat to confirm it."));
         });
       emit(from, "message-sent");
     }
@@ -338,37 +310,28 @@ export function openSendFiles(from, { context, files, original = false, text = "
   if (matchMedia("(hover: hover)").matches) caption.focus();
 }
 
-/**
- * Other videos are compressed during their upload. One with a cut part is converted here, where its sender can be asked.
- *
- * @param {File} file @param {boolean} original @param {Parameters<typeof compressedVideo>[1]} options
- * @returns {Promise<NonNullable<Item["ready"]>>}
- */
-async function prepareVisual(file, original, options) {
-  try {
-    const prepared = await (await import("../../client/rookery.js")).prepareFile(file, options);
-    return prepared.hasCutPart && !original
-      ? { ...(await compressedVideo(prepared, options)), isFinal: true }
-      : prepared;
-  } catch (error) {
-    console.warn("cannot prepare a file:", error);
-    return { file, mayHaveLocation: true };
-  }
+/** Returns the parts of an item that belong to its file. @param {File} file */
+function contentOf(file) {
+  const [address, released] = [URL.createObjectURL(file), new AbortController()];
+  const tile = el("span", { class: "send-tile" });
+  // The large preview is drawn first.
+  queueMicrotask(async () => tile.append(await smallPreview(file, address, released.signal)));
+  return { file, address, released, tile };
 }
 
 /** @param {Item} item */
-function release({ address, preparing }) {
+function release({ address, released }) {
   URL.revokeObjectURL(address);
-  preparing?.abort();
+  released.abort();
 }
 
-/** @param {Item} item */
-function largePreview({ file, address, ready }) {
+/** @param {Item} item @param {AbortSignal} signal */
+async function largePreview({ file, address, thumb }, signal) {
   const card = () =>
     el(
       "div",
       { class: "file-card" },
-      (ready && filePage(ready)) ?? fileTile(file),
+      filePage({ thumb }) ?? fileTile(file),
       el("b", { text: file.name || t("File"), dir: "auto" }),
       el("small", { text: [sizeOf(file.size), extensionOf(file)].filter(Boolean).join(" · ") }),
     );
@@ -378,21 +341,25 @@ function largePreview({ file, address, ready }) {
     return video;
   }
   if (!file.type.startsWith("image/")) return card();
-  const picture = el("img", { src: address, alt: file.name || t("Photo") });
+  const name = file.name || t("Photo");
+  if (file.type === "image/jpeg") {
+    const canvas = await previewOf(file, STAGE_SIDE, signal);
+    return canvas ? Object.assign(canvas, { role: "img", ariaLabel: name }) : card();
+  }
+  // Other formats can move.
+  const picture = el("img", { src: address, alt: name });
   picture.addEventListener("error", () => picture.replaceWith(card()));
   return picture;
 }
 
-/** @param {Item} item */
-function thumbnail({ file, address }) {
+/** @param {File} file @param {string} address @param {AbortSignal} signal */
+async function smallPreview(file, address, signal) {
   const type = el("span", { text: extensionOf(file) });
   if (file.type.startsWith("video/")) {
     const video = el("video", { src: `${address}#t=0.1`, muted: true, preload: "metadata", tabIndex: -1 });
     onUnplayable(video, () => video.replaceWith(type));
     return video;
   }
-  if (!file.type.startsWith("image/")) return type;
-  const picture = el("img", { src: address, alt: "" });
-  picture.addEventListener("error", () => picture.replaceWith(type));
-  return picture;
+  if (file.type === "image/svg+xml") return el("img", { src: address, alt: "" });
+  return (file.type.startsWith("image/") && (await previewOf(file, TILE_SIDE, signal))) || type;
 }

@@ -6,6 +6,7 @@ import { avatar, tintOf } from "../ui/avatar.js";
 import { botMark } from "../ui/bot-mark.js";
 import { clockTime, dayName, exactTime, sameDay } from "../ui/dates.js";
 import { bdi, el, emit, updateChildren } from "../ui/element.js";
+import { questionOf } from "./file-questions.js";
 import { icon } from "../ui/icon.js";
 import { buttonsNode, linkCommands } from "./bot-buttons.js";
 import { changeNodes } from "./change-text.js";
@@ -338,11 +339,15 @@ export class MessageRow extends HTMLElement {
     const { refusal } = message;
     const button = (/** @type {string} */ text, /** @type {() => void} */ run) =>
       el("button", { type: "button", text, "data-for": text, onclick: run });
+    const question = questionOf(refusal);
     return el(
       "div",
       { class: "refusal" },
-      el("span", { text: refusal ? reasonOf(refusal) : t("Not sent.") }),
-      button(t("Try again"), () => talk.again(message)),
+      question && el("b", { dir: "auto", text: mediaOf(message)?.name }),
+      el("span", { text: question ?? (refusal ? reasonOf(refusal) : t("Not sent.")) }),
+      question
+        ? button(t("Send anyway"), () => talk.again(message, { confirmed: true }))
+        : button(t("Try again"), () => talk.again(message)),
       refusal?.isDowngrade &&
         button(t("Send unencrypted"), () => void sendUnencrypted(talk, message).catch(toastError)),
       button(t("Delete"), () => void talk.discard(message)),

@@ -30,6 +30,8 @@ const TAB_WAIT = 2_000;
 const KEPT_MAX = 2 ** 30;
 /** Part of the browser's space that opened files may take. */
 const SPACE_SHARE = 0.2;
+/** Tables with the contents of unsent messages. Tabs of 0.5.0 read only the first. */
+const UNSENT_TABLES = ["written", "originals"];
 
 /** @type {Map<string, Files>} */
 const all = new Map();
@@ -52,6 +54,8 @@ class Files {
   #user;
   /** Content of unsent messages by their keys. @type {Map<string, Blob>} */
   #written = new Map();
+  /** Contents that must be prepared before their upload. @type {WeakSet<Blob>} */
+  #originals = new WeakSet();
   /** Uploaded files by the fingerprints of their contents. @type {Map<string, { at: number, file: MediaFile }>} */
   #uploaded = new Map();
   /** @type {Store | undefined} */
@@ -70,9 +74,11 @@ class Files {
       // The library deletes the database of this name when the user signs out.
       this.#store = this.#openStore(name);
       this.#channel = new BroadcastChannel(name);
-      this.#channel.addEventListener("message", ({ data: { wanted, lacksSpace, isNew } }) => {
+      this.#channel.addEventListener("message", ({ data: { wanted, replaced, lacksSpace, isNew } }) => {
         const content = this.#written.get(wanted);
-        if (content) this.#channel?.postMessage({ key: wanted, content });
+        // A tab of 0.5.0 takes each answer with its `key`.
+        if (content) this.#channel?.postMessage({ [this.isOriginal(content) ? "originalOf" : "key"]: wanted, content });
+        this.#written.delete(replaced);
         if (lacksSpace !== undefined) this.lacksSpace.set(lacksSpace);
         if (isNew && this.lacksSpace.value) this.#shareSpace(true);
       });
@@ -123,10 +129,12 @@ class Files {
 
   /** Deletes the written files that a crash has left after their upload. */
   async #dropOrphans() {
-    const rows = await this.#read("written");
-    const wanted = new Set([...this.#chat.tables.outbox.values()].map(({ key, cid }) => key ?? cid));
-    for (const { key, at } of rows) {
-      if (!wanted.has(key) && at < Date.now() - ORPHANED) await this.#write("written", key);
+    for (const table of UNSENT_TABLES) {
+      const rows = await this.#read(table);
+      const wanted = new Set([...this.#chat.tables.outbox.values()].map(({ key, cid }) => key ?? cid));
+      for (const { key, at } of rows) {
+        if (!wanted.has(key) && at < Date.now() - ORPHANED) await this.#write(table, key);
+      }
     }
   }
 
@@ -144,11 +152,23 @@ class Files {
 
   // Files of unsent messages
 
-  /** Keeps the content of a message until it is uploaded, also when the page closes. @param {string} key @param {Blob} content */
-  put(key, content) {
+  /**
+   * Keeps the content of a message until it is uploaded, also when the page closes.
+   *
+   * @param {string} key @param {Blob} content
+   * @param {{ isOriginal?: boolean }} [options] An original is hidden from tabs of 0.5.0, which would upload it without a question.
+   */
+  put(key, content, { isOriginal } = {}) {
+    if (isOriginal) this.#originals.add(content);
+    if (this.#written.has(key)) this.#channel?.postMessage({ replaced: key });
     this.#written.set(key, content);
     // The upload does not wait for it.
     if (this.#store) void this.#keepWritten(key, content);
+  }
+
+  /** Whether a written content is such an original. @param {Blob} content */
+  isOriginal(content) {
+    return this.#originals.has(content);
   }
 
   /** Stores a written file as soon as there is space, unless it is uploaded before. @param {string} key @param {Blob} content */
@@ -157,8 +177,10 @@ class Files {
     const isWanted = () =>
       this.#written.get(key) === content &&
       [...chat.tables.outbox.values()].some((row) => (row.key ?? row.cid) === key && row.progress !== undefined);
+    // An original stays until the upload has ended: the prepared content can consist of its parts.
+    const table = this.isOriginal(content) ? "originals" : "written";
     // Safari's private windows store no files. The content then stays in memory.
-    while (isFull(await this.#write("written", key, { key, at: Date.now(), content }))) {
+    while (isFull(await this.#write(table, key, { key, at: Date.now(), content }))) {
       await new Promise((resolve) => setTimeout(resolve, STORE_AGAIN));
       if (!isWanted()) break;
       chat.storageState?.report(content, "full");
@@ -168,10 +190,18 @@ class Files {
 
   /** @param {string} key @returns {Promise<Blob | undefined>} */
   async written(key) {
-    const content =
-      this.#written.get(key) ?? (await this.#fromTab(key)) ?? (await this.#read("written", key))[0]?.content;
+    const found = this.#written.get(key) ?? (await this.#fromTab(key)) ?? (await this.#fromStore(key));
+    // The prepared content can have arrived during these reads.
+    const content = this.#written.get(key) ?? found;
     if (content) this.#written.set(key, content);
     return content;
+  }
+
+  /** @param {string} key @returns {Promise<Blob | undefined>} */
+  async #fromStore(key) {
+    const [[original], [written]] = await Promise.all([this.#read("originals", key), this.#read("written", key)]);
+    if (original) this.#originals.add(original.content);
+    return (written ?? original)?.content;
   }
 
   /** Gets a file from the tab in which the user has chosen it. @param {string} key @returns {Promise<Blob | undefined>} */
@@ -183,7 +213,8 @@ class Files {
       channel.addEventListener(
         "message",
         ({ data }) => {
-          if (data.key !== key) return;
+          if ((data.key ?? data.originalOf) !== key) return;
+          if (data.originalOf) this.#originals.add(data.content);
           resolve(data.content);
           end.abort();
         },
@@ -200,7 +231,7 @@ class Files {
   /** @param {string} key */
   drop(key) {
     this.#written.delete(key);
-    void this.#write("written", key);
+    for (const table of UNSENT_TABLES) void this.#write(table, key);
   }
 
   // Recordings

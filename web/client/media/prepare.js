@@ -1,30 +1,21 @@
 // Prepare: pictures and videos before they are sent. Needs a browser.
 
-import { toBase64url } from "../model/file.js";
-import { AREA_MAX, SIDE_MAX, drawPicture } from "./canvas.js";
+import { isCanvasTrue } from "./canvas.js";
 import { mediaEvent } from "./media-event.js";
 import { hasCutPart } from "./metadata/edit-lists.js";
 import { withoutMetadata } from "./metadata/removal.js";
+import { preparePicture, thumbOf } from "./picture.js";
 import { renamed, visualTypeOf } from "./visual-type.js";
+import { startWorker } from "./workers.js";
+
+export { longSideOf, thumbOf } from "./picture.js";
 
 /** @import { PreparedFile } from "../rookery.js" */
 
-/** Longest side of a picture, in pixels. */
-const SIDE = 1_600;
-const BEST_SIDE = 2_560;
-/** Short side of a long picture, such as a screenshot or a panorama. */
-const SHORT_SIDE = 1_080;
-const BEST_SHORT_SIDE = 1_600;
-const QUALITY = 0.82;
-/** Longest side of a thumbnail. */
-const THUMB_SIDE = 256;
-const THUMB_MAX = 8_192;
 /** Begin of a file that shows whether a picture is animated, in bytes. */
 const HEAD = 4_096;
 /** Time to show a picture of a video, in milliseconds. */
 const VIDEO_WAIT = 10_000;
-
-/** @typedef {{ width: number, height: number, draw(context: OffscreenCanvasRenderingContext2D, w: number, h: number): void }} Source */
 
 /** End of the work on the last picture. A decoded photo takes up to 200 MB, so pictures take turns. @type {Promise<unknown>} */
 let last = Promise.resolve();
@@ -36,24 +27,29 @@ function inTurn(work) {
   return result;
 }
 
-/** @param {Blob} file @param {{ best?: boolean }} [options] @returns {Promise<PreparedFile>} */
-export async function prepareFile(file, { best } = {}) {
+/**
+ * @param {Blob} file
+ * @param {{ best?: boolean, mayDecode?: () => Promise<boolean> }} [options] `mayDecode` is called when it is a picture's turn.
+ * @returns {Promise<PreparedFile>}
+ */
+export async function prepareFile(file, { best, mayDecode = async () => true } = {}) {
   const name = /** @type {File} */ (file).name || undefined;
   const type = visualTypeOf(file);
   if (!type) return { file, ...(name && { name }) };
-  const head = String.fromCharCode(...new Uint8Array(await file.slice(0, HEAD).arrayBuffer()));
+  const readHead = async () => String.fromCharCode(...new Uint8Array(await file.slice(0, HEAD).arrayBuffer()));
   /** @type {Partial<PreparedFile>} */
   let found = {};
   try {
     if (type.startsWith("video/")) found = await describeVideo(file);
-    else found = await inTurn(() => preparePicture(file, isAnimated(head), best));
+    else
+      found = await inTurn(async () => ((await mayDecode()) ? shrink(file, isAnimated(await readHead()), best) : {}));
   } catch {
     // The browser cannot show this format, such as HEIC. Others may be able to.
   }
   const clean = found.file ?? (await withoutMetadata(file));
   const content = clean ?? file;
   // Some programs give a HEIC file the name of a JPEG.
-  const newType = found.file?.type ?? (/^.{4}ftyphei[cx]/s.test(head) ? "image/heic" : type);
+  const newType = found.file?.type ?? (/^.{4}ftyphei[cx]/s.test(await readHead()) ? "image/heic" : type);
   return {
     ...found,
     file: content.type === newType ? content : new Blob([content], { type: newType }),
@@ -63,54 +59,26 @@ export async function prepareFile(file, { best } = {}) {
   };
 }
 
-/** Returns size and thumbnail, and a new file for a still picture. @param {Blob} picture @param {boolean} moves @param {boolean} [best] */
-async function preparePicture(picture, moves, best) {
-  const bitmap = await createImageBitmap(picture);
-  const { width, height } = bitmap;
-  /** @type {Source} */
-  const source = { width, height, draw: (context, w, h) => context.drawImage(bitmap, 0, 0, w, h) };
+/** Prepares a picture in a worker, whose end frees the decoded pixels at once. @type {typeof preparePicture} */
+async function shrink(picture, moves, best) {
+  // An extension can guard the canvases of the page alone. Its user gets the same result as with any other guard.
+  const worker = (await isCanvasTrue()) && startPictureWorker();
+  if (!worker) return preparePicture(picture, moves, best);
+  /** @type {Awaited<ReturnType<typeof preparePicture>> | undefined} */
+  const found = await new Promise((resolve) => {
+    worker.onmessage = ({ data }) => resolve(data);
+    worker.onerror = worker.onmessageerror = () => resolve(undefined);
+    worker.postMessage({ picture, moves, best });
+  }).finally(() => worker.terminate());
+  return found?.thumb ? found : preparePicture(picture, moves, best);
+}
+
+function startPictureWorker() {
   try {
-    const thumb = await thumbOf(source);
-    const side = longSideOf(source, best);
-    const file = moves ? undefined : await encode(source, side, QUALITY);
-    return file ? { file, ...sizeWithin(source, side), thumb } : { w: width, h: height, thumb };
-  } finally {
-    bitmap.close();
-  }
-}
-
-/** Returns the limit for the long side of a picture. @param {{ width: number, height: number }} picture @param {boolean} [best] */
-export function longSideOf({ width, height }, best) {
-  const ratio = Math.max(width, height) / Math.min(width, height);
-  if (ratio < 2) return best ? BEST_SIDE : SIDE;
-  return Math.round(Math.min((best ? BEST_SHORT_SIDE : SHORT_SIDE) * ratio, Math.sqrt(AREA_MAX * ratio), SIDE_MAX));
-}
-
-/** @param {Source} source @param {number} side */
-function sizeWithin({ width, height }, side) {
-  const scale = Math.min(1, side / Math.max(width, height));
-  return { w: Math.max(1, Math.round(width * scale)), h: Math.max(1, Math.round(height * scale)) };
-}
-
-/**
- * Returns the picture alone: without the place, the time and the camera. Undefined if the browser cannot write it.
- *
- * @param {Source} source @param {number} side @param {number} quality
- */
-function encode(source, side, quality) {
-  const { w, h } = sizeWithin(source, side);
-  return drawPicture({ w, h, quality }, (context) => source.draw(context, w, h)).catch((error) => {
-    console.info("rookery: cannot encode a picture:", error);
+    return startWorker(new URL("picture-worker.js", import.meta.url));
+  } catch {
+    // Some bundlers leave no address of this module. The caller then works in this thread.
     return undefined;
-  });
-}
-
-/** @param {Source} source @param {number} [sideMax] */
-export async function thumbOf(source, sideMax = THUMB_SIDE) {
-  for (let side = sideMax, quality = 0.6; side >= 16; side = Math.floor(side / 1.4), quality = 0.4) {
-    const thumb = await encode(source, side, quality);
-    if (!thumb) return undefined;
-    if (thumb.size <= THUMB_MAX) return toBase64url(new Uint8Array(await thumb.arrayBuffer()));
   }
 }
 

@@ -4,6 +4,7 @@ import { Refusal } from "../http.js";
 import { newCid } from "../model/draft.js";
 import { fileOf, toBase64url } from "../model/file.js";
 import { canProveUnsent, move, showProgress } from "../outbox/rows.js";
+import { ensurePreparingLeader } from "../outbox/originals.js";
 import { stageOf } from "../outbox/stages.js";
 import { pack } from "./compression.js";
 import { filesOf } from "./files.js";
@@ -12,9 +13,9 @@ import { fingerprint, hashOf, toHex } from "./hash.js";
 import { atNode } from "./nodes.js";
 import { inTurn } from "./upload-queue.js";
 import { uploadFile } from "./upload.js";
-import { renamed } from "./visual-type.js";
+import { renamed, visualTypeOf } from "./visual-type.js";
 
-/** @import { Chat, Conv, Draft, FileOptions, MediaFile, Message } from "../rookery.js" */
+/** @import { Chat, CompressVideo, Conv, Draft, FileOptions, MediaFile, Message } from "../rookery.js" */
 /** @import { Event } from "../outbox/stages.js" */
 /** @import { OutboxRow } from "../storage/data.js" */
 /** @import { Host, Sender } from "./host.js" */
@@ -23,17 +24,26 @@ import { renamed } from "./visual-type.js";
 const SHOW_EVERY = 250;
 /** Part of the progress for the encryption. The rest is for the upload. */
 const HASH_PART = 0.1;
+/** Part of the progress for shrinking a photo, or for removing the metadata of a video. */
+const PREPARATION_PART = 0.05;
 /** Part of the progress for the compression of a video. */
 const COMPRESSION_PART = 0.5;
-/** Most compressions of one video. A phone ends a page that lacks memory, and each new page would begin again. */
+/** Most conversions of one file. A phone ends a page that lacks memory, and each new page would begin again. */
 const ATTEMPTS_MAX = 3;
+/** Messages of the refusals that ask for consent, by their reason codes. */
+const QUESTIONS = {
+  may_have_location: "the location cannot be removed from this file",
+  has_cut_part: "the part that was cut off cannot be removed from this video",
+};
 
 /**
  * Description of a file before its upload. `prepare` and `compress` are the steps before it, with the wanted quality.
- * `result` is the fingerprint of the content after these steps. `attempts` counts the compressions that have begun.
+ * `result` is the fingerprint of the content after these steps. `attempts` counts the conversions that have begun.
+ * `consents` marks a file with `askFirst` until these steps have ended, and has the questions that its sender has confirmed.
  *
- * @typedef {MediaFile & { prepare?: string, compress?: string, result?: string, attempts?: number }} Written
+ * @typedef {MediaFile & { prepare?: string, compress?: string, result?: string, attempts?: number, consents?: string[] }} Written
  */
+/** @typedef {{ signal: AbortSignal, onProgress(part: number): void, onChange(info: Written): Promise<void> }} Work */
 
 const newKey = () => toBase64url(crypto.getRandomValues(new Uint8Array(32)));
 
@@ -71,8 +81,8 @@ export const sendFile = async (talk, file, options) => talk.post(...(await draft
  * @returns {Promise<[Draft, { cid: string, progress: number }]>}
  */
 export async function draftOfFile(chat, file, options = {}) {
-  const { caption, type, name, voice, quality, w, h, thumb, ms, sticker, mayHaveLocation, hasCutPart, ...draft } =
-    options;
+  const { caption, type, name, voice, quality, w, h, thumb, ms, sticker, askFirst, ...more } = options;
+  const { mayHaveLocation, hasCutPart, ...draft } = more;
   await chat.signedIn;
   const isNew = file instanceof Blob;
   /** @type {Written | undefined} */
@@ -80,9 +90,14 @@ export async function draftOfFile(chat, file, options = {}) {
   if (!info) throw new Refusal({ code: "bad_request", reasonCode: "no_file", message: "this message has no file" });
   if (isNew && !voice && quality !== "original" && info.type.startsWith("video/") && chat.options.compressVideo)
     info.compress = quality ?? "standard";
+  const isOriginal = isNew && !!askFirst && !voice && !!visualTypeOf(info);
+  if (isOriginal) {
+    Object.assign(info, { prepare: quality ?? "standard", consents: [] });
+    await ensurePreparingLeader(chat);
+  }
   const body = JSON.stringify(isNew ? info : { ...info, text: caption ?? info.text });
   const cid = newCid();
-  if (isNew) filesOf(chat).put(cid, file);
+  if (isNew) filesOf(chat).put(cid, file, { isOriginal });
   return [
     { ...draft, kind: "media", body },
     { cid, progress: 0 },
@@ -161,7 +176,7 @@ async function uploadRow(chat, cid, { signal, onAdvance }) {
   }
 }
 
-/** Returns the description of a new file, once the nodes have it. @param {Host} chat @param {OutboxRow} row @param {Parameters<typeof storeWritten>[3]} options */
+/** Returns the description of a new file, once the nodes have it. @param {Host} chat @param {OutboxRow} row @param {Work} options */
 async function complete(chat, { kind, body = "", client, key, cid }, options) {
   // A tab of 0.5.0 gives this stage to forwarded texts, too.
   if (client?.forwarded && kind !== "media") return;
@@ -172,68 +187,108 @@ async function complete(chat, { kind, body = "", client, key, cid }, options) {
   options.onProgress(1);
 }
 
-/**
- * Prepares, compresses and uploads the content of an unsent message.
- *
- * @param {Host} chat @param {string} key @param {Written} written
- * @param {{ signal: AbortSignal, onProgress(part: number): void, onChange(info: Written): Promise<void> }} options
- */
-async function storeWritten(chat, key, written, { signal, onProgress, onChange }) {
+/** Prepares, compresses and uploads the content of an unsent message. @param {Host} chat @param {string} key @param {Written} written @param {Work} work */
+async function storeWritten(chat, key, written, work) {
+  const { signal, onProgress, onChange } = work;
   const files = filesOf(chat);
   const kept = await files.written(key);
-  if (!kept)
+  const { prepare: quality, compress, result, attempts = 0, consents, ...plain } = written;
+  if (!kept) {
+    // With the mark, the dispatcher would take this refusal for that of a tab of 0.5.0.
+    if (consents) await onChange({ ...written, consents: undefined });
     throw new Refusal({ code: "gone", reasonCode: "file_lost", message: "the file is not on this device any more" });
-  const { prepare: quality, compress, result, attempts = 0, ...plain } = written;
+  }
+  // An open page of 0.5.0 or before can have loaded its own `files.js`, which keeps no originals.
+  const isOriginal = !!files.isOriginal?.(kept);
   // The original is still there if the page closed before the new content was stored.
-  if (result ? result === (await fingerprint(kept)) : !quality && !compress)
+  if (!isOriginal && (result ? result === (await fingerprint(kept)) : !quality && !compress))
     return store(chat, kept, plain, { signal, onProgress });
-  let { content, info } = quality
-    ? await prepare(kept, { ...plain, prepare: quality })
-    : { content: kept, info: plain };
   let done = 0;
+  const { content, info: found } = await convert(
+    chat,
+    kept,
+    { ...written, consents: consents ?? (isOriginal ? [] : undefined) },
+    { ...work, onProgress: (part) => onProgress((done = part)) },
+  );
+  // A key must never encrypt two contents.
+  const info = { ...found, key: newKey(), size: content.size };
+  // The new `Blob` is no original, even if it has the same bytes.
+  if (isOriginal || content !== kept) files.put(key, content === kept ? new Blob([content]) : content);
+  await onChange({ ...info, prepare: quality, compress, attempts, result: await fingerprint(content) });
+  return store(chat, content, info, { signal, onProgress: (part) => onProgress(done + part * (1 - done)) });
+}
+
+/**
+ * Returns a file in the form in which it is uploaded. With `consents`, throws a refusal for each open question.
+ *
+ * @param {Host} chat @param {Blob} kept @param {Written} written @param {Work} work
+ * @returns {Promise<{ content: Blob, info: MediaFile }>}
+ */
+async function convert(chat, kept, written, { signal, onProgress, onChange }) {
+  const { prepare: quality, compress, result, attempts = 0, consents, ...plain } = written;
+  const mayDecode = async () => {
+    if (attempts >= ATTEMPTS_MAX || signal.aborted) return false;
+    await onChange({ ...written, attempts: attempts + 1 });
+    return true;
+  };
+  const prepared = quality ? await prepare(kept, { ...plain, prepare: quality }, mayDecode) : undefined;
+  signal.throwIfAborted();
+  const { content, info } = prepared ?? { content: kept, info: plain };
+  // The message shows the thumbnail during a compression or a question.
+  const described = { ...written, w: info.w, h: info.h, ms: info.ms, thumb: info.thumb };
+  const requireConsent = async (/** @type {keyof typeof QUESTIONS} */ reasonCode) => {
+    if (!consents || consents.includes(reasonCode) || quality === "original") return;
+    await onChange(described);
+    throw new Refusal({ code: "forbidden", reasonCode, message: QUESTIONS[reasonCode] });
+  };
+  if (prepared?.mayHaveLocation) await requireConsent("may_have_location");
+  const done = prepared ? PREPARATION_PART : 0;
+  onProgress(done);
+  /** @type {Awaited<ReturnType<CompressVideo>> | void} */
+  let video = undefined;
   if (compress && attempts < ATTEMPTS_MAX) {
+    if (prepared) await onChange(described);
     /** @type {Promise<void> | undefined} */
     let counted;
-    const video = await chat.options
+    video = await chat.options
       .compressVideo?.(content, {
         best: compress === "best",
         signal,
         onProgress(part) {
-          counted ??= onChange({ ...written, attempts: attempts + 1 });
-          onProgress((done = part * COMPRESSION_PART));
+          counted ??= onChange({ ...described, attempts: attempts + 1 });
+          onProgress(done + part * COMPRESSION_PART);
         },
       })
       .catch((error) => console.warn("rookery: cannot compress a video:", error));
     await counted;
     signal.throwIfAborted();
-    if (video) {
-      content = video.file;
-      info = {
-        ...info,
-        w: video.w,
-        h: video.h,
-        ms: video.ms ?? info.ms,
-        type: content.type,
-        name: info.name && renamed(info.name, content.type),
-      };
-    }
   }
-  // A key must never encrypt two contents.
-  info = { ...info, key: newKey(), size: content.size };
-  if (content !== kept) files.put(key, content);
-  await onChange({ ...info, prepare: quality, compress, attempts, result: await fingerprint(content) });
-  return store(chat, content, info, { signal, onProgress: (part) => onProgress(done + part * (1 - done)) });
+  // Copied frames need those before them, back to a key frame.
+  if (prepared?.hasCutPart && (!video || (await (await import("./metadata/edit-lists.js")).hasCutPart(video.file))))
+    await requireConsent("has_cut_part");
+  if (!video) return { content, info };
+  const { file, w, h, ms = info.ms } = video;
+  return {
+    content: file,
+    info: { ...info, w, h, ms, type: file.type, name: info.name && renamed(info.name, file.type) },
+  };
 }
 
 /** Deletes the content of a message that is not sent. @param {Host} chat @param {string} key */
 export const dropContent = (chat, key) => filesOf(chat).drop(key);
 
-/** @param {Blob} content @param {Written} info @returns {Promise<{ content: Blob, info: MediaFile }>} */
-async function prepare(content, { prepare: quality, ...info }) {
+/**
+ * @param {Blob} content @param {Written} info @param {() => Promise<boolean>} [mayDecode]
+ * @returns {Promise<{ content: Blob, info: MediaFile, mayHaveLocation?: boolean, hasCutPart?: boolean }>}
+ */
+async function prepare(content, { prepare: quality, ...info }, mayDecode) {
   const { prepareFile } = await import("./prepare.js");
   const typed = new File([content], info.name ?? "", { type: info.type });
-  const { file, mayHaveLocation, hasCutPart, ...found } = await prepareFile(typed, { best: quality === "best" });
-  return { content: file, info: { ...info, ...found, size: file.size, type: file.type || info.type } };
+  const options = { best: quality === "best", mayDecode };
+  const { file, mayHaveLocation, hasCutPart, ...found } = await prepareFile(typed, options);
+  if (quality === "original") return { content, info: { ...found, ...info } };
+  const described = { ...info, ...found, size: file.size, type: file.type || info.type };
+  return { content: file, info: described, mayHaveLocation, hasCutPart };
 }
 
 /** Files that are being uploaded, by their fingerprints. @type {Map<string, Promise<MediaFile>>} */

@@ -82,11 +82,11 @@ export function showProgress(chat, old, part) {
 /** Removes a row that is refused, or whose message is stored. @param {Pick<Host, "data">} chat @param {Pick<OutboxRow, "cid" | "conv">} row */
 export const remove = ({ data }, row) => data.commit([removalOf(row)]);
 
-/** Sends a refused message again. @param {Host} chat @param {OutboxRow} old @param {boolean} [unencrypted] */
-export async function retry(chat, old, unencrypted) {
+/** Sends a refused message again. @param {Host} chat @param {OutboxRow} old @param {{ unencrypted?: boolean, confirmed?: boolean }} [options] */
+export async function retry(chat, old, { unencrypted, confirmed } = {}) {
   if (!old.refusal) return;
   const isProven = canProveUnsent(chat);
-  const row = advance(old, { is: "retried", cid: newCid(), at: Date.now(), isProven, unencrypted });
+  const row = advance(old, { is: "retried", cid: newCid(), at: Date.now(), isProven, unencrypted, confirmed });
   await store(chat, row, [removalOf(old), { ...changeOf(row), isNew: isUnsent(old) }]);
 }
 

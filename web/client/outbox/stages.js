@@ -23,7 +23,8 @@ import { isSilent, isUnencrypted } from "../model/row.js";
  *   | { is: "reviewed" }
  *   | { is: "accepted", mid: string, seq: number, at: number, era: number }
  *   | { is: "refused", fault: Fault }
- *   | { is: "retried", cid: string, at: number, isProven: boolean, unencrypted?: boolean }} Event
+ *   | { is: "found" }
+ *   | { is: "retried", cid: string, at: number, isProven: boolean, unencrypted?: boolean, confirmed?: boolean }} Event
  */
 
 /** Stages in which each event counts. In all others it is late, and changes nothing. @type {Record<Event["is"], Stage[]>} */
@@ -36,6 +37,7 @@ const COUNTS_IN = {
   reviewed: ["maybe-sent"],
   accepted: ["waiting", "maybe-sent"],
   refused: ["uploading", "waiting", "maybe-sent"],
+  found: ["refused"],
   retried: ["refused"],
 };
 
@@ -76,6 +78,9 @@ export function advance(row, event) {
       return { ...row, mid: event.mid, seq: event.seq, at: event.at, era: event.era };
     case "refused":
       return { ...row, refusal: event.fault };
+    case "found":
+      // No socket has had a message whose file is not uploaded, so it keeps its `cid` and its place.
+      return row.progress === undefined ? row : { ...row, refusal: undefined };
     case "retried":
       return retried(row, event);
   }
@@ -88,15 +93,22 @@ function withTimer(row, ttl_s) {
   return { ...row, ttl_s, ...(row.sealed?.kind === "mls" && { sealed: undefined }) };
 }
 
+/** Adds the sender's answer to the description of a file that asks first. @param {string} body @param {string} [question] */
+function withConsent(body, question) {
+  const file = JSON.parse(body);
+  return file.consents ? JSON.stringify({ ...file, consents: [...file.consents, question] }) : body;
+}
+
 /** Whether the encryption has left a message as it is, without the user's consent. @param {OutboxRow} row */
 const isUnconfirmedClearText = (row) =>
   !!row.sealed && row.sealed.kind === row.kind && row.sealed.body === row.body && !isUnencrypted(row);
 
 /** The message is encrypted again, for the devices of today. @param {OutboxRow} old @param {Extract<Event, { is: "retried" }>} event @returns {OutboxRow} */
-function retried(old, { cid, at, isProven, unencrypted }) {
+function retried(old, { cid, at, isProven, unencrypted, confirmed }) {
   const { refusal, kind = "", body = "", client } = old;
   // The cluster may remember that it has refused the old `cid`.
   const row = { ...old, key: old.key ?? old.cid, cid, at, refusal: undefined };
+  if (confirmed && old.progress !== undefined) row.body = withConsent(body, refusal?.reasonCode);
   if (unencrypted && refusal?.isDowngrade)
     return { ...withoutContentFields(row), sealed: { kind, body }, client: { ...client, unencrypted } };
   if (client?.unencrypted) row.client = { ...client, unencrypted: undefined };

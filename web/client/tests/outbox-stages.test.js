@@ -59,6 +59,13 @@ test("a row that may have been sent never becomes unsent under its cid", () => {
       }
 });
 
+test("a consent counts only for the question that was asked, and a second attempt gives none", () => {
+  const asked = { ...fileOf({ consents: [] }), refusal: { code: "forbidden", reasonCode: "has_cut_part" } };
+  const consents = (confirmed) =>
+    JSON.parse(advance(asked, { is: "retried", cid: "d", at: 3, confirmed }).body).consents;
+  assert.deepEqual([consents(true), consents(undefined)], [["has_cut_part"], []]);
+});
+
 test("texts wait for a file of up to 5 MB, and for a larger one while it may still shrink", () => {
   const files = [{ size: 5e6 }, { size: 9e6, prepare: {} }, { size: 9e6, id: "forwarded" }];
   assert.deepEqual(files.map(fileOf).map(keepsItsPlace), [true, true, true]);

@@ -145,11 +145,9 @@ browserTest("files of phones arrive readable and without their location, or the 
   await press(viewer, "Close");
 
   await send(AVI);
-  const question = ann.getByRole("dialog", { name: "Send with location?" });
+  const question = messages(ann).filter({ hasText: "Its location cannot be removed." });
   await question.getByText(AVI.name).waitFor();
   await checkAccessibility(ann, "location question");
-  await press(question, "Cancel");
-  await press(ann.getByRole("dialog", { name: "Send files" }), "Send");
   await press(question, "Send anyway");
   await openVideo(2);
   await viewer.getByText("This video cannot be played here.").waitFor();

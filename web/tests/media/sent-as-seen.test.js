@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { attach } from "../support/attachments.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
-import { browserTest } from "../support/browser.js";
+import { browserTest, messages } from "../support/browser.js";
 import { becomes, eventually } from "../support/eventually.js";
 import { cutVideo, frameCount } from "./cut-video.js";
 import { asMotionPhoto, PLACE } from "./samples.js";
@@ -124,7 +124,7 @@ browserTest("a photo arrives cropped and turned, and a video without its cut par
 
   const source = await scenes(page);
   const video = { name: "cut.mp4", mimeType: "video/mp4", buffer: await cutVideo(source, { from: 1, length: 1 }) };
-  const question = page.getByRole("dialog", { name: "Send with the part that was cut off?" });
+  const question = messages(page).filter({ hasText: "still contains the part that you trimmed" });
   await press(await attach(page, "Photos and videos", [video]), "Send");
   if (!source.hasH264) await press(question, "Send anyway");
   assert.equal(await frameCount((await sent(page, 1)).buffer), source.hasH264 ? 10 : 20);
