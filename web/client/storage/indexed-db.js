@@ -8,6 +8,16 @@ import { WaitWatch } from "./wait-watch.js";
 
 /** @import { Key, Store } from "../rookery.js" */
 
+/**
+ * Transaction of some reads. `writes`: number of writes that had begun before it. `joins`: reads that have joined it later.
+ *
+ * @typedef {{ rows: IDBObjectStore, writes: number, joins: number, isOver: boolean }} Reading
+ */
+
+/** Most reads that join a running transaction. A long series would keep the writes of other tabs waiting. */
+const JOINS_MAX = 16;
+const CAN_READ_BACKWARDS = "getAllRecords" in (globalThis.IDBObjectStore?.prototype ?? {});
+
 /** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
 const result = (request) =>
   new Promise((resolve, reject) => {
@@ -34,8 +44,11 @@ export function indexedDbStore(name, onClosed, onBlocked) {
   const waits = new WaitWatch(onBlocked);
   /** @type {Promise<IDBDatabase> | undefined} */
   let opening;
-  /** Transaction that further reads can still join. @type {Promise<IDBTransaction> | undefined} */
+  /** Transaction that further reads can still join. @type {Promise<Reading> | undefined} */
   let reading;
+  /** Transaction of the last result. A read that follows from this result can still use it. @type {Reading | undefined} */
+  let answered;
+  let writes = 0;
 
   const open = async () => {
     const request = indexedDB.open(name, 1);
@@ -66,28 +79,59 @@ export function indexedDbStore(name, onClosed, onBlocked) {
   };
 
   /** Returns one transaction for all reads that begin together: each transaction costs more than its request. */
-  const beginRead = () =>
-    (reading ??= begin("readonly")
+  const beginRead = () => {
+    const before = writes;
+    return (reading ??= begin("readonly")
       .then((transaction) => {
+        const begun = { rows: transaction.objectStore("rows"), writes: before, joins: 0, isOver: false };
+        const endWatch = onFreeze(() => abort(transaction));
         // A failed request would otherwise abort the others.
         transaction.onerror = (event) => event.preventDefault();
-        transaction.oncomplete = transaction.onabort = onFreeze(() => abort(transaction));
-        return transaction;
+        transaction.oncomplete = transaction.onabort = () => {
+          begun.isOver = true;
+          endWatch();
+        };
+        return begun;
       })
       .finally(() => (reading = undefined)));
+  };
+
+  /**
+   * Makes the first request of a read, if possible in the transaction of the last result. No tab can have written since
+   * that one began.
+   *
+   * @template T @param {(rows: IDBObjectStore) => IDBRequest<T>} ask
+   */
+  const firstRequest = async (ask) => {
+    let used = answered?.writes === writes && !answered.isOver && answered.joins++ < JOINS_MAX ? answered : undefined;
+    let request;
+    try {
+      request = used && ask(used.rows);
+    } catch {
+      // A transaction takes requests only in the task of a result.
+    }
+    if (!used || !request) request = ask((used = await beginRead()).rows);
+    await result(request);
+    answered = used;
+    return { rows: used.rows, request };
+  };
 
   /** @param {string} table @param {Key} key */
   const full = (table, key) => [table].concat(/** @type {any} */ (key));
 
   /** @type {Store["read"]} */
   const read = async (table, { from, to, newestFirst, limit }) => {
-    const rows = (await beginRead()).objectStore("rows");
     let range = IDBKeyRange.bound(full(table, from), full(table, to));
-    if (!newestFirst) return result(rows.getAll(range, limit));
+    if (!newestFirst) return (await firstRequest((rows) => rows.getAll(range, limit))).request.result;
+    if (CAN_READ_BACKWARDS) {
+      const options = { query: range, count: limit, direction: "prev" };
+      const { request } = await firstRequest((rows) => Object(rows).getAllRecords(options));
+      return request.result.map((/** @type {{ value: unknown }} */ { value }) => value);
+    }
     // A cursor reads one row at a time. It only finds the last key that is not wanted.
-    const request = rows.openKeyCursor(range, "prev");
-    if (limit && (await result(request))) {
-      request.result?.advance(limit);
+    const { rows, request } = await firstRequest((store) => store.openKeyCursor(range, "prev"));
+    if (limit && request.result) {
+      request.result.advance(limit);
       const cursor = await result(request);
       if (cursor) range = IDBKeyRange.bound(cursor.key, full(table, to), true);
     }
@@ -98,6 +142,7 @@ export function indexedDbStore(name, onClosed, onBlocked) {
   const write = async (changes, onStart) => {
     // Later reads must see these rows.
     reading = undefined;
+    writes++;
     const transaction = await begin("readwrite");
     const rows = transaction.objectStore("rows");
     try {
