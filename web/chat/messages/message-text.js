@@ -12,6 +12,8 @@ import { LINK, linkOf } from "./links.js";
 const LINK_OR_MENTION = new RegExp(String.raw`${LINK}|(?<![\w@.])@[a-z0-9._-]{1,64}`, "giu");
 // `RGI_Emoji` covers flags, families and skin colours. The flag `v` exists since 2023.
 const FEW_EMOJI = new RegExp("^(?:\\p{RGI_Emoji}\\s*){1,3}$", "v");
+/** Characters of which emoji consist. This test spares most chats the 15 ms in which `FEW_EMOJI` is compiled. */
+const EMOJI_PARTS = /^[\p{Emoji}\p{Emoji_Component}\s]+$/u;
 
 /**
  * Divides a text into plain parts, links and mentions. `link` is the target, with the scheme `http`, `https`, `mailto` or
@@ -155,7 +157,7 @@ export function withoutMarks(body, mentions) {
  * @param {string} body
  */
 export function isFewEmoji(body) {
-  return body.length < 60 && FEW_EMOJI.test(body.trim());
+  return body.length < 60 && EMOJI_PARTS.test(body) && FEW_EMOJI.test(body.trim());
 }
 
 /** Forms of files, with the icon in the page, the emoji in notifications, and a function for the name. */

@@ -24,6 +24,8 @@ const SOUND = "sound";
 const SUBSCRIBED = "push-subscription";
 /** Length of the sound for a message, in milliseconds. */
 const RING_MS = 800;
+/** Time in which an open chat marks a new message as read. */
+const READ_WITHIN_MS = 300;
 /** Two short soft notes. @type {import("../ui/speaker.js").Melody} */
 const MESSAGE_MELODY = {
   volume: 0.16,
@@ -72,7 +74,7 @@ export function startNotifications(chat) {
     const isSilent = !isSoundWanted || lastSound.isHeard;
     if (!(await isAnyAttended())) await showNotification(client, message, await isSilent);
   });
-  chat.unread.subscribe(showUnread);
+  followUnread(chat);
   reportMutes(client);
   keepTrayCurrent(client);
   serveWorker(client);
@@ -209,6 +211,21 @@ function attentionOf(chat) {
       tabs.postMessage({ ask: user });
       setTimeout(resolve, 100, false);
     });
+}
+
+/** Shows the number of unread messages. One that the user reads as it arrives must not make title and icon blink. @param {Chat} chat */
+function followUnread(chat) {
+  let shown = -1;
+  let timer = 0;
+  const show = () => {
+    clearTimeout(timer);
+    timer = 0;
+    if (chat.unread.value !== shown) showUnread((shown = chat.unread.value));
+  };
+  chat.unread.subscribe((unread) => {
+    if (unread > shown && shown >= 0 && isAttended()) timer ||= window.setTimeout(show, READ_WITHIN_MS);
+    else show();
+  });
 }
 
 /** Number in the title, on the icon of the tab, and on the icon of the installed app. @param {number} unread */

@@ -15,23 +15,26 @@ export const smallPicture = (avatar = "") => smallAvatars[avatar]?.small;
 
 /** Keeps the copies up to date. Returns the function that checks them at once. @param {Client} chat */
 export function copyPictures(chat) {
-  let copied = "";
+  let [checked, copied] = ["", ""];
   let queue = Promise.resolve();
-  const check = () => {
-    if (window.Notification?.permission !== "granted" || chat.link.value.state !== "live") return;
+  /** @param {boolean} mayBePermitted Whether the permission can be new. Reading it blocks the page until the browser answers. */
+  const check = (mayBePermitted) => {
+    if (chat.link.value.state !== "live") return;
     const wanted = chat.conversations.value
       .flatMap(({ conv, avatar, request }) => (avatar?.startsWith("media:") && !request ? [[conv, avatar]] : []))
       .slice(0, CHATS_MAX);
     const all = `${chat.me.value?.device} ${wanted.toSorted()}`;
-    if (all === copied) return;
+    if (all === checked && !mayBePermitted) return;
+    checked = all;
+    if (all === copied || window.Notification?.permission !== "granted") return;
     copied = all;
     queue = queue
       .then(() => store(chat, new Map(/** @type {[string, string][]} */ (wanted))))
       .catch((error) => console.warn("notifications may lack pictures:", error));
   };
-  chat.conversations.subscribe(check);
-  chat.link.subscribe(check);
-  return check;
+  chat.conversations.subscribe(() => check(false));
+  chat.link.subscribe(() => check(true));
+  return () => check(true);
 }
 
 /** @param {Client} chat @param {Map<string, string>} wanted Fields of the profiles, by conversation. */
