@@ -1,4 +1,4 @@
-// Linter of the styles: refuses what one of the oldest browsers lacks, by MDN's data.
+// Linter of the styles: refuses what one of the oldest browsers lacks, by MDN's data, and the expensive forms of `:has()`.
 
 /** Properties that need a prefix in Safari. The bundler adds it for the chat, or the source has it. */
 const PREFIXED = ["backdrop-filter", "box-orient", "line-clamp", "text-size-adjust", "user-select"];
@@ -26,6 +26,9 @@ const features = [
 ];
 
 export default {
-  plugins: ["stylelint-browser-compat"],
-  rules: { "plugin/browser-compat": [true, { allow: { features, partialImplementation: true, prefix: false } }] },
+  plugins: ["stylelint-browser-compat", "./tools/has-rule.js"],
+  rules: {
+    "rookery/cheap-has": true,
+    "plugin/browser-compat": [true, { allow: { features, partialImplementation: true, prefix: false } }],
+  },
 };

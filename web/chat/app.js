@@ -209,7 +209,11 @@ function showFailure(error) {
     el("span", {}, t("The page was not loaded completely."), " ", bdi(String(error))),
     el("button", { type: "button", text: t("Reload"), onclick: () => location.reload() }),
   );
-  return () => failedStart.replaceChildren();
+  document.body.classList.add("incomplete");
+  return () => {
+    failedStart.replaceChildren();
+    document.body.classList.remove("incomplete");
+  };
 }
 
 /** Handles a module that has not arrived. The page works without it, as far as it can. @param {unknown} error */

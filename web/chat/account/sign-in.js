@@ -84,6 +84,7 @@ export class SignIn extends LiveElement {
 
   /** @param {Part[]} title @param {Content} content */
   showCard(title, ...content) {
+    this.classList.add("filled");
     this.replaceChildren(
       el(
         this.#isWholePage ? "main" : "div",

@@ -26,7 +26,9 @@ export class BotBar {
     const { chat, context, isOpen } = this.#box;
     const { conv, messages } = context.talk;
     const isNew = () => !messages.value.length && !chat.conversations.value.find((each) => each.conv === conv)?.last;
-    this.#start.hidden = !(isOpen && conv[0] === "u" && this.bots?.[conv.slice(2)] && isNew());
+    const awaitsStart = !!(isOpen && conv[0] === "u" && this.bots?.[conv.slice(2)] && isNew());
+    this.#start.toggleAttribute("hidden", !awaitsStart);
+    this.#box.closest("talk-view")?.classList.toggle("awaits-start", awaitsStart);
     const names = conv[0] === "g" ? addresseesOf(this.bots, text.trim(), answered).map(context.nameOf) : [];
     const notice = names.length ? t("This message also goes to {name}.", { name: formatList(names) }) : "";
     if (this.#notice.textContent !== notice) this.#notice.textContent = notice;

@@ -77,6 +77,8 @@ export class MessageList extends LiveElement {
   #returns = [];
   /** Height of the scrolling area, in pixels. */
   #height = 0;
+  /** Position at the last measurement. The list's own movements need no second one at their event. */
+  #top = 0;
   #opened = false;
   /** Whether the list has waited long enough for the first unread message. */
   #late = false;
@@ -106,7 +108,9 @@ export class MessageList extends LiveElement {
     this.#scroll.append(this.#head, this.#log);
     this.replaceChildren(this.#scroll, this.#floatingDay.element, this.#down, this.#placeholder);
     this.#down.addEventListener("click", () => this.#goDown());
-    this.#scroll.addEventListener("scroll", () => this.#scrolled(), { passive: true });
+    this.#scroll.addEventListener("scroll", () => this.#scroll.scrollTop === this.#top || this.#scrolled(), {
+      passive: true,
+    });
     for (const event of ["wheel", "touchstart", "keydown"]) {
       this.#scroll.addEventListener(event, () => (this.#touched = true), { passive: true });
     }
@@ -391,6 +395,7 @@ export class MessageList extends LiveElement {
       if (this.#height) return;
       this.#height = clientHeight;
     }
+    this.#top = scrollTop;
     const below = scrollHeight - clientHeight - scrollTop;
     this.#following = this.#window.atEnd && below < END;
     this.#place.remember();

@@ -21,6 +21,7 @@ export class LinkState extends LiveElement {
       if (state !== "connecting") {
         clearTimeout(this.#timer);
         this.#timer = 0;
+        this.className = "";
         this.replaceChildren();
       } else if (this.firstChild) this.#show();
       else this.#timer ||= window.setTimeout(() => this.#show(), PATIENCE_MS);
@@ -32,6 +33,7 @@ export class LinkState extends LiveElement {
     const text = isOffline ? t("No connection") : t("Connecting");
     if (text === this.textContent) return;
     const title = t("No connection. Messages will be sent when you are back online.");
+    this.className = isOffline ? "interrupted lasting" : "interrupted";
     this.replaceChildren(el("span", { class: isOffline ? "offline" : "dots", text, title }));
   }
 }

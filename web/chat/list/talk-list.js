@@ -148,7 +148,10 @@ export class TalkList extends LiveElement {
     );
     for (const part of [this.#list, this.#more, this.#found])
       part.addEventListener("keydown", (event) => this.#key(event));
-    this.drawFrom([chat.conversations, chat.blocked, chat.link], () => this.#show());
+    const narrow = matchMedia("(width < 700px)");
+    const isCovered = () => narrow.matches && this.#current !== undefined;
+    this.drawFrom([chat.conversations, chat.blocked, chat.link], () => this.#show(), isCovered);
+    this.listen(narrow, "change", () => this.#show());
     this.watch(unseen, () => this.#rows.forEach((row) => row.showStory()));
     this.watch(chat.me, (me) => {
       if (!me) return;
@@ -157,7 +160,6 @@ export class TalkList extends LiveElement {
       );
     });
     // A narrow window shows the list in the place of the conversation, so the list is its main landmark.
-    const narrow = matchMedia("(width < 700px)");
     const setRole = () => {
       this.role = narrow.matches ? "main" : null;
       header.role = narrow.matches ? "none" : null;
@@ -267,6 +269,12 @@ export class TalkList extends LiveElement {
       more.push(...(this.#isLoaded ? [this.#empty(), this.#suggestions()] : [this.#skeleton]));
     // Inserting the skeleton again would restart its delay.
     if (more[0] !== this.#skeleton || !this.#skeleton.isConnected) this.#more.replaceChildren(...more);
+    this.classList.toggle("unloaded", this.#skeleton.isConnected);
+    this.#markSuggestions();
+  }
+
+  #markSuggestions() {
+    this.#more.classList.toggle("with-suggestions", !!this.#more.querySelector(".suggested > ul"));
   }
 
   /** On iOS, links open only the browser, so the user pastes them into the installed app. */
@@ -337,6 +345,7 @@ export class TalkList extends LiveElement {
       if (!(await signInOptions()).directory) return;
       const { suggestedPeople } = await import("./suggested-people.js");
       section.append(...(await suggestedPeople(this.chat)));
+      this.#markSuggestions();
     };
     fill().catch(() => {
       // The list works without suggestions. Its next change asks again.

@@ -113,8 +113,10 @@ export class MediaBox extends HTMLElement {
     if (isSending) setPart(mark, message.progress);
     const isPhoto = file.type.startsWith("image/");
     const name = file.name ?? t("File");
+    const page = !isPhoto && filePage(file);
+    this.classList.toggle("with-page", !!page);
     this.replaceChildren(
-      (!isPhoto && filePage(file)) || "",
+      page || "",
       el(
         "div",
         { class: "file" },

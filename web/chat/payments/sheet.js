@@ -230,6 +230,7 @@ function field(label, input) {
 function showProblem(input, problem) {
   const place = input.closest(".field");
   place?.querySelector(".error")?.remove();
+  place?.classList.toggle("with-error", !!problem);
   input.removeAttribute("aria-invalid");
   input.removeAttribute("aria-describedby");
   if (!problem) return undefined;

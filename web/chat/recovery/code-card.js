@@ -43,10 +43,12 @@ export class CodeCard extends HTMLElement {
       el("p", { text: t("Added on {date}", { date: fullDate(Date.now()) }) }),
     );
     document.body.append(this.#printout);
+    document.documentElement.classList.add("with-printout");
   }
 
   disconnectedCallback() {
     this.#printout.remove();
+    document.documentElement.classList.toggle("with-printout", !!document.querySelector("body > .printout"));
   }
 
   #card() {

@@ -54,6 +54,9 @@ export class RequestCard extends LiveElement {
     this.watch(chat.conversations, () => this.#show());
     this.watch(chat.blocked, () => this.#show());
     this.watch(chat.link, () => void this.#load());
+    const followFocus = (/** @type {FocusEvent} */ { type, target }) =>
+      this.classList.toggle("while-writing", type === "focusin" && target instanceof HTMLTextAreaElement);
+    for (const event of ["focusin", "focusout"]) this.listen(this.parentElement ?? this, event, followFocus);
   }
 
   async #load() {

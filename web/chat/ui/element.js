@@ -1,6 +1,6 @@
 // Creates DOM elements. Text arguments always become text nodes, never HTML.
 
-import { cancelDraw, requestDraw } from "./frame.js";
+import { cancelDraw, postponeDraw, requestDraw } from "./frame.js";
 
 /**
  * Creates an element with attributes, event handlers and children.
@@ -89,11 +89,13 @@ export class LiveElement extends HTMLElement {
    *
    * @param {readonly { subscribe(listener: (value: unknown) => void): () => void }[]} lives
    * @param {() => void} draw
+   * @param {() => boolean} [isCovered] Whether another view hides the element. The caller draws when that ends.
    */
-  drawFrom(lives, draw) {
+  drawFrom(lives, draw, isCovered) {
     const inFrame = () => void draw();
     let isSubscribed = false;
-    for (const live of lives) this.watch(live, () => isSubscribed && requestDraw(inFrame));
+    for (const live of lives)
+      this.watch(live, () => isSubscribed && (isCovered?.() ? postponeDraw(inFrame) : requestDraw(inFrame)));
     isSubscribed = true;
     this.#ends.push(() => cancelDraw(inFrame));
     draw();

@@ -11,6 +11,8 @@
 
 /** @type {Set<Draw>} */
 const due = new Set();
+/** Functions of views that nobody can see. @type {Set<Draw>} */
+const postponed = new Set();
 /** Cancels the wait for the next frame. @type {(() => void) | undefined} */
 let cancel;
 
@@ -27,15 +29,21 @@ export function requestDraw(draw) {
   }
 }
 
+/** Runs a function only when the page is hidden, shown or left. @param {Draw} draw */
+export const postponeDraw = (draw) => void postponed.add(draw);
+
 /** Whether a function waits for its frame, so that its elements are behind their data. @param {Draw} draw */
 export const isDrawDue = (draw) => due.has(draw);
 
 /** Forgets the request of a view that has left the page. @param {Draw} draw */
-export const cancelDraw = (draw) => void due.delete(draw);
+export function cancelDraw(draw) {
+  due.delete(draw);
+  postponed.delete(draw);
+}
 
 /** Runs a function without waiting, for an action that needs its elements. @param {Draw} draw */
 export function drawNow(draw) {
-  due.delete(draw);
+  cancelDraw(draw);
   draw()?.();
 }
 
@@ -56,5 +64,11 @@ function attempt(step) {
   }
 }
 
+function catchUp() {
+  for (const draw of postponed) due.add(draw);
+  postponed.clear();
+  drawAll();
+}
+
 // The requested frame may never come, and first-paint.js stores the list at these events.
-for (const event of ["visibilitychange", "pagehide"]) addEventListener(event, drawAll, { capture: true });
+for (const event of ["visibilitychange", "pagehide"]) addEventListener(event, catchUp, { capture: true });

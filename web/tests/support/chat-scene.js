@@ -79,6 +79,8 @@ export class ChatScene {
       ({ table: "talks", key: conv, row: { ...chat.talk(conv).summary, last, at: last.at } }))))(${CHAT})`);
     await this.#page.reload();
     await this.#ready();
+    // The first tap of a visit starts the speaker.
+    await this.#page.getByRole("heading", { name: "Chats" }).tap();
   }
 
   /** Taps the chat in the list. @param {Partner} partner */
