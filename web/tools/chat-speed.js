@@ -1,6 +1,8 @@
 // Measures the CPU time of the web chat's main thread for sending, receiving and opening a chat, in turns with the previous
-// release: `ROOKERY_PREVIOUS=PROGRAM node tools/chat-speed.js [rounds]`. `.ci/build-previous` builds that program.
+// release: `ROOKERY_PREVIOUS=PROGRAM node tools/chat-speed.js [--rounds COUNT] [--reduced-motion]`.
+// `.ci/build-previous` builds that program.
 
+import { parseArgs } from "node:util";
 import { chromium } from "playwright-core";
 import { PRODUCT, start } from "../client/tests/cluster.js";
 import { ChatScene, PHONE } from "../tests/support/chat-scene.js";
@@ -9,7 +11,10 @@ import { threadClock } from "./thread-clock.js";
 
 /** Times of each step, in milliseconds. @typedef {Record<string, number[]>} Times */
 
-const ROUNDS = Number(process.argv[2] ?? 5);
+const { values: flags } = parseArgs({
+  options: { rounds: { type: "string", default: "5" }, "reduced-motion": { type: "boolean" } },
+});
+const ROUNDS = Number(flags.rounds);
 const [SHORT, LONG] = [60, 470];
 /** Measured texts in each direction, for each chat and round. */
 const TEXTS = 3;
@@ -24,7 +29,8 @@ const median = (values) => values.toSorted((a, b) => a - b)[values.length >> 1];
 
 /** Measures each step with new accounts. @param {string} url @param {number} round @param {Times} times */
 async function measure(url, round, times) {
-  const page = await browser.newPage({ ...PHONE, serviceWorkers: "block", locale: "en-GB" });
+  const reducedMotion = flags["reduced-motion"] ? "reduce" : "no-preference";
+  const page = await browser.newPage({ ...PHONE, reducedMotion, serviceWorkers: "block", locale: "en-GB" });
   const scene = new ChatScene(page, url, `${round}`);
   try {
     await scene.signUp();
@@ -42,15 +48,15 @@ async function measure(url, round, times) {
         await note(`receive, ${place}`, () => scene.receive(partner));
       }
     };
-    await note("open a chat", () => scene.open(short));
+    await note("open the first chat", () => scene.open(short));
     await exchange(short, `${SHORT} rows`);
-    await scene.close();
-    await scene.open(long);
+    await scene.goBack();
+    await note("open another chat", () => scene.open(long));
     await scene.scrollBack(LONG);
     await scene.scrollToEnd();
     await exchange(long, `after ${LONG} rows`);
   } finally {
-    await scene.stop();
+    await scene.close();
     await page.close();
   }
 }

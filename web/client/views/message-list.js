@@ -2,6 +2,7 @@
 // ones follow.
 
 import { live } from "../live.js";
+import { isEqual } from "../messages/row-changes.js";
 import { isStarred, project, stateOf } from "../model/projection.js";
 import { hasReceivedSeq, isContent, isSameEra, isSilent, sharedBy } from "../model/row.js";
 import { unreadOf } from "../model/summary.js";
@@ -48,6 +49,8 @@ export class MessageList {
   #unsent = new Map();
   /** @type {WeakMap<Loaded, Item>} */
   #items = new WeakMap();
+  /** Unsent messages as they were last shown, by key. @type {Map<string, Message>} */
+  #written = new Map();
   #gapLines = new GapLines();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #expiryTimer;
@@ -128,6 +131,7 @@ export class MessageList {
     this.timeline?.close();
     this.timeline = this.#opening = undefined;
     this.#unsent.clear();
+    this.#written.clear();
     this.#awaited = 0;
     this.#lineAfter = this.#completeFrom = Infinity;
     this.messages.set([]);
@@ -191,7 +195,9 @@ export class MessageList {
     const keys = new Set(waiting.length ? stored.map(({ key }) => key) : []);
     const isShown = (/** @type {Row} */ row) =>
       !isSilent(row) && !timeline?.get(row.mid) && !deletions.hasId(row.mid ?? "");
-    const written = waiting.filter(isShown).map((row) => project(row, unsentRelations(relations, row), context));
+    const written = this.#withKnown(
+      waiting.filter(isShown).map((row) => project(row, unsentRelations(relations, row), context)),
+    );
     const { summary } = this.#projector;
     const cleared = summary.gaps && deletions.presentCut(this.#conv)?.n;
     const withGaps = timeline ? this.#gapLines.addTo(stored, timeline, summary, context, cleared) : stored;
@@ -211,6 +217,17 @@ export class MessageList {
       this.#expiryTimer = setTimeout(() => this.#show(), Math.min(nextExpiry - Date.now(), DAY));
     // A program in Node.js must end after `close`.
     Object(this.#expiryTimer).unref?.();
+  }
+
+  /** Keeps the objects of unsent messages that look the same: most steps of the outbox show nothing. @param {Message[]} messages */
+  #withKnown(messages) {
+    const known = messages.map((message) => {
+      const old = this.#written.get(message.key);
+      // The message that a reply quotes can have been deleted.
+      return old && !message.replyTo && !message.refusal && isEqual(old, message) ? old : message;
+    });
+    this.#written = new Map(known.map((message) => [message.key, message]));
+    return known;
   }
 
   /** @param {readonly Loaded[]} entries @param {readonly Message[]} messages */

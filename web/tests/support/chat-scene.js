@@ -1,4 +1,4 @@
-// Chat scene: a phone with encrypted chats, for measurements of sending, receiving and opening.
+// Chat scene: a page with encrypted chats, for measurements of sending, receiving and opening.
 //
 // A measured step waits outside the page, because the driver's own search for elements runs in the page's main thread.
 
@@ -9,7 +9,7 @@ import { eventually } from "./eventually.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Chat, Talk } from "../../client/rookery.js" */
-/** Other person of a chat, who reads each message at once. @typedef {{ conv: `u:${string}`, chat: Chat, talk: Talk }} Partner */
+/** Other person of a chat, who reads each message at once. @typedef {{ conv: `u:${string}`, chat: Chat, talk: Talk, stopReading(): void }} Partner */
 
 export const PHONE = { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true };
 /** Number of chats that only fill the list. */
@@ -54,16 +54,16 @@ export class ChatScene {
   /** Adds a chat without unread messages. @param {number} size Number of its messages. @returns {Promise<Partner>} */
   async addChat(size) {
     const { user, chat } = await enter(this.#url, `bob${size}-${this.#suffix}`);
+    const talk = chat.talk(`u:${this.#user}`);
     /** @type {Partner} */
-    const partner = { conv: `u:${user}`, chat, talk: chat.talk(`u:${this.#user}`) };
+    const partner = { conv: `u:${user}`, chat, talk, stopReading: talk.messages.subscribe(() => talk.read()) };
     this.#partners.push(partner);
     const texts = Array.from({ length: size - 1 }, (_, index) => ({
       body: `Earlier text ${index}${index % 4 ? "" : ", which is long enough to need a second line on a phone"}`,
       ...(index % 3 === 0 && { from: this.#user }),
     }));
     await this.#store(oldMessages(partner.conv, texts));
-    await partner.talk.accept();
-    partner.talk.messages.subscribe(() => partner.talk.read());
+    await talk.accept();
     await this.#page.evaluate(`${CHAT}.talk("${partner.conv}").send("Hello")`);
     return partner;
   }
@@ -77,10 +77,15 @@ export class ChatScene {
     });
     await this.#page.evaluate(`(async (chat) => chat.data.commit(${JSON.stringify(summaries)}.map(({ conv, last }) =>
       ({ table: "talks", key: conv, row: { ...chat.talk(conv).summary, last, at: last.at } }))))(${CHAT})`);
-    await this.#page.reload();
+    await this.restart();
+  }
+
+  /** Loads the page anew, with the list. */
+  async restart() {
+    await this.#page.goto(this.#url);
     await this.#ready();
     // The first tap of a visit starts the speaker.
-    await this.#page.getByRole("heading", { name: "Chats" }).tap();
+    await this.#page.getByRole("heading", { name: "Chats" }).click();
   }
 
   /** Taps the chat in the list. @param {Partner} partner */
@@ -92,7 +97,7 @@ export class ChatScene {
     })`);
   }
 
-  async close() {
+  async goBack() {
     await this.#page.getByRole("button", { name: "Back to the list" }).click();
     await this.#page.locator("talk-view").waitFor({ state: "detached" });
   }
@@ -132,7 +137,7 @@ export class ChatScene {
     await this.#page.evaluate(`${SCROLL}.scrollTop = ${SCROLL}.scrollHeight`);
   }
 
-  async stop() {
+  async close() {
     for (const { chat } of this.#partners) await chat.close();
   }
 
