@@ -13,6 +13,7 @@ import { isBackFromProvider, watchSessionEnd } from "./account/sign-on.js";
 import { keepStories } from "./stories/inbox.js";
 import { untilNodeAnswers } from "./ui/node-answer.js";
 import { TalkList } from "./list/talk-list.js";
+import { markNewVoiceMessages } from "./media/unheard-voice.js";
 import { isMissingModule, offerReload, reasonOf, toast, toastError } from "./ui/toast.js";
 import { guideToServer } from "./ui/server.js";
 import { skeleton } from "./ui/placeholders.js";
@@ -116,6 +117,7 @@ chat.on("undone", (conv, refusal) =>
 );
 guideToServer(chat);
 keepStories(chat);
+markNewVoiceMessages(chat);
 watchSessionEnd(chat);
 
 /** Says that a deleted message stays with its recipients, as soon as the user looks. @param {Conv} conv @param {unknown} refusal */

@@ -1,5 +1,5 @@
-// First paint: the user's colours and language, and the conversation list as it was when the page was left. The
-// real list replaces it when the stored data is read. This script also starts the app, once the catalogue has arrived.
+// First paint: the user's colours, text size and language, and the conversation list as it was when the page was left.
+// The real list replaces it when the stored data is read. This script also starts the app, once the catalogue has arrived.
 
 import {
   chooseLanguage,
@@ -9,6 +9,7 @@ import {
   markPageLanguage,
   pageLanguage,
 } from "./i18n/language.js";
+import { applyTextSize } from "./ui/text-size.js";
 import { applyTheme } from "./ui/theme.js";
 
 const LIST = "last-list";
@@ -118,6 +119,7 @@ const hasLanguage = applyLanguage();
 let isShown = false;
 try {
   applyTheme();
+  applyTextSize();
   isShown = start();
 } catch (error) {
   // The app must start all the same.

@@ -3,6 +3,7 @@
 import { signOrder } from "./erasure.js";
 import { Refusal } from "./http.js";
 import { withdrawalsIn } from "./model/withdrawal.js";
+import { dayOfDevice } from "./model/device-name.js";
 
 /** @import { Chat, Profile } from "./rookery.js" */
 /** @import { Client } from "./chat.js" */
@@ -75,6 +76,7 @@ export async function listDevices(chat, options) {
   return [...devices, ...added].map(({ last_seen_ms: lastSeen, ...device }) => ({
     ...device,
     lastSeen,
+    addedAt: dayOfDevice(device.device),
     current: device.device === chat.me.value?.device,
   }));
 }

@@ -20,7 +20,7 @@ export { decodeScaled } from "./media/scaled-jpeg.js";
 export { keepFile } from "./media/send.js";
 export { renamed, visualTypeOf } from "./media/visual-type.js";
 export { startWorker } from "./media/workers.js";
-export { isDeletion } from "./messages/notices.js";
+export { isDeletion, messageIn } from "./messages/notices.js";
 export { hasDisappeared } from "./model/call-record.js";
 export { PREVIEW_PICTURE_MAX } from "./model/content-fields.js";
 export { bodyOf, clientFieldsOf, readUnnamed } from "./model/content-parser.js";

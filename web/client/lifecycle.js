@@ -3,7 +3,7 @@
 import { Session } from "./connection.js";
 import { Refusal, offline } from "./http.js";
 import { EMPTY_INDEX } from "./messages/kind-index.js";
-import { newCid } from "./model/draft.js";
+import { newDeviceName } from "./model/device-name.js";
 import { changesSince } from "./outbox/withdrawals.js";
 import { lastUserOf, rememberUser, userOf } from "./sign-in.js";
 import { Data } from "./storage/data.js";
@@ -335,7 +335,7 @@ export class Lifecycle {
     const old = sessionRowOf(data, user);
     const evicted = old ? undefined : data.side?.device;
     const earlier = session.device.device;
-    const device = old?.device ?? (earlier || `web-${newCid().slice(-9)}`);
+    const device = old?.device ?? (earlier || newDeviceName());
     // During a slow login, another tab has created the device. The token of that login names the wrong one.
     const isOvertaken = !!earlier && earlier !== device && !session.login?.token;
     if (isOvertaken) session.token = undefined;

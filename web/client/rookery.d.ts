@@ -689,6 +689,8 @@ export interface Device {
   readonly device: string;
   readonly label?: string;
   readonly lastSeen: number;
+  /** Start of the day of its first sign-in. Known for devices that began with this library, from 0.6.0. */
+  readonly addedAt?: number;
   readonly connected: boolean;
   /** Whether this is the current device. */
   readonly current: boolean;

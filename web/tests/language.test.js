@@ -66,11 +66,17 @@ async function visitSettings(ann) {
   await click(ann, /@ann/);
   await see(ann, "Your profile");
   await click(ann, "Back");
-  for (const title of ["Notifications", "Privacy", "Devices", "Backup", "Account", "Language"]) {
+  for (const title of ["Notifications", "Privacy", "Devices", "Backup", "Account", "Language", "Text size"]) {
     await click(ann, new RegExp(`^⟦?${title}`));
     await see(ann, title);
     await click(ann, "Back");
   }
+  await click(ann, /^⟦?Devices/);
+  await click(ann, "Link a device");
+  await see(ann, "Link a device");
+  await click(ann, "Back");
+  await see(ann, "Devices");
+  await click(ann, "Back");
   await click(ann, /^⟦?Bots/);
   await click(ann, "Add a bot");
   await see(ann, "Add a bot");
@@ -359,7 +365,7 @@ browserTest(
     await visitLinkPreview(ann);
     await visitMedia(ann);
     await visitCall(ann, bob);
-    await visitInfo(ann, "Bob", ["Media, files and links", "Encryption"]);
+    await visitInfo(ann, "Bob", ["Media, files and links", "Encryption", "(Add nickname|Nickname)"]);
     await visitActions(ann);
     await visitSearch(ann);
     await ann.goto(visit.url);

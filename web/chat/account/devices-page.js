@@ -1,13 +1,14 @@
-// Page of the settings with the user's devices: their approval and their logout.
+// Page of the settings with the user's devices: their linking, their approval and their logout.
 
 import { DeviceApproval } from "../encryption/device-approval.js";
-import { checkRequests, encryption } from "../encryption/encryption.js";
+import { checkRequests, encryption, requests } from "../encryption/encryption.js";
 import { t } from "../i18n/translation.js";
-import { presence } from "../ui/dates.js";
-import { bdi, el } from "../ui/element.js";
+import { el } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { ask } from "../ui/sheet.js";
 import { refill } from "../ui/sheet-page.js";
+import { toastError } from "../ui/toast.js";
+import { deviceName, deviceText } from "./device-names.js";
 import { removeDevices } from "./device-removal.js";
 import { logOutEverywhere, logOutOthers } from "./logout.js";
 import { attempt, logoutRow, pageRow } from "./settings-controls.js";
@@ -35,24 +36,15 @@ export function openDevicesPage(sheet) {
             { class: "round-icon" },
             icon(/Android|iPhone|iPad/.test(device.label ?? "") ? "mobile" : "device"),
           ),
-          el(
-            "span",
-            { class: device.dormant ? "item-text wrap" : "item-text" },
-            el("b", {}, bdi(device.label || device.device)),
-            el("small", {
-              class: device.current ? "online" : "",
-              text: device.current ? t("This device") : presence({ ...device, online: device.connected }),
-            }),
-            device.dormant ? el("small", { text: t("Inactive, but still gets notifications") }) : null,
-          ),
+          deviceText(device, devices),
           device.current
             ? null
             : el("button", {
                 type: "button",
                 class: "button small danger",
                 text: t("Log out", {}, "another device"),
-                "aria-label": t("Log out {device}", { device: device.label || device.device }),
-                onclick: () => void removeDevice(sheet, device).then(show),
+                "aria-label": t("Log out {device}", { device: deviceName(device, devices) }),
+                onclick: () => void removeDevice(sheet, device.device, deviceName(device, devices)).then(show),
               }),
         ),
       ),
@@ -67,7 +59,7 @@ export function openDevicesPage(sheet) {
       el("p", { class: "note padded", text: t("You can use up to 8 devices.") }),
     );
   };
-  sheet.showPage(t("Devices"), Object.assign(new DeviceApproval(), { chat: sheet.chat }), page);
+  sheet.showPage(t("Devices"), Object.assign(new DeviceApproval(), { chat: sheet.chat }), linkButton(sheet), page);
   void show();
   // A device that has logged out waits no longer.
   void checkRequests(sheet.chat);
@@ -79,13 +71,31 @@ export function openDevicesPage(sheet) {
   });
 }
 
-/** Removes another device, after a warning. @param {SettingsSheet} sheet @param {import("../../client/rookery.js").Device} device */
-async function removeDevice(sheet, { device, label }) {
+/** Only an approved device can approve another one. @param {SettingsSheet} sheet */
+function linkButton(sheet) {
+  const onclick = () =>
+    import("./link-device-page.js").then(
+      ({ openLinkDevicePage }) => openLinkDevicePage(sheet, () => openDevicesPage(sheet)),
+      toastError,
+    );
+  const element = el(
+    "div",
+    { class: "inset" },
+    el("button", { type: "button", class: "button primary", onclick }, icon("add"), t("Link a device")),
+  );
+  const show = () => (element.hidden = encryption.value?.device.value.state === "waiting" || requests.value.length > 0);
+  sheet.watch(requests, show);
+  sheet.watch(encryption, (running) => running && sheet.watch(running.device, show));
+  return element;
+}
+
+/** Removes another device, after a warning. @param {SettingsSheet} sheet @param {string} device @param {string} name */
+async function removeDevice(sheet, device, name) {
   const text = t(
     "If it is online, it deletes its messages. Messages that only it has are then lost. It needs a new login and your approval to read new ones.",
   );
   const choices = [{ value: "out", label: t("Log out", {}, "another device"), danger: true }];
-  if (!(await ask({ title: t("Log out {device}?", { device: label || device }), text, choices }))) return;
+  if (!(await ask({ title: t("Log out {device}?", { device: name }), text, choices }))) return;
   await attempt(() => removeDevices(sheet.chat, encryption.value, [device]));
   // This device may have waited for the place.
   if (sheet.chat.link.value.state === "connecting") sheet.chat.reconnect();

@@ -30,7 +30,7 @@ export function pageRow(image, label, text, run) {
     "button",
     { type: "button", class: "item", "data-for": label, onclick: run },
     icon(image),
-    el("span", { class: "item-text" }, el("b", { text: label })),
+    el("span", { class: "item-text wrap" }, el("b", { text: label })),
     el("small", { class: "value", text }),
     icon("forward"),
   );

@@ -26,6 +26,7 @@ import { openProfilePage } from "./profile-page.js";
 import { explainedRow, logoutRow, pageRow } from "./settings-controls.js";
 import { SignIn } from "./sign-in.js";
 import { openStoragePage } from "./storage-page.js";
+import { openTextSizePage, textSizeName } from "./text-size-page.js";
 
 export class SettingsSheet extends LiveElement {
   /** @type {import("../../client/rookery.js").Chat} */
@@ -93,7 +94,13 @@ export class SettingsSheet extends LiveElement {
         pageRow("globe", t("Language"), languageName(language), () => openLanguagePage(this)),
         !!installPrompt.value && pageRow("save", t("Install Rookery"), "", () => void install().catch(toastError)),
       ),
-      el("section", { class: "card" }, el("h3", { text: t("Appearance") }), this.#appearance()),
+      el(
+        "section",
+        { class: "card" },
+        el("h3", { text: t("Appearance") }),
+        this.#appearance(),
+        pageRow("text-size", t("Text size"), textSizeName(), () => openTextSizePage(this)),
+      ),
       el(
         "section",
         { class: "card" },

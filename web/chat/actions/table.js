@@ -6,6 +6,7 @@ import { isForwardable, kindOf } from "../messages/kinds/table.js";
 import { isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
 import { canSend } from "../messages/permissions.js";
 import { emit } from "../ui/element.js";
+import { nicknameOf } from "../ui/names.js";
 import { copy, toastError } from "../ui/toast.js";
 import { canShareFiles, saveFiles, shareFiles } from "./saved-files.js";
 
@@ -91,7 +92,7 @@ const ACTIONS = {
     label: (messages, place) => (messages.length === 1 && hasFile(messages[0], place) ? t("Copy caption") : t("Copy")),
     many: "some",
     accepts: (message) => hasContent(message) && writtenText(message) !== "",
-    run: (messages, { nameOf }) => copy(textOf(messages, nameOf)),
+    run: (messages, place) => copy(textOf(messages, place)),
   },
   forward: {
     icon: "share",
@@ -213,12 +214,14 @@ function isErasable(message, { talk, me }) {
   return role === "admin" || (message.from === me && Date.now() - message.at < ERASE_MS);
 }
 
-/** Texts of several authors begin with their names. @param {readonly Message[]} messages @param {Place["nameOf"]} nameOf */
-function textOf(messages, nameOf) {
+/** Texts of several authors begin with their names. @param {readonly Message[]} messages @param {Place} place */
+function textOf(messages, { chat, nameOf }) {
+  // The user may paste the text into a message, and a nickname is private.
+  const authorOf = (/** @type {string} */ user) => (nicknameOf(chat, user) ? chat.person(user).value.name || user : nameOf(user));
   const hasOneAuthor = messages.every(({ from }) => from === messages[0].from);
   const lineOf = (/** @type {Message} */ message) =>
     hasOneAuthor
       ? writtenText(message)
-      : t("{name}: {text}", { name: nameOf(message.from), text: writtenText(message) });
+      : t("{name}: {text}", { name: authorOf(message.from), text: writtenText(message) });
   return messages.map(lineOf).join("\n");
 }

@@ -49,8 +49,8 @@ export class MediaBox extends HTMLElement {
     else {
       if (!this.#voice || this.#shown !== fileKey(message)) this.#voice = new VoiceMessage();
       this.#shown = fileKey(message);
-      if (!this.contains(this.#voice)) this.replaceChildren(this.#voice);
       this.#voice.show(message, context);
+      if (!this.contains(this.#voice)) this.replaceChildren(this.#voice);
     }
   }
 

@@ -1,9 +1,10 @@
-// A recording in a conversation: a button, a waveform that can be clicked, the time and the speed.
+// A recording in a conversation: a button, a waveform that can be clicked, the time, the speed, and a dot until it is heard.
 
 import { el, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { formOf, lengthOf, mediaOf } from "../messages/message-text.js";
 import { ringButton, setPart } from "../ui/progress-ring.js";
+import { isUnheard, watchUnheard } from "./unheard-voice.js";
 import { player } from "./voice-player.js";
 import { bytesOf, waveform } from "./waveform.js";
 import { formatNumber, t } from "../i18n/translation.js";
@@ -23,6 +24,7 @@ export class VoiceMessage extends LiveElement {
   /** The time of a recording runs from left to right in all languages. */
   #wave = el("span", { class: "wave", dir: "ltr" });
   #clock = el("span", { class: "clock" });
+  #unheard = el("span", { class: "unheard", role: "img", "aria-label": t("Not played yet") });
   #rate = el("button", { type: "button", class: "rate", "data-for": "rate", onclick: () => player.changeRate() });
   /** Icon of the button. */
   #icon = "";
@@ -32,6 +34,7 @@ export class VoiceMessage extends LiveElement {
   connectedCallback() {
     this.listen(player, "change", () => this.#update());
     this.listen(player, "tick", () => player.isAt(this.#message) && this.#move());
+    this.onDisconnect(watchUnheard(this.#context.chat, () => this.#update()));
     this.#update();
     const tell = () => player.dispatchEvent(new Event("rows"));
     tell();
@@ -64,7 +67,7 @@ export class VoiceMessage extends LiveElement {
           { class: "voice-text" },
           name ? el("b", { dir: "auto", text: name }) : null,
           this.#wave,
-          this.#clock,
+          el("span", { class: "voice-foot" }, this.#clock, this.#unheard),
         ),
         this.#rate,
       );
@@ -86,6 +89,7 @@ export class VoiceMessage extends LiveElement {
       setPart(ring, progress);
       this.prepend(ring);
     }
+    this.#unheard.hidden = !isUnheard(this.#context.chat, this.#message);
     const isHere = player.isAt(this.#message);
     this.classList.toggle("current", isHere);
     const name = isHere && player.isPlaying ? "pause" : "play";

@@ -4,6 +4,7 @@ import { isDeletion, mediaEvent } from "../../client/internal.js";
 import { formOf, mediaOf } from "../messages/message-text.js";
 import { takeSound } from "../ui/sound-owner.js";
 import { toast, toastError } from "../ui/toast.js";
+import { markHeard } from "./unheard-voice.js";
 import { t } from "../i18n/translation.js";
 
 /** @typedef {import("../../client/rookery.js").Message} Message */
@@ -111,6 +112,7 @@ class Player extends EventTarget {
       this.#audio.playbackRate = this.rate;
       this.isLoading = false;
       await this.#audio.play();
+      markHeard(context.chat, message);
     } catch (error) {
       if (!this.isAt(message)) return;
       this.stop();

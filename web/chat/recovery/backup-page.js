@@ -3,6 +3,7 @@
 import { createCode, seedOf } from "../../e2ee/recovery/spare-code.js";
 import { deriveSpare } from "../../e2ee/recovery/spare-key.js";
 import { confirmed } from "../account/confirmation.js";
+import { deviceName } from "../account/device-names.js";
 import { DeviceApproval } from "../encryption/device-approval.js";
 import { encryption } from "../encryption/encryption.js";
 import { workingSpares } from "../encryption/passkey-rules.js";
@@ -116,7 +117,8 @@ export class BackupPage extends LiveElement {
   /** @param {readonly SpareNotice[]} notices */
   #notices(notices) {
     const rows = notices.map(({ event, device }) => {
-      const name = this.#devices.find((each) => each.device === device)?.label || device;
+      const known = this.#devices.find((each) => each.device === device);
+      const name = known ? deviceName(known, this.#devices) : device;
       return el("p", {}, el("b", { text: NOTICES[event] }), !!name && el("small", {}, bdi(name)));
     });
     const advice = t("If that was not you, choose “My phone was stolen” under Settings, Devices.");

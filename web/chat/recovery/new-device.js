@@ -1,12 +1,12 @@
 // Recovery of a new device by a passkey or a code, and the offer to log out the lost one.
 
+import { deviceText } from "../account/device-names.js";
 import { removeDevices } from "../account/device-removal.js";
 import { derivePasskeySeed } from "../account/passkeys.js";
 import { encryption, startEncryption } from "../encryption/encryption.js";
 import { isRecovering } from "../encryption/recovery-state.js";
 import { t } from "../i18n/translation.js";
-import { presence } from "../ui/dates.js";
-import { bdi, el } from "../ui/element.js";
+import { el } from "../ui/element.js";
 import { ask, tell } from "../ui/sheet.js";
 import { signInOptions } from "../ui/sign-in-options.js";
 import { toast, toastError } from "../ui/toast.js";
@@ -130,22 +130,11 @@ export function recoverByCode(chat, running) {
 
 /** @param {Chat} chat @param {Encryption} running */
 export async function offerRemoval(chat, running) {
-  const others = (await chat.devices({ dormant: true })).filter(({ current }) => !current);
+  const all = await chat.devices({ dormant: true });
+  const others = all.filter(({ current }) => !current);
   if (!others.length) return;
   const boxes = others.map(() => el("input", { type: "checkbox", class: "pick" }));
-  const rows = others.map(({ device, label, lastSeen, connected }, index) =>
-    el(
-      "label",
-      { class: "item" },
-      boxes[index],
-      el(
-        "span",
-        { class: "item-text wrap" },
-        el("b", {}, bdi(label || device)),
-        el("small", { text: presence({ lastSeen, online: connected }) }),
-      ),
-    ),
-  );
+  const rows = others.map((device, index) => el("label", { class: "item" }, boxes[index], deviceText(device, all)));
   const answer = await ask({
     title: t("Have you lost a device?"),
     text: t(
