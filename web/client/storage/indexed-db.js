@@ -98,7 +98,7 @@ export function indexedDbStore(name, onClosed, onBlocked) {
 
   /**
    * Makes the first request of a read, if possible in the transaction of the last result. No tab can have written since
-   * that one began.
+   * that one began, because a write waits for the end of all earlier transactions.
    *
    * @template T @param {(rows: IDBObjectStore) => IDBRequest<T>} ask
    */

@@ -40,3 +40,43 @@ test("reads that begin together share a transaction, unless a write lies between
   assert.deepEqual(results, [["old"], [], undefined, ["new"], []]);
   assert.equal(transactions, 3);
 });
+
+test("a read joins the transaction of the result before it, unless that is inactive, old, or older than a write", async (t) => {
+  let [transactions, stored] = [0, "old"];
+  /** @type {object | undefined} */
+  let active;
+  const answer = (result, transaction) => {
+    const request = { result };
+    setImmediate(() => {
+      active = transaction;
+      request.onsuccess();
+    });
+    setImmediate(() => (active = undefined));
+    return request;
+  };
+  // As in a browser, a transaction takes requests only in its first task and in that of a result.
+  const transaction = () => {
+    let seen;
+    const getAll = () => (active === made ? answer([(seen ??= stored)], made) : assert.fail("inactive"));
+    const made = {
+      objectStore: () => ({ getAll, put: (row) => void (stored = row) }),
+      commit: () => setImmediate(() => made.oncomplete()),
+    };
+    transactions++;
+    return (active = made);
+  };
+  Object.assign(globalThis, { indexedDB: { open: () => answer({ transaction }) }, IDBKeyRange });
+  t.after(() => delete globalThis.indexedDB);
+  const store = indexedDbStore("test");
+  const read = async () => (await store.read("drafts", { from: "a", to: "a" }))[0];
+
+  assert.deepEqual([await read(), await read(), transactions], ["old", "old", 1]);
+  const writing = store.write([{ table: "drafts", key: "a", row: "new" }]);
+  assert.deepEqual([await read(), transactions], ["new", 3]);
+  await writing;
+  await new Promise(setImmediate);
+  stored = "from another tab";
+  assert.deepEqual([await read(), transactions], ["from another tab", 4]);
+  for (let count = 0; count < 20; count++) await read();
+  assert.equal(transactions, 5);
+});
