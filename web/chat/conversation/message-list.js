@@ -77,8 +77,8 @@ export class MessageList extends LiveElement {
   #returns = [];
   /** Height of the scrolling area, in pixels. */
   #height = 0;
-  /** Position at the last measurement. The list's own movements need no second one at their event. */
-  #top = 0;
+  /** Position at which the present rows were measured. The list's own movements need no second measurement at their event. @type {number | undefined} */
+  #measuredTop;
   #opened = false;
   /** Whether the list has waited long enough for the first unread message. */
   #late = false;
@@ -108,9 +108,8 @@ export class MessageList extends LiveElement {
     this.#scroll.append(this.#head, this.#log);
     this.replaceChildren(this.#scroll, this.#floatingDay.element, this.#down, this.#placeholder);
     this.#down.addEventListener("click", () => this.#goDown());
-    this.#scroll.addEventListener("scroll", () => this.#scroll.scrollTop === this.#top || this.#scrolled(), {
-      passive: true,
-    });
+    const onScroll = () => this.#scroll.scrollTop === this.#measuredTop || this.#scrolled();
+    this.#scroll.addEventListener("scroll", onScroll, { passive: true });
     for (const event of ["wheel", "touchstart", "keydown"]) {
       this.#scroll.addEventListener(event, () => (this.#touched = true), { passive: true });
     }
@@ -328,6 +327,7 @@ export class MessageList extends LiveElement {
 
   /** Makes the elements equal to the window. Rows that stay are not touched. */
   #render() {
+    this.#measuredTop = undefined;
     const { list, from, to } = this.#window;
     const visible = list.slice(from, to).filter(isShown);
     const keys = new Set(visible.map(({ key }) => key));
@@ -395,7 +395,7 @@ export class MessageList extends LiveElement {
       if (this.#height) return;
       this.#height = clientHeight;
     }
-    this.#top = scrollTop;
+    this.#measuredTop = scrollTop;
     const below = scrollHeight - clientHeight - scrollTop;
     this.#following = this.#window.atEnd && below < END;
     this.#place.remember();

@@ -7,7 +7,7 @@ import { oldMessages } from "../../e2ee/tests/backup/history.js";
 import { enter } from "./encrypted-clients.js";
 import { eventually } from "./eventually.js";
 
-/** @import { Page } from "playwright-core" */
+/** @import { Locator, Page } from "playwright-core" */
 /** @import { Chat, Talk } from "../../client/rookery.js" */
 /** Other person of a chat, who reads each message at once. @typedef {{ conv: `u:${string}`, chat: Chat, talk: Talk, stopReading(): void }} Partner */
 
@@ -85,7 +85,7 @@ export class ChatScene {
     await this.#page.goto(this.#url);
     await this.#ready();
     // The first tap of a visit starts the speaker.
-    await this.#page.getByRole("heading", { name: "Chats" }).click();
+    await this.#press(this.#page.getByRole("heading", { name: "Chats" }));
   }
 
   /** Taps the chat in the list. @param {Partner} partner */
@@ -98,7 +98,7 @@ export class ChatScene {
   }
 
   async goBack() {
-    await this.#page.getByRole("button", { name: "Back to the list" }).click();
+    await this.#press(this.#page.getByRole("button", { name: "Back to the list" }));
     await this.#page.locator("talk-view").waitFor({ state: "detached" });
   }
 
@@ -128,9 +128,12 @@ export class ChatScene {
     await this.receive(partner);
   }
 
-  /** Scrolls up until the page has a number of rows. @param {number} rows */
+  /** Holds the scroll bar at the top until the page has a number of rows. @param {number} rows */
   async scrollBack(rows) {
-    await this.#untilTrue(`(${SCROLL}.scrollTop = 0, document.querySelector(".rows").children.length >= ${rows})`);
+    const isDone = `document.querySelector(".rows").children.length >= ${rows}`;
+    await this.#page.evaluate(`(${SCROLL}.onscroll = () => ${isDone} || (${SCROLL}.scrollTop = 0))()`);
+    await this.#untilTrue(isDone);
+    await this.#page.evaluate(`${SCROLL}.onscroll = null`);
   }
 
   async scrollToEnd() {
@@ -139,6 +142,11 @@ export class ChatScene {
 
   async close() {
     for (const { chat } of this.#partners) await chat.close();
+  }
+
+  /** A phone has no mouse, whose place the browser would test after each layout. @param {Locator} target */
+  async #press(target) {
+    await ((await this.#page.evaluate("navigator.maxTouchPoints")) ? target.tap() : target.click());
   }
 
   /** @param {object[]} changes */
