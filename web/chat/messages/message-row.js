@@ -406,8 +406,6 @@ function isEqual(a, b) {
 
 /** Whether two states of a row differ only in what `#updateMarks` changes. @param {Shown} a @param {Shown} b */
 function hasSameContent(a, b) {
-  // A new object can also say that an answered message is deleted, which is not loaded.
-  if (b.message.replyTo && !b.quoted && a.message !== b.message) return false;
   const contentOf = (/** @type {Shown} */ { message, album, quoted, first, day, unread }) =>
     JSON.stringify([
       withoutMarks(message),
