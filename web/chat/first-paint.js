@@ -81,6 +81,8 @@ function start() {
     if (document.querySelector("body > sign-in")) localStorage.removeItem(LIST);
   }).observe(document.body, { childList: true });
   const store = () => {
+    // A list that is behind its data can still have the text of an erased message. See `ui/frame.js`.
+    dispatchEvent(new Event("flush-draws"));
     const list = document.querySelector(".app:not([inert]) > talk-list");
     if (list) localStorage.setItem(LIST, JSON.stringify([account(), stored(list)]));
   };

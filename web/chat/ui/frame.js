@@ -29,7 +29,7 @@ export function requestDraw(draw) {
   }
 }
 
-/** Runs a function only when the page is hidden, shown or left. @param {Draw} draw */
+/** Runs a function only at the event `flush-draws`. @param {Draw} draw */
 export const postponeDraw = (draw) => void postponed.add(draw);
 
 /** Whether a function waits for its frame, so that its elements are behind their data. @param {Draw} draw */
@@ -64,11 +64,11 @@ function attempt(step) {
   }
 }
 
-function catchUp() {
+// The requested frame may never come.
+addEventListener("visibilitychange", drawAll, { capture: true });
+// first-paint.js is about to store the list.
+addEventListener("flush-draws", () => {
   for (const draw of postponed) due.add(draw);
   postponed.clear();
   drawAll();
-}
-
-// The requested frame may never come, and first-paint.js stores the list at these events.
-for (const event of ["visibilitychange", "pagehide"]) addEventListener(event, catchUp, { capture: true });
+});
