@@ -3,18 +3,21 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { browserTest, messages } from "../support/browser.js";
-import { ChatScene } from "../support/chat-scene.js";
+import { assertAbsent, browserTest, messages } from "../support/browser.js";
+import { ChatScene, PHONE } from "../support/chat-scene.js";
 import { becomes } from "../support/eventually.js";
 
-/** In a wide window, where the list of chats changes too. The page has about 1,000 elements. */
+/**
+ * In a wide window, where the list of chats changes too. The page has about 1,000 elements. The margins allow for each check
+ * mark to come in a frame and a write of its own. One style for each row exceeds them.
+ */
 const BUDGETS = {
-  open: { styles: 1_000, layouts: 12, transactions: 6 },
-  send: { styles: 150, layouts: 8, transactions: 16 },
-  receive: { styles: 100, layouts: 6, transactions: 11 },
+  open: { styles: 800, layouts: 7, transactions: 8 },
+  send: { styles: 90, layouts: 10, transactions: 16 },
+  receive: { styles: 60, layouts: 8, transactions: 11 },
 };
-/** The page's background work can fall into a step, and only adds to its counts. So one of some attempts must fit. */
-const ATTEMPTS = 4;
+/** Measurements of each step. The lowest count is the step's own, because background work of the page only adds to it. */
+const SAMPLES = 3;
 const [SHORT, LONG] = [50, 250];
 
 /** Runs in the page. Leaves a mark in the trace for each transaction. */
@@ -52,13 +55,15 @@ async function countsOf(page, step) {
   };
 }
 
-/** `attempt` returns counts. A count of 0 means that the trace has changed its names. */
-async function assertBudget(name, attempt) {
-  const tried = [];
-  const fits = (counts) => Object.entries(BUDGETS[name]).every(([key, most]) => counts[key] > 0 && counts[key] <= most);
-  while (tried.length < ATTEMPTS && !tried.some(fits)) tried.push(await attempt(tried.length));
-  console.log(name, JSON.stringify(tried)); // DEBUG
-  assert.ok(tried.some(fits), `${name}: ${JSON.stringify(tried)} exceeds ${JSON.stringify(BUDGETS[name])}`);
+/** `measure` returns counts. A count of 0 means that the trace has changed its names. */
+async function assertBudget(name, measure) {
+  const samples = [];
+  while (samples.length < SAMPLES) samples.push(await measure(samples.length));
+  for (const [key, most] of Object.entries(BUDGETS[name])) {
+    const counts = samples.map((sample) => sample[key]);
+    const lowest = Math.min(...counts);
+    assert.ok(lowest > 0 && lowest <= most, `${name}: ${counts.join(", ")} ${key}, and the budget is ${most}`);
+  }
 }
 
 const lastRow = (page) => messages(page).last();
@@ -111,11 +116,21 @@ browserTest("a small change costs little, however large the page is", async (vis
   await lastRow(page).getByRole("img", { name: "Read" }).waitFor();
   assert.equal(await time.evaluate(({ isConnected }) => isConnected), true);
 
+  // A phone draws no list below the open chat. The list that is stored for the next start is up to date all the same.
+  await page.setViewportSize(PHONE.viewport);
+  await page.evaluate(settle);
+  await talk.send("Behind the chat");
+  await lastRow(page).getByText("Behind the chat").waitFor();
+  await assertAbsent(page.locator("talk-row").getByText("Behind the chat"));
+  const stored = await page.evaluate(() => dispatchEvent(new Event("pagehide")) && localStorage.getItem("last-list"));
+  assert.match(stored, /Behind the chat/);
+
   // Without frames, a message is still stored, acknowledged and counted. Only a drawn one is read.
+  await becomes(() => talk.messages.value.at(-1).state, "read");
   await page.evaluate(() => (window.requestAnimationFrame = () => 0));
   await talk.send("Are you there?");
   await becomes(() => talk.messages.value.at(-1).state, "delivered");
   await becomes(() => page.title(), "(1) Rookery");
-  await page.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
+  await page.evaluate(() => dispatchEvent(new Event("visibilitychange")));
   await becomes(() => talk.messages.value.at(-1).state, "read");
 });
