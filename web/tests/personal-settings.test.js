@@ -15,9 +15,11 @@ function recording() {
 
 browserTest("a nickname replaces a name on the screens, and is in no message", async (visit) => {
   const [ann, bob] = await Promise.all([visit.person("Ann"), visit.encryptedClient("Bob")]);
+  await bob.profile({ name: "Bob Marsh" });
   await makeContacts(ann, bob);
   const group = await bob.createGroup("Lake", [visit.user("ann")]);
   await group.send("Who comes?");
+  await bob.talk(`u:${visit.user("ann")}`).send("Hello");
   await talkTo(ann, bob.user);
   const bar = ann.locator("talk-view header");
   await click(bar, "Bob");
@@ -25,6 +27,9 @@ browserTest("a nickname replaces a name on the screens, and is in no message", a
   await ann.getByRole("textbox", { name: "Nickname" }).fill("Uncle Robert");
   await ann.keyboard.press("Enter");
   await bar.getByText("Uncle Robert").waitFor();
+  await ann.getByRole("searchbox").fill("marsh");
+  await ann.getByRole("link", { name: /^Uncle Robert/ }).waitFor();
+  await ann.getByRole("searchbox").clear();
 
   await ann.getByRole("link", { name: /Lake.*Uncle Robert.*Who comes/ }).click();
   await messages(ann).getByText("Uncle Robert").waitFor();
@@ -39,7 +44,7 @@ browserTest("a nickname replaces a name on the screens, and is in no message", a
   const texts = await until(group.messages, (all) => all.at(-1)?.body.startsWith("👤"));
   assert.deepEqual(
     texts.slice(-2).map(({ body }) => body),
-    [`@${bob.user}`, `👤 Bob (@${bob.user})`],
+    [`@${bob.user}`, `👤 Bob Marsh (@${bob.user})`],
   );
 
   await click(messages(ann), "@Uncle Robert");
@@ -73,6 +78,7 @@ browserTest("a linked device has a name and a text size of its own", async (visi
   await phone.goto(await ann.locator("output.address").textContent());
   await enterPassword(phone, visit.user("ann"));
   const digits = await approval(phone).getByRole("group", { name: "Digits of this device" }).textContent();
+  await ann.getByRole("button", { name: "Scan QR code" }).and(ann.locator(":focus")).waitFor();
   await ann.getByRole("textbox", { name: "Digits of" }).fill(digits);
   await ann.keyboard.press("Enter");
   const names = ann.getByRole("dialog").getByText(/^Chrome on \w+ \(\d{4}\)$/);

@@ -1,4 +1,4 @@
-// Page of the settings that leads through the linking of another device: address, sign-in and approval.
+// Page of the settings that leads through the linking of another device: address, login and approval.
 
 import { DeviceApproval } from "../encryption/device-approval.js";
 import { requests } from "../encryption/encryption.js";
@@ -34,11 +34,14 @@ export function openLinkDevicePage(sheet, showPrevious) {
     el("li", {}, el("p", {}, ...tNodes("Log in there as {user}. It then shows a code of its own.", { user }))),
     el("li", {}, el("p", { text: t("Keep this page open, and scan that code here when you are asked.") })),
   );
-  const leave = showPage(sheet, t("Link a device"), showPrevious, Object.assign(new DeviceApproval(), { chat }), steps);
+  const approval = Object.assign(new DeviceApproval(), { chat });
+  const leave = showPage(sheet, t("Link a device"), showPrevious, approval, steps);
   // The approval takes the place of the steps. After it, the list shows the new device.
   sheet.watch(requests, ({ length }) => {
     if (!steps.isConnected) return;
     if (steps.hidden && !length) leave();
+    // A screen reader would not tell that the page has changed.
+    if (!steps.hidden && length) approval.querySelector("button")?.focus();
     steps.hidden = length > 0;
   });
 }

@@ -6,7 +6,7 @@ import { isNamed, searchWords } from "../people/search-words.js";
 import { talkAvatar } from "../ui/avatar.js";
 import { botMarkOf } from "../ui/bot-mark.js";
 import { bdi, el } from "../ui/element.js";
-import { isRequest } from "../ui/names.js";
+import { isRequest, profileNameOf } from "../ui/names.js";
 import { canSend } from "../messages/permissions.js";
 
 /** @import { Chat, Conv } from "../../client/rookery.js" */
@@ -27,7 +27,9 @@ export function recipientsFor(chat, search = "") {
     if (!all.has(conv)) all.set(conv, { conv, title, avatar });
   }
   const words = searchWords(search);
-  return [...all.values()].filter((recipient) => isOffered(chat, recipient.conv) && isNamed(recipient, words));
+  return [...all.values()].filter(
+    (recipient) => isOffered(chat, recipient.conv) && isNamed(recipient, words, profileNameOf(chat, recipient.conv)),
+  );
 }
 
 /**

@@ -5,6 +5,7 @@ import { avatar } from "../ui/avatar.js";
 import { el, emit, LiveElement } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
 import { layerSwitch, openAddress } from "../ui/layers.js";
+import { profileNameOf } from "../ui/names.js";
 import { pastedAddress } from "../ui/pending-link.js";
 import { signInOptions } from "../ui/sign-in-options.js";
 import { toastError } from "../ui/toast.js";
@@ -217,7 +218,7 @@ export class TalkList extends LiveElement {
     const blocked = this.chat.blocked.value;
     const isWaiting = (/** @type {Conversation} */ { conv, request }) => request && !blocked.has(conv.slice(2));
     const found = this.chat.conversations.value.filter(({ title, conv, archived }) =>
-      words.length ? isNamed({ conv, title }, words) : archived === this.#archive,
+      words.length ? isNamed({ conv, title }, words, profileNameOf(this.chat, conv)) : archived === this.#archive,
     );
     // The open conversation stays while the user reads it.
     const shown =

@@ -8,7 +8,7 @@ import { moveInList } from "../ui/sheet.js";
 import { t } from "../i18n/translation.js";
 import { PeopleSearch } from "./people-search.js";
 import { hasWords, searchWords } from "./search-words.js";
-import { fullName, plainName } from "../ui/names.js";
+import { fullName, plainName, profileNameOf } from "../ui/names.js";
 
 /** @typedef {import("../../client/rookery.js").Chat} Chat */
 /** @typedef {import("./people-search.js").Person} Known */
@@ -263,11 +263,10 @@ export function knownPeople(chat) {
   const people = new Map();
   const me = chat.me.value?.user;
   const conversations = chat.conversations.value;
-  const profiles = /** @type {import("../../client/internal.js").Client} */ (chat).tables.people;
   for (const { conv, title, avatar: image, request } of conversations) {
     const user = conv.slice(2);
     if (conv.startsWith("u:") && user !== me && !request)
-      people.set(user, { user, title, name: profiles.get(user)?.name, avatar: image });
+      people.set(user, { user, title, name: profileNameOf(chat, conv), avatar: image });
   }
   for (const { conv } of conversations) {
     if (!conv.startsWith("g:")) continue;

@@ -15,7 +15,12 @@ export function hasWords({ user, title, name = "" }, words) {
   return hasAll(`${user} ${title} ${name}`, words);
 }
 
-/** Like `hasWords`, for a conversation. The id of a group is no name. @param {{ conv: string, title: string }} conversation @param {string[]} words */
-export function isNamed({ conv, title }, words) {
-  return hasWords({ user: conv.startsWith("u:") ? conv.slice(2) : "", title }, words);
+/**
+ * Like `hasWords`, for a conversation. The id of a group is no name.
+ *
+ * @param {{ conv: string, title: string }} conversation @param {string[]} words
+ * @param {string} [name] Name in the profile of the other person, if the title can be a nickname.
+ */
+export function isNamed({ conv, title }, words, name) {
+  return hasWords({ user: conv.startsWith("u:") ? conv.slice(2) : "", title, name }, words);
 }

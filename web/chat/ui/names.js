@@ -43,6 +43,10 @@ export const isRequest = (chat, conv) => /** @type {Client} */ (chat).requests.h
 /** Returns the user's own name for a person, or an empty text. @param {Chat} chat @param {string} user */
 export const nicknameOf = (chat, user) => /** @type {Client} */ (chat).tables.nicknames.get(user)?.name ?? "";
 
+/** Returns the stored name in the profile of a conversation's other person. @param {Chat} chat @param {Conversation["conv"]} conv */
+export const profileNameOf = (chat, conv) =>
+  conv[0] === "u" ? /** @type {Client} */ (chat).tables.people.get(conv.slice(2))?.name : undefined;
+
 /** Returns the name of a person, for a place that shows the user name, too. @param {{ user: string, name?: string, nickname?: string }} person */
 export const plainName = ({ user, name, nickname }) => nickname || name || user;
 

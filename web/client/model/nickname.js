@@ -15,8 +15,13 @@ export const NICKNAMES = ".nicknames";
 /** Longest nickname, in characters. */
 export const NICKNAME_MAX = 64;
 
-/** Returns a nickname without control characters and surplus spaces. @param {string} name */
-const cleanNickname = (name) => [...name.replace(/[\s\p{Cc}]+/gu, " ").trim()].slice(0, NICKNAME_MAX).join("").trim();
+const VISIBLE = /[^\s\u2800\p{Default_Ignorable_Code_Point}]/u;
+
+/** Returns a nickname without control characters and surplus spaces. Empty if nothing of it is visible. @param {string} name */
+function cleanNickname(name) {
+  const text = [...name.replace(/[\s\p{Cc}]+/gu, " ").trim()].slice(0, NICKNAME_MAX).join("").trim();
+  return VISIBLE.test(text) ? text : "";
+}
 
 /** Reads a nickname from another device or from the backup. Undefined if it is damaged. @param {unknown} value @returns {Nickname | undefined} */
 export function readNickname(value) {
