@@ -16,6 +16,7 @@ import { TalkList } from "./list/talk-list.js";
 import { markNewVoiceMessages } from "./media/unheard-voice.js";
 import { isMissingModule, offerReload, reasonOf, toast, toastError } from "./ui/toast.js";
 import { guideToServer } from "./ui/server.js";
+import { signInOptions } from "./ui/sign-in-options.js";
 import { skeleton } from "./ui/placeholders.js";
 import { cancelColumn, sideColumn } from "./ui/side-column.js";
 import { fitTextAreas } from "./ui/text-area.js";
@@ -385,6 +386,8 @@ async function loadModules() {
   receiveCalls(chat);
   followInvites(chat);
   shareChoices(chat);
+  // The options have the operator's name, which a message about an error needs at once.
+  chat.link.subscribe(({ state }) => state === "live" && void signInOptions());
   if (sharedId) (await import("./shares/shared-content.js")).receiveShared(chat, sharedId);
   await registerServiceWorker(chat).catch((error) => console.warn("cannot register the service worker:", error));
   await Promise.all([

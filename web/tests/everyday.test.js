@@ -39,6 +39,15 @@ browserTest("the accounts of a demonstration do not move the sign-in form", asyn
   await account.waitFor();
 });
 
+browserTest("a device that is logged in learns the operator's name at its start", async (visit) => {
+  const page = await visit.person("Ann");
+  await page.route("**/v1/sign-in", async (route) => {
+    await route.fulfill({ json: { ...(await (await route.fetch()).json()), operator: "Olga" } });
+  });
+  await page.reload();
+  await becomes(() => page.evaluate(() => localStorage.getItem("operator-name")), "Olga");
+});
+
 browserTest("messages keep their shape below the mouse", async (visit) => {
   const page = await visit.person("Ann");
   await page.setViewportSize({ width: 820, height: 700 });
