@@ -73,6 +73,17 @@ test("pins in clear text, of blocked users, and of members who could not post do
   assert.deepEqual(await pinned(), ["d", "c"]);
 });
 
+test("an unsent pin ends on its own device, too, if only admins can post by then", async () => {
+  const { chat, event, say, pinned } = await device();
+  await event("group", { change: "created", by: "bob", users: ["ann", "bob"] });
+  void chat.talk(conv).pin(await say("a"), true);
+  assert.deepEqual(await pinned(), ["a"]);
+  await event("group", { change: "updated", by: "bob", post: "admins" });
+  const [cid] = chat.tables.outbox.keys();
+  await event("sent", { cid });
+  assert.deepEqual([chat.tables.outbox.size, await pinned()], [0, []]);
+});
+
 test("a pin that overtakes the log, or opens late, is judged by the roles at its place", async () => {
   const { chat, event, say, pin, pinned } = await device();
   await event("group", { change: "created", by: "bob", users: ["ann", "bob", "finn"] });

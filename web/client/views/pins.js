@@ -44,8 +44,9 @@ export class Pins {
     const outdated = [...this.#found.keys()].filter(isTouched);
     for (const mid of outdated) this.#found.delete(mid);
     const isSetting = changes.some(({ table, key }) => key === conv && table === "requests");
-    if (isAll || outdated.length || isSetting || touched?.hasPin || outbox.some(({ row }) => row?.kind === PIN))
-      this.#refresh();
+    // A pin that the roles forbid leaves the outbox, and is not stored.
+    const hasOwnPin = outbox.some(({ row, sent = row }) => sent?.kind === PIN);
+    if (isAll || outdated.length || isSetting || touched?.hasPin || hasOwnPin) this.#refresh();
   }
 
   /** Forgets everything: the user or the log has changed. */
