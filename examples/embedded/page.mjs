@@ -34,8 +34,11 @@ chat.link.subscribe(showStatus);
 encryption.device.subscribe(showStatus);
 
 /** @param {import("../../web/client/rookery.js").Message} message */
-const row = ({ from, body, unreadable }) =>
-  Object.assign(document.createElement("li"), { textContent: `${from}: ${unreadable ? "(unreadable)" : body}` });
+function row({ from, body, unreadable, state }) {
+  const mark = state === "waiting" || state === "refused" ? ` (${state})` : "";
+  const textContent = `${from}: ${unreadable ? "(unreadable)" : body}${mark}`;
+  return Object.assign(document.createElement("li"), { textContent });
+}
 
 let unsubscribe = () => {};
 chat.me.subscribe((me) => {
@@ -50,6 +53,7 @@ chat.me.subscribe((me) => {
 element("say").onsubmit = (event) => {
   event.preventDefault();
   const form = /** @type {HTMLFormElement} */ (event.target);
+  element("error").textContent = "";
   if (chat.me.value) talk().send(form.text.value).catch(showError);
   form.reset();
 };

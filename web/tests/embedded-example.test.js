@@ -42,6 +42,15 @@ async function switchAccountsAndTabs(context, url) {
   const device = await deviceOf(first);
   assert.deepEqual([await deviceOf(second), await devicesOf(first)], [device, [device]]);
 
+  // Bob has no keys yet.
+  await first.getByRole("textbox", { name: "Message" }).fill("too early");
+  await first.keyboard.press("Enter");
+  await shows(first, ["ann: too early (refused)"]);
+  await first.evaluate(() => {
+    const talk = globalThis.chat.talk("u:bob");
+    return talk.discard(talk.messages.value[0]);
+  });
+
   // Bob logs in beside Ann's tab, whose token then expires.
   await logIn(second, "bob");
   await write(second, "hello");
