@@ -20,10 +20,10 @@ export function takeOver(chat) {
   else chat.tabs?.claim(true);
 }
 
-/** @param {Host} chat @param {{ evenUnsent?: boolean }} [options] */
-export async function signOut(chat, { evenUnsent } = {}) {
-  const hasUnsent = [...chat.tables.outbox.values()].some((row) => row.read === undefined && !row.refusal);
-  if (!evenUnsent && (hasUnsent || withdrawalsIn(chat).some(({ settledAt }) => !settledAt))) {
+/** Throws if erasing the data would lose a message, or its withdrawal. @param {Pick<Host, "tables">} data */
+export function refuseIfUnsent(data) {
+  const hasUnsent = [...data.tables.outbox.values()].some((row) => row.read === undefined && !row.refusal);
+  if (hasUnsent || withdrawalsIn(data).some(({ settledAt }) => !settledAt)) {
     throw new Refusal({
       code: "conflict",
       reasonCode: "unsent_messages",
@@ -31,6 +31,11 @@ export async function signOut(chat, { evenUnsent } = {}) {
       retry: true,
     });
   }
+}
+
+/** @param {Host} chat @param {{ evenUnsent?: boolean }} [options] */
+export async function signOut(chat, { evenUnsent } = {}) {
+  if (!evenUnsent) refuseIfUnsent(chat);
   const { data } = chat;
   const { device = "" } = chat.me.value ?? {};
   // The encryption writes its backup first.

@@ -280,7 +280,7 @@ export class Client {
     }
     // A tab of an older version has deleted the stored rows.
     if (isReload) this.#lifecycle.restart();
-    if (isEnd) this.signedOut();
+    if (isEnd) this.signedOut(false, notice.fault && new Refusal(notice.fault));
   }
 
   /** @param {Login} login */
@@ -500,8 +500,10 @@ export class Client {
   }
 
   /** @param {{ evenUnsent?: boolean }} [options] */
-  signOut(options) {
-    return account.signOut(this, options);
+  async signOut(options) {
+    for await (const { state } of this.link) if (state !== "opening") break;
+    if (this.#lifecycle.hasToken) return account.signOut(this, options);
+    return this.#lifecycle.eraseWithoutToken(options?.evenUnsent ? undefined : account.refuseIfUnsent);
   }
 
   /** @param {{ keepData?: boolean }} [options] */

@@ -88,6 +88,8 @@ export class Lifecycle {
   #offline;
   /** Channel on which the data that is shown without a token hears the logout of another tab. @type {BroadcastChannel | undefined} */
   #offlineChannel;
+  /** User whose data is shown, or was shown since the last login began. */
+  #lastUser = "";
 
   /** @param {Host} chat */
   constructor(chat) {
@@ -97,6 +99,11 @@ export class Lifecycle {
   /** Aborted when the application closes the chat. */
   get signal() {
     return this.#closing.signal;
+  }
+
+  /** Whether a session runs that can call a node. */
+  get hasToken() {
+    return !!this.#chat.session && !this.#offline;
   }
 
   /** Starts with the options of the chat. Repeats this while the cluster or the function for tokens fails. */
@@ -145,7 +152,7 @@ export class Lifecycle {
       this.#offlineChannel.onmessage = ({ data: notice }) => {
         if (!notice.isEnd) return;
         this.#cancelStart();
-        void this.end();
+        void this.end(false, notice.fault && new Refusal(notice.fault));
       };
     }
     this.#show(data, session, data.session);
@@ -156,6 +163,7 @@ export class Lifecycle {
     const chat = this.#chat;
     chat.data = data;
     chat.session = session;
+    this.#lastUser = user;
     chat.remember(user);
     chat.privacyState.show();
     chat.people.showNicknames();
@@ -180,6 +188,7 @@ export class Lifecycle {
   async start(login, isNew) {
     const chat = this.#chat;
     this.#cancelRetry();
+    this.#lastUser = chat.user;
     const session = (this.#attempt = new Session(chat.nodes, login));
     session.onOtherUser = (other, token) => {
       rememberUser(chat, other, token);
@@ -239,6 +248,24 @@ export class Lifecycle {
       .catch((error) => console.warn("rookery: cannot revoke the token:", error));
   }
 
+  /**
+   * Erases the data that was shown last, in all tabs, and ends a running start. The device stays in the account.
+   *
+   * @param {(data: Data) => void} [check] Throws if the data must stay.
+   */
+  async eraseWithoutToken(check) {
+    const chat = this.#chat;
+    const user = this.#lastUser;
+    const name = `${chat.name} ${user}`;
+    const { data } = chat.session || !user ? chat : await this.#loadData(name);
+    // The application can have one store for all users.
+    const isErased = !!user && (!chat.options.store || !!sessionRowOf(data, user));
+    if (isErased) check?.(data);
+    this.#cancelStart();
+    if (data.side) announceEnd(name);
+    await this.end(isErased, undefined, data);
+  }
+
   /** Ends a running start and its retries, which would sign the user in again. */
   #cancelStart() {
     if (this.#attempt) this.#attempt.refusal = new Refusal(REVOKED);
@@ -252,7 +279,7 @@ export class Lifecycle {
     const { data, session } = chat;
     chat.lead(false);
     await deleteToken(data);
-    chat.post({ isEnd: true });
+    chat.post({ isEnd: true, fault: refusal?.reasonCode === "session_ended" ? refusal.fault : undefined });
     if (session === chat.session) await this.end(false, refusal);
   }
 

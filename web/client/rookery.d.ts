@@ -238,7 +238,7 @@ export interface Chat {
   logout(): Promise<void>;
   /**
    * Removes this device from the cluster, and deletes everything that is stored here. Rejects while messages are
-   * unsent, unless `evenUnsent` is set.
+   * unsent, unless `evenUnsent` is set. After the end of a session, it deletes that session's data, and removes no device.
    */
   signOut(options?: { evenUnsent?: boolean }): Promise<void>;
   /**

@@ -16,11 +16,11 @@ import { acquireLock } from "./storage/web-lock.js";
 
 /**
  * Notice or request to the other tabs of the same user. All values can be cloned. `writing` announces a write, and `written`
- * comes with its `changes`.
+ * comes with its `changes`. `fault` is the reason for `isEnd`.
  *
  * @typedef {{ writing?: number, written?: number, changes?: Change[], frame?: Frame, link?: any, isNew?: boolean, isEnd?: boolean, isReload?: boolean, claim?: boolean,
  *   delayed?: ConvFault, undone?: ConvFault, story?: object, nodes?: { urls: string[], silent: string[] },
- *   attention?: import("./attention.js").TabReport,
+ *   attention?: import("./attention.js").TabReport, fault?: import("./http.js").Fault,
  *   opened?: import("./rookery.js").Conv, storage?: { failure?: import("./storage/write-queue.js").Failure }, ask?: number,
  *   request?: Request, answer?: number, ok?: unknown, err?: any }} Notice
  */

@@ -85,6 +85,18 @@ for (const [path, act] of Object.entries({
   });
 }
 
+test("the other tabs learn that another user's token has ended the session", async (t) => {
+  const node = mockNode(t);
+  let token = tokenOf("ann");
+  const [first, second] = [1, 2].map(() => node.open({ store: memoryStore(), login: { token: () => token } }));
+  await Promise.all([first, second].map(isConnected));
+  t.mock.method(first, "post", (notice) => notice.isEnd && second.handleNotice(structuredClone(notice)));
+  node.refused.add(token);
+  token = tokenOf("bob");
+  await assert.rejects(first.devices());
+  assert.equal((await isSignedOut(second)).refusal?.reasonCode, "session_ended");
+});
+
 test("a renewal takes no token of another user", async (t) => {
   const node = mockNode(t);
   const now = Date.now() / 1_000;
@@ -223,5 +235,36 @@ test("a logout revokes a token of the cluster, but none of the application", asy
     await chat.logout();
     const isRevoked = fetch.mock.calls.some(({ arguments: [address] }) => address.endsWith("/v1/logout"));
     assert.equal(isRevoked, !login.token);
+  }
+});
+
+test("signOut during the start waits for the data, and erases it", async (t) => {
+  const [node, store] = [mockNode(t), await storeWith(tokenOf("ann"))];
+  await node.open({ store, login: { token: () => tokenOf("ann") } }).signOut();
+  const isRemoved = fetch.mock.calls.some(({ arguments: [address] }) => /\/v1\/devices\/d\b/.test(address));
+  assert.deepEqual([await storedIn(store), isRemoved], [undefined, true]);
+});
+
+test("signOut after the end of the session erases its data, but no unsent message unasked", async (t) => {
+  const store = memoryStore();
+  const chat = mockNode(t).open({ store, login: { token: () => tokenOf("ann") } });
+  await isConnected(chat);
+  const sending = assert.rejects(chat.talk("u:bob").send("unsent"));
+  await chat.logout();
+  await sending;
+  await assert.rejects(chat.signOut(), { reasonCode: "unsent_messages" });
+  await chat.signOut({ evenUnsent: true });
+  assert.deepEqual([await storedIn(store), chat.link.value.isErased], [undefined, true]);
+});
+
+test("signOut without a token ends the retries, and erases only a chat that was shown", async (t) => {
+  for (const stored of [tokenOf("ann"), ""]) {
+    const store = await storeWith(stored);
+    const token = t.mock.fn(() => Promise.reject(new Error("no token")));
+    const chat = mockNode(t).open({ store, login: { token } });
+    await chat.signOut();
+    chat.reconnect();
+    await new Promise(setImmediate);
+    assert.deepEqual([token.mock.callCount(), !(await storedIn(store))], [1, !!stored]);
   }
 });
