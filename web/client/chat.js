@@ -11,6 +11,7 @@ import { Requests } from "./message-requests.js";
 import { forOlderTabs } from "./messages/older-tabs.js";
 import { MessageStore } from "./messages/store.js";
 import { UNSENT, isSilent } from "./model/row.js";
+import { resumeOriginals } from "./outbox/originals.js";
 import { add } from "./outbox/rows.js";
 import { endOf as endOfWithdrawal, remindLeader, withdrawalOf, withoutOutdatedRows } from "./outbox/withdrawals.js";
 import { People } from "./people.js";
@@ -264,6 +265,7 @@ export class Client {
         this.talks.resume();
         this.privacyState.refresh();
         if (!this.leader) remindLeader(this);
+        resumeOriginals(this);
       } else if (link.state === "catching-up") this.talks.reportOpen();
       // The tab with the socket can be newer than the last report, or know an expired one.
       if (link.state === "live") this.attention.report();

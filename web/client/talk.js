@@ -224,7 +224,10 @@ export class Talk {
 
   /** Gives a file its place before it is complete, such as a recording. @param {() => Promise<Parameters<Talk["sendFile"]>>} complete @returns {Promise<Message>} */
   sendLateFile(complete) {
-    const compose = async () => (await import("./media/send.js")).draftOfFile(this.chat, ...(await complete()));
+    // An import in each turn would put a frame between the rows of an album, and a reload would lose the later ones.
+    const loading = import("./media/send.js");
+    void Promise.allSettled([loading]);
+    const compose = async () => (await loading).draftOfFile(this.chat, ...(await complete()));
     return this.#queued(() => this.#postInTurn(compose));
   }
 

@@ -45,6 +45,12 @@ export function filesOf(chat) {
   return files;
 }
 
+/** A chosen file becomes unreadable when the user deletes or edits it in the gallery. @param {Blob} content */
+async function isReadable(content) {
+  const [{ status }] = await Promise.allSettled([content.slice(0, 1).arrayBuffer()]);
+  return status === "fulfilled";
+}
+
 class Files {
   /** Set in all tabs when the write of a file has failed, until `spaceFreed`. Browsers do not tell a full disk from other causes. */
   lacksSpace = live(false);
@@ -190,9 +196,11 @@ class Files {
 
   /** @param {string} key @returns {Promise<Blob | undefined>} */
   async written(key) {
-    const found = this.#written.get(key) ?? (await this.#fromTab(key)) ?? (await this.#fromStore(key));
+    const held = this.#written.get(key) ?? (await this.#fromTab(key));
+    const found = held && (await isReadable(held)) ? held : ((await this.#fromStore(key)) ?? held);
     // The prepared content can have arrived during these reads.
-    const content = this.#written.get(key) ?? found;
+    const latest = this.#written.get(key);
+    const content = latest && latest !== held ? latest : found;
     if (content) this.#written.set(key, content);
     return content;
   }

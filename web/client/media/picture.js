@@ -1,7 +1,7 @@
 // Picture: the smaller file and the thumbnail of a picture. Runs in a worker, or in the page.
 
 import { toBase64url } from "../model/file.js";
-import { AREA_MAX, SIDE_MAX, drawPicture } from "./canvas.js";
+import { AREA_MAX, SIDE_MAX, drawPicture, isCanvasTrue } from "./canvas.js";
 import { decodeScaled } from "./scaled-jpeg.js";
 
 /** Longest side of a picture, in pixels. */
@@ -37,6 +37,8 @@ export async function preparePicture(picture, moves, best) {
 
 /** Decodes a picture with at least the pixels that are sent. @param {Blob} picture @param {boolean} [best] */
 async function decode(picture, best) {
+  // With a guarded canvas, the photo is sent in its full size.
+  if (!(await isCanvasTrue())) return createImageBitmap(picture);
   const scaled = await decodeScaled(picture, DECODING_MARGIN * (best ? BEST_SIDE : SIDE));
   if (scaled && Math.max(scaled.width, scaled.height) >= longSideOf(scaled, best)) return scaled;
   scaled?.close();

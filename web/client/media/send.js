@@ -3,8 +3,8 @@
 import { Refusal } from "../http.js";
 import { newCid } from "../model/draft.js";
 import { fileOf, toBase64url } from "../model/file.js";
-import { canProveUnsent, move, showProgress } from "../outbox/rows.js";
 import { ensurePreparingLeader } from "../outbox/originals.js";
+import { canProveUnsent, move, showProgress } from "../outbox/rows.js";
 import { stageOf } from "../outbox/stages.js";
 import { pack } from "./compression.js";
 import { filesOf } from "./files.js";
@@ -39,7 +39,7 @@ const QUESTIONS = {
 /**
  * Description of a file before its upload. `prepare` and `compress` are the steps before it, with the wanted quality.
  * `result` is the fingerprint of the content after these steps. `attempts` counts the conversions that have begun.
- * `consents` marks a file with `askFirst` until these steps have ended, and has the questions that its sender has confirmed.
+ * `consents` marks a file with `askFirst` until a new content has replaced it, and has the questions that its sender has confirmed.
  *
  * @typedef {MediaFile & { prepare?: string, compress?: string, result?: string, attempts?: number, consents?: string[] }} Written
  */
@@ -161,10 +161,8 @@ async function uploadRow(chat, cid, { signal, onAdvance }) {
       },
     });
     await record({ is: "uploaded", body: info && JSON.stringify(info), isProven: canProveUnsent(chat) });
-    // Messages to several conversations share the content.
     const key = written.key ?? cid;
-    const needs = (/** @type {OutboxRow} */ row) => (row.key ?? row.cid) === key && row.progress !== undefined;
-    if (!stop.signal.aborted && ![...data.tables.outbox.values()].some(needs)) filesOf(chat).drop(key);
+    if (!stop.signal.aborted && !isNeeded(data, key)) filesOf(chat).drop(key);
   } catch (error) {
     // Without a session, the upload continues after the next login.
     if (Object(error).code === "unauthenticated") return;
@@ -175,6 +173,10 @@ async function uploadRow(chat, cid, { signal, onAdvance }) {
     signal?.removeEventListener("abort", pause);
   }
 }
+
+/** Whether a message waits for the upload of a content. Messages to several conversations share one. @param {Host["data"]} data @param {string} key */
+const isNeeded = ({ tables }, key) =>
+  [...tables.outbox.values()].some((row) => (row.key ?? row.cid) === key && row.progress !== undefined);
 
 /** Returns the description of a new file, once the nodes have it. @param {Host} chat @param {OutboxRow} row @param {Work} options */
 async function complete(chat, { kind, body = "", client, key, cid }, options) {
@@ -193,15 +195,16 @@ async function storeWritten(chat, key, written, work) {
   const files = filesOf(chat);
   const kept = await files.written(key);
   const { prepare: quality, compress, result, attempts = 0, consents, ...plain } = written;
+  // An open page of 0.5.0 or before can have loaded its own `files.js`, which reads no originals.
+  const readsOriginals = !!files.isOriginal;
   if (!kept) {
     // With the mark, the dispatcher would take this refusal for that of a tab of 0.5.0.
-    if (consents) await onChange({ ...written, consents: undefined });
+    if (consents && readsOriginals) await onChange({ ...written, consents: undefined });
     throw new Refusal({ code: "gone", reasonCode: "file_lost", message: "the file is not on this device any more" });
   }
-  // An open page of 0.5.0 or before can have loaded its own `files.js`, which keeps no originals.
-  const isOriginal = !!files.isOriginal?.(kept);
+  const isOriginal = readsOriginals && files.isOriginal(kept);
   // The original is still there if the page closed before the new content was stored.
-  if (!isOriginal && (result ? result === (await fingerprint(kept)) : !quality && !compress))
+  if (result ? result === (await fingerprint(kept)) : !isOriginal && !quality && !compress)
     return store(chat, kept, plain, { signal, onProgress });
   let done = 0;
   const { content, info: found } = await convert(
@@ -210,11 +213,14 @@ async function storeWritten(chat, key, written, work) {
     { ...written, consents: consents ?? (isOriginal ? [] : undefined) },
     { ...work, onProgress: (part) => onProgress((done = part)) },
   );
+  // The signal follows a deletion only with the next progress, and nothing would delete the new content.
+  if (!isNeeded(chat.data, key)) throw new Error("the message is deleted");
   // A key must never encrypt two contents.
   const info = { ...found, key: newKey(), size: content.size };
-  // The new `Blob` is no original, even if it has the same bytes.
-  if (isOriginal || content !== kept) files.put(key, content === kept ? new Blob([content]) : content);
-  await onChange({ ...info, prepare: quality, compress, attempts, result: await fingerprint(content) });
+  if (content !== kept) files.put(key, content);
+  // An unchanged original is not stored a second time, so its row keeps the mark.
+  const steps = { prepare: quality, compress, attempts, ...(content === kept && { consents }) };
+  await onChange({ ...info, ...steps, result: await fingerprint(content) });
   return store(chat, content, info, { signal, onProgress: (part) => onProgress(done + part * (1 - done)) });
 }
 
@@ -288,7 +294,7 @@ async function prepare(content, { prepare: quality, ...info }, mayDecode) {
   const { file, mayHaveLocation, hasCutPart, ...found } = await prepareFile(typed, options);
   if (quality === "original") return { content, info: { ...found, ...info } };
   const described = { ...info, ...found, size: file.size, type: file.type || info.type };
-  return { content: file, info: described, mayHaveLocation, hasCutPart };
+  return { content: file === typed ? content : file, info: described, mayHaveLocation, hasCutPart };
 }
 
 /** Files that are being uploaded, by their fingerprints. @type {Map<string, Promise<MediaFile>>} */

@@ -26,3 +26,8 @@ export async function ensurePreparingLeader(chat) {
   });
   if (answer !== true) await chat.tabs.claim(true);
 }
+
+/** The same for the originals of earlier pages: a reload passes the socket to another tab. @param {Parameters<typeof ensurePreparingLeader>[0]} chat */
+export function resumeOriginals(chat) {
+  if ([...chat.data.tables.outbox.values()].some(hasOriginal)) void ensurePreparingLeader(chat);
+}

@@ -72,6 +72,7 @@ browserTest(
     assert.equal(uploads, 0);
 
     const second = await openTab(visit, context, bob.user);
+    await becomes(arrived, ["red.webp"]);
     await send(second, await photo(second, "blue"));
     await second.evaluate(() => window.talk.send("Both of them"));
     await becomes(arrived, ["red.webp", "blue.webp", "Both of them"]);
