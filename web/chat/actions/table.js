@@ -2,6 +2,7 @@
 
 import { t } from "../i18n/translation.js";
 import { confirmDeleteMessages, confirmEraseMessages } from "../messages/deletion.js";
+import { questionOf } from "../messages/file-questions.js";
 import { isForwardable, kindOf } from "../messages/kinds/table.js";
 import { isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
 import { canSend } from "../messages/permissions.js";
@@ -146,7 +147,7 @@ const ACTIONS = {
   retry: {
     icon: "refresh",
     label: () => t("Try again"),
-    accepts: (message) => !message.mid && message.state === "refused",
+    accepts: (message) => !message.mid && message.state === "refused" && !questionOf(message.refusal),
     run: ([message], { talk }) => void talk.again(message),
   },
   report: {
@@ -217,7 +218,8 @@ function isErasable(message, { talk, me }) {
 /** Texts of several authors begin with their names. @param {readonly Message[]} messages @param {Place} place */
 function textOf(messages, { chat, nameOf }) {
   // The user may paste the text into a message, and a nickname is private.
-  const authorOf = (/** @type {string} */ user) => (nicknameOf(chat, user) ? chat.person(user).value.name || user : nameOf(user));
+  const authorOf = (/** @type {string} */ user) =>
+    nicknameOf(chat, user) ? chat.person(user).value.name || user : nameOf(user);
   const hasOneAuthor = messages.every(({ from }) => from === messages[0].from);
   const lineOf = (/** @type {Message} */ message) =>
     hasOneAuthor

@@ -17,6 +17,12 @@ const region = document.body.appendChild(
   el("div", { class: "unseen announcer", "aria-live": "polite", "aria-relevant": "additions" }),
 );
 
+/** Lets screen readers read a text once. @param {string} text */
+export function announce(text) {
+  const line = region.appendChild(el("p", { text }));
+  setTimeout(() => line.remove(), KEPT_FOR);
+}
+
 export class Announcer {
   /** Id of the newest message that the list has had. */
   #newest = "";
@@ -29,10 +35,7 @@ export class Announcer {
     const received = isQuiet ? [] : added.filter(({ from, blocked, erased }) => from !== me && !blocked && !erased);
     for (const message of received.slice(-MOST)) {
       const text = preview(message, nameOf, me);
-      const line = region.appendChild(
-        el("p", { text: message.change ? text : t("{name}: {text}", { name: nameOf(message.from), text }) }),
-      );
-      setTimeout(() => line.remove(), KEPT_FOR);
+      announce(message.change ? text : t("{name}: {text}", { name: nameOf(message.from), text }));
     }
   }
 }

@@ -1,5 +1,6 @@
 // The input of a conversation: text, replies, corrections, mentions, emoji, files and voice messages.
 
+import { announce } from "./announcer.js";
 import { t, tNodes } from "../i18n/translation.js";
 import { encryptionOf } from "../encryption/encryption.js";
 import { chooseFiles, filesOf } from "../media/file-input.js";
@@ -275,6 +276,7 @@ export class ComposeBox extends LiveElement {
       text: about || !this.#about ? this.#input.value : "",
       replyTo: about?.message,
       done: () => this.#clear(),
+      announce,
     });
   }
 

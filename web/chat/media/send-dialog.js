@@ -3,7 +3,7 @@
 import { visualTypeOf } from "../../client/internal.js";
 import { filesOf, chooseFiles } from "./file-input.js";
 import { filePage, fileTile } from "./file-tile.js";
-import { busyWhileOpen } from "../ui/busy-tabs.js";
+import { busyWhileOpen, busyWith } from "../ui/busy-tabs.js";
 import { disappearing } from "../messages/disappearing.js";
 import { el, emit } from "../ui/element.js";
 import { icon } from "../ui/icon.js";
@@ -13,6 +13,7 @@ import { withUserNames } from "../messages/mention-names.js";
 import { pdfThumbOf } from "./pdf-thumb.js";
 import { previewOf, sizeOfPhoto } from "./photo-preview.js";
 import { questionOf } from "../messages/file-questions.js";
+import { untilQueued } from "./queued-file.js";
 import { toast, toastError } from "../ui/toast.js";
 import { t } from "../i18n/translation.js";
 
@@ -25,6 +26,7 @@ import { t } from "../i18n/translation.js";
  * @property {File} file The same, or its part inside `frame`.
  * @property {import("./crop-frame.js").Frame} [frame]
  * @property {string} address
+ * @property {ReturnType<typeof sizeOfPhoto>} [size] Shape of a photo's bubble. Read ahead, so that *Send* stores all rows at once.
  * @property {string} caption
  * @property {AbortController} released Ends the work on the previews of `file`.
  * @property {HTMLElement} tile Small preview.
@@ -41,10 +43,11 @@ const STAGE_SIDE = 1_400;
 
 /**
  * @param {Element} from The input of the conversation.
- * @param {{ context: Context, files: readonly File[], original?: boolean, text?: string, replyTo?: Message, done: () => void }}
- *   options `original` sends pictures unchanged. `text` is the first caption. `done` is called when the files are sent.
+ * @param {{ context: Context, files: readonly File[], original?: boolean, text?: string, replyTo?: Message, done: () => void,
+ *   announce: (text: string) => void }} options `original` sends pictures unchanged. `text` is the first caption.
+ *   `done` is called when the files are sent. `announce` tells screen readers a text.
  */
-export function openSendFiles(from, { context, files, original = false, text = "", replyTo, done }) {
+export function openSendFiles(from, { context, files, original = false, text = "", replyTo, done, announce }) {
   /** @type {Item[]} */
   const items = [];
   /** @type {Item | undefined} */
@@ -275,7 +278,7 @@ export function openSendFiles(from, { context, files, original = false, text = "
     const album = items.length > 1 ? crypto.getRandomValues(new Uint32Array(2)).join("-") : undefined;
     done();
     dialog.close();
-    for (const [index, { file, thumb, caption: written }] of items.entries()) {
+    for (const [index, { file, size, thumb, caption: written }] of items.entries()) {
       const words = withUserNames(membersOf(talk), written.trim());
       const mentions = mentionsIn(talk, words);
       const type = visualTypeOf(file);
@@ -291,15 +294,21 @@ export function openSendFiles(from, { context, files, original = false, text = "
         ...(mentions.length && { mentions }),
         ...(ttl && { ttl }),
       };
-      talk
-        // With its size, the message has its final shape from the start.
-        .sendLateFile(async () => [file, { ...options, ...(type?.startsWith("image/") && (await sizeOfPhoto(file))) }])
-        .catch((refusal) => {
-          // The row of the message shows each refusal. A question can come after the user has left the chat.
-          if (questionOf(refusal) && !from.isConnected) toast(t("A file was not sent. Open its chat to confirm it."));
-        });
+      const sent = talk.sendLateFile(async () => [file, { ...options, ...(await size) }]);
+      // An update of the page waits for this dialog, and for files in the outbox.
+      if (index === 0) busyWith(untilQueued(talk, sent)).catch(toastError);
+      sent.catch(pointToQuestion);
       emit(from, "message-sent");
     }
+  }
+
+  /** The row of a message shows each refusal. A question can come after the user has left the chat. @param {{ reasonCode?: string }} refusal */
+  function pointToQuestion(refusal) {
+    const question = questionOf(refusal);
+    if (!question) return;
+    if (from.isConnected) return announce(question);
+    const run = () => emit(document.body, "open-talk", { conv: context.talk.conv });
+    toast(t("A file was not sent. Open its chat to confirm it."), { label: t("Show"), run });
   }
 
   add(files);
@@ -316,7 +325,8 @@ function contentOf(file) {
   const tile = el("span", { class: "send-tile" });
   // The large preview is drawn first.
   queueMicrotask(async () => tile.append(await smallPreview(file, address, released.signal)));
-  return { file, address, released, tile };
+  const size = visualTypeOf(file)?.startsWith("image/") ? sizeOfPhoto(file) : undefined;
+  return { file, address, size, released, tile };
 }
 
 /** @param {Item} item */

@@ -1,6 +1,7 @@
 // Bar that replaces the input while a voice message is recorded: time, waveform, pause, listening and cancelling.
 // The recording is stored as a draft while it runs, and stays one until the user sends or deletes it.
 
+import { untilQueued } from "./queued-file.js";
 import { busyWith } from "../ui/busy-tabs.js";
 import { disappearing } from "../messages/disappearing.js";
 import { el, emit, isRightToLeft } from "../ui/element.js";
@@ -300,22 +301,6 @@ customElements.define("voice-recorder", VoiceRecorder);
 async function finish(recording) {
   const file = await recording.finish();
   return { file, ms: recording.ms, levels: recording.levels, isFinished: true };
-}
-
-/**
- * Waits until a file is in the outbox. From then on, its upload keeps the tab busy, and its row shows a failure.
- *
- * @param {Context["talk"]} talk
- * @param {Promise<unknown>} sending
- */
-function untilQueued(talk, sending) {
-  const before = new Set(talk.messages.value.map(({ key }) => key));
-  return new Promise((resolve, reject) => {
-    const stop = talk.messages.subscribe((all) => {
-      if (all.some(({ key, progress }) => progress !== undefined && !before.has(key))) resolve(undefined);
-    });
-    void sending.then(resolve, reject).finally(stop);
-  });
 }
 
 /**

@@ -337,13 +337,15 @@ export class MessageRow extends HTMLElement {
    */
   #refusal(message, { talk }) {
     const { refusal } = message;
+    // An album can have several refusals, and the focus must not move to the answer for another file.
     const button = (/** @type {string} */ text, /** @type {() => void} */ run) =>
-      el("button", { type: "button", text, "data-for": text, onclick: run });
+      el("button", { type: "button", text, "data-for": `${text} ${message.key}`, onclick: run });
     const question = questionOf(refusal);
+    const name = question && mediaOf(message)?.name;
     return el(
       "div",
-      { class: "refusal" },
-      question && el("b", { dir: "auto", text: mediaOf(message)?.name }),
+      { class: "refusal", ...(name && { role: "group", "aria-label": name }) },
+      name && el("b", { dir: "auto", text: name }),
       el("span", { text: question ?? (refusal ? reasonOf(refusal) : t("Not sent.")) }),
       question
         ? button(t("Send anyway"), () => talk.again(message, { confirmed: true }))
