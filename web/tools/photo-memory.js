@@ -99,7 +99,7 @@ async function measure(browser, url, round, paths) {
     return Math.round(peak - before);
   } finally {
     clearInterval(timer);
-    await scene.stop();
+    await scene.close();
   }
 }
 
