@@ -82,10 +82,7 @@ export class SelectionBar extends LiveElement {
     this.#observer.disconnect();
     this.#selected.clear();
     element.classList.remove("selecting");
-    for (const box of element.querySelectorAll(".pick")) {
-      box.parentElement?.classList.remove("selected");
-      box.remove();
-    }
+    this.#removeBoxes();
   }
 
   /** Selected messages, oldest first. */
@@ -158,15 +155,28 @@ export class SelectionBar extends LiveElement {
   }
 
   #markItems() {
-    for (const { holder, messages, label } of this.#items) {
+    const items = this.#items;
+    // The last picture of an album keeps its element, but is no item.
+    this.#removeBoxes(new Set(items.map(({ holder }) => holder)));
+    for (const { holder, messages, label } of items) {
       const box = /** @type {HTMLInputElement} */ (
-        holder.querySelector(":scope > .pick") ??
-          holder.appendChild(el("input", { type: "checkbox", class: "pick", "aria-label": label() }))
+        holder.querySelector(":scope > .pick") ?? holder.appendChild(el("input", { type: "checkbox", class: "pick" }))
       );
+      const name = label();
+      if (box.ariaLabel !== name) box.ariaLabel = name;
       const count = messages.filter((message) => this.#selected.has(message)).length;
       box.checked = count === messages.length;
       box.indeterminate = count > 0 && !box.checked;
       holder.classList.toggle("selected", box.checked);
+    }
+  }
+
+  /** @param {Set<Element | null>} [kept] Holders whose checkboxes stay. */
+  #removeBoxes(kept) {
+    for (const box of this.#area.element.querySelectorAll(".pick")) {
+      if (kept?.has(box.parentElement)) continue;
+      box.parentElement?.classList.remove("selected");
+      box.remove();
     }
   }
 }

@@ -324,11 +324,11 @@ export class MessageRow extends HTMLElement {
 
   /** The reactions to a picture of an album stand on that picture. @param {Message} message @param {Context} context */
   #addReactions(message, context) {
-    const pictures = this.album.length > 1 ? this.querySelectorAll("media-picture") : [];
-    const picture = [...pictures].find((each) => each.getAttribute("data-message") === message.key);
+    const pictures = [...this.querySelectorAll("media-picture")];
+    const picture = pictures.find((each) => each.getAttribute("data-message") === message.key);
     picture?.querySelector(".reactions")?.remove();
     const reactions = reactionsNode(message, context);
-    if (reactions) (picture ?? this).append(reactions);
+    if (reactions) (picture && this.album.length > 1 ? picture : this).append(reactions);
   }
 
   /**

@@ -107,6 +107,23 @@ async function actInViewer({ ann, talk, photos }) {
   await tap(viewer, "Close");
 }
 
+/** The photo stays while the rest of its album goes. */
+async function shrinkAlbum({ ann, talk }) {
+  const files = await Promise.all(["pink", "grey"].map((colour) => photo(ann, colour)));
+  await tap(await attach(ann, "Photos and videos", files), "Send");
+  const all = await until(talk.messages, (list) => namesIn(list.slice(-2)).join() === "pink,grey");
+  const row = messages(ann).last();
+  await talk.react(all.at(-2), "🙏");
+  await pictures(row).getByRole("button", { name: "🙏 Bob" }).waitFor();
+  await choose(pictures(row).first(), "Select");
+  await ann.locator("talk-view").evaluate(({ chat, conv }, last) => chat.talk(conv).deleteForMe({ ...last, conv }), {
+    mid: all.at(-1).mid,
+  });
+  const counts = () => Promise.all(["media-picture", ".reaction", ".pick"].map((part) => row.locator(part).count()));
+  await becomes(counts, [1, 1, 1]);
+  await tap(ann, "Cancel");
+}
+
 /** The photo is too old for the open chat to load it. */
 async function actOnOldPhoto({ ann, talk, photos }, eve) {
   const texts = Array.from({ length: 300 }, (_, index) => `Text ${index}`);
@@ -124,7 +141,7 @@ async function actOnOldPhoto({ ann, talk, photos }, eve) {
   const tile = pictures(ann.locator("chat-gallery"));
   await choose(tile, "Forward");
   await forwardTo(ann, "Bob", "1 photo");
-  await until(talk.messages, (all) => namesIn(all).join() === "blue,blue,blue");
+  await until(talk.messages, (all) => namesIn(all).join() === "blue,blue,pink,grey,blue");
   await choose(tile, "Select");
   await tap(ann, "Delete for me");
   await tap(ann.getByRole("dialog", { name: "Delete this message for yourself?" }), "Delete");
@@ -137,6 +154,7 @@ browserTest("each photo of an album has its own actions, also long after it was 
   await actOnOnePhoto(scene);
   await actOnSelection(scene);
   await actInViewer(scene);
+  await shrinkAlbum(scene);
   const eve = await visit.plainClient("Eve");
   await makeContacts(scene.ann, eve);
   await actOnOldPhoto(scene, eve);
