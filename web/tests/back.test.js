@@ -82,6 +82,23 @@ async function leaveLayersOfList(page) {
   await back(page, 1, page.getByRole("button", { name: "Unread", pressed: true }));
 }
 
+/** Chromium would skip all entries if Back added one. It lets a page refuse only one Escape for each gesture. */
+async function leavePagesOfSettings(page) {
+  const openSubpage = async () => {
+    await page.getByRole("button", { name: /^Devices/ }).click();
+    await press(page, "Link a device");
+    await heading(page, "Link a device").waitFor();
+  };
+  await press(page, "Settings");
+  await openSubpage();
+  await back(page, 3, heading(page, "Link a device"));
+  await back(page, 2, heading(page, "Devices"));
+  await openSubpage();
+  await page.keyboard.press("Escape");
+  await page.keyboard.press("Escape");
+  await back(page, 1, heading(page, "Settings"));
+}
+
 /** Changes the address while the history still returns from a closed sheet. */
 async function raceWithLink(page, conv) {
   await press(page, "Settings");
@@ -97,12 +114,14 @@ async function raceWithLink(page, conv) {
 }
 
 /** Android's key is a close request, as Escape is. Chromium would skip the entry of a chat that opens without a gesture. */
-async function leaveNotifiedChat(page, conv) {
-  await page.evaluate((open) => {
-    Object.defineProperty(navigator.userActivation, "isActive", { value: false });
-    navigator.serviceWorker.dispatchEvent(new MessageEvent("message", { data: { open } }));
-  }, conv);
-  await input(page).waitFor();
+async function leaveNotifiedChat(page, convs) {
+  await page.evaluate(() => Object.defineProperty(navigator.userActivation, "isActive", { value: false }));
+  for (const conv of convs) {
+    await page.evaluate((open) => {
+      navigator.serviceWorker.dispatchEvent(new MessageEvent("message", { data: { open } }));
+    }, conv);
+    await becomes(() => page.locator("talk-view").evaluate((view) => view.conv), conv);
+  }
   await page.keyboard.press("Escape");
   await heading(page, "Chats").waitFor();
   await hasDepth(page, 0);
@@ -110,13 +129,15 @@ async function leaveNotifiedChat(page, conv) {
 
 browserTest("Back closes one layer at a time, down to the list, and returns to search results", async (visit) => {
   const first = await visit.join("Ann", { options: PHONE });
-  await first.locator("talk-list").evaluate(async ({ chat }) => {
+  const choir = await first.locator("talk-list").evaluate(async ({ chat }) => {
     for (const text of ["Buy milk", "Buy bread"]) await chat.talk(`u:${chat.user}`).send(text);
-    await (await chat.createGroup("Choir", [])).set({ archived: true });
+    const group = await chat.createGroup("Choir", []);
+    await group.set({ archived: true });
+    return group.conv;
   });
   await first.getByRole("button", { name: /^Archive/ }).waitFor();
   const notes = `u:${visit.user("ann")}`;
-  await leaveNotifiedChat(first, notes);
+  await leaveNotifiedChat(first, [choir, notes]);
 
   const page = await first.context().newPage();
   await first.close();
@@ -129,6 +150,7 @@ browserTest("Back closes one layer at a time, down to the list, and returns to s
   await returnToResultsOfChat(page);
   await back(page, 1, input(page));
   await leaveLayersOfList(page);
+  await leavePagesOfSettings(page);
   await raceWithLink(page, notes);
   await assertAbsent(page.getByRole("dialog"));
 });

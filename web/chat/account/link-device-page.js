@@ -6,7 +6,7 @@ import { t, tNodes } from "../i18n/translation.js";
 import { linkButtons } from "../people/invite-links.js";
 import { bdi, el } from "../ui/element.js";
 import { qrPicture } from "../ui/qr-code.js";
-import { showPage } from "../ui/sheet-page.js";
+import { showSubpage } from "../ui/sheet-page.js";
 
 /** @import { SettingsSheet } from "./settings-sheet.js" */
 
@@ -35,7 +35,7 @@ export function openLinkDevicePage(sheet, showPrevious) {
     el("li", {}, el("p", { text: t("Keep this page open, and scan that code here when you are asked.") })),
   );
   const approval = Object.assign(new DeviceApproval(), { chat });
-  const leave = showPage(sheet, t("Link a device"), showPrevious, approval, steps);
+  const leave = showSubpage(sheet, t("Link a device"), showPrevious, approval, steps);
   // The approval takes the place of the steps. After it, the list shows the new device.
   sheet.watch(requests, ({ length }) => {
     if (!steps.isConnected) return;

@@ -7,6 +7,7 @@ import { isForwardable, kindOf } from "../messages/kinds/table.js";
 import { isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
 import { canSend } from "../messages/permissions.js";
 import { emit } from "../ui/element.js";
+import { closeLayers } from "../ui/layers.js";
 import { nicknameOf } from "../ui/names.js";
 import { copy, toastError } from "../ui/toast.js";
 import { canShareFiles, saveFiles, shareFiles } from "./saved-files.js";
@@ -68,7 +69,7 @@ const ACTIONS = {
     label: () => t("Show in chat"),
     accepts: ({ mid }, { view }) => !view && !!mid,
     run([{ conv, mid }]) {
-      document.querySelectorAll("dialog").forEach((dialog) => dialog.close());
+      closeLayers(({ isList, address }) => !isList && !address);
       emit(document.body, "open-talk", { conv, mid });
     },
   },

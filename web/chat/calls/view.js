@@ -138,7 +138,7 @@ export class CallView {
       this.#controls,
       this.#ring,
     );
-    // Escape, and a change of the conversation, leave the call running.
+    // Escape, Back and a change of the conversation leave the call running.
     this.#dialog.addEventListener("close", () => {
       if (!this.#dialog.open && this.#dialog.isConnected) this.#place(true);
     });
@@ -153,7 +153,9 @@ export class CallView {
     const { chat, conv, shown, isGroup, from } = this.#call;
     if (shown.peek().phase === "ended") return;
     document.body.prepend(this.#dialog);
-    this.#place(shown.peek().phase === "incoming");
+    const isRing = shown.peek().phase === "incoming";
+    // A ring must not take the focus, unless another dialog would make its buttons useless.
+    this.#place(isRing, !isRing || !!document.querySelector("dialog:modal"));
     const timer = setInterval(() => this.#tick(), 1_000);
     this.#ends.push(
       () => clearInterval(timer),
@@ -197,14 +199,13 @@ export class CallView {
   }
 
   /** Shows the call in a corner, beside the conversations, or in the whole window. @param {boolean} isSmall */
-  #place(isSmall) {
+  #place(isSmall, isModal = !isSmall) {
     const dialog = this.#dialog;
     this.#isSmall = isSmall;
     if (dialog.open) dialog.close();
     dialog.classList.toggle("small", isSmall);
-    // A ring must not take the focus, unless another dialog would make its buttons useless.
-    if (isSmall && !document.querySelector("dialog:modal")) dialog.setAttribute("open", "");
-    else dialog.showModal();
+    if (isModal) dialog.showModal();
+    else dialog.setAttribute("open", "");
     const label = isSmall ? t("Expand the call") : t("Minimise the call");
     this.#resize.replaceChildren(icon(isSmall ? "expand" : "collapse"));
     this.#resize.title = this.#resize.ariaLabel = label;

@@ -1,7 +1,7 @@
 // Layers: all that Back closes, one at a time. Owns the browser's history. `layer-stack.js` has the rules.
 // Each modal dialog is a layer by itself. Other layers call `openLayer`.
 
-import { unwatchBackKey, watchBackKey } from "./back-key.js";
+import { noteNewEntry, watchBackKey } from "./back-key.js";
 import { LayerStack } from "./layer-stack.js";
 
 /**
@@ -39,6 +39,7 @@ export function startLayers() {
   history.scrollRestoration = "manual";
   followHistory();
   document.addEventListener("cancel", closeInsideDialog, true);
+  addEventListener("keydown", escapeShielded);
   updateSoon();
 }
 
@@ -133,7 +134,37 @@ function followHistory() {
   });
 }
 
-/** Escape and Android's Back reach a modal dialog directly. They first close its menu or page. @param {Event} event */
+/** Returns the topmost layer that is a modal dialog, or a part of one. */
+const topModalLayer = () => stack.layers.findLast(({ element }) => element?.closest("dialog:modal"));
+
+/**
+ * Escape and Android's Back reach a modal dialog directly. With `closedby`, they go to the stack instead:
+ *
+ * - A page can refuse only one of them for each gesture. The second one would close a dialog with all its pages.
+ * - In Chromium, neither has an effect after a dialog that is not modal has opened, such as a small call.
+ */
+function shieldDialogs() {
+  const top = topModalLayer()?.element;
+  const isShielded = !!top && (!top.matches("dialog") || !!document.querySelector("dialog[open]:not(:modal)"));
+  for (const { element } of stack.layers) {
+    if (!(element instanceof HTMLDialogElement) || element.hasAttribute("closedby") === isShielded) continue;
+    if (isShielded) element.setAttribute("closedby", "none");
+    else element.removeAttribute("closedby");
+  }
+}
+
+/** @param {KeyboardEvent} event */
+function escapeShielded(event) {
+  const { key, target } = event;
+  const top = key === "Escape" && !event.defaultPrevented ? topModalLayer() : undefined;
+  if (!top?.element?.closest("[closedby]")) return;
+  // The browser empties a search field first.
+  if (target instanceof HTMLInputElement && target.type === "search" && target.value) return;
+  event.preventDefault();
+  goBackFrom(top);
+}
+
+/** Closes the menu or page of a dialog first: in the third column, and in browsers without `closedby`. @param {Event} event */
 function closeInsideDialog(event) {
   const { target } = event;
   if (!(target instanceof HTMLDialogElement) || !event.cancelable) return;
@@ -175,6 +206,7 @@ function updateSoon() {
   queueMicrotask(() => {
     closeLayers(({ element }) => element instanceof HTMLDialogElement && !isLayer(element));
     isUpdateDue = false;
+    shieldDialogs();
     perform(dialogs ? stack.steps(currentEntry()) : []);
   });
 }
@@ -185,16 +217,16 @@ function perform(steps) {
     clearTimeout(timer);
     for (const resolve of waiting.splice(0)) resolve();
   }
-  if (!steps.length) return;
-  if (stack.isTraversing) {
+  if (steps.length && stack.isTraversing) {
     clearTimeout(timer);
     timer = window.setTimeout(() => perform(stack.timeOut(currentEntry())), TRAVERSAL_MS);
   }
-  unwatchBackKey();
   for (const step of steps) {
     if (step.type === "go") history.go(step.delta);
     else history[`${step.type}State`]({ depth: step.depth }, "", location.pathname + location.search + step.address);
   }
+  if (steps.at(-1)?.type === "push") noteNewEntry();
   const top = stack.layers.at(-1);
-  if (top?.address && steps.at(-1)?.type === "push") watchBackKey(() => goBackFrom(top));
+  // A modal dialog has a watcher of its own.
+  watchBackKey(top && !top.element?.matches(":modal") ? () => goBackFrom(top) : undefined);
 }

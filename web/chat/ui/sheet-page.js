@@ -5,7 +5,7 @@ import { el } from "./element.js";
 import { icon } from "./icon.js";
 import { openLayer } from "./layers.js";
 
-/** End of the layer of each sheet's page. @type {WeakMap<HTMLElement, () => void>} */
+/** Ends of the layers of each sheet's pages. @type {WeakMap<HTMLElement, (() => void)[]>} */
 const releases = new WeakMap();
 
 /**
@@ -15,12 +15,19 @@ const releases = new WeakMap();
  * @param {string} title
  * @param {() => void} back Shows the previous page again.
  * @param {(Node | false | undefined)[]} content
+ * @returns {() => void} Leads back.
  */
 export function showPage(sheet, title, back, ...content) {
-  releases.get(sheet)?.();
-  releases.set(sheet, openLayer({ element: sheet, close: (isBack) => isBack && back() }));
+  releasePages(sheet);
+  return showSubpage(sheet, title, back, ...content);
+}
+
+/** Shows a page above the present one, which keeps its entry of the history for `back`. @type {typeof showPage} */
+export function showSubpage(sheet, title, back, ...content) {
+  const release = openLayer({ element: sheet, close: (isBack) => isBack && back() });
+  releases.set(sheet, [...(releases.get(sheet) ?? []), release]);
   const leave = () => {
-    releases.get(sheet)?.();
+    releasePages(sheet);
     back();
   };
   const button = el(
@@ -34,6 +41,11 @@ export function showPage(sheet, title, back, ...content) {
   );
   button.focus({ preventScroll: true });
   return leave;
+}
+
+/** @param {HTMLElement} sheet */
+function releasePages(sheet) {
+  for (const release of releases.get(sheet)?.splice(0) ?? []) release();
 }
 
 /**

@@ -69,10 +69,18 @@ browserTest(
   "in a video call, sound and picture flow both ways, also after network and devices change",
   async (visit) => {
     const [ann, bob] = await annAndBob(visit);
+    await bob.getByRole("button", { name: "Settings" }).click();
+    await bob.getByRole("heading", { name: "Settings" }).waitFor();
     await ann.getByRole("button", { name: "Video call" }).click();
     await bob.getByText("Incoming video call").waitFor();
     await press(bob, "Accept");
     await Promise.all([flows(ann), flows(bob)]);
+    // The small call leaves Escape and Back to the sheet below it.
+    await bob.keyboard.press("Escape");
+    await bob.locator("dialog.call.small").waitFor();
+    await bob.keyboard.press("Escape");
+    await press(bob, "Expand the call");
+    await bob.locator("settings-sheet").waitFor({ state: "detached" });
     await changeNetwork(ann);
     await Promise.all([flows(ann), flows(bob)]);
     await changeDevices(ann, bob);
