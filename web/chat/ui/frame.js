@@ -65,9 +65,9 @@ function attempt(step) {
 }
 
 // The requested frame may never come.
-addEventListener("visibilitychange", drawAll, { capture: true });
+globalThis.addEventListener?.("visibilitychange", drawAll, { capture: true });
 // first-paint.js is about to store the list.
-addEventListener("flush-draws", () => {
+globalThis.addEventListener?.("flush-draws", () => {
   for (const draw of postponed) due.add(draw);
   postponed.clear();
   drawAll();
