@@ -81,7 +81,7 @@ pub struct Config {
     pub nodes: Vec<Node>,
     /// Authentication.
     pub auth: Auth,
-    /// Name, token and audit log of operators.
+    /// Token and audit log of operators.
     #[serde(default)]
     pub admin: Admin,
     /// Retention and size of mailboxes.

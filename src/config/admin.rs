@@ -4,17 +4,59 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 
-use super::Secret;
+use super::{Config, Secret};
 
-/// Name, token and audit log of operators.
+/// Token and audit log of operators.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[serde(from = "AdminText")]
 pub struct Admin {
-    /// Name of the operator for users, 1 to 64 characters. `None` if the chat names nobody.
-    pub name: Option<String>,
     /// Token for the admin API, 16 to 1024 bytes. `None` derives it from `auth.token_secret`.
     pub token: Option<Secret>,
     /// File of the audit log. `None` disables it. Absolute if the configuration was read from a
     /// file.
     pub audit_log: Option<PathBuf>,
+}
+
+/// The section as written.
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct AdminText {
+    name: Option<OperatorName>,
+    token: Option<Secret>,
+    audit_log: Option<PathBuf>,
+}
+
+impl From<AdminText> for Admin {
+    fn from(AdminText { token, audit_log, .. }: AdminText) -> Self {
+        Self { token, audit_log }
+    }
+}
+
+/// Name of the operator for users.
+#[derive(Deserialize)]
+#[serde(try_from = "String")]
+struct OperatorName(String);
+
+impl TryFrom<String> for OperatorName {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        let name = text.trim();
+        if !(1..=64).contains(&name.chars().count()) || name.contains(char::is_control) {
+            return Err(format!("must be 1 to 64 characters on one line, not {text:?}"));
+        }
+        Ok(Self(name.to_owned()))
+    }
+}
+
+impl Config {
+    /// Reads `admin.name` from the file, because the released [`Admin`] can gain no field.
+    pub(crate) fn operator_name(&self) -> Option<String> {
+        #[derive(Deserialize)]
+        struct File {
+            admin: AdminText,
+        }
+        let text = std::fs::read_to_string(self.file.as_ref()?).ok()?;
+        Some(toml::from_str::<File>(&text).ok()?.admin.name?.0)
+    }
 }

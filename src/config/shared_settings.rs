@@ -25,7 +25,7 @@ impl Config {
         let Self { admin, backup, http, media, push, .. } = self;
         let turn = self.turn.clone().unwrap_or_default();
         let others = texts(&[
-            ("admin.name", &admin.name),
+            ("admin.name", &self.operator_name()),
             ("admin.token", &admin.token.as_ref().map(Secret::reveal)),
             ("mailbox.erase_hours", &self.mailbox.erase_within),
             ("http.cors_origins", &unordered(&http.cors_origins)),

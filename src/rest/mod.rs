@@ -129,7 +129,7 @@ impl Rest {
             directory: auth.directory,
             all_known: auth.all_known,
             inviters: auth.invite,
-            operator: config.admin.name.clone(),
+            operator: config.operator_name(),
             own_tokens: auth.own_tokens,
             passkeys: RelyingParty::of(auth),
             former_passkeys: former_hosts.map(|host| RelyingParty::at(host, auth)).collect(),

@@ -3,12 +3,8 @@
 use super::super::Config;
 use super::super::problem::Findings;
 
-/// Validates the name, the token and the audit log.
+/// Validates the token and the audit log.
 pub(super) fn check(findings: &mut Findings, config: &Config) {
-    if let Some(name) = config.admin.name.as_ref().filter(|name| !is_name(name)) {
-        let what = format!("must be 1 to 64 characters on one line, not {name:?}");
-        findings.wrong("admin.name", what);
-    }
     if let Some(token) = &config.admin.token {
         let token = token.reveal();
         if !(16..=1_024).contains(&token.len()) {
@@ -30,8 +26,4 @@ pub(super) fn check(findings: &mut Findings, config: &Config) {
             findings.unwise(format!("node[{i}].admin_listen"), what);
         }
     }
-}
-
-fn is_name(text: &str) -> bool {
-    !text.trim().is_empty() && text.chars().count() <= 64 && !text.contains(char::is_control)
 }
