@@ -93,6 +93,10 @@ pub(super) async fn react(bot: &Bot, given: &Parameters) -> Result<Value, Refusa
 /// Pins or unpins a message. Without `message_id`, unpins the one that the bot has pinned last.
 pub(super) async fn pin(bot: &Bot, mut given: Parameters, is_on: bool) -> Result<Value, Refusal> {
     let chat = chat_of(bot, &given).await?;
+    // Nodes would accept the pin, and all members would drop it.
+    if chat.is_restricted && !chat.may_post(&bot.account.user) {
+        return Err(Refusal::invalid("not enough rights to manage pinned messages in the chat"));
+    }
     if !is_on && given.number::<u64>("message_id").is_none() {
         let pinned = |tables: &Tables| chat.pins.iter().map(|id| tables.message(*id)).collect();
         let pinned: Vec<Option<Record>> = bot.store.with(pinned)?;

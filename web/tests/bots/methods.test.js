@@ -282,4 +282,8 @@ test("a program gets Telegram's view of its files, texts and commands", { skip }
     assert.equal(document.file_size, unpacked);
     assert.match(await load(document), error);
   }
+
+  await talk.update({ post: "admins" });
+  const pin = { message_id: asked.message_id };
+  await eventually(async () => /not enough rights/.test(await refusal("pinChatMessage", pin)));
 });
