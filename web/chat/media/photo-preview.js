@@ -3,11 +3,20 @@
 import { decodeScaled } from "../../client/internal.js";
 import { el } from "../ui/element.js";
 
+/** Start of a JPEG that has its header, in bytes. A picture element keeps all bytes that it is given in memory. */
+const HEAD = 2 ** 18;
+
 /** End of the last decoding. Photos take turns. @type {Promise<unknown>} */
 let last = Promise.resolve();
 
 /** Returns the upright size of a photo from its header. Undefined if the browser cannot show it. @param {Blob} photo */
 export async function sizeOfPhoto(photo) {
+  const isLongJpeg = photo.type === "image/jpeg" && photo.size > HEAD;
+  return (isLongJpeg && (await naturalSizeOf(photo.slice(0, HEAD, photo.type)))) || naturalSizeOf(photo);
+}
+
+/** @param {Blob} photo */
+async function naturalSizeOf(photo) {
   const src = URL.createObjectURL(photo);
   const picture = el("img", { src });
   await new Promise((resolve) => (picture.onload = picture.onerror = resolve));
