@@ -449,7 +449,7 @@ export class MessageList extends LiveElement {
     const isOldest = direction === "up" && !(this.#window.from && edge?.mid);
     if (isOldest && this.#complete) return;
     this.#loading = true;
-    const load = isOldest ? talk.earlier(100) : edge ? talk.around(edge) : Promise.resolve();
+    const load = isOldest ? this.#loadEarlier() : edge ? talk.around(edge) : Promise.resolve();
     load.then(
       (found) => {
         this.#loading = false;
@@ -465,6 +465,14 @@ export class MessageList extends LiveElement {
         }, 2_000);
       },
     );
+  }
+
+  /** Resolves with false at the beginning of the conversation. An empty list waits for its first page, which usually fills it. */
+  async #loadEarlier() {
+    const talk = /** @type {import("../../client/internal.js").Talk} */ (this.#context.talk);
+    if (this.#opened) return talk.earlier(100);
+    await talk.view.loading;
+    return this.#messages.length > 0 || talk.earlier(100);
   }
 
   /** Scrolls to the newest message, but never past a line that the user has not seen. */
