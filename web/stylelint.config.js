@@ -8,6 +8,7 @@ const OPTIONAL = [
   ...[
     "field-sizing",
     "font-variant-emoji",
+    "forced-color-adjust",
     "interpolate-size",
     "overflow-anchor",
     "resize",
