@@ -80,8 +80,10 @@ async function createCodeCard(page) {
 
 async function hasHistory(page, user) {
   await eventually(() => isStored(page, "Hello choir", "messages"));
-  await page.goto(`${new URL(page.url()).origin}/chat/#u:${user}`);
-  await page.reload();
+  const { origin } = new URL(page.url());
+  // A reload could be cancelled by the traversal of the history that closes an open sheet.
+  await page.goto("about:blank");
+  await page.goto(`${origin}/chat/#u:${user}`);
   await messages(page).filter({ hasText: "Hello choir" }).waitFor();
   await page.waitForFunction(() =>
     [...document.querySelectorAll("[role=log] img")].some((image) => image.naturalWidth === 400),
