@@ -315,9 +315,6 @@ export class MessageList extends LiveElement {
     const hasNewLine = this.#opened && (isOpening || this.#isUnreadDue) && this.#findUnread();
     this.#isEndDue = this.#isUnreadDue = false;
     this.#render();
-    const newest = list.at(-1);
-    if (newest && follows && !isOpening && newest.key !== before.at(-1)?.key)
-      this.#rows.get(newest.key)?.classList.add("arrived");
     return () => {
       if (follows || isOpening || hasNewLine) this.#toEnd();
       else this.#place.restore();
