@@ -1,6 +1,6 @@
 // Makes the pictures of the README and of the manual: `node tools/screenshot.js`. It shows the demonstration of
 // `rookery dev`, with the pages of this working tree, as Mia sees it on a desktop and Leo on a phone. The machine needs
-// a font with emoji, such as Noto Color Emoji.
+// Roboto as its system font, and a font with emoji, such as Noto Color Emoji.
 
 import { writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
