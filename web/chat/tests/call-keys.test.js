@@ -8,6 +8,7 @@ import { test } from "node:test";
 const document = Object.assign(new EventTarget(), { hidden: true });
 Object.assign(globalThis, { HTMLElement: class {}, document, window: {}, addEventListener() {} });
 globalThis.navigator ??= { userAgent: "" };
+Object.assign(globalThis, { location: new URL("http://localhost/chat/"), localStorage: { getItem: () => null } });
 const { CallKeys, InsecureError } = await import("../calls/keys.js");
 const { encryption } = await import("../encryption/encryption.js");
 
