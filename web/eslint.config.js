@@ -188,7 +188,7 @@ const errors = {
 };
 
 /** Features that some browsers lack, and that are used only after a test. */
-const OPTIONAL = ["navigator.connection", "navigator.setAppBadge", "navigator.vibrate", "trustedTypes"];
+const OPTIONAL = ["ImageDecoder", "navigator.connection", "navigator.setAppBadge", "navigator.vibrate", "trustedTypes"];
 
 export default [
   { ignores: ["dist/", "npm/parts/seal.js"] },
