@@ -1,5 +1,6 @@
 // Leader tab: the tab that has the socket. It receives events, stores them, and sends the messages of all tabs.
 
+import { passOn } from "./addressed-messages.js";
 import { Wire } from "./connection.js";
 import { dropOrphanedEdits } from "./edit-drafts.js";
 import { EraseRequests, canBeEraseRequest } from "./erase-requests.js";
@@ -260,7 +261,7 @@ export class Leader {
   #passToBots(row, mid) {
     if (row.sealed?.kind !== "mls" || !canAddress(row.conv, row)) return;
     this.#passing = this.#passing
-      .then(async () => (await import("./addressed-messages.js")).passOn(this.#chat, row, mid))
+      .then(() => passOn(this.#chat, row, mid))
       .catch((error) => console.warn("rookery: cannot pass a message on to a bot:", error));
   }
 
