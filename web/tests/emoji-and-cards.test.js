@@ -69,12 +69,8 @@ async function keepSticker(bob, user) {
   }
 }
 
-/** Only Android has a key for Back. Escape is the same close request, if no handler of the page takes it. */
 async function pressBack(ann) {
-  await ann.evaluate(() =>
-    addEventListener("keydown", (event) => event.stopPropagation(), { capture: true, once: true }),
-  );
-  await ann.keyboard.press("Escape");
+  await ann.goBack();
   await panel(ann).waitFor({ state: "detached" });
   await becomes(() => input(ann).isVisible(), true);
 }

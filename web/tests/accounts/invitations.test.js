@@ -212,8 +212,8 @@ browserTest(
     await emil.getByText("to write to @dora").waitFor();
     await emil.goto(`${visit.url}/chat/#join/${secret.slice(0, -1)}`);
     await emil.getByText("This link is incomplete").waitFor();
+    await emil.goto("about:blank");
     await emil.goto(`${visit.url}/chat/#join/${secret}`);
-    await emil.reload();
     await see(emil, "You are invited to the group Choir");
     await emil.getByLabel("User name").fill("emil");
     await emil.locator("#password").fill(password);

@@ -20,8 +20,10 @@ browserTest("a long press selects no text, and the keyboard leaves header and in
   const input = ann.getByRole("textbox", { name: "Message" });
   await input.fill("Hold me");
   await ann.getByRole("button", { name: "Send", exact: true }).tap();
-  for (const place of [messages(ann).getByText("Hold me"), ann.locator("talk-row b"), ann.locator("compose-box .send")])
-    await becomes(() => place.evaluate((element) => getComputedStyle(element).userSelect), "none");
+  const hasNoSelection = (place) =>
+    becomes(() => place.evaluate((element) => getComputedStyle(element).userSelect), "none");
+  for (const place of [messages(ann).getByText("Hold me"), ann.locator("compose-box .send")])
+    await hasNoSelection(place);
 
   const bottomOf = (locator) => () => boxOf(locator).then(({ y, height }) => y + height);
   await ann.evaluate(showKeyboard, 300);
@@ -30,6 +32,8 @@ browserTest("a long press selects no text, and the keyboard leaves header and in
   assert.ok((await boxOf(ann.getByRole("button", { name: "Back to the list" }))).y >= 0);
   await ann.evaluate(showKeyboard, 0);
   await becomes(bottomOf(input), (bottom) => bottom > 740);
+  await ann.goBack();
+  await hasNoSelection(ann.locator("talk-row b"));
 });
 
 browserTest(

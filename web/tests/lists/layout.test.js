@@ -20,12 +20,6 @@ const PHONE = { width: 390, height: 800 };
 
 const button = (within, name) => within.getByRole("button", { name, exact: true });
 
-async function openPage(visit) {
-  const page = await (await visit.profile()).newPage();
-  await page.goto(visit.url);
-  return page;
-}
-
 browserTest("info and search stay beside a usable chat, until the window is too narrow", async (visit) => {
   const ann = await visit.join("Ann");
   const bob = await visit.plainClient("Bob");
@@ -129,12 +123,11 @@ browserTest(
   async (visit) => {
     const [ann, bob] = await Promise.all([visit.plainClient("Ann"), visit.plainClient("Bob")]);
     await ann.talk(`u:${bob.user}`).send("Hello Bob");
-    const page = await openPage(visit);
+    const page = await (await visit.profile()).newPage();
     let isHeld = true;
     await page.routeWebSocket(/./, (socket) => (isHeld ? socket.close() : socket.connectToServer()));
     const release = await hold(page, "**/v1/conversations**");
     await page.goto(`${visit.url}/chat/#u:${bob.user}`);
-    await page.reload();
     await enterPassword(page, ann.user);
     const state = page.getByRole("banner").getByRole("status");
     await state.getByText(/Connecting|No connection/).waitFor();
@@ -158,7 +151,8 @@ browserTest(
   "a chat whose messages cannot be loaded says so, and loads them when it can",
   async (visit) => {
     const ann = await visit.plainClient("Ann");
-    const page = await openPage(visit);
+    const page = await (await visit.profile()).newPage();
+    await page.goto(visit.url);
     await page.route("**/messages?*", (route) => route.abort("internetdisconnected"));
     await enterPassword(page, ann.user);
     await ready(page);

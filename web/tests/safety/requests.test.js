@@ -92,7 +92,8 @@ browserTest("a request is blocked and deleted, and the privacy settings hold", a
   await press(ann.getByRole("dialog"), "Block");
   await ann.getByText("You have blocked this person.").waitFor();
   const row = ann.locator("talk-row").getByText("Blocked", { exact: true });
-  await row.waitFor({ state: "attached" });
+  await press(ann, "Back to the list");
+  await row.click();
   await press(card(ann), "Delete");
   await ann
     .getByRole("dialog")
