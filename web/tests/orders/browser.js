@@ -214,7 +214,12 @@ export function globalsOf(slot) {
     AbortController: Aborter,
     AbortSignal: { timeout: () => ({}), any: Aborter.any },
     Blob: Content,
-    Date: { now: () => scheduler().now },
+    Date: class extends Date {
+      static now = () => scheduler().now;
+      constructor(time = scheduler().now) {
+        super(time);
+      }
+    },
     Math: Object.create(Math, { random: { value: () => scheduler().random() } }),
     performance: { now: () => scheduler().now },
     console: { warn: log, error: log, debug() {} },

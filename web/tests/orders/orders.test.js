@@ -14,8 +14,15 @@ const FAULTY_STEPS = {
   "0.5.0": ["editHere"],
 };
 
-/** Order in which a write of 0.4.0, which takes no lock, falls between the last read and the write of a newer tab. */
-const LOST_UPDATE = { version: "0.4.0", seed: 8 };
+/** Orders in which the code of a release goes wrong, with the kinds of their faults. */
+const FAULTY_SEEDS = {
+  "0.4.0": {
+    // Its write takes no lock, and falls between the last read and the write of a newer tab.
+    8: ["wrong badge"],
+    // Two uploads end together. The turn of the later file encrypts the earlier one, which then asks for no turn.
+    26: ["badge stays", "never sent", "vanished", "wrong last message", "wrong messages"],
+  },
+};
 
 const now = await present();
 
@@ -38,8 +45,9 @@ for (const { version, commit } of RELEASES.slice(RELEASES.findIndex(({ version }
       // 0.4.0 also goes wrong with a history from before its sign-in.
       const [open, ...steps] = all.slice(all.findIndex(({ action }) => action === "openTab"));
       const order = [seed % 2 ? [now, old] : [old, now], [open, { ...open, id: -1 }, ...steps]];
-      if (version !== LOST_UPDATE.version || seed !== LOST_UPDATE.seed) await assertRight(...order, seed);
-      else assert.deepEqual(new Set((await run(...order)).faults.map(({ kind }) => kind)), new Set(["wrong badge"]));
+      const known = FAULTY_SEEDS[version]?.[seed];
+      if (!known) await assertRight(...order, seed);
+      else assert.deepEqual(new Set((await run(...order)).faults.map(({ kind }) => kind)), new Set(known));
     }
   });
 }
