@@ -438,6 +438,8 @@ export class MessageList extends LiveElement {
     // Loaded messages do not wait for those of the cluster.
     if (this.#window[direction]()) {
       this.#place.keep(() => this.#render());
+      // Rows that fit into the view cause no scroll event, which would ask for the next ones.
+      if (this.#height && !this.#scroll.scrollTop) this.#more("up");
       return;
     }
     if (this.#loading) return;

@@ -12,6 +12,7 @@ import {
   messages,
   ready,
   say,
+  signIn,
   UNREACHABLE,
 } from "../support/browser.js";
 import { becomes, eventually } from "../support/eventually.js";
@@ -168,3 +169,22 @@ browserTest(
   },
   { allowed: UNREACHABLE },
 );
+
+browserTest("a short chat shows its beginning when its history arrives after its last message", async (visit) => {
+  const [ann, bob] = await Promise.all([visit.plainClient("Ann"), visit.plainClient("Bob")]);
+  const talk = ann.talk(`u:${bob.user}`);
+  for (const text of ["Bread", "Cheese"]) await talk.send(text);
+  await eventually(() => talk.messages.value.filter(({ mid }) => mid).length === 2);
+  const page = await (await visit.profile()).newPage();
+  await page.goto(visit.url);
+  const release = await hold(page, `**/*${bob.user}/messages?*`);
+  await signIn(page, ann.user);
+  await talk.send("Lemons");
+  await page.getByRole("link", { name: /Lemons/ }).click();
+  await messages(page).getByText("Lemons").waitFor();
+  await assertAbsent(messages(page).getByText("Bread"));
+
+  release();
+  await messages(page).getByText("Bread").waitFor();
+  await page.locator(".beginning").waitFor();
+});
