@@ -136,6 +136,7 @@ const SITUATIONS = {
     let first;
     ann.relay.changeMessages((d) => (first ??= { ...d }));
     await reads(ann, conv, await bob.send(conv, "Yes"), "Yes");
+    await eventually(() => first);
     for (const [to, shownIn, lie] of [
       [conv, conv, (d) => (d.from = carl.user)],
       [ann.conv, carl.conv, (d) => (d.conv = carl.conv)],
@@ -267,9 +268,14 @@ const SITUATIONS = {
     await admin.chat.talk(conv).remove(carl.user);
     await reads(ann, conv, before, "Before");
     let forged;
-    ann.relay.changeMessages((d) => d.mid === (forged ??= d.mid) && Object.assign(d, { from: carl.user, body }));
-    await admin.send(conv, "Replaced");
+    ann.relay.changeMessages((d) => {
+      // The event of an earlier message can come after a page of the history has brought it.
+      if (d.from === admin.user) forged ??= d.mid;
+      if (d.mid === forged) Object.assign(d, { from: carl.user, body });
+    });
+    const replaced = await admin.send(conv, "Replaced");
     await reads(ann, conv, await admin.send(conv, "Last"), "Last");
+    assert.equal(forged, replaced);
     assert.equal(ann.message(conv, forged), undefined);
     await admin.chat.talk(conv).add(carl.user);
     await reads(carl, conv, await admin.send(conv, "Welcome"), "Welcome");
