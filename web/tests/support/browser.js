@@ -8,6 +8,7 @@ import { memoryStore } from "../../client/rookery.js";
 import { MICROPHONE, program, QUIET, shell } from "./chromium.js";
 import { becomes, DEADLINE, eventually } from "./eventually.js";
 import { delayRequests } from "./request-delays.js";
+import { awaitTraversals } from "./traversals.js";
 
 /** @import { Browser, BrowserContext, BrowserContextOptions, Locator, Page } from "playwright-core" */
 /** @import { Chat } from "../../client/rookery.js" */
@@ -107,6 +108,7 @@ export class Visit {
     this.contexts.push(context);
     if (serviceWorkers === "allow") withServiceWorker.add(context);
     await delayRequests(context);
+    await awaitTraversals(context);
     if (!isShell) await context.addInitScript(blockNotifications);
     // Passkeys need a name. The operator's page and the files have ports of their own.
     const hosts = new Set(
