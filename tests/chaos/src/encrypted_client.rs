@@ -297,9 +297,12 @@ impl Device {
         self.groups.heard(&event);
         let acked = Occurrence::Acked { user: user.clone(), device: device.clone(), n };
         self.held.push_back(Held { what: Occurrence::Event { user, device, n, event }, missing });
-        self.shared.recorder.write(acked);
-        self.client.ack(n);
         self.record();
+        // A removed guest never records its held events. A receipt for one would look premature.
+        if self.person.device != GUEST || self.held.is_empty() {
+            self.shared.recorder.write(acked);
+            self.client.ack(n);
+        }
     }
 
     async fn connection(&mut self, event: Event, user: String, device: String) {
