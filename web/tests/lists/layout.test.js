@@ -21,6 +21,12 @@ const PHONE = { width: 390, height: 800 };
 
 const button = (within, name) => within.getByRole("button", { name, exact: true });
 
+async function openPage(visit) {
+  const page = await (await visit.profile()).newPage();
+  await page.goto(visit.url);
+  return page;
+}
+
 browserTest("info and search stay beside a usable chat, until the window is too narrow", async (visit) => {
   const ann = await visit.join("Ann");
   const bob = await visit.plainClient("Bob");
@@ -152,8 +158,7 @@ browserTest(
   "a chat whose messages cannot be loaded says so, and loads them when it can",
   async (visit) => {
     const ann = await visit.plainClient("Ann");
-    const page = await (await visit.profile()).newPage();
-    await page.goto(visit.url);
+    const page = await openPage(visit);
     await page.route("**/messages?*", (route) => route.abort("internetdisconnected"));
     await enterPassword(page, ann.user);
     await ready(page);
@@ -174,9 +179,7 @@ browserTest("a short chat shows its beginning when its history arrives after its
   const [ann, bob] = await Promise.all([visit.plainClient("Ann"), visit.plainClient("Bob")]);
   const talk = ann.talk(`u:${bob.user}`);
   for (const text of ["Bread", "Cheese"]) await talk.send(text);
-  await eventually(() => talk.messages.value.filter(({ mid }) => mid).length === 2);
-  const page = await (await visit.profile()).newPage();
-  await page.goto(visit.url);
+  const page = await openPage(visit);
   const release = await hold(page, `**/*${bob.user}/messages?*`);
   await signIn(page, ann.user);
   await talk.send("Lemons");
