@@ -14,12 +14,17 @@ jobs:
       fail-fast: false
       matrix:
         part: [simulation, overload, rot, fuzz, orders, walks, absences, machines, audit, upgrades]
-    runs-on: ubuntu-24.04
+        runner: [ubuntu-24.04]
+        include:
+          # No other check compiles for ARM64 before a release.
+          - part: packages
+            runner: ubuntu-24.04-arm
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 180
     container:
       image: rust:1.95-bookworm
-      # Network namespaces need the privileges.
-      options: --init ${{ matrix.part == 'machines' && '--privileged' || '' }}
+      # These parts create namespaces. Without the privileges, they skip those checks.
+      options: --init ${{ contains(fromJSON('["machines", "packages", "upgrades"]'), matrix.part) && '--privileged' || '' }}
     steps:
       - uses: actions/checkout@v4
         with:

@@ -17,7 +17,8 @@ jobs:
     container:
       # The system of the build decides the oldest glibc.
       image: rust:1.95-bookworm
-      options: --init
+      # The check of the name lookup creates namespaces. Without the privileges, it is skipped.
+      options: --init --privileged
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
