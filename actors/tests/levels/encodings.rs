@@ -24,18 +24,13 @@ fn samples(kind: &str) -> Vec<(Vec<u8>, &'static str)> {
     samples
 }
 
-/// Returns whether a description names these variants, in their order.
-fn has_variants(description: &str, variants: &[&str]) -> bool {
-    let mut words = description.split(|letter: char| !letter.is_alphanumeric());
-    variants.iter().all(|variant| words.any(|word| word.eq_ignore_ascii_case(variant)))
-}
-
-/// Appends a sample of each variant that has none.
+/// Appends the generated sample of each variant, unless the file has it.
 fn record<T: Serialize + DeserializeOwned + Debug>(kind: &str) {
     let (known, mut lines) = (samples(kind), Vec::new());
-    for (value, path) in variants::all::<T>() {
-        if !known.iter().any(|(_, description)| has_variants(description, &path)) {
-            writeln!(lines, "{kind} {} {value:?}", hex(&codec::encode(&value))).unwrap();
+    for value in variants::all::<T>() {
+        let encoded = codec::encode(&value);
+        if !known.iter().any(|(released, _)| *released == encoded) {
+            writeln!(lines, "{kind} {} {value:?}", hex(&encoded)).unwrap();
         }
     }
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/levels/encodings.txt");

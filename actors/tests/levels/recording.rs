@@ -20,7 +20,7 @@ use actors::packet::{Envelope, EnvelopeKind, Packet};
 use actors::shard::replica::members;
 use actors::shard::state::{Batch, Command, State};
 
-use super::{DIGEST_EVERY, Log, SHARDS, accounts, hex, new_state};
+use super::{DIGEST_EVERY, Log, SHARDS, absences, accounts, hex, new_state};
 
 pub(super) const BEGIN: Timestamp = Timestamp(1_767_225_600_000);
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
@@ -241,16 +241,43 @@ impl Shard {
     }
 }
 
+/// Applies the steps of the absences, and delivers all envelopes after each step.
+fn apply_absences(shards: &mut [Shard]) {
+    let mut before = absences::BEGIN;
+    for (wall, changes) in absences::steps() {
+        let mut elapsed = wall.since(std::mem::replace(&mut before, wall));
+        let mut batches: Vec<Vec<Command>> = shards.iter().map(|_| Vec::new()).collect();
+        for (owner, change) in changes {
+            batches[usize::from(shard_of(&owner, SHARDS).0)].push(Command::Mailbox(owner, change));
+        }
+        while batches.iter().any(|commands| !commands.is_empty()) {
+            for (shard, commands) in shards.iter_mut().zip(&mut batches) {
+                let outcomes = shard.apply(wall, elapsed, std::mem::take(commands));
+                assert!(
+                    !outcomes.iter().any(|it| matches!(it, Outcome::Refused(_))),
+                    "{outcomes:?}"
+                );
+            }
+            elapsed = Duration::ZERO;
+            exchange(|| true, shards, &mut batches);
+        }
+    }
+}
+
 /// Returns two shards with the groups, and with the accounts that get no random commands.
 fn prepared(chance: &mut SplitMix64, level: u8) -> Vec<Shard> {
     let wall = BEGIN;
     let shards = (0..SHARDS).map(|shard| Shard { state: new_state(shard), log: Log::default() });
     let mut shards: Vec<Shard> = shards.collect();
     let policy = Policy { expiry: 3 * DAY, history: 2 * DAY };
+    let has_absences = level >= gaps::LEVEL;
     for shard in &mut shards {
         let mut commands = vec![Command::Policy(policy)];
         commands.extend((level > 1).then_some(Command::level(level)));
-        shard.apply(wall, Duration::ZERO, commands);
+        shard.apply(if has_absences { absences::BEGIN } else { wall }, Duration::ZERO, commands);
+    }
+    if has_absences {
+        apply_absences(&mut shards);
     }
     for (group, count) in groups().into_iter().zip([5, 2]) {
         let owner = UserId::of_group(&group);
@@ -297,7 +324,7 @@ fn run(level: u8, entries: usize) -> Vec<Shard> {
             let at = usize::from(shard_of(&owner, SHARDS).0);
             batches[at].push(Command::Mailbox(owner, change));
         }
-        exchange(&mut chance, &shards, &mut batches);
+        exchange(|| chance.one_in(2), &shards, &mut batches);
         for (shard, commands) in shards.iter_mut().zip(batches) {
             if !commands.is_empty() && shard.log.0.len() < entries {
                 shard.apply(shown, step, commands);
@@ -307,13 +334,13 @@ fn run(level: u8, entries: usize) -> Vec<Shard> {
     shards
 }
 
-/// Adds envelopes between the shards, and their confirmations.
-fn exchange(chance: &mut SplitMix64, shards: &[Shard], batches: &mut [Vec<Command>]) {
+/// Adds envelopes between the shards, and their confirmations. `arrives` decides for each pair.
+fn exchange(mut arrives: impl FnMut() -> bool, shards: &[Shard], batches: &mut [Vec<Command>]) {
     for (from, sender) in (0..).zip(shards) {
         for (to, receiver) in (0..).zip(shards) {
             let (from_id, to_id) = (ShardId(from), ShardId(to));
             let (first, end) = sender.state.outbox().range(to_id);
-            if first < end && chance.one_in(2) {
+            if first < end && arrives() {
                 let envelopes = sender.state.outbox().read(to_id, first, 12, 4_000);
                 let envelopes = Envelope::joined(envelopes);
                 let receive = Command::Receive { from: from_id, first, envelopes };
@@ -380,6 +407,7 @@ fn all_commands(level: u8, shards: &[Shard]) -> Batch {
     changes.extend(key_changes(level));
     changes.extend(directory_changes(level));
     changes.extend(accounts::changes(level).into_iter().map(|(_, change)| change));
+    changes.extend((level >= gaps::LEVEL).then_some(Change::Renew { epoch, is_reported: true }));
     let changes = changes.into_iter().map(|change| Command::Mailbox(bob.clone(), change));
     let mut commands: Vec<Command> = changes.collect();
     commands.push(Command::Taken { by: ShardId(1), upto: 70_000 });

@@ -13,25 +13,20 @@ use serde::de::{
 /// Names of fields, or of the variants of an enum.
 type Names = &'static [&'static str];
 
-/// Returns the values, each with the names of the variants that lead to its new one.
-pub(super) fn all<T: DeserializeOwned>() -> Vec<(T, Vec<&'static str>)> {
+/// Returns values that together have each variant.
+pub(super) fn all<T: DeserializeOwned>() -> Vec<T> {
     let (mut values, mut seen) = (Vec::new(), BTreeSet::new());
     let mut waiting = VecDeque::from([Vec::new()]);
     while let Some(wanted) = waiting.pop_front() {
         let mut source = Source { wanted, chosen: Vec::new(), count: 1 };
-        let value = T::deserialize(&mut source).unwrap();
-        let Source { wanted, chosen, .. } = source;
-        let mut decisive = wanted.len();
+        values.push(T::deserialize(&mut source).unwrap());
+        let chosen = source.chosen;
         for (depth, &(variants, index)) in chosen.iter().enumerate() {
-            if seen.insert((variants, index)) {
-                decisive = depth + 1;
-            }
+            seen.insert((variants, index));
             let before = || chosen[..depth].iter().map(|(_, index)| *index);
             let others = (0..variants.len()).filter(|other| seen.insert((variants, *other)));
             waiting.extend(others.map(|other| before().chain([other]).collect()));
         }
-        let path = chosen[..decisive].iter().map(|(variants, index)| variants[*index]);
-        values.push((value, path.collect()));
     }
     values
 }
