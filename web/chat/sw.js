@@ -35,8 +35,8 @@ const CACHE = `files ${checksum(JSON.stringify(FILES))}`;
 const worker = /** @type {{ addEventListener(name: string, listener: (event: any) => void): void, clients: any,
   registration: any, skipWaiting(): Promise<void> }} */ (/** @type {unknown} */ (self));
 
-/** Time in which the page answers a call after a click on *Answer*, in milliseconds. */
-const ANSWER_WITHIN = 25_000;
+/** Time in which the page opens the chat or answers the call after a click on a notification, in milliseconds. */
+const CLICK_WITHIN = 25_000;
 
 /**
  * Last click on a notification, for a page that listens too late: one that the click opens, which has no `tab` yet, or that
@@ -261,8 +261,9 @@ async function handlePush(push) {
  * @param {import("./notifications/tray-rules.js").TrayData} data @param {boolean} answers Whether to answer its call.
  */
 async function showConversation({ user, conv, isVideo }, answers) {
-  const answer = answers ? { user, withCamera: !!isVideo, until: Date.now() + ANSWER_WITHIN } : undefined;
-  const request = { open: conv, answer };
+  const until = Date.now() + CLICK_WITHIN;
+  const answer = answers ? { user, withCamera: !!isVideo, until } : undefined;
+  const request = { open: conv, answer, until };
   const [chat] = await chatWindows();
   clicked = chat || answer ? { tab: chat?.id, request } : undefined;
   if (!chat) return void (await worker.clients.openWindow(`/chat/#${conv ?? ""}`));

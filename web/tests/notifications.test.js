@@ -41,6 +41,13 @@ const press = (page, conv, button) =>
       [conv, button],
     );
 
+/** Moves the clock of a tab or of a service worker. @param {Pick<Page, "evaluate">} scope @param {number} ms */
+const shiftClock = (scope, ms) =>
+  scope.evaluate((shift) => {
+    const { now } = Date;
+    Date.now = () => now() + shift;
+  }, ms);
+
 /**
  * Returns a function that runs an action, and waits until it has shown a notification.
  *
@@ -211,10 +218,8 @@ browserTest(
 
     // Nobody has touched the visible tab for minutes.
     const notified = await notifiedBy(bob);
-    await bob.evaluate(() => {
-      const { now } = Date;
-      Date.now = () => now() + 125_000;
-    });
+    const worker = bob.context().serviceWorkers().at(-1);
+    for (const scope of [bob, worker]) await shiftClock(scope, 125_000);
     await notified(() => toBob.send("Are you there?"));
     await press(bob, toAnn, "Mark as read");
     await isRead();
@@ -237,6 +242,7 @@ browserTest(
 
     await eventually(() => isStored(bob, "data:image", "pictures"));
     await closeChat();
+    await shiftClock(worker, -125_000);
     await toBob.send("Hello?");
     assert.equal(await push(toAnn), "Ann | Hello?");
     assert.match((await shown(bob, toAnn)).icon, /^data:image/);

@@ -10,6 +10,7 @@ const NEXT_RING_WITHIN = 5_000;
 
 /**
  * Returns the function to call after each signal. A tab that a button has opened or woken must wait for the next ring.
+ * Until then, a later button for the same conversation replaces the earlier one.
  *
  * @param {Chat} chat @param {() => Promise<CallControl> | undefined} controlOf Undefined before the first call or ring.
  */
@@ -36,11 +37,13 @@ export function followCallButtons(chat, controlOf) {
   const followWishes = () => void decline().then(answer).catch(toastError);
   document.addEventListener("answer-call", (event) => {
     wish = /** @type {CustomEvent} */ (event).detail;
+    if (refusal?.conv === wish?.conv) refusal = undefined;
     followWishes();
   });
   document.addEventListener("decline-call", (event) => {
     const { conv, done } = /** @type {CustomEvent} */ (event).detail;
     refusal = { conv, until: Date.now() + NEXT_RING_WITHIN };
+    if (wish?.conv === conv) wish = undefined;
     // Without `done`, the service worker replaces the socket of this tab. So any answer of a node shows that it works.
     decline()
       .then(() => chat.ask("blocked", {}))

@@ -33,9 +33,10 @@ export async function performAction(registration, action, notification, findTabs
   await showBadge(others.reduce((sum, { data }) => sum + (data?.unread ?? 0), 0));
 }
 
-/** Returns whether a tab has carried out the action. @param {Tab[]} tabs @param {TabAction} request */
-async function askTabs(tabs, request) {
+/** Returns whether a tab has carried out the action. @param {Tab[]} tabs @param {TabAction} action */
+async function askTabs(tabs, action) {
   if (!tabs.length) return false;
+  const request = { ...action, until: Date.now() + TAB_WITHIN };
   const answer = new Promise((resolve) => {
     for (const tab of tabs) {
       const { port1, port2 } = new MessageChannel();

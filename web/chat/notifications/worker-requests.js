@@ -1,4 +1,7 @@
 // Worker requests: a tab carries out what the service worker asks for, after a push or a click on a notification.
+//
+// The browser keeps the messages to a frozen tab until it wakes. So each request that follows a click has its deadline in
+// `until`. The notices `isPushed` and `replaced` have none, because a tab needs them however late it wakes.
 
 import { emit } from "../ui/element.js";
 import { showNotifiedChat, tidyTray } from "./tab-notification.js";
@@ -12,7 +15,8 @@ const REPLACED_WITHIN = 10_000;
 /** @param {Client} chat */
 export function serveWorker(chat) {
   navigator.serviceWorker?.addEventListener("message", ({ data, ports: [port] }) => {
-    if (!data) return;
+    // A worker of 0.6.0 or earlier sends no deadline.
+    if (!data || (data.until ?? Infinity) < Date.now()) return;
     const isOwn = !!data.user && data.user === chat.me.value?.user;
     const done = () => port?.postMessage(true);
     if (data.open) showNotifiedChat(data.open);

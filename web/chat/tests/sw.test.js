@@ -332,12 +332,12 @@ test("a click on a notification reaches a page that starts later, and that refus
     id: "tab",
     url: `${origin}/chat/`,
     focus: () => Promise.reject(new Error("refused")),
-    postMessage: ({ open }) => heard.push(open),
+    postMessage: ({ open, until }) => heard.push(`${open} until ${until}`),
   };
   const { start, clients } = browser();
   clients.matchAll = async () => [tab];
-  const tell = start({});
+  const tell = start({}, { Date: { now: () => 1_000 } });
   await tell("notificationclick", { notification: { close() {}, data: { conv: "u:ann" } } });
   for (const source of [{ ...tab, id: "other" }, tab]) await tell("message", { data: { isStarted: true }, source });
-  assert.deepEqual(heard, ["u:ann", "u:ann"]);
+  assert.deepEqual(heard, ["u:ann until 26000", "u:ann until 26000"]);
 });
