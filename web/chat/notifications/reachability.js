@@ -50,8 +50,8 @@ export function pushFaultOf(error) {
 
 /** @returns {Reachability} */
 function presentState() {
-  if (isIos() && !isInstalled()) return "not-installed";
-  if (!("Notification" in window)) return "unsupported";
+  // The platform only chooses the advice, so that a wrong guess about it cannot lock a working feature.
+  if (!("Notification" in window)) return isIos() && !isInstalled() ? "not-installed" : "unsupported";
   if (Notification.permission === "granted") return fault ?? "on";
   return Notification.permission === "default" ? "not-asked" : "blocked";
 }

@@ -1,7 +1,8 @@
 // Platform: facts about the device and its browser.
 
-/** Whether the page runs as an installed app. */
-export const isInstalled = () => matchMedia("(display-mode: standalone)").matches;
+/** Whether the page runs as an installed app. On iOS, the media query can be false there (webkit.org/b/264218). */
+export const isInstalled = () =>
+  Object(navigator).standalone === true || matchMedia("(display-mode: standalone)").matches;
 
 /** Whether this is an iPhone or an iPad. An iPad calls itself a Mac. */
 export function isIos() {
