@@ -7,11 +7,22 @@ const { openChat } = await import(`${url}/client/rookery.js`);
 /** @type {typeof import("../../web/e2ee/seal.js")} */
 const { openSeal } = await import(`${url}/chat/parts/seal.js`);
 
-async function token() {
-  const response = await fetch("/chat-token");
+const element = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id));
+const showError = (/** @type {Error} */ error) => void (element("error").textContent = error.message);
+
+/** @param {string} path */
+async function getJson(path) {
+  const response = await fetch(path);
   if (!response.ok) throw new Error(await response.text());
-  return (await response.json()).token;
+  return response.json();
 }
+
+const token = async () => (await getJson("/chat-token")).token;
+/** Names in the chat, by the application's names. Messages go to these names. @type {Record<string, string>} */
+const chatNames = await getJson("/chat-names").catch((error) => {
+  showError(error);
+  throw error;
+});
 
 /** @type {import("../../web/client/rookery.js").Seal} */
 const seal = { close: (...given) => encryption.close(...given), open: (message) => encryption.open(message) };
@@ -20,14 +31,14 @@ const encryption = openSeal(chat, undefined, { neverClearText: true });
 // For trials in the browser's console.
 Object.assign(globalThis, { chat, encryption });
 
-const element = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id));
-const showError = (/** @type {Error} */ error) => void (element("error").textContent = error.message);
-const talk = () => chat.talk(chat.me.value?.user === "ann" ? "u:bob" : "u:ann");
+const talk = () => chat.talk(`u:${chat.me.value?.user === chatNames.ann ? chatNames.bob : chatNames.ann}`);
+/** Returns the application's name for a user of the chat. @param {string} chatName */
+const nameOf = (chatName) => Object.keys(chatNames).find((name) => chatNames[name] === chatName) ?? chatName;
 
 function showStatus() {
   const { state, refusal } = chat.link.value;
   const user = chat.me.value?.user;
-  const status = user ? `${user}: ${state}, keys ${encryption.device.value.state}` : state;
+  const status = user ? `${nameOf(user)}: ${state}, keys ${encryption.device.value.state}` : state;
   element("status").textContent = refusal ? `${status} (${refusal.message})` : status;
 }
 chat.link.subscribe(showStatus);
@@ -36,7 +47,7 @@ encryption.device.subscribe(showStatus);
 /** @param {import("../../web/client/rookery.js").Message} message */
 function row({ from, body, unreadable, state }) {
   const mark = state === "waiting" || state === "refused" ? ` (${state})` : "";
-  const textContent = `${from}: ${unreadable ? "(unreadable)" : body}${mark}`;
+  const textContent = `${nameOf(from)}: ${unreadable ? "(unreadable)" : body}${mark}`;
   return Object.assign(document.createElement("li"), { textContent });
 }
 

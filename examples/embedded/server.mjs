@@ -22,6 +22,8 @@ const PASSWORDS = new Map([
 ]);
 /** Users by their session cookie. @type {Map<string, string>} */
 const logins = new Map();
+/** Names in the chat, by user. They never change, so a real application stores them. @type {Map<string, string>} */
+const chatNames = new Map();
 
 /** Creates the key pair at the first start. The nodes get only the public key. */
 function createKeys() {
@@ -36,9 +38,24 @@ function createKeys() {
 function tokenFor(user) {
   const iat = Math.floor(Date.now() / 1_000);
   const header = { alg: "EdDSA", typ: "JWT" };
-  const claims = { iss: "example", aud: "chat", sub: user, iat, exp: iat + TOKEN_SECONDS };
+  // The prefix leaves the names `ann` and `bob` to the other examples.
+  const claims = { iss: "example", aud: "chat", sub: `example|${user}`, iat, exp: iat + TOKEN_SECONDS };
   const signed = [header, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
   return `${signed}.${sign(null, Buffer.from(signed), readFileSync(PRIVATE_KEY)).toString("base64url")}`;
+}
+
+/**
+ * Returns the chat names of all users. A node chooses each name with the user's first token. Never derive the name from
+ * `sub`: it can belong to somebody else.
+ */
+async function loadChatNames() {
+  for (const user of PASSWORDS.keys()) {
+    if (chatNames.has(user)) continue;
+    const response = await fetch(`${CHAT_URL}/v1/profile`, { headers: { authorization: `Bearer ${tokenFor(user)}` } });
+    if (!response.ok) throw new Error(`GET /v1/profile: ${await response.text()}`);
+    chatNames.set(user, (await response.json()).user);
+  }
+  return Object.fromEntries(chatNames);
 }
 
 /** @param {string} name */
@@ -75,6 +92,12 @@ async function answer(request, response) {
     case "GET /chat-token":
       if (!user) return send(401, "text/plain", "Log in first.");
       return send(200, "application/json", JSON.stringify({ token: tokenFor(user) }));
+    case "GET /chat-names":
+      if (!user) return send(401, "text/plain", "Log in first.");
+      return loadChatNames().then(
+        (names) => send(200, "application/json", JSON.stringify(names)),
+        (error) => send(502, "text/plain", `Cannot get the names from the chat server. ${error.message}`),
+      );
     default:
       return send(404, "text/plain", "Not found.");
   }

@@ -1,36 +1,13 @@
-// Tests of the files that browsers load: the example page, and the first visit of the chat.
+// Tests of the files that browsers load at the first visit of the chat.
 
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { fileURLToPath } from "node:url";
 import { assertAbsent, browserTest, enterPassword, hold, messages, ready, say, signIn } from "./support/browser.js";
 import { becomes } from "./support/eventually.js";
 
 const web = fileURLToPath(new URL("../", import.meta.url));
-
-browserTest("the example page works as it is written", async (visit) => {
-  const page = await readFile(join(web, "../examples/hello.html"), "utf8");
-  const folder = await mkdtemp(join(tmpdir(), "rookery-hello-"));
-  const file = join(folder, "hello.html");
-  await writeFile(file, page.replaceAll("http://127.0.0.1:8080", visit.url));
-  const [ann, bob] = [visit.user("ann"), visit.user("bob")];
-  const context = await visit.profile();
-  const tabs = [];
-  for (const users of [`${ann},${bob}`, `${bob},${ann}`]) {
-    const tab = await context.newPage();
-    // The page connects when its user has an account.
-    await Promise.all([tab.waitForEvent("websocket"), tab.goto(`${pathToFileURL(file)}#${users}`)]);
-    tabs.push(tab);
-  }
-  const [mine, theirs] = /** @type {[import("playwright-core").Page, import("playwright-core").Page]} */ (tabs);
-  await mine.getByRole("textbox", { name: "Message" }).fill("hello");
-  await mine.keyboard.press("Enter");
-  await theirs.getByText(`${ann}: hello (received)`).waitFor();
-  await mine.getByText(`${ann}: hello (delivered)`).waitFor();
-  await rm(folder, { recursive: true });
-});
 
 browserTest(
   "the first visit needs at most 12 requests until the sign-in form, also with a catalogue",

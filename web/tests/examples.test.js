@@ -1,20 +1,53 @@
-// Test of `examples/embedded`: two accounts and several tabs in one browser.
+// Tests of `examples/README.md`. They run from top to bottom on the data of one cluster, as its reader does.
 
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { appendFile, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { after } from "node:test";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { promisify } from "node:util";
+import { program } from "../client/tests/cluster.js";
 import { browserTest, enterPassword } from "./support/browser.js";
 import { becomes } from "./support/eventually.js";
 
-const SERVER = fileURLToPath(new URL("../../examples/embedded/server.mjs", import.meta.url));
-const cwd = mkdtempSync(join(tmpdir(), "rookery-embedded-"));
+const EXAMPLES = fileURLToPath(new URL("../../examples/", import.meta.url));
+const SERVER = join(EXAMPLES, "embedded/server.mjs");
+const HELLO = join(dirname(program), "examples/hello");
+const PYTHON = process.env.BOT_PYTHON;
+const cwd = mkdtempSync(join(tmpdir(), "rookery-examples-"));
 after(() => rmSync(cwd, { recursive: true }));
-const settings = execFileSync(process.execPath, [SERVER, "settings"], { cwd, encoding: "utf8" });
+const run = promisify(execFile);
+
+for (const [language, [file, ...given], skip] of [
+  ["Rust", [HELLO], !existsSync(HELLO) && "run `cargo build --example hello`"],
+  ["Python", [PYTHON, join(EXAMPLES, "hello.py")], !PYTHON && "BOT_PYTHON is not set"],
+]) {
+  browserTest(
+    `the ${language} example receives its message`,
+    async ({ url }) =>
+      assert.match((await run(file, [...given, url])).stdout, RegExp(`received.*: hello from ${language}`)),
+    { skip },
+  );
+}
+
+browserTest("the example page works as it is written", async (visit) => {
+  const page = await readFile(join(EXAMPLES, "hello.html"), "utf8");
+  const file = join(cwd, "hello.html");
+  await writeFile(file, page.replaceAll("http://127.0.0.1:8080", visit.url));
+  const context = await visit.profile();
+  const [ann, bob] = [await context.newPage(), await context.newPage()];
+  // The page connects when its user has an account.
+  await Promise.all([ann.waitForEvent("websocket"), ann.goto(`${pathToFileURL(file)}#ann,bob`)]);
+  await Promise.all([bob.waitForEvent("websocket"), bob.goto(`${pathToFileURL(file)}#bob,ann`)]);
+  await ann.getByRole("textbox", { name: "Message" }).fill("hello");
+  await ann.keyboard.press("Enter");
+  await bob.getByText("ann: hello (received)").waitFor();
+  await ann.getByText("ann: hello (delivered)").waitFor();
+});
 
 const hasStatus = (page, status) => becomes(() => page.getByRole("status").textContent(), status);
 const isReady = (page, user) => hasStatus(page, `${user}: live, keys active`);
@@ -39,7 +72,7 @@ async function switchAccountsAndTabs(context, url) {
   // Two tabs that start together make one device.
   await context.request.post(`${url}/login`, { form: { user: "ann", password: "correct horse" } });
   await Promise.all([first, second].map((page) => page.goto(url).then(() => isReady(page, "ann"))));
-  const device = await deviceOf(first);
+  const { user: ann, device } = await first.evaluate(() => globalThis.chat.me.value);
   assert.deepEqual([await deviceOf(second), await devicesOf(first)], [device, [device]]);
 
   // Bob has no keys yet.
@@ -47,7 +80,7 @@ async function switchAccountsAndTabs(context, url) {
   await first.keyboard.press("Enter");
   await shows(first, ["ann: too early (refused)"]);
   await first.evaluate(() => {
-    const talk = globalThis.chat.talk("u:bob");
+    const talk = globalThis.chat.talk(globalThis.chat.conversations.value[0].conv);
     return talk.discard(talk.messages.value[0]);
   });
 
@@ -81,21 +114,21 @@ async function switchAccountsAndTabs(context, url) {
   await logIn(second, "bob");
   await shows(second, ["bob: hello", "bob: while you were away"]);
   const databases = await second.evaluate(async () => (await indexedDB.databases()).map(({ name }) => name));
-  assert.doesNotMatch(databases.join(), / ann\b/);
+  assert.ok(!databases.join().includes(` ${ann}`), databases.join());
 }
 
-browserTest(
-  "the embedded example keeps each user's chat apart, across logins and tabs",
-  async (visit) => {
-    const env = { ...process.env, PORT: "0", CHAT_URL: visit.url };
-    const server = spawn(process.execPath, [SERVER], { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
-    try {
-      const url = `${await once(server.stdout, "data")}`.trim();
-      visit.otherHosts.add(new URL(url).host);
-      await switchAccountsAndTabs(await visit.profile(), url);
-    } finally {
-      server.kill();
-    }
-  },
-  { settings },
-);
+browserTest("the embedded example keeps each user's chat apart, across logins and tabs", async (visit) => {
+  await visit.cluster.down();
+  const { stdout: settings } = await run(process.execPath, [SERVER, "settings"], { cwd });
+  await appendFile(join(visit.cluster.data, "cluster.toml"), settings);
+  await visit.cluster.up();
+  const env = { ...process.env, PORT: "0", CHAT_URL: visit.url };
+  const server = spawn(process.execPath, [SERVER], { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
+  try {
+    const url = `${await once(server.stdout, "data")}`.trim();
+    visit.otherHosts.add(new URL(url).host);
+    await switchAccountsAndTabs(await visit.profile(), url);
+  } finally {
+    server.kill();
+  }
+});
