@@ -1,7 +1,9 @@
 // Released API: each export, member, parameter and type in the declarations of each release still exists.
+// A union that programs receive has no more members than in the newest release, unless that release declares it open.
 
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -9,17 +11,23 @@ import ts from "typescript";
 import { RELEASES } from "../../tests/upgrades/recordings.js";
 import { lacks, withSources } from "../../tests/upgrades/released-sources.js";
 import * as library from "../rookery.js";
+import { findGrowth } from "./union-growth.js";
 
 const WEB = fileURLToPath(new URL("../..", import.meta.url));
 /** Types that applications build or implement, so that a further required member breaks them. */
 const INPUTS = /Options$|^(Draft|Report|Store)$/;
+const OPTIONS = { strict: true, module: ts.ModuleKind.NodeNext, target: ts.ScriptTarget.ES2022, types: [] };
+const DECLARATIONS = ["package.json", "*.d.ts"];
+
+/** Returns the entry points of the package in a folder, each with the path of its declarations. */
+const entriesOf = async (folder) =>
+  Object.entries(JSON.parse(await readFile(join(folder, "package.json"), "utf8")).exports);
 
 /** Returns the API of the package in a folder: one line for each statement that a program can rely on. */
 async function apiOf(folder) {
-  const entries = Object.entries(JSON.parse(await readFile(join(folder, "package.json"), "utf8")).exports);
+  const entries = await entriesOf(folder);
   const files = entries.map(([, { types }]) => join(folder, types));
-  const options = { strict: true, module: ts.ModuleKind.NodeNext, target: ts.ScriptTarget.ES2022, types: [] };
-  const program = ts.createProgram(files, options);
+  const program = ts.createProgram(files, OPTIONS);
   const checker = program.getTypeChecker();
   const lines = new Set();
   entries.forEach(([entry], index) => {
@@ -68,7 +76,7 @@ const today = await apiOf(WEB);
 
 for (const { version, commit } of RELEASES) {
   test(`the library has the API of version ${version}`, { skip: lacks(commit) }, async () => {
-    const released = [...(await withSources(commit, ["package.json", "*.d.ts"], apiOf))];
+    const released = [...(await withSources(commit, DECLARATIONS, apiOf))];
     assert.ok(released.includes("type . Chat.close takes 0"), "the declarations were read");
     assert.deepEqual(
       released.filter((line) => !today.has(line)),
@@ -76,6 +84,58 @@ for (const { version, commit } of RELEASES) {
     );
   });
 }
+
+const newest = RELEASES.at(-1);
+
+test(`no closed union of the results has grown since ${newest.version}`, { skip: lacks(newest.commit) }, async () => {
+  const present = new Map(await entriesOf(WEB));
+  const growth = await withSources(newest.commit, DECLARATIONS, async (folder) => {
+    const pairOf = ([entry, { types }]) => [join(folder, types), join(WEB, present.get(entry).types)];
+    return findGrowth((await entriesOf(folder)).map(pairOf), OPTIONS);
+  });
+  assert.deepEqual(growth, [], "a program that handles each member would stop compiling: add a property instead");
+});
+
+/** Declarations of two versions. Only the later one has the text between « and ». */
+const PLANTED = `
+  /** Later versions can add causes. */
+  export type Cause = "offline" «| "busy"»;
+  /** «Later versions can add states.» */
+  export type State = "ok" | "full" «| "blocked"»;
+  interface Live<T> { subscribe(listener: (value: T) => void): void }
+  interface Timer { type: string }
+  «interface Gap extends Timer { count: number }»
+  interface Message { change?: Timer «| Gap»; cause?: Cause; by: string «| null»; «mood?: "glad" | "sad"» }
+  interface Ops { send: { d: "text" «| "poll"»; ok: "sent" «| "queued"» }; «ping: { d: 1; ok: 2 }» }
+  interface Chat {
+    state: Live<State>;
+    load(order: "old" «| "new"»): Promise<readonly Message[]>;
+    next(): «{ ev: "left"; n: number } |» { ev: "read"; n: number «| null» } | { ev: "typing"; n: number };
+    «on(event: "sound", listener: (what: "ring") => void): void;»
+    on(event: "link", listener: (what: "up" «| "down"») => void): void;
+    ask<Op extends keyof Ops>(op: Op, d: Ops[Op]["d"]): Promise<Ops[Op]["ok"]>;
+  }
+  interface Options { url: string «| string[]»; keep?(why: "start" «| "retry"»): boolean «| number» }
+  export function open(options: Options): Chat;
+  export {};`;
+
+test("growth is found in results, properties and arguments of callbacks, but not in inputs or open unions", async (t) => {
+  const folder = await mkdtemp(join(tmpdir(), "rookery-unions-"));
+  t.after(() => rm(folder, { recursive: true }));
+  const files = ["released.d.ts", "present.d.ts"].map((name) => join(folder, name));
+  await writeFile(files[0], PLANTED.replace(/«.*?»/g, ""));
+  await writeFile(files[1], PLANTED.replace(/[«»]/g, ""));
+  assert.deepEqual(findGrowth([files], { ...OPTIONS, lib: ["lib.es5.d.ts"] }), [
+    'Chat.ask()[send][ok]: "queued"',
+    "Chat.next().n: null",
+    'Chat.next(): { ev: "left"; n: number; }',
+    'Chat.on(listener)(what): "down"',
+    "Message.by: null",
+    "Message.change: Gap",
+    'Options.keep(why): "retry"',
+    'State: "blocked"',
+  ]);
+});
 
 test("the main module exports each declared function and class", () => {
   const declared = new Set([...today].flatMap((line) => /^value \. (\w+)/.exec(line)?.[1] ?? []));
