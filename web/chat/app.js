@@ -386,7 +386,7 @@ async function loadModules() {
   receiveCalls(chat);
   followInvites(chat);
   shareChoices(chat);
-  // The options have the operator's name, which a message about an error needs at once.
+  // The options have the operator's name and the erase time, which error messages and menus need at once.
   chat.link.subscribe(({ state }) => state === "live" && void signInOptions());
   if (sharedId) (await import("./shares/shared-content.js")).receiveShared(chat, sharedId);
   await registerServiceWorker(chat).catch((error) => console.warn("cannot register the service worker:", error));

@@ -349,7 +349,10 @@ export interface Talk {
    * or with undefined after a minute.
    */
   press(message: Message, data: string): Promise<PressAnswer | undefined>;
-  /** Erases a message for everyone: an own message within 48 hours, in a group also any message by an admin. */
+  /**
+   * Erases a message for everyone. Authors can do so within `erase_hours` of `GET /v1/sign-in`, 48 by default. Admins can
+   * erase all messages of their group at any time.
+   */
   erase(message: Message): Promise<void>;
   /**
    * Deletes a sent or received message on all devices of the user. Other users keep it, and get no read receipt.

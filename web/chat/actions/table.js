@@ -7,6 +7,7 @@ import { isForwardable, kindOf } from "../messages/kinds/table.js";
 import { isUnreadable, mediaOf, writtenText } from "../messages/message-text.js";
 import { canSend } from "../messages/permissions.js";
 import { emit } from "../ui/element.js";
+import { isWithinEraseTime } from "../ui/erase-time.js";
 import { closeLayers } from "../ui/layers.js";
 import { nicknameOf } from "../ui/names.js";
 import { copy, toastError } from "../ui/toast.js";
@@ -39,9 +40,6 @@ import { canShareFiles, saveFiles, shareFiles } from "./saved-files.js";
  */
 /** @typedef {keyof typeof ACTIONS} ActionName */
 /** An action for given messages. Also an entry of a menu. @typedef {{ name: ActionName, label: string, icon: string, danger?: boolean, run: () => void }} Offer */
-
-/** Nodes refuse to delete older messages for everyone, by their default setting. */
-const ERASE_MS = 48 * 3_600_000;
 
 /** @param {Message} message */
 const hasContent = (message) => !message.change && !message.erased && !isUnreadable(message);
@@ -213,7 +211,7 @@ function isDeletable({ mid, change }) {
 function isErasable(message, { talk, me }) {
   if (!isSent(message) || message.sharedBy) return false;
   const role = /** @type {Partial<GroupTalk>} */ (talk).group?.value.myRole;
-  return role === "admin" || (message.from === me && Date.now() - message.at < ERASE_MS);
+  return role === "admin" || (message.from === me && isWithinEraseTime(Date.now() - message.at));
 }
 
 /** Texts of several authors begin with their names. @param {readonly Message[]} messages @param {Place} place */

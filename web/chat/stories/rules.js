@@ -1,6 +1,7 @@
 // Pure rules of stories: their audience, their order, and what they contain.
 
 import { clientFieldsOf, fileOf } from "../../client/internal.js";
+import { isWithinEraseTime } from "../ui/erase-time.js";
 import { endOf } from "./inbox.js";
 
 /** @import { Conversation, MediaFile } from "../../client/rookery.js" */
@@ -112,3 +113,6 @@ export function isDark(colour) {
 
 /** Time for which a text is shown, in milliseconds: enough to read it twice. @param {string} text */
 export const readingTime = (text) => Math.min(20_000, Math.max(5_000, text.length * 90));
+
+/** Whether an own story has a copy that is unsent, or that the nodes still erase. @param {OwnStory} story @param {number} now */
+export const isDeletable = (story, now) => story.some(({ mid, at }) => !mid || isWithinEraseTime(now - at));

@@ -9,8 +9,9 @@ import { layerSwitch } from "../ui/layers.js";
 import { closeMenu, openMenu } from "../ui/menu.js";
 import { ask } from "../ui/sheet.js";
 import { answer, deleteStory, mute, ownStories, people, reportSeen } from "./actions.js";
-import { stories } from "./inbox.js";
+import { clusterTime, stories } from "./inbox.js";
 import { readersPanel } from "./readers.js";
+import { isDeletable } from "./rules.js";
 import { StoryStage } from "./stage.js";
 import { loadStyle } from "./style-loader.js";
 import { toast, toastError } from "../ui/toast.js";
@@ -68,6 +69,7 @@ class Viewer {
     close: (isBack) => isBack && this.#foot.querySelector("button")?.click(),
   });
   #pause = this.#tool("pause", t("Pause"), () => this.#hold(!this.#stage.isPaused));
+  #more = this.#tool("more", t("Actions"), (at) => this.#openMenu(at));
   #stage;
   #dialog;
 
@@ -96,7 +98,7 @@ class Viewer {
             this.#avatar,
             el("span", { class: "item-text" }, el("b", {}, this.#name), this.#time),
             this.#pause,
-            this.#tool("more", t("Actions"), (at) => this.#openMenu(at)),
+            this.#more,
             this.#tool("close", t("Close"), () => this.#dialog.close()),
           ),
         ),
@@ -173,6 +175,8 @@ class Viewer {
       number: item + 1,
       total: this.#items.length,
     });
+    // The deletion is the only action on an own story.
+    this.#more.hidden = story.from === this.#me && !isDeletable(this.#copies, clusterTime(this.#chat));
     if (story.from === this.#me) this.#showReaders(false);
     else if (!isSame) this.#foot.replaceChildren(this.#answerForm(title));
     this.#hold(false);

@@ -1,6 +1,7 @@
 // Sign-in options: the ways in which this server lets people in, loaded once for each page.
 
 import { setOperatorName } from "../i18n/operator.js";
+import { setEraseHours } from "./erase-time.js";
 import { reachServer } from "./server.js";
 
 /**
@@ -16,6 +17,7 @@ import { reachServer } from "./server.js";
  * @property {boolean} [bots] Whether users can add bots.
  * @property {boolean} [directory] Whether people can be found by a part of their name.
  * @property {boolean} [previews] Whether the node fetches link previews.
+ * @property {number} [erase_hours] Time within which authors can delete a message for everyone, 0 to 87,600 hours.
  * @property {{ label: string, [setting: string]: unknown } | null} [sso] Identity provider.
  */
 
@@ -46,6 +48,7 @@ async function loadOptions() {
   /** @type {SignInOptions} */
   const options = await answer.json();
   setOperatorName(options.operator ?? "");
+  setEraseHours(options.erase_hours);
   return options;
 }
 
