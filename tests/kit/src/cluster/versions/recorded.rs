@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::{Release, rises};
 use crate::client::backup_owner::{Owner, SPARE, proof, recover};
 use crate::client::files::{File, download, file_services_answer, serves_files, upload};
-use crate::client::key_directory::{call, publish};
+use crate::client::key_directory::{add, call, entry, publish};
 use crate::client::socket::Socket;
 use crate::client::web::{self, ok, text};
 use crate::cluster::commands::done;
@@ -37,6 +37,7 @@ pub const RELEASES: &[Recorded] = &[
     Recorded { version: "0.3.0", commit: "26a0a579", level: 3, nodes: 1, shards: 2 },
     Recorded { version: "0.4.0", commit: "3df33584", level: 4, nodes: 1, shards: 2 },
     Recorded { version: "0.5.0", commit: "8d7a04cc", level: 4, nodes: 1, shards: 2 },
+    Recorded { version: "0.6.0", commit: "3831a8c8", level: 5, nodes: 1, shards: 2 },
 ];
 
 const PASSWORD: &str = "correct horse";
@@ -44,6 +45,8 @@ const PASSWORD: &str = "correct horse";
 const WAITING: u64 = 200;
 /// List of dora's backup.
 const LIST: &str = "media aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa 5\n";
+/// Body of finn's invitation to an MLS group: a Welcome and an encrypted message.
+const INVITATION: &str = "AAAA BBBB";
 
 pub async fn register(url: &str, users: &[&str]) {
     for user in users {
@@ -117,6 +120,9 @@ impl Recorded {
                 fill_level_4(release, cluster, &dora).await;
             }
         }
+        if self.level >= 5 {
+            fill_level_5(cluster).await;
+        }
     }
 
     /// Checks the content. Uses up key packages, so it works once for a cluster.
@@ -135,6 +141,9 @@ impl Recorded {
             if self.level >= 4 {
                 assert_level_4(cluster, &dora).await;
             }
+        }
+        if self.level >= 5 {
+            assert_level_5(cluster).await;
         }
     }
 
@@ -237,4 +246,35 @@ async fn assert_level_4(cluster: &Cluster, dora: &Owner) {
     assert_eq!(dora.get("/v1/devices/phone/keys").await["format"], 2);
     let emil = done(cluster, &["user", "show", "emil"]).await;
     assert_eq!((&emil["invited_by"], &emil["may_not_invite"]), (&json!("dora"), &json!(true)));
+}
+
+/// Returns finn's two device chains, of one entry each. The second one replaces the first.
+fn chains_of_finn() -> [String; 2] {
+    let finn = User { name: "finn".to_owned(), token: String::new() };
+    let old = entry(&finn, 1, None, &add("phone"), &["phone"]);
+    let new = entry(&finn, 1, Some(&old), &add("laptop"), &["laptop"]);
+    [old, new]
+}
+
+/// Lets finn start over, invite gwen to an MLS group, and delete his account.
+async fn fill_level_5(cluster: &Cluster) {
+    let url = cluster.first_url();
+    register(&url, &["finn", "gwen"]).await;
+    let finn = Owner { url, user: user(cluster, "finn").await };
+    for entry in chains_of_finn() {
+        ok(finn.send("POST /v1/devices", json!({"entry": entry})).await);
+    }
+    let invitation = json!({"to": "u:gwen", "kind": ".mls", "body": INVITATION});
+    ok(finn.send("POST /v1/messages", invitation).await);
+    ok(finn.send("DELETE /v1/account?confirm=finn", Value::Null).await);
+    assert_level_5(cluster).await;
+}
+
+async fn assert_level_5(cluster: &Cluster) {
+    let gwen = Owner { url: cluster.first_url(), user: user(cluster, "gwen").await };
+    let [old, new] = chains_of_finn();
+    let chains = gwen.get("/v1/users/finn/devices?ended=true").await;
+    assert_eq!(chains, json!({"entries": [], "ended": [[old], [new]]}));
+    let kept = gwen.get("/v1/conversations/u:finn/invitations").await;
+    assert_eq!(kept["messages"][0]["body"], INVITATION, "{kept}");
 }
