@@ -42,6 +42,14 @@ async function recordFiles(from, to) {
   }
 }
 
+/** Lets the bot send a file to its group, and returns the `file_id`. */
+async function upload(bot) {
+  const form = new FormData();
+  form.set("chat_id", bot.chat("Family").id);
+  form.set("document", new Blob(["The notes"]), "notes.txt");
+  return (await bot.call("sendDocument", form)).result.document.file_id;
+}
+
 test(`records a bot of version ${release.version} with its owner and their node`, async (t) => {
   const scratch = await mkdtemp(join(tmpdir(), "rookery-release-"));
   const cluster = await start(1, "", { isDefault: true, previous });
@@ -55,6 +63,7 @@ test(`records a bot of version ${release.version} with its owner and their node`
   t.after(() => bot.remove());
 
   await bot.serve();
+  const fileId = release.has.includes("file id") ? await upload(bot) : undefined;
   await bot.succeed(["send", "Family", "--id", "first", "sent"]);
   await until(group.messages, (all) => all.at(-1)?.body === "sent");
   for (const text of ["/confirmed", "/unconfirmed"]) await group.send(text);
@@ -70,7 +79,7 @@ test(`records a bot of version ${release.version} with its owner and their node`
   assert.equal(queued.code, 75, queued.output);
 
   const { id, hook } = bot.chat("Family");
-  const facts = { conv: group.conv, token: bot.overview.token, id, hook: new URL(hook).pathname };
+  const facts = { conv: group.conv, token: bot.overview.token, id, hook: new URL(hook).pathname, fileId };
   await recordNode(cluster, recorded, facts);
   await recordFiles(bot.folder, join(recorded, "folder"));
   await recordFiles(join(scratch, "owner"), join(recorded, "owner"));

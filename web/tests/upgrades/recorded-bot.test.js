@@ -22,7 +22,14 @@ async function unpack(from, to, moved) {
   }
 }
 
-for (const { version, folder: parent, shards } of RELEASES.filter(({ has }) => has.includes("bot"))) {
+/** Returns the text of the file that a `file_id` names. */
+async function download(bot, id) {
+  const { api, token } = bot.overview;
+  const { result } = await bot.call("getFile", { file_id: id });
+  return (await fetch(`${api}/file/bot${token}/${result.file_path}`)).text();
+}
+
+for (const { version, folder: parent, shards, has } of RELEASES.filter((row) => row.has.includes("bot"))) {
   test(`a recorded bot of version ${version} keeps its keys, addresses, updates and queue`, { skip }, async (t) => {
     const [folder, cluster, bot] = [join(parent, "bot"), await start(1), await BotProcess.create()];
     let chat;
@@ -30,7 +37,7 @@ for (const { version, folder: parent, shards } of RELEASES.filter(({ has }) => h
       await Promise.all([chat?.close(), bot.remove()]);
       await cluster.stop();
     });
-    const { secrets, moved, conv, token, id, hook } = await readScene(folder, cluster);
+    const { secrets, moved, conv, token, id, hook, fileId } = await readScene(folder, cluster);
     await replaceNode(cluster, { folder, shards, secrets });
     await unpack(join(folder, "folder"), bot.folder, moved);
     await unpack(join(folder, "owner"), join(cluster.data, "owner"), moved);
@@ -48,7 +55,12 @@ for (const { version, folder: parent, shards } of RELEASES.filter(({ has }) => h
     await bot.succeed(["send", "Family", "--id", "first", "sent"]);
     await bot.succeed(["send", "Family", "new"]);
     const all = await until(chat.talk(conv).messages, (shown) => shown.at(-1)?.body === "new");
-    const [sent, queued, ...others] = all.filter(({ from, kind }) => from === "alerts" && kind !== "group");
+    const ofBot = all.filter(({ from, kind }) => from === "alerts" && kind !== "group");
+    if (has.includes("file id")) {
+      assert.equal(await (await chat.openFile(ofBot.shift())).text(), "The notes");
+      assert.equal(await download(bot, fileId), "The notes");
+    }
+    const [sent, queued, ...others] = ofBot;
     assert.deepEqual([sent.body, JSON.parse(queued.body).text, others.length], ["sent", "queued", 1]);
     assert.equal(await (await chat.openFile(queued)).text(), "The report");
     await chat.talk(conv).send("/new");
