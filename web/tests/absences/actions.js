@@ -1,7 +1,7 @@
 // Actions of a family: all that its people do in one visit, and all that happens to their devices.
 //
 // `run` gets the step with its `user`, `device` and `conv`. With `needsTab`, the device has arrived before. `isRare` actions change
-// devices, and the user of the last release never takes them.
+// devices, and the user of a release never takes them.
 
 import { PASSWORD } from "../walk/device.js";
 import { HOUR } from "./ageing-node.js";

@@ -11,7 +11,7 @@ import { Model, emptyMemory } from "./model.js";
 
 /** Users of the present library. The first one is the admin of the group. */
 export const PEOPLE = ["ann", "bob", "cy"];
-/** User of the last release. */
+/** User of a release. */
 export const RELEASED = "old";
 
 /** Jumps in which a device collects its questions, waits for its turn to answer, and writes its backup. In milliseconds. */
@@ -35,8 +35,9 @@ class Profile extends Device {
     return this.id ? undefined : { ...super.login, register: this.name === `${this.user}1` };
   }
 
-  get isReleased() {
-    return this.user === RELEASED;
+  /** Whether the library is that of 0.5.0 or before, which has no rules for long absences. */
+  get isOutdated() {
+    return this.user === RELEASED && this.world.hasOutdated;
   }
 }
 
@@ -72,10 +73,11 @@ export class Family {
   #begunAt = this.clock.now();
   #words = 0;
 
-  /** `libraries.released` adds a fourth person. */
+  /** `libraries.released` adds a fourth person. `libraries.isOutdated` says that it is of 0.5.0 or before. */
   async start(libraries, { hasShortTokens }) {
     const { node, model } = this;
     this.#libraries = libraries;
+    this.hasOutdated = Boolean(libraries.isOutdated);
     this.users = [...PEOPLE, ...(libraries.released ? [RELEASED] : [])];
     await node.start({ hasShortTokens });
     this.url = node.url;

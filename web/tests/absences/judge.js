@@ -77,7 +77,7 @@ export class Judge {
   /** Checks all that holds after all devices have been online together. */
   checkRepair() {
     for (const view of this.#views()) {
-      if (view.device.isReleased) continue;
+      if (view.device.isOutdated) continue;
       const texts = view.texts.filter(({ erasedAt }) => !erasedAt);
       for (const text of texts) this.#checkSources(view, text);
       const missing = view.texts.filter((text) => !view.screen.rowOf(text));
@@ -115,9 +115,9 @@ export class Judge {
 
   /** Returns the faults in the devices' chains and ciphertexts. */
   static faultsBesideScreens({ devices, model }) {
-    const stale = devices.flatMap(({ name, memory, isReleased }) =>
+    const stale = devices.flatMap(({ name, memory, isOutdated }) =>
       [...memory.unlisted]
-        .filter(([, visits]) => visits >= UNLISTED_VISITS && !isReleased)
+        .filter(([, visits]) => visits >= UNLISTED_VISITS && !isOutdated)
         .map(([id]) => ({ kind: "forgotten device stays", subject: id, text: `${name} leaves ${id} in the chain` })),
     );
     return [...stale, ...model.inClearText.map(({ word }) => ({ kind: "clear text", subject: word, text: word }))];
@@ -149,7 +149,7 @@ export class Judge {
       for (const word of wordsOf(row).filter((each) => !entries.some((entry) => entry.word === each)))
         fault("foreign text", text.word, `shows ${word}`);
     }
-    if (device.isReleased) return;
+    if (device.isOutdated) return;
     const known = places.filter((place) => place >= 0);
     if (known.some((place, i) => i && place <= known[i - 1])) fault("wrong order", "a text", "is out of place");
     // A chat that has only a gap from before the device stays out of the list.
@@ -159,7 +159,7 @@ export class Judge {
 
   #checkText(view, text) {
     const { device, screen, texts, fault } = view;
-    const { user, memory, isReleased } = device;
+    const { user, memory, isOutdated } = device;
     const model = this.#model;
     const row = screen.rowOf(text);
     const isReadable = screen.shows(text);
@@ -172,8 +172,8 @@ export class Judge {
     this.counts[isReadable ? "readable" : row ? "placeholders" : "missing"]++;
     for (const { word } of [text, ...model.notesAbout(text)].filter((entry) => !screen.shows(entry)))
       if (memory.words.has(word)) fault("lost", word, "was readable here before");
-    // The last release promises neither gap lines nor keys after an absence, and can count expired messages.
-    if (isReleased) return;
+    // Version 0.5.0 promises neither gap lines nor keys after an absence, and can count expired messages.
+    if (isOutdated) return;
     const users = model.overstatedBy(row?.state, text);
     if (users.length) fault("false check mark", text.word, `shows as ${row.state}, which is not true of ${users}`);
     if (!row && memory.delivered.has(text.mid)) fault("lost", text.word, "was delivered, but has no row");

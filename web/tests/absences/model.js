@@ -9,7 +9,7 @@
 //    delivers. A restored profile lacks keys, so the rule does not apply to it until all keys have been renewed.
 // 3. The devices of a user, and the backup of their chain, give each other all that they can read.
 // 4. Each device of the author answers for a placeholder, if the asker still has the chain of that time. Another chain gets
-//    messages for 30 days, and the last release answers for as long. Authors fill no gaps.
+//    messages for 30 days, and version 0.5.0 answers for as long. Authors fill no gaps.
 // 5. An erased message reaches no user who did not have it before.
 // 6. A check mark counts each addressee who is still in the conversation. A new device acknowledges the whole log without fetching
 //    it, so its first visit counts as the delivery of all that has not expired.
@@ -201,7 +201,7 @@ export class Model {
     if (isRecent && author === entry.device && !author.isRestored) return true;
     // Other devices of the author record only the readers whose devices they find in the MLS group.
     if (!entry.reached.has(user) && (author !== entry.device || author.isRestored)) return false;
-    return !author.isReleased && entry.chains.get(user) === this.chainOf(user).id;
+    return !author.isOutdated && entry.chains.get(user) === this.chainOf(user).id;
   }
 
   /** Rule 4: whether an entry for an earlier chain of a user had no permitted way into the present chain. */

@@ -27,16 +27,20 @@ function slotOf(load, hasFiles) {
   return Object.assign(slot, { exports: load(globalsOf(slot)) });
 }
 
+/** Commits of 0.4.0 and 0.5.0. Their tabs keep no order of writing, and give wrong answers about unsent messages. */
+const WITHOUT_ORDER = ["3df33584", "8d7a04cc"];
+
 /** Returns a library with a copy for each tab that can be open. */
-const withSlots = (load, isPresent) => ({ load, isPresent, slots: Array.from({ length: SLOTS }, () => slotOf(load)) });
+const withSlots = (load, traits) => ({ load, ...traits, slots: Array.from({ length: SLOTS }, () => slotOf(load)) });
 
 /** Returns the library of this tree, with a planted `bug` if given. */
-export const present = async (bug) => withSlots(await libraryOf(undefined, bug, ENTRY), true);
+export const present = async (bug) =>
+  withSlots(await libraryOf(undefined, bug, ENTRY), { isPresent: true, keepsOrder: true });
 
 /** Returns the library of a release, by default of the last one. Undefined in a clone without that commit. */
 export async function released(commit) {
   const load = await releasedLibrary(commit, ENTRY);
-  return load && withSlots(load, false);
+  return load && withSlots(load, { isPresent: false, keepsOrder: !WITHOUT_ORDER.includes(commit) });
 }
 
 class ChatTab extends Tab {
@@ -96,7 +100,7 @@ export class Order {
     this.#hasFiles = hasFiles;
   }
 
-  openTab({ load, slots, isPresent } = this.#libraries[this.#opened % this.#libraries.length]) {
+  openTab({ load, slots, isPresent, keepsOrder } = this.#libraries[this.#opened % this.#libraries.length]) {
     // The modules for files remember their chat, so their copy serves only one tab.
     const slot = this.#hasFiles
       ? slotOf(load, true)
@@ -104,9 +108,9 @@ export class Order {
     const warn = (text) =>
       /cannot be reached|no connection|cannot write to the store/.test(text) ||
       this.faults.push({ kind: "warning", text });
-    const tab = Object.assign(new ChatTab(this, ++this.#opened, slot, warn), { isPresent });
+    const tab = Object.assign(new ChatTab(this, ++this.#opened, slot, warn), { isPresent, keepsOrder });
     this.hasReleasedTabs ||= !tab.chat.messages;
-    this.writer.hasOlderTabs ||= !isPresent;
+    this.writer.hasOlderTabs ||= !keepsOrder;
     return tab;
   }
 

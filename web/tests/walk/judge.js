@@ -64,6 +64,11 @@ export class Judge {
       ?.find((message) => message.mid === mid);
   }
 
+  /** Whether a user runs 0.5.0 or before. These versions do not notice a rollback. */
+  #isOutdated(user) {
+    return user === RELEASED && this.#world.hasOutdated;
+  }
+
   /** Returns a conversation of a user as the author of a message names it. */
   #convOf(row, user) {
     return row.conv[0] === "g" || row.from === user ? row.conv : `u:${user}`;
@@ -83,8 +88,8 @@ export class Judge {
     if (this.#model.mayBeDeleted(row.from, { ...message, conv })) return;
     // The Rust client hands out a message once in 30 seconds of real time.
     if (row.from === RUST) return !world.devices.some((each) => each.user === user && each.isLost) && "Rust has it";
-    // After a restore, the released client can stop for good.
-    if (row.from === RELEASED && this.#model.isRestored) return;
+    // After a restore, an outdated client can stop for good.
+    if (this.#isOutdated(row.from) && this.#model.isRestored) return;
     return !sender.isLost && "its sender has it";
   }
 
@@ -216,7 +221,7 @@ export class Judge {
     for (const user of [...PEOPLE, RELEASED]) {
       terminal.open(`u:${user}`);
       for (const { from, content, mid, at, ttl_s } of model.messagesOf(RUST, `u:${user}`)) {
-        const isIntact = !model.isRestored || (model.isAfterRollback({ at }) && user !== RELEASED);
+        const isIntact = !model.isRestored || (model.isAfterRollback({ at }) && !this.#isOutdated(user));
         const isDue = from === user && content && !ttl_s && !content.device.isLost && isIntact;
         if (
           isDue &&

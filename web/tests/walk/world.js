@@ -36,8 +36,9 @@ export class World {
   erasures = new Set();
   #tokens = {};
 
-  /** `libraries.released` and `hasTerminal` add the other clients. */
-  async start({ present, released, hasTerminal }) {
+  /** `libraries.released` and `hasTerminal` add the other clients. `isOutdated` says that the release is 0.5.0 or before. */
+  async start({ present, released, isOutdated = false, hasTerminal }) {
+    this.hasOutdated = isOutdated;
     this.loadPresent = present;
     this.folder = await mkdtemp(join(tmpdir(), "rookery-walk-"));
     this.cluster = await start(1, "", { url: "", pages: this.folder, shards: 2 });

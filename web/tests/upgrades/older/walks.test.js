@@ -16,8 +16,9 @@ for (const { version, commit } of RELEASES.slice(0, -1).filter(({ has }) => has.
     { skip: skip || lacks(commit) },
     async () => {
       const [present, released] = [await libraryOf(), await releasedLibrary(commit)];
+      const isOutdated = ["0.3.0", "0.4.0", "0.5.0"].includes(version);
       for (const seed of [1, 2]) {
-        const result = await walk({ present, released }, stepsOf(seed, 100));
+        const result = await walk({ present, released, isOutdated }, stepsOf(seed, 100));
         assert.deepEqual(result.faults, [], reportOf(result));
       }
     },
