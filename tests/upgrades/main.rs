@@ -15,6 +15,7 @@ mod procedures;
 mod release_0_2;
 mod release_0_3;
 mod release_0_4;
+mod release_0_5;
 #[cfg(debug_assertions)]
 mod side_by_side;
 

@@ -17,6 +17,11 @@ impl Release {
         Self::named_by("ROOKERY_PREVIOUS", ".ci/build-previous")
     }
 
+    /// Returns release 0.5.0, or skips the test.
+    pub fn v0_5() -> Option<Self> {
+        Self::named_by("ROOKERY_0_5", ".ci/build-previous 8d7a04cc")
+    }
+
     /// Returns release 0.4.0, or skips the test.
     pub fn v0_4() -> Option<Self> {
         Self::named_by("ROOKERY_0_4", ".ci/build-previous 3df33584")
