@@ -30,6 +30,16 @@ impl Api {
         api
     }
 
+    /// Returns one public path of each item.
+    pub(crate) fn names(&self) -> BTreeMap<&Item, &str> {
+        self.paths.iter().rev().map(|(path, item)| (item, &**path)).collect()
+    }
+
+    /// Returns whether the macro `requests!` of `actors` defines an item.
+    pub(crate) fn is_request(&self, item: &Item) -> bool {
+        self.source.requests.contains(item)
+    }
+
     /// Returns the signatures of the items in `names`. They call each item by its name there.
     pub(crate) fn signatures(
         &self,

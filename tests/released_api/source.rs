@@ -1,6 +1,6 @@
 //! Source of the library crates: the names of each module, and the signatures of each item.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
@@ -47,6 +47,8 @@ pub(crate) struct Signature {
 pub(crate) struct Source {
     pub(crate) modules: BTreeMap<String, Vec<Name>>,
     pub(crate) signatures: Vec<Signature>,
+    /// Paths of the structs that the macro `requests!` defines.
+    pub(crate) requests: BTreeSet<String>,
 }
 
 impl Source {
@@ -135,6 +137,9 @@ impl Source {
         }
         if item.attributes.iter().any(|attribute| attribute == "non_exhaustive") {
             texts.retain(|text| text != EXHAUSTIVE);
+        }
+        if item.attributes.iter().any(|attribute| attribute == "request") {
+            self.requests.insert(format!("{module}::{name}"));
         }
         self.name(module, name, item.is_public, Target::Own(format!("{module}::{name}")));
         self.add(module, name, texts);
@@ -241,11 +246,28 @@ fn fields(definition: &[&str]) -> Vec<String> {
 }
 
 fn variants(body: &[&str]) -> Vec<String> {
-    let texts = split(body, ",").into_iter().flat_map(|variant| {
-        let variant = split(attributes(variant).1, "=")[0];
-        [format!("{REQUIRES} variant {}", variant[0]), format!("variant {}", variant.join(" "))]
-    });
-    texts.chain([EXHAUSTIVE.to_owned()]).collect()
+    let mut texts = vec![EXHAUSTIVE.to_owned()];
+    for (attributes, variant) in split(body, ",").into_iter().map(attributes) {
+        let variant = split(variant, "=")[0];
+        texts.push(format!("{REQUIRES} variant {}", variant[0]));
+        let is_open = attributes.iter().any(|attribute| attribute == "non_exhaustive");
+        match variant {
+            [name, fields] if is_open && fields.starts_with('{') => {
+                texts.extend(open_variant(name, &inside(fields)));
+            }
+            _ => texts.push(format!("variant {}", variant.join(" "))),
+        }
+    }
+    texts
+}
+
+/// Returns a signature for each field of a variant, so that a further field changes none of them.
+fn open_variant(name: &str, fields: &[&str]) -> Vec<String> {
+    let variant = format!("non_exhaustive variant {name}");
+    let fields = split(fields, ",").into_iter();
+    let mut texts: Vec<_> = fields.map(|it| format!("{variant} field {}", it.join(" "))).collect();
+    texts.push(variant);
+    texts
 }
 
 fn trait_items(bounds: &[&str], body: &[&str]) -> Vec<String> {
@@ -270,7 +292,8 @@ fn expand(name: &str, arguments: &[&str]) -> String {
         let fields = inside(row[1]);
         let fields =
             split(&fields, ",").into_iter().map(|field| format!("pub {}", field.join(" ")));
-        format!("pub struct {} {{ {} }}", row[0], fields.collect::<Vec<_>>().join(", "))
+        let fields = fields.collect::<Vec<_>>().join(", ");
+        format!("#[request] pub struct {} {{ {fields} }}", row[0])
     };
     let export = |tokens: &[&str]| match tokens {
         ["=>", home, "::", request] => format!("pub use super::wire::homes::{home}::{request};"),
