@@ -13,6 +13,7 @@ pub mod cluster_clock;
 mod damage_reports;
 mod disk_reports;
 mod erase_message;
+mod extra_options;
 mod fitness_reports;
 pub mod group_message_cache;
 mod heartbeats;
@@ -29,6 +30,7 @@ mod session_events;
 mod signals;
 mod user_list;
 
+pub use extra_options::ExtraOptions;
 pub use heartbeats::Peer;
 pub use new_members::{Addition, NotAdded};
 pub use node_admission::Introduction;
@@ -78,6 +80,9 @@ pub trait Worker: Send + Sync {
 
     /// Reports that a link to another node was established (`true`) or lost.
     fn link(&self, node: NodeId, up: bool);
+
+    /// Passes on a call of [`Router::set_prompt_push`].
+    fn set_prompt_push(&self, _is_prompt: bool) {}
 }
 
 /// Router of a node. Clones share the same state.
@@ -88,6 +93,7 @@ struct RouterState {
     me: NodeId,
     boot: BootId,
     shards: u16,
+    options: ExtraOptions,
     /// Last known leader of each shard: term (upper 48 bits) and node (lower 16 bits), 0 if
     /// unknown.
     leaders: Vec<AtomicU64>,
@@ -108,7 +114,6 @@ struct RouterState {
     next_session: AtomicU64,
     connected: AtomicU32,
     draining: AtomicBool,
-    pushes_promptly: AtomicBool,
     fitness: Fitness,
     /// Nodes with too little disk space.
     short_disks: RwLock<BTreeMap<NodeId, DiskSpace>>,
@@ -152,6 +157,19 @@ impl Router {
         peers: impl Iterator<Item = NodeId>,
         clock: Arc<dyn Clock>,
     ) -> Self {
+        Self::with_options(me, boot, shards, peers, clock, ExtraOptions::default())
+    }
+
+    /// Like [`Router::new`], with extra options.
+    #[must_use]
+    pub fn with_options(
+        me: NodeId,
+        boot: BootId,
+        shards: u16,
+        peers: impl Iterator<Item = NodeId>,
+        clock: Arc<dyn Clock>,
+        options: ExtraOptions,
+    ) -> Self {
         let peers: Vec<NodeId> = peers.collect();
         let nodes = peers.iter().copied().chain([me]);
         let contacts = vec![Contact::default(); peers.len() + 1];
@@ -160,6 +178,7 @@ impl Router {
             me,
             boot,
             shards,
+            options,
             leaders: (0..shards).map(|_| AtomicU64::new(0)).collect(),
             serving: (0..shards).map(|_| AtomicBool::new(false)).collect(),
             workers: OnceLock::new(),
@@ -174,7 +193,6 @@ impl Router {
             next_session: AtomicU64::new(1),
             connected: AtomicU32::new(0),
             draining: AtomicBool::new(false),
-            pushes_promptly: AtomicBool::new(false),
             fitness: Fitness::new(me),
             short_disks: RwLock::default(),
             alert_sender: RwLock::default(),
@@ -210,14 +228,13 @@ impl Router {
         let _set_once = self.0.incarnations.set(incarnations);
     }
 
-    /// Lets the leaders of this node notify browsers before `push_after`, if no device of their
-    /// user is attended.
+    /// Overrides [`ExtraOptions::pushes_promptly`] for the connected workers.
     pub fn set_prompt_push(&self, is_prompt: bool) {
-        self.0.pushes_promptly.store(is_prompt, Ordering::Relaxed);
+        self.workers().iter().for_each(|worker| worker.set_prompt_push(is_prompt));
     }
 
-    pub(crate) fn pushes_promptly(&self) -> bool {
-        self.0.pushes_promptly.load(Ordering::Relaxed)
+    pub(crate) fn options(&self) -> &ExtraOptions {
+        &self.0.options
     }
 
     fn tell_incarnations(&self, message: incarnation::Msg) {

@@ -21,7 +21,7 @@ use actors::mailbox::{self, send_queue};
 use actors::message::access::Grant;
 use actors::message::{Accepted, Entry, EntryKind, Send};
 use actors::packet::Packet;
-use actors::router::{Introduction, Router};
+use actors::router::{ExtraOptions, Introduction, Router};
 use actors::session::{Identity, Limits};
 use actors::shard::leader::{Notice, Quota};
 use actors::shard::replica::{Pace, Replica};
@@ -138,7 +138,10 @@ impl Node {
         run_program(program);
         let (micros, ms) = (AtomicU64::new(env.now), AtomicU64::new(env.wall(wall).0));
         let clock = Arc::new(NodeClock { start: env.start, micros, wall: ms });
-        let router = Router::new(me, BootId(boot), env.shards, std::iter::empty(), clock.clone());
+        let (mut extra, peers) = (ExtraOptions::default(), std::iter::empty());
+        extra.pushes_promptly = true;
+        let router =
+            Router::with_options(me, BootId(boot), env.shards, peers, clock.clone(), extra);
         let actors = Actors::new(seed, env.plant);
         let links = Links::new(mix(seed), env.plant);
         let address = actors.clone();
@@ -148,7 +151,6 @@ impl Node {
         let told = Arc::clone(&notices);
         let tell = move |notice| told.lock().unwrap_or_else(PoisonError::into_inner).push(notice);
         let push = Push { after: PUSH_AFTER, tell: Arc::new(tell), refused: || {} };
-        router.set_prompt_push(true);
         let levels = KnownLevels::new(program, []).steady_after(STEADY);
         let (drive, settings) =
             (env.disks[index].clone(), settings(env, clock.clone(), levels.clone(), push));

@@ -133,6 +133,8 @@ pub enum Msg {
     Readable(ShardId, Vec<u8>),
     /// Compares a few mailboxes between the replicas of a shard. Replies only after a success.
     Compare(ShardId, RpcReplyPort<()>),
+    /// Overrides the option `pushes_promptly`.
+    SetPromptPush(bool),
 }
 
 impl ractor::Message for Msg {}
@@ -179,5 +181,9 @@ impl<F: Fn(Msg) + Send + Sync> router::Worker for F {
 
     fn link(&self, node: NodeId, up: bool) {
         self(if up { Msg::LinkFound } else { Msg::LinkLost(node) });
+    }
+
+    fn set_prompt_push(&self, is_prompt: bool) {
+        self(Msg::SetPromptPush(is_prompt));
     }
 }

@@ -118,6 +118,8 @@ pub struct WorkerCore {
     on_written: Written,
     router: Router,
     settings: Settings,
+    /// Whether browsers can be notified before `push_after`.
+    pushes_promptly: bool,
     shards: BTreeMap<ShardId, HostedShard>,
     /// Shards that a poison entry has stopped.
     stopped: Vec<HostedShard>,
@@ -173,6 +175,7 @@ impl WorkerCore {
             stopped: Vec::new(),
             damage: storage.damage(),
             storage,
+            pushes_promptly: router.options().pushes_promptly,
             router,
             settings,
             shards: BTreeMap::new(),
@@ -239,6 +242,7 @@ impl WorkerCore {
             Msg::LeaderChanged(shard) => self.leader_changed(shard),
             Msg::ChildGone(kind, id) => self.child_gone(kind, id),
             Msg::Drain(is_draining) => self.drain(is_draining),
+            Msg::SetPromptPush(is_prompt) => self.set_prompt_push(is_prompt),
             Msg::Inspect(reply) => self.inspect(reply),
             Msg::Checkpoint => self.checkpoint_all(),
             Msg::Host(shards) => self.host(shards),
@@ -385,8 +389,6 @@ impl WorkerCore {
             hosted.leader.tick(&mut hosted.replica, now, || policies(&self.router), &mut out);
             if hosted.role.serves {
                 let connected = |user: &_| self.users.connected_devices(user, now);
-                // The first leaders can serve before the node has set this.
-                hosted.leader.set_prompt_push(self.router.pushes_promptly());
                 hosted.leader.push_promptly(hosted.replica.state(), connected, now, &mut out);
             }
             hosted.leader.end_messages(&mut hosted.replica, now, wall, &mut out);
