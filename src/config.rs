@@ -1,12 +1,13 @@
 //! Config: reads and validates the configuration file `cluster.toml`.
 //!
-//! Owns      nothing; a `Config` is read once, at the start, and never changes.
+//! Owns      nothing; the `Settings` are read once, at the start, and never change.
 //! Promises  every number is in its range (`ranges`); no two nodes share a name, an address or a
 //!           data directory.
 //! Never     guesses: an unknown key is an error, and no secret has a fixed default.
 //! Fails by  returning all errors of the file at once, each with line and key.
 
 mod acme;
+mod added;
 mod admin;
 mod auth;
 mod backup;
@@ -24,6 +25,7 @@ mod push;
 mod ranges;
 mod reader;
 mod secret;
+mod settings;
 mod shared_settings;
 mod storage;
 #[cfg(test)]
@@ -39,8 +41,6 @@ use actors::ids::NodeId;
 use actors::level::LAST as LEVEL_MAX;
 use serde::Deserialize;
 
-use paths::Bases;
-
 pub use acme::Acme;
 pub use admin::Admin;
 pub use auth::{Admission, Auth, Inviters, Issuer};
@@ -55,6 +55,8 @@ pub use problem::{ConfigError, Problem, Warning};
 pub use published_secrets::{PUBLISHED_BUCKET_SECRET, PUBLISHED_SECRETS};
 pub use push::Push;
 pub use secret::Secret;
+pub use settings::Settings;
+pub(crate) use shared_settings::setting_of;
 pub use storage::{Storage, disk_size};
 pub use tls::Tls;
 pub use turn::Turn;
@@ -70,7 +72,8 @@ pub fn is_of_setup(file: &Path) -> bool {
     std::fs::read_to_string(file).is_ok_and(|text| text.contains(SETUP_MARK))
 }
 
-/// The settings of `cluster.toml`. The nodes of a cluster can share one file.
+/// The settings of `cluster.toml` that have a public field. The nodes of a cluster can share one
+/// file. [`Settings`] has the other keys, too.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
@@ -416,54 +419,12 @@ impl Config {
 
     /// Reads and validates a file, and makes its paths absolute. The error lists every wrong line.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
-        let file = path.display().to_string();
-        let read = std::fs::read_to_string(path).and_then(|text| Ok((text, Bases::of(path)?)));
-        match read {
-            Ok((text, bases)) => {
-                let config = Self::read(&file, &text, Some(&bases))?;
-                Ok(Self { file: Some(bases.working.join(path)), ..config })
-            }
-            Err(source) => Err(ConfigError::Unreadable { file, source }),
-        }
+        Settings::load(path).map(Self::from)
     }
 
     /// Validates a text. `file` is the file name for error messages.
     pub fn parse(file: &str, text: &str) -> Result<Self, ConfigError> {
-        Self::read(file, text, None)
-    }
-
-    fn read(file: &str, text: &str, bases: Option<&Bases>) -> Result<Self, ConfigError> {
-        let page = problem::Page::new(file, text);
-        let mut reading = page.read()?;
-        if let Some(config) = &mut reading.config {
-            if config.acme.is_some() {
-                config.nodes.iter_mut().for_each(Node::use_one_public_port);
-            }
-            check::drop_colliding_defaults(&mut config.nodes);
-            if config.tls.is_some() {
-                config.nodes.iter_mut().for_each(Node::encrypt);
-            }
-        }
-        let checked = reading.config.as_ref().map(|config| check::check(config, &page));
-        let mut findings = checked.unwrap_or_default();
-        // The placeholder of an unreadable address would count as reachable from other machines.
-        if let Some(config) = reading.config.as_ref().filter(|_| reading.misfits.is_empty()) {
-            published_secrets::check(&mut findings, config);
-        }
-        if let (Some(config), Some(bases)) = (&mut reading.config, bases) {
-            bases.resolve(config, &mut findings);
-        }
-        reading.without_stand_ins(&mut findings);
-        match reading.config {
-            Some(mut config) if reading.misfits.is_empty() && findings.wrong.is_empty() => {
-                if config.cluster.cookie == Secret::missing() {
-                    config.cluster.cookie = config.auth.token_secret.derive("cluster.cookie");
-                }
-                config.warnings = page.warnings(findings.unwise);
-                Ok(config)
-            }
-            _ => Err(page.refused(&reading.misfits, findings.wrong)),
-        }
+        Settings::parse(file, text).map(Self::from)
     }
 
     /// Returns the configuration text of a development cluster on loopback. Node `i`, from 0,

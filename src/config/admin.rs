@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
-use super::{Config, Secret};
+use super::Secret;
 
 /// Token and audit log of operators.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
@@ -21,21 +22,22 @@ pub struct Admin {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 struct AdminText {
-    name: Option<OperatorName>,
+    /// An added key, which released programs that deserialize a `Config` themselves must accept.
+    name: IgnoredAny,
     token: Option<Secret>,
     audit_log: Option<PathBuf>,
 }
 
 impl From<AdminText> for Admin {
-    fn from(AdminText { token, audit_log, .. }: AdminText) -> Self {
+    fn from(AdminText { name: _added, token, audit_log }: AdminText) -> Self {
         Self { token, audit_log }
     }
 }
 
 /// Name of the operator for users.
-#[derive(Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
-struct OperatorName(String);
+pub(super) struct OperatorName(String);
 
 impl TryFrom<String> for OperatorName {
     type Error = String;
@@ -49,14 +51,8 @@ impl TryFrom<String> for OperatorName {
     }
 }
 
-impl Config {
-    /// Reads `admin.name` from the file, because the released [`Admin`] can gain no field.
-    pub(crate) fn operator_name(&self) -> Option<String> {
-        #[derive(Deserialize)]
-        struct File {
-            admin: AdminText,
-        }
-        let text = std::fs::read_to_string(self.file.as_ref()?).ok()?;
-        Some(toml::from_str::<File>(&text).ok()?.admin.name?.0)
+impl AsRef<str> for OperatorName {
+    fn as_ref(&self) -> &str {
+        &self.0
     }
 }

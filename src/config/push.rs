@@ -61,14 +61,6 @@ impl Config {
         self.push.web.unwrap_or(self.http.chat)
     }
 
-    /// Returns whether browsers can be notified before `push_after`. A time that the operator has
-    /// set holds for them, too. If it equals the default, only its warning shows that it is set.
-    pub(crate) fn pushes_promptly(&self) -> bool {
-        let is_set = self.push.after != Push::default().after
-            || self.warnings.iter().any(|warning| warning.key == AFTER_KEY);
-        self.notifies_browsers() && !is_set
-    }
-
     /// Returns the address of the operator for the push services of browsers. Default: the first
     /// node that has an `https` address.
     #[must_use]

@@ -2,11 +2,14 @@
 //! difference.
 //!
 //! `actors::facts` compares those that the links and shards need. All others suit one machine.
+//!
+//! Nodes of different versions compare the keys that both have, so the text of a released key never
+//! changes. A new aspect of its setting gets a key of its own: the setting, `#`, and a name.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
-use super::{Auth, Config, Issuer, Limits, Secret};
+use super::{Auth, Config, Issuer, Limits, Secret, Settings};
 
 /// Keys, each with a text of its value. The texts can have secrets.
 type Values = Vec<(&'static str, String)>;
@@ -19,12 +22,17 @@ fn unordered(list: &[String]) -> BTreeSet<&String> {
     list.iter().collect()
 }
 
-impl Config {
+/// Returns the setting of `cluster.toml` that a shared key belongs to.
+pub(crate) fn setting_of(key: &str) -> &str {
+    key.split_once('#').map_or(key, |(setting, _aspect)| setting)
+}
+
+impl Settings {
     /// Returns the shared settings, with their defaults. A missing section has only its own key.
     pub(crate) fn shared_settings(&self) -> Values {
-        let Self { admin, backup, http, media, push, .. } = self;
+        let Config { admin, backup, http, media, push, .. } = &**self;
         let turn = self.turn.clone().unwrap_or_default();
-        let others = texts(&[
+        let mut others = texts(&[
             ("admin.name", &self.operator_name()),
             ("admin.token", &admin.token.as_ref().map(Secret::reveal)),
             ("mailbox.erase_hours", &self.mailbox.erase_within),
@@ -56,6 +64,9 @@ impl Config {
             ("turn.allocations_per_user", &turn.allocations_per_user),
             ("turn.user_mib_per_second", &turn.user_bytes_per_second),
         ]);
+        if self.notifies_browsers() {
+            others.extend(texts(&[("push.push_after#prompt", &self.pushes_promptly())]));
+        }
         let issuer = self.auth.issuer.as_ref().map(of_issuer).unwrap_or_default();
         [of_auth(&self.auth), issuer, of_limits(&self.limits), others].concat()
     }
@@ -143,7 +154,8 @@ mod tests {
         let text = format!(
             "{EXAMPLE}\n[auth.issuer]\njwks_url = 'https://id.test'\nissuer = 'i'\naudience = 'a'"
         );
-        let shared = Config::parse("my.toml", &text).unwrap().shared_settings();
+        let shared = Settings::parse("my.toml", &text).unwrap().shared_settings();
+        let shared: BTreeSet<&str> = shared.iter().map(|(key, _)| setting_of(key)).collect();
         let (mut section, mut count) = ("", 0);
         for line in EXAMPLE.lines().map(|line| line.strip_prefix('#').unwrap_or(line)) {
             if line.starts_with('[') {
@@ -152,11 +164,31 @@ mod tests {
             {
                 let key = format!("{section}.{name}");
                 let mut others = OF_FACTS.split(' ').chain(OF_A_MACHINE.split(' '));
-                let is_shared = shared.iter().any(|(shared, _)| *shared == key);
+                let is_shared = shared.contains(&*key);
                 assert!(is_shared || others.any(|start| key.starts_with(start)), "{key}");
                 count += usize::from(is_shared);
             }
         }
         assert_eq!(count, shared.len() - 1, "each key but `auth.issuer` is a setting");
+    }
+
+    #[test]
+    fn a_push_time_that_is_set_to_its_default_differs_only_in_a_key_of_its_own() {
+        let shared = |more: &str| {
+            let settings = Settings::parse("my.toml", &format!("{EXAMPLE}\n{more}")).unwrap();
+            BTreeSet::from_iter(settings.shared_settings())
+        };
+        let (unset, set) = (shared(""), shared("[push]\npush_after = '20s'"));
+        let keys: Vec<&str> = set.difference(&unset).map(|(key, _)| *key).collect();
+        assert_eq!(keys, ["push.push_after#prompt"]);
+    }
+
+    #[test]
+    fn released_keys_keep_their_texts() {
+        let text = EXAMPLE.replace("\n[admin]\n", "\n[admin]\nname = 'Ann'\n");
+        let shared = Settings::parse("my.toml", &text).unwrap().shared_settings();
+        for (key, text) in [("admin.name", "Some(\"Ann\")"), ("push.push_after", "20s")] {
+            assert!(shared.contains(&(key, text.to_owned())), "{key}");
+        }
     }
 }

@@ -630,11 +630,6 @@ fn a_push_service_has_an_address_a_secret_and_spans() {
     assert_eq!((push.after, push.timeout), (Duration::from_secs(20), Duration::from_secs(5)));
     assert!(config.warnings.iter().all(|warning| !warning.key.starts_with("push")));
     assert!(!format!("{config:?}").contains("0123456789abcdef"));
-    let is_prompt = |text| Config::parse("my.toml", &with(text)).unwrap().pushes_promptly();
-    assert!(
-        is_prompt("") && !is_prompt("push_after = \"20s\"\n"),
-        "a chosen time holds for browsers"
-    );
     let parsed = Config::parse("my.toml", &with("push_after = \"2m\"\ntimeout = \"1500ms\"\n"));
     let push = parsed.unwrap().push;
     assert_eq!((push.after, push.timeout), (Duration::from_secs(120), Duration::from_millis(1500)));

@@ -22,7 +22,7 @@ const READERS_MAX: usize = 32;
 
 /// Returns the options of the chat core.
 pub(super) fn of(
-    config: &Config,
+    config: &config::Settings,
     me: NodeId,
     own: &config::Node,
     joins: bool,
@@ -84,6 +84,13 @@ pub(super) fn of(
         store,
         timing: Timing::new(config.link.probe, config.link.suspect),
     }
+}
+
+/// Returns the options for which `chat::Options` has no field.
+pub(super) fn extra(config: &config::Settings) -> chat::ExtraOptions {
+    let mut extra = chat::ExtraOptions::default();
+    extra.pushes_promptly = config.pushes_promptly();
+    extra
 }
 
 fn quota(Config { mailbox, .. }: &Config) -> Quota {

@@ -50,7 +50,7 @@ use utoipa_axum::routes;
 use crate::api::{Api, SharedApi, finish, health, in_common, with_cors};
 use crate::auth::Tokens;
 use crate::auth::passkeys::RelyingParty;
-use crate::config::{Config, Inviters, host_of_url};
+use crate::config::{Config, Inviters, Settings, host_of_url};
 use crate::protocol::group_links::GroupLinks;
 use crate::push::WebPush;
 use documents::Documents;
@@ -89,6 +89,8 @@ pub struct Rest {
     inviters: Inviters,
     /// Name of the operator for users.
     operator: Option<String>,
+    /// Time within which authors can erase a message for everyone.
+    erase_within: Duration,
     /// Whether the cluster accepts the tokens that it issues at a login.
     own_tokens: bool,
     passkeys: Option<RelyingParty>,
@@ -119,6 +121,11 @@ impl Rest {
     /// Takes the limits from the configuration.
     #[must_use]
     pub fn new(config: &Config, backend: Arc<dyn Backend>, tokens: Arc<Tokens>) -> Self {
+        Self::of(&config.clone().into(), backend, tokens)
+    }
+
+    /// Takes the limits from the settings.
+    pub(crate) fn of(config: &Settings, backend: Arc<dyn Backend>, tokens: Arc<Tokens>) -> Self {
         let limits = &config.limits;
         let auth = &config.auth;
         let former_hosts = config.http.former_urls.iter().map(|url| host_of_url(url));
@@ -129,7 +136,8 @@ impl Rest {
             directory: auth.directory,
             all_known: auth.all_known,
             inviters: auth.invite,
-            operator: config.operator_name(),
+            operator: config.operator_name().map(str::to_owned),
+            erase_within: config.mailbox.erase_within,
             own_tokens: auth.own_tokens,
             passkeys: RelyingParty::of(auth),
             former_passkeys: former_hosts.map(|host| RelyingParty::at(host, auth)).collect(),

@@ -35,6 +35,8 @@ pub(super) struct SignInOptions {
     directory: bool,
     /// Whether this node fetches link previews.
     previews: bool,
+    /// Hours within which authors can erase a message for everyone: `mailbox.erase_hours`.
+    erase_hours: u64,
     /// Settings of single sign-on, or `null` if it is disabled.
     #[schema(required = true)]
     sso: Option<SsoOptions>,
@@ -76,6 +78,7 @@ pub(super) async fn options(
         bots: rest.has_bots(),
         directory: rest.directory,
         previews: rest.previews.is_some(),
+        erase_hours: rest.erase_within.as_secs() / 3_600,
         sso: SignOn::of(&rest.tokens).ok().map(|it| SsoOptions { label: it.label().to_owned() }),
         passkeys: domain.map(|domain| PasskeyOptions { domain }),
         invite: match rest.inviters {

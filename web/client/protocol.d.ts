@@ -1836,6 +1836,8 @@ export type SignInOptions = {
   bots: boolean;
   /** Whether users can search the directory of people. */
   directory: boolean;
+  /** Hours within which authors can erase a message for everyone: `mailbox.erase_hours`. */
+  erase_hours: number;
   /** People who can create invitations: only `operators`, or also `users`. */
   invite: string;
   /** Name of the person who runs the server, or `null` if `admin.name` is not set. */

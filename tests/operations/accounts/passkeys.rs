@@ -45,6 +45,7 @@ async fn a_challenge_of_any_node_is_accepted_once_and_only_from_the_passkey() {
     let options = ok(a.call("GET /v1/sign-in").await);
     assert_eq!(options["passkeys"], json!({"domain": "localhost"}));
     assert_eq!(options["operator"], "Ann Lee");
+    assert_eq!(options["erase_hours"], 48);
     refused(a.post(CHALLENGE, json!({"purpose": "register", "user": "eve"})).await, "403");
     let (_, key) = sign_up(&server, "ann", 1).await;
     let answer = proof(&a, &key).await;
