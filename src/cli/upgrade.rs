@@ -2,7 +2,8 @@
 //!
 //! Promises  a node that does not get ready has its program, configuration and units back. After a
 //!           power cut at any step, the machine has a program that starts (`fallback`).
-//! Never     stops a node that the others need, unless the cluster has too few copies for any stop.
+//! Never     stops a node that the others need, unless the cluster has too few copies for any stop;
+//!           rolls back to a configuration that misses the data of the node (`data_check`).
 //!
 //! `rookery::admin` holds a new level back for a week (`next_level`).
 
@@ -14,6 +15,7 @@ macro_rules! tell {
     }};
 }
 
+mod data_check;
 mod fallback;
 mod installation;
 mod node;
@@ -31,6 +33,7 @@ use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::admin::{AdminClient, AdminOptions};
+use super::installation::backup_directory::BackupDirectory;
 use super::installation::{config_file, paths, service};
 use super::output::level_line;
 use super::{Failure, Outcome, cannot, say};
@@ -48,8 +51,8 @@ pub(crate) struct Options {
     /// New version: a Debian package, an archive (.tar.gz) or a program.
     #[arg(group = "step")]
     file: Option<PathBuf>,
-    /// Return to the program, the configuration and the units from before the last upgrade. Works
-    /// until the level of the data rises.
+    /// Return to the program and the units from before the last upgrade. The configuration stays,
+    /// unless that program refuses it. Works until the level of the data rises.
     #[arg(long, group = "step")]
     back: bool,
     /// Let the level rise now, and not after a week. No machine can then go back to a lower level.
@@ -149,9 +152,17 @@ async fn back(here: &Installation) -> Outcome {
             earlier.version
         )));
     }
+    let refusal = release::config_refusal(&earlier.program(), &here.config);
+    match &refusal {
+        None => data_check::require_for_present(here)?,
+        Some(why) => data_check::require_for_saved(here, &earlier, why)?,
+    }
     let present = SavedVersion::save(here, &here.program, view.as_ref(), Direction::Back)?;
     let install = || {
-        earlier.restore_config(here)?;
+        if let Some(why) = &refusal {
+            tell!("version {} refuses the present configuration\n  {why}", earlier.version);
+            earlier.restore_config(here)?;
+        }
         earlier.restore_units(here)?;
         earlier.restore_program(here)
     };
@@ -160,6 +171,14 @@ async fn back(here: &Installation) -> Outcome {
     present.delete()?;
     earlier.delete()?;
     tell!("ok  node {} runs version {} again", here.node.name, earlier.version);
+    if release::ignores_backup_directory(&earlier.version)
+        && let Ok(Some(chosen)) = BackupDirectory::read(&here.config)
+    {
+        tell!(
+            "warning: this version writes its backups to the system disk, and not to {}",
+            chosen.path.display()
+        );
+    }
     Ok(())
 }
 
@@ -226,7 +245,9 @@ async fn undo_interrupted(here: &Installation) -> Result<Option<Direction>, Fail
     let Some(present) = SavedVersion::present(here).filter(is_usable) else {
         return fallback::remove(here).map(|()| None);
     };
-    if present.left == Direction::Back {
+    // A file that the step has not replaced can have newer edits, such as a moved data directory.
+    let is_replaced = |earlier: SavedVersion| earlier.config().ok() == here.config_text().ok();
+    if present.left == Direction::Back && SavedVersion::earlier(here).is_some_and(is_replaced) {
         present.restore_config(here)?;
     }
     undo(here, &present)?;

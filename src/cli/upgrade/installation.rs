@@ -58,6 +58,11 @@ impl Installation {
         })
     }
 
+    /// Returns the text of the present configuration.
+    pub(super) fn config_text(&self) -> Result<String, Failure> {
+        fs::read_to_string(&self.config).map_err(cannot("read", &self.config))
+    }
+
     /// Returns a path in the folder of the upgrades.
     pub(super) fn folder(&self, name: &str) -> PathBuf {
         self.root.join(FOLDER).join(name)

@@ -129,12 +129,21 @@ impl Drop for Release {
 
 /// Lets the running program check a configuration, which may have been edited for the new one.
 pub(super) fn check_way_back(program: &Path, config: &Path) -> Outcome {
-    output(Command::new(program).arg("check").arg(config)).map(drop).map_err(|why| {
-        Failure::configuration(format!(
-            "the running version refuses the configuration, so no way would lead back\n  {why}\n  to do: make \
-             this edit after the upgrade, or see \"By hand\" in docs/operate/upgrade.md"
-        ))
-    })
+    let Some(why) = config_refusal(program, config) else { return Ok(()) };
+    Err(Failure::configuration(format!(
+        "the running version refuses the configuration, so no way would lead back\n  {why}\n  to do: make \
+         this edit after the upgrade, or see \"By hand\" in docs/operate/upgrade.md"
+    )))
+}
+
+/// Returns the errors that a program finds in a configuration, if it refuses the file.
+pub(super) fn config_refusal(program: &Path, config: &Path) -> Option<String> {
+    output(Command::new(program).arg("check").arg(config)).err()
+}
+
+/// Returns whether a version is older than `rookery setup --backup-to DIR`.
+pub(super) fn ignores_backup_directory(version: &str) -> bool {
+    matches!(numbers(version)[..], [0, minor, ..] if minor < 6)
 }
 
 /// Asks a program for its version.

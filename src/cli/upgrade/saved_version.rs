@@ -87,6 +87,12 @@ impl SavedVersion {
         self.folder.join(PROGRAM)
     }
 
+    /// Returns the text of the saved configuration.
+    pub(super) fn config(&self) -> Result<String, Failure> {
+        let file = self.folder.join(CONFIG);
+        fs::read_to_string(&file).map_err(cannot("read", &file))
+    }
+
     /// Returns the level of the data, if this version cannot read it.
     pub(super) fn unknown_level(&self, view: &ClusterView) -> Option<u8> {
         let (known, level) = (self.level?, view.level.as_ref()?.current);
@@ -121,8 +127,7 @@ impl SavedVersion {
 
     /// Puts the configuration back. One with later edits stays beside it.
     pub(super) fn restore_config(&self, here: &Installation) -> Outcome {
-        let read = |file: &Path| fs::read_to_string(file).map_err(cannot("read", file));
-        let (saved, edited) = (read(&self.folder.join(CONFIG))?, read(&here.config)?);
+        let (saved, edited) = (self.config()?, here.config_text()?);
         if saved == edited {
             return Ok(());
         }
