@@ -125,6 +125,9 @@ async function generate(id, { publicKey, privateKey }, now, { before, after } = 
 /** Returns the name by which a Welcome refers to a key package. @param {string} text */
 export const refOf = async (text) => toHex(await makeKeyPackageRef(read(decodeKeyPackage, text), (await suite()).hash));
 
+/** Returns the signature key of a key package, in Base64. @param {string} text */
+export const signatureKeyOf = (text) => toBase64(read(decodeKeyPackage, text).leafNode.signaturePublicKey);
+
 /**
  * Creates a key package of this device.
  *

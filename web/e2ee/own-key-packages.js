@@ -1,10 +1,15 @@
 // Own key packages: the keys with which others invite this device while it is away.
+//
+// A removed device gets another signature key, and senders refuse the packages of the earlier one. Those stay stored for waiting
+// invitations, but never count as supply.
 
+import { queue } from "./concurrency-limit.js";
 import { withRetry } from "./device-directory.js";
 import { fromBase64, hash, toHex } from "./encoding.js";
-import { createPackage } from "./mls.js";
+import { createPackage, signatureKeyOf } from "./mls.js";
 import { KEEP_FOR } from "./streams.js";
 
+/** @import { Keys } from "./device-chain.js" */
 /** @import { Directory } from "./device-directory.js" */
 /** @import { OwnPackage } from "./mls.js" */
 /** @import { OwnDevice } from "./own-device.js" */
@@ -24,11 +29,16 @@ const PACKAGES_MIN = 4;
 const RENEW_AFTER = 7 * 24 * HOUR;
 /** Format of an upload by a device that leaves out bots that only write. The nodes warn groups of devices with an earlier one. */
 const FORMAT = 2;
+/** Longest wait for the refill of another tab, in milliseconds. A phone can suspend that tab while it has the lock. */
+const TAB_WAIT = 10_000;
 
 export class Supply {
   #device;
   #vault;
   #directory;
+  #inOrder = queue();
+  /** Refill that waits for the running one. All callers share it. @type {Promise<void> | undefined} */
+  #next;
 
   /** @param {OwnDevice} device @param {Vault} vault @param {Directory} directory */
   constructor(device, vault, directory) {
@@ -48,31 +58,43 @@ export class Supply {
     return left;
   }
 
-  /** Uploads key packages if the cluster has few, if the last one is old, or if this device lacks the keys of one. */
-  async refill() {
+  /**
+   * Uploads key packages if the cluster has few, if the last one is old, or if this device cannot use one. Does nothing while the
+   * device is not active in its chain.
+   */
+  refill() {
+    return (this.#next ??= this.#inOrder(() => {
+      this.#next = undefined;
+      return this.#vault.aloneUntil("packages", AbortSignal.timeout(TAB_WAIT), () => this.#refill());
+    }));
+  }
+
+  async #refill() {
+    if (!this.#device.isIn(await this.#directory.known(this.#device.user))) return;
+    const { keys } = this.#device;
     const { single, last, long, format, digests = [] } = await withRetry(() => this.read({ digests: true }));
     const now = this.#directory.clock.now();
     /** @type {PackageRow[]} */
     const stored = await this.#vault.all("packages");
-    const reusable = stored.filter(({ isLast }) => isLast);
-    const present = reusable.filter((row) => isFresh(row, now)).sort((a, b) => b.since - a.since);
+    const usable = stored.filter(({ value }) => signatureKeyOf(value) === keys.publicKey);
+    const present = usable.filter((row) => row.isLast && isFresh(row, now)).sort((a, b) => b.since - a.since);
     let [nextLast, nextLong] = [present.find((row) => !row.isLong), present.find((row) => row.isLong)];
     // Without the field `long`, the cluster cannot store such a package yet.
     const takesLong = long !== undefined;
-    const isKept = last && !!nextLast && (!takesLong || (long && !!nextLong)) && (await hasAll(stored, digests));
+    const isKept = last && !!nextLast && (!takesLong || (long && !!nextLong)) && (await hasAll(usable, digests));
     if (isKept && single >= PACKAGES_MIN && (format ?? FORMAT) >= FORMAT) return;
-    const added = await Promise.all(Array.from({ length: PACKAGES }, () => this.#create(now, { isLast: false })));
+    const added = await Promise.all(Array.from({ length: PACKAGES }, () => this.#create(keys, now, { isLast: false })));
     const rows = [...added];
     if (!isKept || !nextLast) {
-      nextLast = await this.#create(now, { isLast: true });
-      nextLong = takesLong ? await this.#create(now, { isLast: true, isLong: true }) : undefined;
+      nextLast = await this.#create(keys, now, { isLast: true });
+      nextLong = takesLong ? await this.#create(keys, now, { isLast: true, isLong: true }) : undefined;
       // Messages can still arrive that were encrypted with the old ones. Expired ones may be deleted at this moment.
-      const old = reusable
-        .filter(({ until }) => until > now)
+      const old = stored
+        .filter(({ isLast, until }) => isLast && until > now)
         .map((row) => ({ ...row, since: 0, until: Math.min(row.until, now + KEEP_FOR) }));
       rows.push(nextLast, ...(nextLong ? [nextLong] : []), ...old);
     }
-    await this.#vault.write(rows.map((row) => ({ table: "packages", key: row.ref, row })));
+    if (!(await this.#store(keys, rows))) return;
     await this.#directory.call("PUT /v1/devices/{device}/keys", {
       device: this.#device.device,
       single: added.map(({ value }) => value),
@@ -83,9 +105,18 @@ export class Supply {
     });
   }
 
-  /** @param {number} now @param {Pick<PackageRow, "isLast" | "isLong">} use @returns {Promise<PackageRow>} */
-  async #create(now, use) {
-    const own = await createPackage(this.#device.id, this.#device.keys, now, use.isLong);
+  /** Stores packages. Returns false if a tab has replaced their signature key. @param {Keys} keys @param {PackageRow[]} rows */
+  #store(keys, rows) {
+    return this.#vault.locked(async () => {
+      if ((await this.#vault.get("self", "keys"))?.publicKey !== keys.publicKey) return false;
+      await this.#vault.write(rows.map((row) => ({ table: "packages", key: row.ref, row })));
+      return true;
+    });
+  }
+
+  /** @param {Keys} keys @param {number} now @param {Pick<PackageRow, "isLast" | "isLong">} use @returns {Promise<PackageRow>} */
+  async #create(keys, now, use) {
+    const own = await createPackage(this.#device.id, keys, now, use.isLong);
     // An invitation from the last day of the lifetime waits in the mailbox.
     return { ...own, ...use, since: now, until: own.until + KEEP_FOR };
   }
