@@ -5,6 +5,7 @@ import { hasBeenWriter } from "../bot-chains.js";
 import { earlierOf, readable } from "../chat-rows.js";
 import { audienceIn, writtenFields } from "../content-form.js";
 import { isSpare } from "../device-chain.js";
+import { hasPredecessor } from "../ended-chains.js";
 import { envelopeOf } from "../envelope.js";
 import { sendNicknames } from "../nicknames.js";
 import { CONTENT_MAX, expiredGroupRows, streamOf, streamsFor } from "../streams.js";
@@ -30,8 +31,11 @@ import {
 /** @import { Devices, Directory } from "../device-directory.js" */
 /** @import { OwnDevice } from "../own-device.js" */
 /** @import { Change, Vault } from "../vault.js" */
+/** @import { AudienceRecord } from "./audiences.js" */
 /** @import { Task } from "./exchange.js" */
 /** @import { Earlier, Place } from "./rules.js" */
+/** `allowed`: the asking user gets a message. `needs agreement`: only after the user of this device has accepted new keys. @typedef {"allowed" | "needs agreement"} Permission */
+/** Asked message, with its stream. @typedef {{ message: Earlier, stream: string, permission: Permission }} Found */
 
 /** Time between two answers with all messages to one device, in milliseconds. */
 const ALL_EVERY = 600_000;
@@ -104,25 +108,28 @@ export class AnswerWriter {
     const mids = asked.filter(
       (mid) => mid > withheldUpTo && !recent.has(mid) && !(from === me && this.#isSent(mid, at)),
     );
-    const streams = new Set([streamOf(me, `u:${from}`, me)]);
-    const asker = { from, conv, isWriter: hasBeenWriter(chain) };
     const find = async (/** @type {string} */ mid) =>
-      (await this.#findCopy(asker, mid, streams)) ??
-      (chain && !isBehind ? this.#findRecorded(chain, { conv, mid, ...places?.[mid] }, streams) : undefined);
+      (await this.#findCopy(task, chain, mid)) ??
+      (chain && !isBehind ? this.#findRecorded(chain, { conv, mid, ...places?.[mid] }) : undefined);
     const found = await Promise.all(mids.map(find));
-    const messages = found.flatMap((message) => message ?? []);
+    const allowed = found.flatMap((each) => (each?.permission === "allowed" ? each : []));
+    const messages = allowed.map(({ message }) => message);
     if (from === me) await this.#addStored(messages, mids);
     if (messages.length) {
-      await this.#renewSoon(streams);
+      const streams = allowed.flatMap(({ stream }) => streamsFor(stream, me));
+      await this.#renewSoon(new Set([streamOf(me, `u:${from}`, me), ...streams]));
       // A group can have newer members, so the answer is for the asking user alone.
       await this.#send(`u:${from}`, [new Blob(messages.map(lineOf))]);
       await this.#vault.write(messages.map(({ mid }) => given(from, mid, now)));
     }
-    const rest = mids.filter((_, i) => !found[i]);
-    if (!chain || !isBehind || !rest.length) return;
+    const rest = mids.filter((_, i) => found[i]?.permission !== "allowed");
+    const needsAgreement = found.some((each) => each?.permission === "needs agreement");
+    if (!chain || !rest.length || !(isBehind || needsAgreement)) return;
     const row = { ...task, body: JSON.stringify({ mids: rest, places }) };
     if (rest.length < asked.length) await this.#vault.write([{ table: "tasks", key: task.mid, row }]);
-    return now + BEHIND_FOR;
+    if (!needsAgreement) return now + BEHIND_FOR;
+    await this.#directory.markNew(chain);
+    return Infinity;
   }
 
   /**
@@ -139,31 +146,40 @@ export class AnswerWriter {
   }
 
   /**
-   * Returns the copy of a recent message that the user may have, and adds its stream.
+   * Returns the copy of a recent message that the user may have.
    *
-   * @param {Parameters<typeof isFor>[0]} question @param {string} mid @param {Set<string>} streams
-   * @returns {Promise<Earlier | undefined>}
+   * @param {Task} question @param {Devices | undefined} chain Of the asking user, if that is another one. @param {string} mid
+   * @returns {Promise<Found | undefined>}
    */
-  async #findCopy(question, mid, streams) {
+  async #findCopy({ from, conv }, chain, mid) {
     const { key } = (await this.#vault.get("mids", mid)) ?? {};
     /** @type {ContentRow | undefined} */
     const row = key && (await this.#vault.get("contents", key));
     const { user: me } = this.#device;
     const now = this.#directory.clock.now();
-    const isOwn = question.from === me;
-    if (!row || !isFor(question, me, row, now) || !(isOwn || isRecent(row, now))) return;
-    for (const stream of streamsFor(row.stream, me)) streams.add(stream);
-    const { kind, body } = row;
-    return { mid, kind, body, ...writtenFields(row), ...originOf(row, question.from), ...(isOwn && audienceIn(row)) };
+    if (!row || !isFor({ from, conv, isWriter: hasBeenWriter(chain) }, me, row, now)) return;
+    const { kind, body, stream, audience } = row;
+    const message = { mid, kind, body, ...writtenFields(row), ...originOf(row, from) };
+    if (from === me) return { message: { ...message, ...audienceIn(row) }, stream, permission: "allowed" };
+    if (!chain || !isRecent(row, now)) return;
+    const sent = { audience, conv: originOf(row, me).conv };
+    const record = audience && (await findAudience(this.#vault, audience[0]));
+    // Without a record, the message can have been for the chain before a restart.
+    if (!record && hasPredecessor(chain.chain) && chain.isNew !== false)
+      return { message, stream, permission: "needs agreement" };
+    // The copy also names the members who have joined since the encryption. They count as readers without keys.
+    const readers = { [from]: "", ...record?.readers };
+    const permission = await permissionOf(chain, sent, { conv: record?.conv ?? sent.conv, readers }, now);
+    return permission && { message, stream, permission };
   }
 
   /**
-   * Returns an own message of any age that the chat has stored, if it was encrypted for another user. Adds its stream.
+   * Returns an own message of any age that the chat has stored, if it was encrypted for another user.
    *
-   * @param {Devices} chain Of that user. @param {{ conv: Conv, mid: string, target?: string }} place @param {Set<string>} streams
-   * @returns {Promise<Earlier | undefined>}
+   * @param {Devices} chain Of that user. @param {{ conv: Conv, mid: string, target?: string }} place
+   * @returns {Promise<Found | undefined>}
    */
-  async #findRecorded(chain, { conv, mid, target }, streams) {
+  async #findRecorded(chain, { conv, mid, target }) {
     const { user: me } = this.#device;
     const messages = messagesOf(this.#chat);
     const row = await messages.findAny({ conv, mid, reply_to: target });
@@ -171,22 +187,15 @@ export class AnswerWriter {
     // A node can report an earlier time, which would make old messages recent.
     const now = Math.max(this.#directory.clock.now(), Date.now());
     if (!row || !record || row.from !== me || isUnencrypted(row) || sharedBy(row) || !earlierOf(row, now)) return;
-    const { user: from, isNew, withheldUpTo = "" } = chain;
-    const isSameChain = await isRecordedChain(record.readers[from], chain);
-    const asker = { from, isWriter: hasBeenWriter(chain), isSameChain, isAgreed: isNew === false };
-    if (!isRecordedFor(asker, row, record, now)) return;
+    const { user: from, withheldUpTo = "" } = chain;
+    const permission = await permissionOf(chain, row, record, now);
+    if (!permission) return;
     const { kind = "", body = "", reply_to: about } = row;
     // An edit has the text of its message.
     if (kind[0] === "." && about && (about <= withheldUpTo || (await this.#isOver(conv, about, now)))) return;
     const stream = streamOf(me, conv, me);
-    for (const each of streamsFor(stream, me)) streams.add(each);
-    return {
-      mid,
-      kind,
-      body,
-      ...writtenFields({ ...row, e: envelopeOf(row) }),
-      ...originOf({ stream, from: me }, from),
-    };
+    const fields = writtenFields({ ...row, e: envelopeOf(row) });
+    return { message: { mid, kind, body, ...fields, ...originOf({ stream, from: me }, from) }, stream, permission };
   }
 
   /** Whether a message is erased, is deleted or has disappeared. @param {Conv} conv @param {string} mid @param {number} now */
@@ -257,6 +266,20 @@ export class AnswerWriter {
     if (last && count === text.split("\n").length - 1) bodies.push(...shortAnswers(last));
     for (const body of bodies) await this.#post(conv, { kind: EARLIER, body });
   }
+}
+
+/**
+ * Decides about an own message by the record of its readers. Undefined if the asking user must not get it.
+ *
+ * @param {Devices} chain Of the asking user. @param {Parameters<typeof isRecordedFor>[1]} message
+ * @param {Pick<AudienceRecord, "conv" | "readers">} record @param {number} now @returns {Promise<Permission | undefined>}
+ */
+async function permissionOf(chain, message, record, now) {
+  const { user: from, isNew } = chain;
+  const isSameChain = await isRecordedChain(record.readers[from], chain);
+  const asker = { from, isWriter: hasBeenWriter(chain), isSameChain };
+  if (isRecordedFor({ ...asker, isAgreed: isNew === false }, message, record, now)) return "allowed";
+  if (isRecordedFor({ ...asker, isAgreed: true }, message, record, now)) return "needs agreement";
 }
 
 /** @param {Earlier} message */

@@ -255,7 +255,7 @@ export function isRecent({ audience, formerKeys, mid = "" }, now) {
 }
 
 /**
- * Whether a device hands out a stored message of its user, by the record of its encryption.
+ * Whether a device hands out a message of its user, by the record of its encryption.
  *
  * @param {{ from: string, isWriter?: boolean, isSameChain: boolean, isAgreed: boolean }} asker `isSameChain`: the record names the
  *   present chain of this user. `isAgreed`: the user of this device has accepted it as a new one.

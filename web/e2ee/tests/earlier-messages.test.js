@@ -169,6 +169,71 @@ test("a sender can agree with new keys, and keep the earlier messages back", asy
   assert.deepEqual(await tablet.receive(), ["for the tablet"]);
 });
 
+/**
+ * Ann's phone writes to Bob, who then starts over. Her laptop opens the message afterwards, and so never sees his first keys.
+ *
+ * @param {import("node:test").TestContext} t
+ */
+async function missFirstKeys(t) {
+  const { node, enter, join, receive } = await startDevices(t);
+  const phone = await enter("ann", "phone").is("active");
+  const laptop = await join(phone, "laptop");
+  const old = await enter("bob", "phone").is("active");
+  await phone.send("u:bob", "for the old keys");
+  const message = /** @type {any} */ (old.messages.at(-1));
+  for (const device of [phone, old]) device.stop();
+  const bob = await enter("bob", "tablet").is("waiting");
+  await bob.seal.beginAnew();
+  await laptop.receive();
+  await laptop.seal.contact("bob");
+  /** Asks a device for the message, and waits until it has looked at the question. @param {Device} device */
+  const ask = async (device) => {
+    const body = JSON.stringify({ mids: [message.mid] });
+    node.send("bob", { to: "u:ann", ...(await bob.seal.close("u:ann", { kind: ".missing", body })) });
+    await answersOf(device, bob, receive);
+  };
+  return { laptop, bob, message, ask, join, receive };
+}
+
+/** Asserts that a device has resent nothing to Bob, and shows his keys as new. @param {Device} device */
+async function awaitsAgreement(device) {
+  assert.deepEqual(await new Vault(device.store).all("given", "bob"), []);
+  const state = device.seal.state("u:bob");
+  const end = state.subscribe(() => {});
+  await eventually(() => state.value.newKeys.includes("bob")).finally(end);
+}
+
+test("a device that has missed the first keys of a contact resends only after the user agrees", async (t) => {
+  const { laptop, bob, message, ask, receive } = await missFirstKeys(t);
+  await ask(laptop);
+  await awaitsAgreement(laptop);
+  await laptop.seal.verify("bob", false);
+  assert.deepEqual(await readable(bob, message, receive), { kind: "text", body: "for the old keys" });
+});
+
+test("a copy without a record of readers goes to a restarted chain only after the user agrees", async (t) => {
+  const { laptop, message, ask } = await missFirstKeys(t);
+  const vault = new Vault(laptop.store);
+  const { key } = await vault.get("mids", message.mid);
+  await vault.write([{ table: "contents", key, row: { ...(await vault.get("contents", key)), audience: undefined } }]);
+  await ask(laptop);
+  await awaitsAgreement(laptop);
+});
+
+test("the record of a contact from another device is no agreement to resend stored messages", async (t) => {
+  const { laptop, message, ask, join, receive } = await missFirstKeys(t);
+  const row = { ...message, ...(await laptop.seal.open({ ...message, conv: "u:bob" })), conv: "u:bob", seq: 1, n: 1 };
+  await laptop.stored.ingest([{ type: "copy", row }]);
+  const desktop = await join(laptop, "desktop");
+  await eventually(async () => {
+    await receive();
+    return desktop.seal.earlier.value.state === "done";
+  });
+  laptop.stop();
+  await ask(desktop);
+  await awaitsAgreement(desktop);
+});
+
 test("after a restore, a lost invitation is replaced, and a device that the backup lacks stays approved", async (t) => {
   const { node, enter, join } = await startDevices(t);
   const [phone, bob] = await Promise.all(["ann", "bob"].map((name) => enter(name, "phone").is("active")));

@@ -460,6 +460,24 @@ const SITUATIONS = {
     assert.deepEqual(ofOtherChain(), []);
   },
 
+  async "a device that has missed the recorded chain resends nothing to the next one"(world, Own, Other) {
+    const [phone, old, carl] = await world.people(Other, WebDevice, WebDevice);
+    const laptop = await world.another(Own, phone);
+    await eventually(() => uploads(laptop));
+    await laptop.stop();
+    const secret = await phone.send(old.conv, "For the old keys");
+    await phone.stop();
+    const bob = await world.startOver(old);
+    await laptop.start();
+    await reads(laptop, bob.conv, secret, "For the old keys");
+    const mid = await laptop.send(carl.conv, "For Carl");
+    const ofBob = await ask(bob, laptop, { mids: [secret] });
+    // An answer to Bob would leave before the answer to this later question.
+    await becomes(await ask(carl, laptop, { mids: [mid] }), ["For Carl"]);
+    await reads(bob, laptop.conv, await laptop.send(bob.conv, "Last"), "Last");
+    assert.deepEqual(ofBob(), []);
+  },
+
   async "an unknown field of a content reaches a new device"({ people, another }, Own) {
     const [phone, bob] = await people(Own, RustDevice);
     const mid = await bob.send(phone.conv, { body: "Hello", fields: { sticker: { id: 7 }, erased: "forged" } });
