@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. Severity "page" wakes somebody, "ticket" does not.
-# docs/operate/monitoring.md says what to do for each alert.
+# docs/reference/monitoring.md says what to do for each alert.
 # The job that scrapes the nodes must have the name "rookery".
 groups:
   - name: rookery

@@ -52,7 +52,7 @@ export async function loadDocuments() {
 export async function readPages() {
   const protocol = (await readdir(new URL("docs/protocol", ROOT))).map((name) => `docs/protocol/${name}`);
   const pages = new Map();
-  for (const path of [...protocol, "docs/clients/http-api.md", "docs/operate/admin-api.md"]) {
+  for (const path of [...protocol, "docs/clients/http-api.md", "docs/reference/admin-api.md"]) {
     pages.set(path, await readFile(new URL(path, ROOT), "utf8"));
   }
   return /** @type {Map<string, string>} */ (pages);

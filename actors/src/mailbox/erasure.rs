@@ -58,7 +58,7 @@
 //!
 //! The purge changes no replicated state, so replicas may do it at different times. Old bytes stay
 //! in the journal and in freed parts of the files until the node writes over them.
-//! `docs/guarantees.md` states this limit.
+//! `docs/reference/promises.md` states this limit.
 //!
 //! # An account is erased
 //!

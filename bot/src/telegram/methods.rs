@@ -1,4 +1,4 @@
-//! Methods: the one list of all methods. The table in `docs/bots.md` is made from it.
+//! Methods: the one list of all methods. The table in `docs/reference/bots.md` is made from it.
 
 use serde_json::{Value, json};
 
@@ -69,12 +69,12 @@ methods! { |bot, given|
         "editMessageMedia" => changes::edit_media(bot, given).await,
         "editMessageReplyMarkup" => changes::edit_buttons(bot, &given).await,
     ]
-    /// Within the [limits of `erase`](protocol/messages.md#erase). In a direct chat, also
+    /// Within the [limits of `erase`](../protocol/messages.md#erase). In a direct chat, also
     /// [the person's messages](#deleting-a-persons-message)
     ["deleteMessage" => changes::delete(bot, &given).await]
     /// One emoji
     ["setMessageReaction" => changes::react(bot, &given).await]
-    /// Within the [limits of pins](use/chats.md#limits-of-pins-and-lists)
+    /// Within the [limits of pins](web-chat.md#limits-of-pins-and-lists)
     ["pinChatMessage" => changes::pin(bot, given, true).await, "unpinChatMessage" => changes::pin(bot, given, false).await]
     /// `text`, `show_alert`
     ["answerCallbackQuery" => changes::answer(bot, &given)]
@@ -120,7 +120,7 @@ mod tests {
         for (names, about) in METHODS.iter().chain(updates::KINDS) {
             table += &format!("| `{}` | {} |\n", names.join("`, `"), about.trim());
         }
-        let manual = include_str!("../../../docs/bots.md");
-        assert!(manual.contains(&format!("{table}\n")), "put this into docs/bots.md:\n{table}");
+        let manual = include_str!("../../../docs/reference/bots.md");
+        assert!(manual.contains(&format!("{table}\n")), "put this into docs/reference/bots.md:\n{table}");
     }
 }

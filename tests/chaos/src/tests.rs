@@ -119,7 +119,7 @@ async fn each_device_reads_each_encrypted_message_once_under_faults() {
 
 #[test]
 fn the_documented_commands_are_valid_and_the_manual_has_each_fault() {
-    let manual = include_str!("../../../docs/chaos-testing.md");
+    let manual = include_str!("../../../docs/reference/chaos-testing.md");
     for page in [include_str!("../../../README.md"), manual] {
         let commands: Vec<_> =
             page.lines().filter_map(|it| it.split_once("-p rookery-chaos -- ")).collect();

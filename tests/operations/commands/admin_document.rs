@@ -8,7 +8,7 @@ use testkit::client::web::{self, call};
 
 use crate::shared;
 
-const MANUAL: &str = include_str!("../../../docs/operate/admin-api.md");
+const MANUAL: &str = include_str!("../../../docs/reference/admin-api.md");
 
 #[tokio::test]
 async fn the_document_has_the_calls_of_the_manual_and_describes_their_answers() {

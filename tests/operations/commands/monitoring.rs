@@ -11,7 +11,7 @@ use crate::shared;
 
 const ALERTS: &str = include_str!("../../../ops/alerts.yaml");
 const DASHBOARD: &str = include_str!("../../../ops/dashboard.json");
-const HANDBOOK: &str = include_str!("../../../docs/operate/monitoring.md");
+const HANDBOOK: &str = include_str!("../../../docs/reference/monitoring.md");
 
 /// Metrics that appear only with `[tls]`, or after a backup.
 const OPTIONAL: [&str; 4] = [
@@ -59,7 +59,7 @@ fn the_handbook_has_each_alert() {
     let alerts = ALERTS.lines().filter_map(|line| line.trim().strip_prefix("- alert: "));
     let missing: Vec<&str> =
         alerts.filter(|alert| !HANDBOOK.contains(&format!("`{alert}`"))).collect();
-    assert!(missing.is_empty(), "missing in docs/operate/monitoring.md: {missing:?}");
+    assert!(missing.is_empty(), "missing in docs/reference/monitoring.md: {missing:?}");
     let dashboard: Value = serde_json::from_str(DASHBOARD).unwrap();
     assert!(dashboard["panels"].as_array().unwrap().len() > 10);
 }

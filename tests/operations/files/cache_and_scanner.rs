@@ -81,10 +81,10 @@ impl Drop for Nginx {
     }
 }
 
-/// Starts nginx with the cache of `docs/operate/files.md` in front of a node. `None` if this
+/// Starts nginx with the cache of `docs/reference/files.md` in front of a node. `None` if this
 /// machine has no nginx.
 fn nginx(dir: &Path, port: u16, node: &str) -> Option<Nginx> {
-    let manual = include_str!("../../../docs/operate/files.md");
+    let manual = include_str!("../../../docs/reference/files.md");
     let (_, example) = manual.split_once("```nginx\nproxy_cache_path").unwrap();
     let example = format!("proxy_cache_path{}", example.split("```").next().unwrap());
     let here = dir.display();

@@ -176,7 +176,7 @@ for (let seed = 1; seed <= SEEDS; seed++) {
       /** @param {Browser} browser */
       const change = async (browser) => {
         if (members.delete(browser)) return group.remove(browser.user);
-        // A device learns nothing about the group while its user is no member: see the limits in `docs/security.md`.
+        // A device learns nothing about the group while its user is no member: see the limits in `docs/reference/trust.md`.
         await browser.open();
         await eventually(async () => (await browser.unsent()).every(({ refusal }) => refusal));
         members.add(browser);

@@ -9,7 +9,7 @@ const CONVS = [DIRECT, GROUP];
 const REST = 40_000;
 /** The same for a request that gets no answer, and the pause after it. */
 const UPLOAD_REST = 100_000;
-/** Faults that a half-done deletion can leave. `docs/guarantees.md` states this limit. */
+/** Faults that a half-done deletion can leave. `docs/reference/promises.md` states this limit. */
 const HALF_DELETED = ["wrong messages", "list and chat differ"];
 
 const textOf = ({ erased, kind, body }) => (erased ? "(erased)" : kind === "mls" ? "(unreadable)" : body);

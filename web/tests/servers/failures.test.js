@@ -1,4 +1,4 @@
-// Causes each failure in the table of docs/operate/monitoring.md on a server of `setup`, and checks that row. All servers
+// Causes each failure in the table of docs/reference/monitoring.md on a server of `setup`, and checks that row. All servers
 // run side by side, because an alert takes a minute.
 
 import assert from "node:assert/strict";
@@ -19,7 +19,7 @@ import { lacking } from "../support/programs.js";
 import { HUB, namespaceTest, shell } from "./internet.js";
 import { Machine } from "./machine.js";
 
-const MANUAL = new URL("../../../docs/operate/monitoring.md", import.meta.url);
+const MANUAL = new URL("../../../docs/reference/monitoring.md", import.meta.url);
 const UNSET_CLOCK = fileURLToPath(new URL("unset-clock.c", import.meta.url));
 /** Time in which a healthy server sends a heartbeat, in milliseconds. */
 const BEAT_WITHIN = 35_000;

@@ -1,5 +1,5 @@
 // Situations with a lying node or a removed device. Each runs against both libraries, and follows a row of the table
-// "Values from a node" in `docs/security.md`.
+// "Values from a node" in `docs/reference/trust.md`.
 
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";

@@ -15,7 +15,7 @@ test("the manual and the notice for old browsers name the checked versions", asy
   const { chrome, edge, firefox, safari, ios_saf: ios } = OLDEST;
   assert.deepEqual([edge, ios], [chrome, safari]);
   for (const [path, text] of [
-    ["../docs/use/devices.md", `| **everything** | **${chrome}** | **${firefox}** | **${safari}** |`],
+    ["../docs/reference/web-chat.md", `| **everything** | **${chrome}** | **${firefox}** | **${safari}** |`],
     ["chat/browser-check.js", `Chrome or Edge ${chrome}, Firefox ${firefox}, Safari or iOS ${safari},`],
   ])
     assert.ok((await readFile(join(WEB, path), "utf8")).includes(text), path);

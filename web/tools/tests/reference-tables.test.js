@@ -26,7 +26,7 @@ test("a changed description makes its page outdated", { skip }, () => {
   const changed = structuredClone(documents);
   changed.socket.components.schemas.AuthRequest.properties.token.description = "Other words.";
   changed.admin.paths["/admin/usage"].get.summary = "Other words.";
-  assert.deepEqual(outdated(changed), ["docs/protocol/requests.md", "docs/operate/admin-api.md"]);
+  assert.deepEqual(outdated(changed), ["docs/protocol/requests.md", "docs/reference/admin-api.md"]);
 });
 
 test("a new request, event or call without a table is reported", { skip }, () => {

@@ -1,6 +1,6 @@
 //! Standing: closes and reopens an account, keeps removed passkeys, and ends a theft.
 //!
-//! Only a fresh login destroys for good (`docs/security.md`). The node judges the token, and sends
+//! Only a fresh login destroys for good (`docs/reference/trust.md`). The node judges the token, and sends
 //! the calls of this feature for an older one. `keys/provisional.rs` does the same for spare keys.
 
 pub mod model;
