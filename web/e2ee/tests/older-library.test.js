@@ -10,7 +10,7 @@ import { releasedLibrary } from "../../tests/walk/library.js";
 import { Device } from "./backup/devices.js";
 
 // Up to 0.4.0, the library has no message store, so the encryption brings its own.
-for (const { version, commit } of RELEASES.filter(({ version }, i) => version === "0.4.0" || i === RELEASES.length - 1))
+for (const { version, commit } of RELEASES.slice(RELEASES.findIndex(({ version }) => version === "0.4.0")))
   test(
     `a new device with the library of ${version} gets the earlier messages`,
     { skip: skip || lacks(commit) },
