@@ -1,6 +1,6 @@
 //! Bit rot: three nodes repair damaged state by themselves, and a single node names it and continues.
 //!
-//! `ROOKERY_SEEDS=200 cargo long-tests random_flips` runs a longer campaign.
+//! `ROOKERY_SEED=1000 ROOKERY_SEEDS=200 cargo long-tests random_flips` tries 200 seeds from 1000 on.
 
 mod scene;
 mod single_node;
@@ -85,9 +85,11 @@ async fn damage_together_with_a_second_fault_is_repaired() {
 
 #[tokio::test]
 async fn random_flips_on_one_of_three_nodes_need_no_operator() {
-    let seeds = std::env::var("ROOKERY_SEEDS").map_or(3, |seeds| seeds.parse().unwrap());
+    let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
+    let first = number("ROOKERY_SEED").unwrap_or(0);
     let scene = Scene::start(3).await;
-    for seed in 0..seeds {
+    for seed in first..first + number("ROOKERY_SEEDS").unwrap_or(3) {
+        println!("seed {seed}");
         let node = &scene.nodes().await[0];
         let part = if seed % 3 == 0 { "journal/0" } else { "state/" };
         scene.damage(node, Damage::File(Rot::FlippedBit, part), seed).await;
