@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 
 use super::Secret;
 
@@ -22,8 +21,8 @@ pub struct Admin {
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 struct AdminText {
-    /// An added key, which released programs that deserialize a `Config` themselves must accept.
-    name: IgnoredAny,
+    /// An added key. Released programs that deserialize a `Config` themselves must accept it.
+    name: Option<OperatorName>,
     token: Option<Secret>,
     audit_log: Option<PathBuf>,
 }

@@ -150,6 +150,19 @@ mod tests {
     }
 
     #[test]
+    fn a_wrong_admin_section_is_refused_with_its_key() {
+        for (section, error) in [
+            ("[admin]\nname = ''", "admin.name: must be 1 to 64 characters"),
+            ("[admin]\nnme = 'Ann'", "expected one of `name`, `token`, `audit_log`"),
+            ("[[admin]]\ntoken = 'a-token-for-tests-only'", "admin"),
+        ] {
+            let text = format!("{}\n{section}", EXAMPLE.replace("\n[admin]\n", "\n"));
+            let refusal = Settings::parse("my.toml", &text).unwrap_err().to_string();
+            assert!(refusal.contains(error), "{refusal}");
+        }
+    }
+
+    #[test]
     fn a_chosen_time_for_pushes_holds_for_browsers() {
         assert!(with("").pushes_promptly());
         assert!(!with(PUSH_AFTER).pushes_promptly());
