@@ -60,7 +60,7 @@ pub(super) fn require_for_saved(
 ) -> Outcome {
     let directory_of = |text: String| DataDirectory::of(&text, &here.config, &here.node.name);
     let (saved, present) = (directory_of(earlier.config()?), directory_of(here.config_text()?));
-    if saved.is_some_and(|saved| saved.can_replace(present.as_ref())) {
+    if saved.zip(present).is_some_and(|(saved, present)| saved.can_replace(&present)) {
         return Ok(());
     }
     Err(Failure::configuration(format!(
@@ -84,10 +84,10 @@ impl DataDirectory {
         Some(Self { path: path.canonicalize().unwrap_or(path), has_data })
     }
 
-    /// Returns whether this directory has the current data. One that was left after a copy has not.
-    fn can_replace(&self, present: Option<&Self>) -> bool {
-        let is_in_use = |present: &Self| present.has_data && present.path != self.path;
-        self.has_data && !present.is_some_and(is_in_use)
+    /// Returns whether this directory has the current data. Another path can hold an outdated copy,
+    /// even if the present one is empty: its disk may only be unmounted.
+    fn can_replace(&self, present: &Self) -> bool {
+        self.has_data && self.path == present.path
     }
 }
 
@@ -112,12 +112,12 @@ mod tests {
             let text = format!("cluster.name = 'c'\n[[node]]\nname = 'a'\ndata = '{data}'\n[new]");
             DataDirectory::of(&text, &folder.path().join("cluster.toml"), "a").unwrap()
         };
-        let present = named("ssd");
-        assert!(named("copy/../ssd").can_replace(Some(&present)));
-        for saved in ["moved", "copy", "b", "other"] {
-            assert!(!named(saved).can_replace(Some(&present)), "{saved}");
+        assert!(named("copy/../ssd").can_replace(&named("ssd")));
+        for (saved, present) in [("moved", "ssd"), ("copy", "ssd"), ("copy", "unmounted")] {
+            assert!(!named(saved).can_replace(&named(present)), "{saved} for {present}");
         }
-        // The present file is unreadable, or has a mistyped path.
-        assert!(present.can_replace(None) && present.can_replace(Some(&named("sdd"))));
+        for foreign in ["empty", "b", "other"] {
+            assert!(!named(foreign).can_replace(&named(foreign)), "{foreign}");
+        }
     }
 }
