@@ -81,8 +81,8 @@ pub trait Worker: Send + Sync {
     /// Reports that a link to another node was established (`true`) or lost.
     fn link(&self, node: NodeId, up: bool);
 
-    /// Passes on a call of [`Router::set_prompt_push`].
-    fn set_prompt_push(&self, _is_prompt: bool) {}
+    /// Reports that [`Router::set_prompt_push`] has changed the options.
+    fn options_changed(&self) {}
 }
 
 /// Router of a node. Clones share the same state.
@@ -93,7 +93,8 @@ struct RouterState {
     me: NodeId,
     boot: BootId,
     shards: u16,
-    options: ExtraOptions,
+    /// Constant, except for released callers of `set_prompt_push`.
+    options: RwLock<ExtraOptions>,
     /// Last known leader of each shard: term (upper 48 bits) and node (lower 16 bits), 0 if
     /// unknown.
     leaders: Vec<AtomicU64>,
@@ -178,7 +179,7 @@ impl Router {
             me,
             boot,
             shards,
-            options,
+            options: RwLock::new(options),
             leaders: (0..shards).map(|_| AtomicU64::new(0)).collect(),
             serving: (0..shards).map(|_| AtomicBool::new(false)).collect(),
             workers: OnceLock::new(),
@@ -228,13 +229,14 @@ impl Router {
         let _set_once = self.0.incarnations.set(incarnations);
     }
 
-    /// Overrides [`ExtraOptions::pushes_promptly`] for the connected workers.
+    /// Overrides [`ExtraOptions::pushes_promptly`] after the start.
     pub fn set_prompt_push(&self, is_prompt: bool) {
-        self.workers().iter().for_each(|worker| worker.set_prompt_push(is_prompt));
+        self.0.options.write().unwrap_or_else(PoisonError::into_inner).pushes_promptly = is_prompt;
+        self.workers().iter().for_each(|worker| worker.options_changed());
     }
 
-    pub(crate) fn options(&self) -> &ExtraOptions {
-        &self.0.options
+    pub(crate) fn options(&self) -> ExtraOptions {
+        self.0.options.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     fn tell_incarnations(&self, message: incarnation::Msg) {

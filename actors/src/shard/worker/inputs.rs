@@ -245,16 +245,16 @@ impl WorkerCore {
             let leader = ShardLeader::new(self.router.shards(), quota, policy);
             hosted.leader =
                 leader.with_push(push_after).sharing(self.router.group_messages().clone());
-            hosted.leader.set_prompt_push(self.pushes_promptly);
+            hosted.leader.set_prompt_push(self.router.options().pushes_promptly);
             self.announce = true;
         }
         self.router.serves(shard, new.term, new.serves);
         self.raise_level(shard);
     }
 
-    /// Applies the option to the present leaders, and keeps it for later ones.
-    pub(super) fn set_prompt_push(&mut self, is_prompt: bool) {
-        self.pushes_promptly = is_prompt;
+    /// Applies the options to the present leaders.
+    pub(super) fn options_changed(&mut self) {
+        let is_prompt = self.router.options().pushes_promptly;
         for hosted in self.shards.values_mut().filter(|hosted| hosted.role.serves) {
             hosted.leader.set_prompt_push(is_prompt);
         }

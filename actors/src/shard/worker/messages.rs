@@ -133,8 +133,8 @@ pub enum Msg {
     Readable(ShardId, Vec<u8>),
     /// Compares a few mailboxes between the replicas of a shard. Replies only after a success.
     Compare(ShardId, RpcReplyPort<()>),
-    /// Overrides the option `pushes_promptly`.
-    SetPromptPush(bool),
+    /// The options of the router have changed.
+    OptionsChanged,
 }
 
 impl ractor::Message for Msg {}
@@ -183,7 +183,7 @@ impl<F: Fn(Msg) + Send + Sync> router::Worker for F {
         self(if up { Msg::LinkFound } else { Msg::LinkLost(node) });
     }
 
-    fn set_prompt_push(&self, is_prompt: bool) {
-        self(Msg::SetPromptPush(is_prompt));
+    fn options_changed(&self) {
+        self(Msg::OptionsChanged);
     }
 }

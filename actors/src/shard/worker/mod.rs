@@ -118,8 +118,6 @@ pub struct WorkerCore {
     on_written: Written,
     router: Router,
     settings: Settings,
-    /// Whether browsers can be notified before `push_after`.
-    pushes_promptly: bool,
     shards: BTreeMap<ShardId, HostedShard>,
     /// Shards that a poison entry has stopped.
     stopped: Vec<HostedShard>,
@@ -175,7 +173,6 @@ impl WorkerCore {
             stopped: Vec::new(),
             damage: storage.damage(),
             storage,
-            pushes_promptly: router.options().pushes_promptly,
             router,
             settings,
             shards: BTreeMap::new(),
@@ -242,7 +239,7 @@ impl WorkerCore {
             Msg::LeaderChanged(shard) => self.leader_changed(shard),
             Msg::ChildGone(kind, id) => self.child_gone(kind, id),
             Msg::Drain(is_draining) => self.drain(is_draining),
-            Msg::SetPromptPush(is_prompt) => self.set_prompt_push(is_prompt),
+            Msg::OptionsChanged => self.options_changed(),
             Msg::Inspect(reply) => self.inspect(reply),
             Msg::Checkpoint => self.checkpoint_all(),
             Msg::Host(shards) => self.host(shards),
