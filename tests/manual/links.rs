@@ -1,87 +1,17 @@
-//! Manual: each link, anchor and path in the Markdown files leads to something that exists.
+//! Links: each link, anchor and path in the Markdown files leads to something that exists.
 //!
 //! A path is a text in backticks that begins with a folder of the repository, or ends like a source
 //! file. It starts at the root or at the folder of its page. A page may shorten a path to its last
 //! parts, such as `rules.rs`: some file must then end with these parts.
 
-#![allow(clippy::unwrap_used, reason = "a test reports an error by a panic")]
+use std::collections::BTreeSet;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::Path;
-use std::sync::LazyLock;
-
-/// Folders of tools and of their results. A fresh clone has none of them.
-const GENERATED: &[&str] = &[".git", "data", "dist", "node_modules", "target"];
+use crate::check;
+use crate::markdown::{anchor, code_spans, links};
+use crate::repository::{GENERATED, PAGES, PATHS, follow, has_ending, read, resolve};
 
 /// Endings of source files.
 const SOURCE_ENDINGS: &[&str] = &[".rs", ".js", ".ts", ".css", ".md"];
-
-/// Paths of all files and folders of the repository, from its root.
-static PATHS: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
-    let mut paths = BTreeSet::new();
-    let mut folders = vec![root().to_owned()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
-            if GENERATED.iter().any(|name| entry.file_name() == *name) {
-                continue;
-            }
-            let path = entry.path();
-            paths.insert(path.strip_prefix(root()).unwrap().to_str().unwrap().to_owned());
-            folders.extend(entry.file_type().unwrap().is_dir().then_some(path));
-        }
-    }
-    paths
-});
-
-/// Text of each Markdown file without its blocks of code, by path.
-static PAGES: LazyLock<BTreeMap<&str, String>> = LazyLock::new(|| {
-    let pages = PATHS.iter().filter(|path| has_ending(path, &[".md"]));
-    let pages: BTreeMap<_, _> = pages.map(|path| (path.as_str(), prose(&read(path)))).collect();
-    assert!(pages.len() > 30, "only {} pages found", pages.len());
-    pages
-});
-
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap()
-}
-
-fn read(path: &str) -> String {
-    fs::read_to_string(root().join(path)).unwrap()
-}
-
-fn has_ending(path: &str, endings: &[&str]) -> bool {
-    endings.iter().any(|ending| path.ends_with(ending))
-}
-
-/// Removes the blocks of code.
-fn prose(markdown: &str) -> String {
-    markdown.split("```").step_by(2).collect()
-}
-
-/// Returns the texts in backticks.
-fn code_spans(prose: &str) -> impl Iterator<Item = &str> {
-    prose.split('`').skip(1).step_by(2)
-}
-
-/// Returns the targets of links and images, without those on other sites.
-fn links(prose: &str) -> impl Iterator<Item = &str> {
-    let targets = prose.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
-    targets.filter(|target| !target.contains("://"))
-}
-
-/// Returns the anchor of a title as on GitHub: lower case, hyphens for spaces, no punctuation.
-fn anchor(title: &str) -> String {
-    let title = title.trim().to_lowercase().replace(' ', "-");
-    title.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
-}
-
-fn anchors(prose: &str) -> impl Iterator<Item = String> {
-    prose
-        .lines()
-        .filter(|line| line.starts_with('#'))
-        .map(|line| anchor(line.trim_start_matches('#')))
-}
 
 /// Returns a link for each title in quotes that is followed by `in` and a page, also within a
 /// string of several lines.
@@ -95,32 +25,6 @@ fn named_sections(code: &str) -> Vec<String> {
         Some(format!("docs/{page}.md#{}", anchor(title)))
     };
     parts.windows(2).filter_map(link).collect()
-}
-
-/// Returns the path from the root for a path that starts at the folder of a page.
-fn resolve(page: &str, relative: &str) -> Option<String> {
-    let mut parts: Vec<&str> = page.split('/').collect();
-    parts.pop();
-    for part in relative.split('/') {
-        match part {
-            "" | "." => {}
-            ".." => drop(parts.pop()?),
-            name => parts.push(name),
-        }
-    }
-    Some(parts.join("/"))
-}
-
-/// Returns the file or folder that a link leads to, if it exists and has the link's anchor.
-fn follow(page: &str, link: &str) -> Option<String> {
-    let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-    let target = if file.is_empty() { page.to_owned() } else { resolve(page, file)? };
-    let exists = if anchor.is_empty() {
-        PATHS.contains(&target)
-    } else {
-        anchors(PAGES.get(target.as_str())?).any(|known| known == anchor)
-    };
-    exists.then_some(target)
 }
 
 fn is_path_character(c: char) -> bool {
@@ -145,12 +49,6 @@ fn path_exists(page: &str, path: &str) -> bool {
     PATHS.contains(path)
         || resolve(page, path).is_some_and(|path| PATHS.contains(&path))
         || is_shortened && PATHS.iter().any(|known| known.ends_with(&ending))
-}
-
-#[track_caller]
-fn check(complaints: impl Iterator<Item = String>, remedy: &str) {
-    let complaints: Vec<String> = complaints.collect();
-    assert!(complaints.is_empty(), "{remedy}:\n  {}", complaints.join("\n  "));
 }
 
 #[test]
@@ -197,7 +95,7 @@ fn each_page_and_section_that_the_code_names_exists() {
         let unknown = named_sections(&text).into_iter().filter(|link| follow("", link).is_none());
         missing.extend(unknown.map(|link| format!("{file}: {link}")));
     }
-    check(missing.into_iter(), "correct the names of these pages");
+    check(missing, "correct the names of these pages");
 }
 
 #[test]
@@ -211,7 +109,7 @@ fn wrong_links_and_paths_are_found() {
     }
     let code = "see \\\"Lost \\\n    majority\\\" \\\n    in docs/operate/repair.md\";";
     assert_eq!(named_sections(code), ["docs/operate/repair.md#lost-majority"]);
-    for path in ["src/absent", "absent.rs", "src/manual.rs", "ual.rs"] {
+    for path in ["src/absent", "absent.rs", "src/markdown.rs", "arkdown.rs"] {
         assert!(is_path(path) && !path_exists(page, path), "{path}");
     }
     for text in ["image/png", "/client/rookery.js", "web/dist", "cargo test", "src/*.rs"] {
