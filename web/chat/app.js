@@ -18,6 +18,7 @@ import { isMissingModule, offerReload, reasonOf, toast, toastError } from "./ui/
 import { guideToServer } from "./ui/server.js";
 import { signInOptions } from "./ui/sign-in-options.js";
 import { skeleton } from "./ui/placeholders.js";
+import { answerSettled } from "./ui/settled-page.js";
 import { cancelColumn, sideColumn } from "./ui/side-column.js";
 import { fitTextAreas } from "./ui/text-area.js";
 import { followKeyboard } from "./ui/viewport.js";
@@ -165,6 +166,7 @@ const modules = firstPage
   .then(loadModules)
   .then(() => true, notLoaded);
 
+answerSettled(/** @type {import("../client/internal.js").Client} */ (chat));
 chat.link.subscribe(({ state }) => {
   const signIn = /** @type {SignIn | null} */ (document.querySelector("body > sign-in"));
   if (state === "signed-out") {

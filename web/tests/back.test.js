@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { AXE, checkAccessibility } from "./support/axe.js";
-import { assertAbsent, browserTest, messages, ready } from "./support/browser.js";
+import { assertAbsent, browserTest, messages, ready, settled } from "./support/browser.js";
 import { becomes } from "./support/eventually.js";
 
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
@@ -127,6 +127,26 @@ async function leaveNotifiedChat(page, convs) {
   await hasDepth(page, 0);
 }
 
+/** Closes a sheet beside a slow write. A settled page has finished both. */
+async function settleAfterSheet(page) {
+  await press(page, "Settings");
+  await hasDepth(page, 1);
+  await page.locator("talk-list").evaluate(({ chat }) => {
+    const { store } = chat.data;
+    const write = store.write.bind(store);
+    store.write = async (rows) => {
+      await new Promise((resolve) => setTimeout(resolve, 300));
+      await write(rows);
+      window.isWritten = true;
+    };
+    void chat.talk(`u:${chat.user}`).send("Buy eggs");
+    document.querySelector("dialog[open]").close();
+  });
+  await settled(page);
+  const state = await page.evaluate(() => [navigation.currentEntry.index, window.isWritten]);
+  assert.deepEqual(state, [0, true]);
+}
+
 browserTest("Back closes one layer at a time, down to the list, and returns to search results", async (visit) => {
   const first = await visit.join("Ann", { options: PHONE });
   const choir = await first.locator("talk-list").evaluate(async ({ chat }) => {
@@ -152,5 +172,6 @@ browserTest("Back closes one layer at a time, down to the list, and returns to s
   await leaveLayersOfList(page);
   await leavePagesOfSettings(page);
   await raceWithLink(page, notes);
+  await settleAfterSheet(page);
   await assertAbsent(page.getByRole("dialog"));
 });

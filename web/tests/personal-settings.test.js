@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { until } from "../client/tests/cluster.js";
-import { approval, browserTest, enterPassword, makeContacts, messages, talkTo } from "./support/browser.js";
+import { approval, browserTest, enterPassword, makeContacts, messages, settled, talkTo } from "./support/browser.js";
 import { becomes } from "./support/eventually.js";
 
 const click = (page, name) => page.getByRole("button", { name }).click();
@@ -63,7 +63,7 @@ browserTest("a voice message has a mark until it is played, also after a reload"
   await becomes(() => marks.count(), 2);
   await ann.getByRole("button", { name: "Play," }).last().click();
   await becomes(() => marks.count(), 1);
-  await ann.locator("talk-list").evaluate(({ chat }) => chat.data.idle);
+  await settled(ann);
   await ann.reload();
   await becomes(() => ann.locator("voice-message").count(), 2);
   await becomes(() => marks.count(), 1);

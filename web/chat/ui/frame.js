@@ -35,6 +35,9 @@ export const postponeDraw = (draw) => void postponed.add(draw);
 /** Whether a function waits for its frame, so that its elements are behind their data. @param {Draw} draw */
 export const isDrawDue = (draw) => due.has(draw);
 
+/** Whether any function waits for its frame. */
+export const isAnyDrawDue = () => due.size > 0;
+
 /** Forgets the request of a view that has left the page. @param {Draw} draw */
 export function cancelDraw(draw) {
   due.delete(draw);

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { assertAbsent, browserTest, messages } from "../support/browser.js";
+import { assertAbsent, browserTest, messages, settled } from "../support/browser.js";
 import { ChatScene, PHONE } from "../support/chat-scene.js";
 import { becomes } from "../support/eventually.js";
 
@@ -29,22 +29,15 @@ function markTransactions() {
   };
 }
 
-/** Runs in the page. Waits until the writes so far are stored and drawn. */
-async function settle() {
-  const { chat } = document.querySelector("talk-list");
-  await Promise.all([chat.data.idle, chat.talks.idle]);
-  for (let frame = 0; frame < 2; frame++) await new Promise(requestAnimationFrame);
-}
-
 /** Returns the work that a step causes. */
 async function countsOf(page, step) {
   const session = await page.context().newCDPSession(page);
   const events = [];
   session.on("Tracing.dataCollected", ({ value }) => events.push(...value));
-  await page.evaluate(settle);
+  await settled(page);
   await session.send("Tracing.start", { traceConfig: { includedCategories: ["devtools.timeline"] } });
   await step();
-  await page.evaluate(settle);
+  await settled(page);
   await Promise.all([once(session, "Tracing.tracingComplete"), session.send("Tracing.end")]);
   await session.detach();
   const named = (wanted) => events.filter(({ name }) => name === wanted);
@@ -118,7 +111,7 @@ browserTest("a small change costs little, however large the page is", async (vis
 
   // A phone draws no list below the open chat. The list that is stored for the next start is up to date all the same.
   await page.setViewportSize(PHONE.viewport);
-  await page.evaluate(settle);
+  await settled(page);
   await talk.send("Behind the chat");
   await lastRow(page).getByText("Behind the chat").waitFor();
   await assertAbsent(page.locator("talk-row").getByText("Behind the chat"));

@@ -1,6 +1,6 @@
 // Browser tests of actions that a reload, the Back key or a narrower window interrupts.
 
-import { browserTest, isStored, messages, ready, say, talkTo, TICK } from "../support/browser.js";
+import { browserTest, isStored, messages, ready, say, settled, talkTo, TICK } from "../support/browser.js";
 import { becomes, eventually } from "../support/eventually.js";
 
 const input = (page) => page.getByRole("textbox", { name: "Message" });
@@ -44,7 +44,7 @@ browserTest("a column that lost its room below a dialog becomes modal after that
   await sendAndChoose(ann, "Info", "Forward");
   await ann.getByRole("list", { name: "Forward to" }).waitFor();
   await ann.setViewportSize({ width: 820, height: 800 });
-  await ann.evaluate(() => new Promise(requestAnimationFrame));
+  await settled(ann);
   await ann.keyboard.press("Escape");
   await ann.locator("dialog:modal message-info-sheet").waitFor();
 });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { attach } from "../support/attachments.js";
 import { AXE, checkAccessibility } from "../support/axe.js";
-import { browserTest, messages } from "../support/browser.js";
+import { browserTest, messages, ready } from "../support/browser.js";
 import { becomes, eventually } from "../support/eventually.js";
 import { cutVideo, frameCount } from "./cut-video.js";
 import { asMotionPhoto, PLACE } from "./samples.js";
@@ -24,7 +24,7 @@ async function openNotes(visit, script) {
   await page.getByLabel("User name").fill(visit.user("ann"));
   await page.getByLabel("Password", { exact: true }).fill("correct horse");
   await page.keyboard.press("Enter");
-  await page.locator("html[data-ready]").waitFor({ state: "attached" });
+  await ready(page);
   return page;
 }
 

@@ -8,12 +8,12 @@ import { memoryStore } from "../../client/rookery.js";
 import { MICROPHONE, program, QUIET, shell } from "./chromium.js";
 import { becomes, DEADLINE, eventually } from "./eventually.js";
 import { delayRequests } from "./request-delays.js";
-import { awaitTraversals } from "./traversals.js";
+import { navigateWhenSettled, ready, settled } from "./settled.js";
 
 /** @import { Browser, BrowserContext, BrowserContextOptions, Locator, Page } from "playwright-core" */
 /** @import { Chat } from "../../client/rookery.js" */
 
-export { program, QUIET };
+export { program, QUIET, ready, settled };
 
 /** Reason to skip the tests, if any. */
 export const skip =
@@ -108,7 +108,7 @@ export class Visit {
     this.contexts.push(context);
     if (serviceWorkers === "allow") withServiceWorker.add(context);
     await delayRequests(context);
-    await awaitTraversals(context);
+    navigateWhenSettled(context);
     if (!isShell) await context.addInitScript(blockNotifications);
     // Passkeys need a name. The operator's page and the files have ports of their own.
     const hosts = new Set(
@@ -201,16 +201,13 @@ export class Visit {
     await page.getByLabel("Your name").fill(name);
     await enterPassword(page, this.user(name.toLowerCase()));
     await page.getByRole("heading", { name: "Chats" }).waitFor();
-    await settled(page);
+    await started(page);
     return page;
   }
 }
 
-/** Waits until the page has all modules, and the account its name and keys. The list is there before that. @param {Page} page */
-export const ready = (page) => page.locator("html[data-ready]").waitFor({ state: "attached" });
-
 /** Waits until the page is ready, and has its service worker if the profile allows one. @param {Page} page */
-async function settled(page) {
+async function started(page) {
   await ready(page);
   if (withServiceWorker.has(page.context())) await installed(page);
 }
@@ -290,7 +287,7 @@ export async function signIn(page, user) {
   await page.addLocatorHandler(approval(page), (dialog) => dialog.getByRole("button", { name: "Later" }).click());
   await enterPassword(page, user);
   await page.getByRole("heading", { name: "Chats" }).waitFor();
-  await settled(page);
+  await started(page);
 }
 
 /** Makes two users contacts of each other, so that a first message is no request. @param {Page | Chat} one @param {Page | Chat} other */

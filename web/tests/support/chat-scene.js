@@ -6,6 +6,7 @@ import { until } from "../../client/tests/cluster.js";
 import { oldMessages } from "../../e2ee/tests/backup/history.js";
 import { enter } from "./encrypted-clients.js";
 import { eventually } from "./eventually.js";
+import { ready } from "./settled.js";
 
 /** @import { Locator, Page } from "playwright-core" */
 /** @import { Chat, Talk } from "../../client/rookery.js" */
@@ -48,7 +49,7 @@ export class ChatScene {
     await page.getByLabel("User name").fill(this.#user);
     await page.getByLabel("Password", { exact: true }).fill("correct horse");
     await page.keyboard.press("Enter");
-    await this.#ready();
+    await ready(this.#page);
   }
 
   /** Adds a chat without unread messages. @param {number} size Number of its messages. @returns {Promise<Partner>} */
@@ -83,7 +84,7 @@ export class ChatScene {
   /** Loads the page anew, with the list. */
   async restart() {
     await this.#page.goto(this.#url);
-    await this.#ready();
+    await ready(this.#page);
     // The first tap of a visit starts the speaker.
     await this.#press(this.#page.getByRole("heading", { name: "Chats" }));
   }
@@ -157,9 +158,5 @@ export class ChatScene {
   /** @param {string} expression */
   #untilTrue(expression) {
     return eventually(() => this.#page.evaluate(expression));
-  }
-
-  #ready() {
-    return this.#page.locator("html[data-ready]").waitFor({ state: "attached" });
   }
 }
