@@ -6,12 +6,11 @@ import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "
 import { join } from "node:path";
 import { costTable, dearestTests } from "./cost-table.js";
 import { recordTimes, runJobs, skippedIn, SLOTS } from "./job-queue.js";
-import { findFiles, jobOf, WEB } from "./test-files.js";
+import { ROOT, TARGET, TEST_BUILD, TEST_ENVIRONMENT } from "./test-build.js";
+import { findFiles, jobOf } from "./test-files.js";
 
 /** @import { Job, Result } from "./job-queue.js" */
 
-const ROOT = join(WEB, "..");
-const TARGET = join(ROOT, "target");
 const LOGS = join(TARGET, "ci");
 /** File in which the test kit notes the processor time of each Rust test. */
 const RUST_COSTS = join(LOGS, "rust-costs");
@@ -55,15 +54,7 @@ function longTests(target) {
   return { name: `Rust tests: ${name}`, command, folder: ROOT, slots: name === "chaos" ? SLOTS : CARGO_SLOTS };
 }
 
-const BUILDS = [
-  step("install tools", ".ci/install tools"),
-  // Web tests run these three examples.
-  cargoStep(
-    "test build",
-    `cargo test --workspace --locked --no-run && cargo long-tests --locked --no-run &&
-      cargo build --workspace --locked --example chat --example device --example hello`,
-  ),
-];
+const BUILDS = [step("install tools", ".ci/install tools"), cargoStep("test build", TEST_BUILD)];
 
 /** `--all-targets` leaves out the targets with `test = false`, and overrides their names. */
 const CLIPPY = ["--all-targets", LONG_TARGETS.filter((target) => target.startsWith("--test")).join(" ")].map(
@@ -108,15 +99,7 @@ const havePassed = (/** @type {Result[]} */ results) => results.every(({ isPasse
 rmSync(LOGS, { recursive: true, force: true });
 mkdirSync(LOGS, { recursive: true });
 writeFileSync(RUST_COSTS, "");
-Object.assign(process.env, {
-  // The files for a faster second build would cost more time and space than they save here.
-  CARGO_INCREMENTAL: "0",
-  ROOKERY_REQUIRE_CHAT: "1",
-  ROOKERY: join(TARGET, "debug/rookery"),
-  ROOKERY_COSTS: RUST_COSTS,
-  MOTO_SERVER: join(TARGET, "moto/bin/moto_server"),
-  BOT_PYTHON: join(TARGET, "bots/bin/python"),
-});
+Object.assign(process.env, TEST_ENVIRONMENT, { ROOKERY_COSTS: RUST_COSTS });
 
 const results = await runLogged(BUILDS);
 if (havePassed(results)) results.push(...(await runLogged([step("previous release", ".ci/build-previous")])));
