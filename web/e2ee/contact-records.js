@@ -64,7 +64,6 @@ function merged(known, { contact: user, chain, compared, isNew, isHeld, followsW
     chain,
     at: 0,
     compared: !!compared,
-    // The other device may have taken the chain on first use, so a record is no agreement with new keys.
     ...(isNew && { isNew: true }),
     isHeld: !!isHeld,
     ...(followsWriter && { followsWriter: true }),

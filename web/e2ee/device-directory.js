@@ -26,7 +26,8 @@ import { askInBatches } from "./user-batches.js";
  * @property {number} at Time of the last answer of a node.
  * @property {number} [served] Number of entries that the nodes have, if they have lost some.
  * @property {boolean} [compared] Whether the user of this device has compared the safety number.
- * @property {boolean} [isNew] Whether the keys have changed unexpectedly. False after the user has agreed on this device.
+ * @property {boolean} [isNew] Whether the keys have changed unexpectedly.
+ * @property {boolean} [isAgreed] Whether the user has accepted or verified this chain of a contact on this device. Never exported.
  * @property {string[]} [expected] With `isNew`: the last own chain that this device has followed.
  * @property {string[]} [begun] First entries of the earlier chains that this device has begun.
  * @property {boolean} [isHeld] Whether nothing is sent before the user has agreed with the new keys.
@@ -443,9 +444,9 @@ export class Directory {
     await this.change(user, (row) => (continues(row.chain, chain) ? { isNew: false, isHeld: false } : {}));
   }
 
-  /** Counts a chain that was taken on first use as new keys, because the user has written to another one. @param {ChainRow} first */
+  /** Counts a chain that was taken on first use as new keys, because the user may have written to another one. @param {ChainRow} first */
   async markNew({ user, chain }) {
-    await this.change(user, (row) => (row.chain[0] === chain[0] ? { isNew: row.isNew ?? true } : {}));
+    await this.change(user, (row) => (row.chain[0] === chain[0] && !row.isAgreed ? { isNew: true } : {}));
   }
 
   /** Changes the trust in a user. @param {string} user @param {(row: ChainRow) => Partial<ChainRow>} change */

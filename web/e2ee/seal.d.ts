@@ -126,10 +126,11 @@ export interface Encryption extends Seal {
   /** Keys of a contact. Undefined: the contact has none. */
   contact(user: string): Promise<Contact | undefined>;
   /**
-   * Agrees with the keys of a contact. `on` tells whether the user has compared the number. The contact's devices can then get
-   * the user's messages of the last 30 days again, unless `resend` is false: ask the user before.
+   * Agrees with the keys of a contact. `on` tells whether the user has compared the number, and `null` keeps that setting.
+   * The contact's devices can then get the user's messages of the last 30 days again, unless `resend` is false: ask the user
+   * before. For keys that are not new, `false` only clears the verification.
    */
-  verify(user: string, on?: boolean, options?: { resend?: boolean }): Promise<void>;
+  verify(user: string, on?: boolean | null, options?: { resend?: boolean }): Promise<void>;
   /**
    * Returns the last part of an invitation link for one person, which must reach no node. `until` is the end of the
    * invitation. This device marks the first user who answers as verified. Undefined: this device is not approved.

@@ -639,13 +639,15 @@ class Encryption {
     return { number, verified: !!other.compared, devices, ...(bot && { bot }) };
   }
 
-  /** @param {string} user @param {boolean} [on] @param {{ resend?: boolean }} [options] */
+  /** @param {string} user @param {boolean | null} [on] @param {{ resend?: boolean }} [options] */
   async verify(user, on = true, { resend = true } = {}) {
     const { directory, earlier, vault, watch } = await this.#ready();
     const stored = messagesOf(this.#chat).summaries.map(({ last }) => last?.mid ?? "");
     const withheld = resend ? {} : { withheldUpTo: [await newestMid(vault), ...stored].sort().at(-1) };
-    await directory.change(user, ({ isEnded }) => ({
-      ...(!isEnded && { compared: on }),
+    await directory.change(user, ({ isEnded, isNew, compared = false }) => ({
+      ...(!isEnded && { compared: on ?? compared }),
+      // Clearing a verification is no agreement.
+      ...((isNew || on !== false) && { isAgreed: true }),
       isNew: false,
       isHeld: false,
       ...withheld,

@@ -86,7 +86,13 @@ impl Rules {
         let has_name = is_named(self.known_chain(user), recorded);
         // A fork can be that of a removed device.
         let is_recorded = has_name && self.trust.get(user).is_some_and(|trust| !trust.is_fork);
-        let is_accepted = has_name || recorded.is_empty() || self.has_replaced(user, recorded);
+        let is_accepted = if recorded.is_empty() {
+            // The user can have declined the restarted chain, but only on another device.
+            !self.has_unseen_restart(user)
+                || self.active_devices(&self.user) == [self.device.as_str()]
+        } else {
+            has_name || self.has_replaced(user, recorded)
+        };
         let is_recent = now.saturating_sub(Duration::from_millis(*at)) <= KEPT;
         (is_recorded || (is_accepted && is_recent)).then_some(conv)
     }

@@ -111,6 +111,12 @@ impl Rules {
         self.ended_of(user).any(|it| it.was_replaced && is_named(&it.entries, name))
     }
 
+    /// Returns whether a user has started over without a report of new keys on this device.
+    pub(super) fn has_unseen_restart(&self, user: &str) -> bool {
+        predecessor_of(self.known_chain(user)).is_some()
+            && !self.ended_of(user).any(|it| it.was_replaced)
+    }
+
     /// Returns the ended chain that has added a key.
     pub(super) fn ended_chain_with(
         &self,

@@ -113,6 +113,25 @@ fn a_member_who_joins_before_a_message_arrives_gets_it_and_a_later_one_does_not(
 }
 
 #[test]
+fn a_reader_without_a_recorded_chain_gets_nothing_if_another_device_can_have_declined() {
+    for (has_restarted, has_phone) in [(false, true), (true, false), (true, true)] {
+        let mut group = TestGroup::new();
+        if has_phone {
+            group.world.device("bob", "phone", &mut group.devices);
+        }
+        if has_restarted {
+            group.devices[2] = group.world.start_over("cem", "new");
+        }
+        let letter = group.write(1);
+        group.change(2);
+        group.deliver(&letter);
+        group.settle();
+        let is_refused = has_restarted && has_phone;
+        assert_eq!(group.can_read(2, &letter), !is_refused, "{has_restarted} {has_phone}");
+    }
+}
+
+#[test]
 fn a_node_that_repeats_an_old_message_gets_it_for_no_later_member() {
     let mut group = TestGroup::new();
     let letter = group.write(1);

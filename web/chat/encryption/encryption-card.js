@@ -58,7 +58,7 @@ function sheetOf(conv) {
 /**
  * Accepts the new keys of a contact. Asks first whether their device may get earlier messages. Returns false after Cancel.
  *
- * @param {string} user @param {string} name @param {boolean} isCompared
+ * @param {string} user @param {string} name @param {boolean | null} isCompared With `null`, a verification of these keys stays.
  */
 async function acceptNewKeys(user, name, isCompared) {
   const answer = await ask({
@@ -118,7 +118,7 @@ export class KeyNotice extends LiveElement {
       el("button", {
         type: "button",
         text: t("OK"),
-        onclick: () => void acceptNewKeys(user, name, false).catch(toastError),
+        onclick: () => void acceptNewKeys(user, name, null).catch(toastError),
       }),
     );
   }

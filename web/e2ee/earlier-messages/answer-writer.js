@@ -164,9 +164,6 @@ export class AnswerWriter {
     if (!chain || !isRecent(row, now)) return;
     const sent = { audience, conv: originOf(row, me).conv };
     const record = audience && (await findAudience(this.#vault, audience[0]));
-    // Without a record, the message can have been for the chain before a restart.
-    if (!record && hasPredecessor(chain.chain) && chain.isNew !== false)
-      return { message, stream, permission: "needs agreement" };
     // The copy also names the members who have joined since the encryption. They count as readers without keys.
     const readers = { [from]: "", ...record?.readers };
     const permission = await permissionOf(chain, sent, { conv: record?.conv ?? sent.conv, readers }, now);
@@ -275,10 +272,10 @@ export class AnswerWriter {
  * @param {Pick<AudienceRecord, "conv" | "readers">} record @param {number} now @returns {Promise<Permission | undefined>}
  */
 async function permissionOf(chain, message, record, now) {
-  const { user: from, isNew } = chain;
+  const { user: from, isAgreed } = chain;
   const isSameChain = await isRecordedChain(record.readers[from], chain);
-  const asker = { from, isWriter: hasBeenWriter(chain), isSameChain };
-  if (isRecordedFor({ ...asker, isAgreed: isNew === false }, message, record, now)) return "allowed";
+  const asker = { from, isWriter: hasBeenWriter(chain), isSameChain, isFirstChain: !hasPredecessor(chain.chain) };
+  if (isRecordedFor({ ...asker, isAgreed }, message, record, now)) return "allowed";
   if (isRecordedFor({ ...asker, isAgreed: true }, message, record, now)) return "needs agreement";
 }
 

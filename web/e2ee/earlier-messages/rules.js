@@ -257,14 +257,20 @@ export function isRecent({ audience, formerKeys, mid = "" }, now) {
 /**
  * Whether a device hands out a message of its user, by the record of its encryption.
  *
- * @param {{ from: string, isWriter?: boolean, isSameChain: boolean, isAgreed: boolean }} asker `isSameChain`: the record names the
- *   present chain of this user. `isAgreed`: the user of this device has accepted it as a new one.
+ * @param {{ from: string, isWriter?: boolean, isSameChain: boolean, isFirstChain: boolean, isAgreed?: boolean }} asker
+ *   `isSameChain`: the record names the present chain of this user. `isFirstChain`: that chain has no predecessor. `isAgreed`: the
+ *   user of this device has accepted it.
  * @param {Recorded & { conv: string }} message @param {{ conv: string, readers: Record<string, string> }} record @param {number} now
  */
-export function isRecordedFor({ from, isWriter, isSameChain, isAgreed }, message, { conv, readers }, now) {
+export function isRecordedFor(
+  { from, isWriter, isSameChain, isFirstChain, isAgreed },
+  message,
+  { conv, readers },
+  now,
+) {
   if (conv !== message.conv || !Object.hasOwn(readers, from) || (isWriter && conv[0] === "g")) return false;
-  // A member without keys had no chain from which the present one could differ.
-  return isSameChain || (isRecent(message, now) && (isAgreed || !readers[from]));
+  // A message for a reader without a recorded chain can have been meant for the chain before a restart.
+  return isSameChain || (isRecent(message, now) && (isAgreed || (isFirstChain && !readers[from])));
 }
 
 /** Returns the conversation and the sender of a message, as the asking user names them. @param {Pick<ContentRow, "stream" | "from">} row @param {string} asking */

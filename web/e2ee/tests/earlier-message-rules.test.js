@@ -124,7 +124,10 @@ test("the recorded chain gets a message of any age, and an accepted one those of
   assert.ok(gets("bob", 29, { isAgreed: true }));
   assert.ok(!gets("bob", 31, { isAgreed: true }));
   assert.ok(!gets("bob", 1, {}));
-  assert.deepEqual([gets("cy", 29, {}), gets("cy", 31, {})], [true, false]);
+  assert.ok(!gets("bob", 1, { isFirstChain: true }));
+  assert.deepEqual([gets("cy", 29, { isFirstChain: true }), gets("cy", 31, { isFirstChain: true })], [true, false]);
+  assert.ok(!gets("cy", 1, {}));
+  assert.ok(gets("cy", 1, { isAgreed: true }));
   for (const stranger of ["eve", "constructor"]) assert.ok(!gets(stranger, 1, { isAgreed: true }));
   assert.ok(!gets("bob", 1, { isSameChain: true }, "g:other"));
   assert.ok(!gets("bob", 1, { isSameChain: true, isWriter: true }));

@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../tests/support/eventually.js";
+import { accept, chainRows } from "../device-directory.js";
+import { allAudiences, takeAudiences } from "../earlier-messages/audiences.js";
 import { readableWithExtras, reportStory } from "../earlier-messages/extras.js";
 import { Vault } from "../vault.js";
 import { startDevices } from "./simulated-devices.js";
@@ -232,6 +234,59 @@ test("the record of a contact from another device is no agreement to resend stor
   laptop.stop();
   await ask(desktop);
   await awaitsAgreement(desktop);
+});
+
+/** Makes the records of a device name Bob as a reader without keys. @param {Device} device */
+async function recordWithoutKeys(device) {
+  const vault = new Vault(device.store);
+  const records = await allAudiences(vault);
+  await takeAudiences(
+    vault,
+    records.map((record) => ({ ...record, readers: { bob: "" } })),
+  );
+}
+
+test("a message for a reader without keys goes to a restarted chain only after the user agrees", async (t) => {
+  const { laptop, bob, message, ask, receive } = await missFirstKeys(t);
+  await recordWithoutKeys(laptop);
+  await ask(laptop);
+  await awaitsAgreement(laptop);
+  await laptop.seal.verify("bob", null);
+  assert.deepEqual(await readable(bob, message, receive), { kind: "text", body: "for the old keys" });
+});
+
+/** Changes the stored trust in Bob. @param {Device} device @param {object} fields */
+async function changeContact(device, fields) {
+  const vault = new Vault(device.store);
+  await vault.write(chainRows([{ ...(await vault.get("chains", "bob")), ...fields }]));
+}
+
+test("a contact that version 0.6.0 has imported is no agreement", async (t) => {
+  const { laptop, ask } = await missFirstKeys(t);
+  await changeContact(laptop, { compared: false, isNew: false, isHeld: false });
+  await ask(laptop);
+  await awaitsAgreement(laptop);
+});
+
+test("clearing a verification is no agreement", async (t) => {
+  const { laptop, ask } = await missFirstKeys(t);
+  await changeContact(laptop, { compared: true });
+  await laptop.seal.verify("bob", false);
+  await ask(laptop);
+  await awaitsAgreement(laptop);
+});
+
+test("an agreement keeps the verification of the same chain, and a later chain has neither", async (t) => {
+  const { laptop, bob, ask } = await missFirstKeys(t);
+  await changeContact(laptop, { compared: true });
+  await ask(laptop);
+  await awaitsAgreement(laptop);
+  await laptop.seal.verify("bob", null, { resend: false });
+  assert.equal((await laptop.seal.contact("bob"))?.verified, true);
+  const known = await new Vault(laptop.store).get("chains", "bob");
+  await bob.seal.beginAnew();
+  const next = accept(known, "bob", bob.node.chains.get("bob") ?? [], 0);
+  assert.deepEqual([known.isAgreed, next?.isAgreed, next?.compared], [true, undefined, undefined]);
 });
 
 test("after a restore, a lost invitation is replaced, and a device that the backup lacks stays approved", async (t) => {
