@@ -1,6 +1,7 @@
 // Runs seeded families through two years of absences, and prints the story of each one that ends wrong.
 //
-//   node tools/absences.js [--from SEED] [--seeds COUNT] [--steps COUNT] [--jobs COUNT] [--library COMMIT] [--stories]
+//   node tools/absences.js [--from SEED] [--seeds COUNT] [--seconds SECONDS] [--steps COUNT] [--jobs COUNT]
+//                          [--library COMMIT] [--stories]
 
 import { parseArgs } from "node:util";
 import { runSeeds } from "./seed-runner.js";
@@ -9,19 +10,22 @@ const { values } = parseArgs({
   options: {
     from: { type: "string", default: "1" },
     seeds: { type: "string", default: "20" },
+    seconds: { type: "string", default: "0" },
     steps: { type: "string", default: "28" },
     jobs: { type: "string", default: "3" },
     library: { type: "string" },
     stories: { type: "boolean" },
   },
 });
-const [from, seeds, steps, jobs] = [values.from, values.seeds, values.steps, values.jobs].map(Number);
-if (![from, seeds, steps, jobs].every((number) => Number.isSafeInteger(number) && number >= 0) || !jobs) {
-  console.error("--from, --seeds, --steps and --jobs need a whole number, and --jobs at least 1");
+const given = [values.from, values.seeds, values.seconds, values.steps, values.jobs].map(Number);
+const [from, seeds, seconds, steps, jobs] = given;
+if (!given.every((number) => Number.isSafeInteger(number) && number >= 0) || !jobs) {
+  console.error("--from, --seeds, --seconds, --steps and --jobs need a whole number, and --jobs at least 1");
   process.exit(2);
 }
 
-await runSeeds("families", { from, seeds, jobs }, async () => {
+const options = `--steps ${steps}${values.library ? ` --library ${values.library}` : ""}`;
+await runSeeds("families", { from, seeds, seconds, jobs, options }, async () => {
   // The judge is test code, whose types are not checked.
   const [{ liveThrough }, { planOf }, { libraryOf, releasedLibrary }] = await Promise.all(
     ["absences/years", "absences/steps", "walk/library"].map((name) => import(`../tests/${name}.js`)),
@@ -34,11 +38,11 @@ await runSeeds("families", { from, seeds, jobs }, async () => {
     const started = Date.now();
     const plan = planOf(seed, steps);
     const libraries = { present, released: plan.hasReleased && (released ??= await releasedLibrary()) };
-    const { faults, summary, story } = await liveThrough(libraries, plan);
+    const { faults, excused, summary, story } = await liveThrough(libraries, plan);
     const kinds = [...new Set(faults.map((/** @type {{ kind: string }} */ { kind }) => kind))];
     const verdict = kinds.length ? `WRONG: ${kinds.join(", ")}` : "right";
     const line = `seed ${seed}, ${summary}, ${Math.round((Date.now() - started) / 1_000)} s: ${verdict}`;
     console.log([line, ...(kinds.length || values.stories ? story : [])].join("\n"));
-    return !kinds.length;
+    return { isRight: !kinds.length, excused };
   };
 });

@@ -1,19 +1,22 @@
 // Runs seeded orders of a device's messages, and prints the shortest story for each kind of fault.
 //
-//   node tools/orders.js [--from SEED] [--seeds COUNT] [--tabs present|released|mixed]
+//   node tools/orders.js [--from SEED] [--seeds COUNT] [--seconds SECONDS] [--tabs present|released|mixed]
 
 import { parseArgs } from "node:util";
+import { Excuses } from "./excuses.js";
+import { printRepeat, seedsOf } from "./seed-runner.js";
 
 const { values } = parseArgs({
   options: {
     from: { type: "string", default: "1" },
     seeds: { type: "string", default: "1000" },
+    seconds: { type: "string", default: "0" },
     tabs: { type: "string", default: "present" },
   },
 });
-const [from, seeds] = [Number(values.from), Number(values.seeds)];
-if (![from, seeds].every(Number.isSafeInteger) || !/^(present|released|mixed)$/.test(values.tabs ?? "")) {
-  console.error("--from and --seeds need a whole number, and --tabs one of present, released and mixed");
+const [from, seeds, seconds] = [values.from, values.seeds, values.seconds].map(Number);
+if (![from, seeds, seconds].every(Number.isSafeInteger) || !/^(present|released|mixed)$/.test(values.tabs ?? "")) {
+  console.error("--from, --seeds and --seconds need a whole number, and --tabs one of present, released and mixed");
   process.exit(2);
 }
 
@@ -32,17 +35,22 @@ if (libraries.includes(undefined)) {
 /** Seeds by their kind of fault. @type {Map<string, number[]>} */
 const wrong = new Map();
 const started = performance.now();
-for (let seed = from; seed < from + seeds; seed++) {
-  /** @type {{ faults: { kind: string }[] }} */
-  const { faults } = await run(libraries, stepsOf(seed));
+const excuses = new Excuses();
+let ran = 0;
+for (const seed of seedsOf({ from, seeds, seconds })) {
+  /** @type {{ faults: { kind: string }[], excused: Record<string, number> }} */
+  const { faults, excused } = await run(libraries, stepsOf(seed));
+  ran++;
+  excuses.add(excused);
+  if (faults.length) printRepeat(seed, `--tabs ${values.tabs}`);
   for (const kind of new Set(faults.map((fault) => fault.kind))) wrong.set(kind, [...(wrong.get(kind) ?? []), seed]);
 }
-const seconds = Math.round((performance.now() - started) / 1_000);
+const took = Math.round((performance.now() - started) / 1_000);
 for (const [kind, all] of wrong) {
   const steps = await shrink(libraries, stepsOf(all[0]), kind);
   console.log(
     `== ${kind}: ${all.length} orders, with the seeds ${all.slice(0, 5).join(", ")}\n${reportOf(await run(libraries, steps))}\n`,
   );
 }
-console.log(`${seeds - new Set([...wrong.values()].flat()).size} of ${seeds} orders ended right, in ${seconds} s`);
+console.log(`${excuses}\n${ran - new Set([...wrong.values()].flat()).size} of ${ran} orders ended right, in ${took} s`);
 if (wrong.size) process.exit(1);
