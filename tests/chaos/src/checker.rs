@@ -189,9 +189,24 @@ pub(crate) struct Verdict {
     /// Number of anomalies per kind, including those without a description.
     pub(crate) counts_by_kind: BTreeMap<Kind, u64>,
     pub(crate) counts: Counts,
+    /// Number of tolerated deviations, by cause.
+    excused: BTreeMap<String, u64>,
 }
 
 impl Verdict {
+    /// Returns the line that counts the tolerated deviations.
+    pub(crate) fn excuses(&self) -> String {
+        let counts = self.excused.iter().map(|(cause, count)| format!("{cause} {count}"));
+        let counts = counts.collect::<Vec<_>>().join(", ");
+        format!("excused: {}", if counts.is_empty() { "nothing" } else { &counts })
+    }
+
+    fn excuse(&mut self, cause: &str, count: u64) {
+        if count > 0 {
+            *self.excused.entry(cause.to_owned()).or_default() += count;
+        }
+    }
+
     fn add(&mut self, kind: Kind, at: u64, text: impl FnOnce() -> String) {
         let count = self.counts_by_kind.entry(kind).or_default();
         *count += 1;
@@ -275,6 +290,7 @@ impl Pass {
             }
             Occurrence::Acked { user, device, n } => self.log(&user).device(&device).ack(n, at),
             Occurrence::Read { user, conv, seq, .. } => self.read(at, &user, &conv, seq),
+            Occurrence::Excused { cause } => self.verdict.excuse(&cause, 1),
             Occurrence::Closed { .. }
             | Occurrence::Fault { .. }
             | Occurrence::Healed { .. }
@@ -370,6 +386,8 @@ impl Pass {
         message.refused = true;
         self.verdict.counts.refused += is_first;
         self.verdict.counts.posts_refused += is_first * u64::from(message.is_post);
+        let kind = if message.is_post { "group" } else { "direct" };
+        self.verdict.excuse(&format!("{kind} message refused as {code}"), is_first);
     }
 
     fn event(&mut self, at: u64, user: &str, device: &str, n: u64, event: &Event) {

@@ -479,6 +479,9 @@ impl Device {
             self.head = self.head.max(frame["d"]["head"].as_u64().unwrap_or(0));
         } else if let Some(id) = frame["re"].as_str() {
             if self.groups.answered(id, frame) {
+                if let Some(code) = frame["err"]["code"].as_str() {
+                    self.shared.recorder.excuse(&format!("group change refused as {code}"));
+                }
                 self.news_at = self.heard_at;
                 return;
             }

@@ -44,6 +44,7 @@ pub(crate) struct Book {
     pub(crate) keys: PathBuf,
     /// Duration of the fault injection.
     pub(crate) lasts: Duration,
+    recorder: Recorder,
     /// Ids of messages about keys, by their encrypted content.
     silent: Mutex<HashMap<String, String>>,
     /// Digits of new devices, by `USER/DEVICE`.
@@ -55,9 +56,9 @@ pub(crate) struct Book {
 }
 
 impl Book {
-    pub(crate) fn new(keys: PathBuf, lasts: Duration) -> Arc<Self> {
+    pub(crate) fn new(keys: PathBuf, lasts: Duration, recorder: Recorder) -> Arc<Self> {
         let (silent, digits, removed, waiting) = Default::default();
-        Arc::new(Self { keys, lasts, silent, digits, removed, waiting })
+        Arc::new(Self { keys, lasts, recorder, silent, digits, removed, waiting })
     }
 
     /// Returns the missing conditions of the unfinished devices.
@@ -75,8 +76,12 @@ impl Book {
         F: Future<Output = Result<T, Fault>>,
     {
         locked(&self.waiting).insert(step.clone(), "a reply".to_owned());
-        // The answer to an earlier attempt can be lost.
-        while let Some(fault) = request().await.err().filter(|fault| fault.code != "not_found") {
+        while let Err(fault) = request().await {
+            self.recorder.excuse(&format!("device change refused as {}", fault.code));
+            // The answer to an earlier attempt can be lost.
+            if fault.code == "not_found" {
+                break;
+            }
             assert!(fault.retry || fault.code == "encryption", "{step}: {fault}");
             locked(&self.waiting).insert(step.clone(), format!("another attempt after `{fault}`"));
             sleep(Duration::from_secs(1)).await;

@@ -152,6 +152,11 @@ pub(crate) enum Occurrence {
         /// Number of the fault.
         id: u32,
     },
+    /// Deviation that the run has tolerated.
+    Excused {
+        /// Name in the output, without a comma.
+        cause: String,
+    },
 }
 
 /// Content of a numbered event.

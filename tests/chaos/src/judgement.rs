@@ -34,6 +34,7 @@ impl fmt::Display for Judgement {
         if let Some(why) = &self.unfinished {
             writeln!(f, "the run did not end normally: {why}")?;
         }
+        writeln!(f, "{}", self.verdict.excuses())?;
         let anomalies: u64 = self.verdict.counts_by_kind.values().sum();
         let acknowledged = self.counts().acknowledged;
         write!(f, "{anomalies} anomalies in {acknowledged} acknowledged messages")
@@ -61,6 +62,7 @@ pub(crate) fn judge(
             .collect(),
         texts: verdict.anomalies.iter().map(|anomaly| anomaly.text.clone()).collect(),
         counts: verdict.counts.named(),
+        excuses: verdict.excuses(),
     };
     let broken = figures.together.broken;
     let never = (broken > 0).then(|| format!("the cluster did not recover from {broken} faults"));

@@ -21,7 +21,6 @@ use bytes::Bytes;
 pub(crate) use faults::{FAULTS, Fault, KILLS};
 use maintenance::upgrade;
 use membership::Change;
-use operator::drain;
 use testbase::rng::SimRng;
 use testkit::cluster::disks::{SmallDisk, slowed};
 use testkit::cluster::resource_limits::Resource;
@@ -95,6 +94,11 @@ impl Nemesis {
         until: Instant,
         faults_min: u32,
     ) -> Result<u32, String> {
+        for fault in [Fault::FullDisk, Fault::FewThreads] {
+            if self.faults.contains(&fault) && !self.is_possible(fault, cluster) {
+                self.recorder.excuse(&format!("skipped fault {}", fault.name()));
+            }
+        }
         while Instant::now() < until || self.done < faults_min {
             if !self.faults.iter().any(|fault| self.is_possible(*fault, cluster)) {
                 sleep_until(until).await;
@@ -205,12 +209,12 @@ impl Nemesis {
             Fault::KillOne => {
                 cluster.kill(hit);
                 self.outlast(span).await?;
-                cluster.launch_missing()
+                cluster.launch(index)
             }
             Fault::KillMajority | Fault::KillAll => {
                 cluster.kill(hit);
                 sleep(span).await;
-                cluster.launch_missing()
+                hit.iter().try_for_each(|index| cluster.launch(*index))
             }
             Fault::Roll => self.roll(cluster).await,
             Fault::FullDisk => self.fill(cluster, span).await,
@@ -243,7 +247,7 @@ impl Nemesis {
             Fault::WrongSettings => self.wrong_settings(cluster, index, span).await,
             Fault::OldCopy => self.old_copy(cluster, index, span).await,
             Fault::WrongClock => self.wrong_clock(cluster, index, span).await,
-            Fault::Drain => drain(cluster, index, span).await,
+            Fault::Drain => self.drain(cluster, index, span).await,
             Fault::Greed => self.greed(cluster, 2 * span).await,
             Fault::Overload => self.overload(cluster).await,
             Fault::Upgrade => upgrade(cluster).await,
@@ -282,7 +286,22 @@ impl Nemesis {
         disk.free().map_err(|error| error.to_string())?;
         // A node that stops by itself needs a moment to end.
         sleep(Duration::from_millis(500)).await;
-        cluster.launch_missing()
+        self.restart_if_ended(cluster, cluster.last_original(), "exit with a full disk")
+    }
+
+    /// Restarts a node that has ended by itself, like a service manager. The end of each other node
+    /// stays a failure.
+    fn restart_if_ended(
+        &self,
+        cluster: &mut Cluster,
+        index: usize,
+        cause: &str,
+    ) -> Result<(), String> {
+        if cluster.runs(index) {
+            return Ok(());
+        }
+        self.recorder.excuse(cause);
+        cluster.launch(index)
     }
 }
 

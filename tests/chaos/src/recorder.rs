@@ -40,6 +40,11 @@ impl Recorder {
         writeln!(file, "{line}").expect("the history file is writable");
     }
 
+    /// Records a deviation that the run tolerates.
+    pub(crate) fn excuse(&self, cause: &str) {
+        self.write(Occurrence::Excused { cause: cause.to_owned() });
+    }
+
     pub(crate) fn progress(&self) -> MutexGuard<'_, Progress> {
         self.0.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -14,6 +14,8 @@ pub(crate) struct CheckResult {
     pub(crate) texts: Vec<String>,
     /// Counters with their names.
     pub(crate) counts: Vec<(String, u64)>,
+    /// Line that counts the tolerated deviations.
+    pub(crate) excuses: String,
 }
 
 /// Maximum number of described anomalies.
@@ -41,6 +43,7 @@ pub(crate) fn markdown(
         summary(figures, judged),
         repeat(figures),
         found(figures, judged),
+        format!("## Tolerated deviations\n\n{}", verbatim(&judged.excuses)),
         faults(figures),
         ways(figures),
         waits(figures),

@@ -96,7 +96,7 @@ pub(crate) async fn run(plan: &Plan, mut tell: impl FnMut(String)) -> Result<u32
     let done: Vec<Arc<AtomicBool>> = people.iter().map(|person| person.done.clone()).collect();
     let keys = plan.dir.join("keys");
     std::fs::create_dir_all(&keys).map_err(failed)?;
-    let book = Book::new(keys, plan.lasts);
+    let book = Book::new(keys, plan.lasts, recorder.clone());
     let lives: Vec<_> = people
         .into_iter()
         .map(|person| {

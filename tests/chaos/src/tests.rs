@@ -59,12 +59,12 @@ async fn clean(dir: TempDir, plan: Plan) -> (u32, Counts) {
     if !judgement.is_clean() {
         let kept = dir.keep();
         panic!(
-            "{judgement}\nlogs, data and report: {}\nrepeat with: {}",
+            "\n{judgement}\nlogs, data and report: {}\nrepeat with: {}",
             kept.display(),
             plan.command
         );
     }
-    eprintln!("{:?}", judgement.counts());
+    eprintln!("\n{judgement}\n{:?}", judgement.counts());
     (ended.unwrap(), *judgement.counts())
 }
 

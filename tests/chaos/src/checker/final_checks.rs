@@ -66,6 +66,9 @@ impl Pass {
             };
             self.verdict.add(Kind::Unexpected, expired.at, text);
         }
+        let counts = self.verdict.counts;
+        self.verdict.excuse("message without a reply", counts.unknown);
+        self.verdict.excuse("retry of a message", counts.retries);
         self.verdict.anomalies.sort_by_key(|anomaly| (anomaly.at, anomaly.kind));
         self.verdict
     }
@@ -343,6 +346,8 @@ impl Pass {
         if at.saturating_add(CLOCKS_US) < due {
             let text = || format!("{from}'s {} expired {} us early", message.cid, due - at);
             self.verdict.add(Kind::ExpiredEarly, at, text);
+        } else if at < due {
+            self.verdict.excuse("early expiry within the clock tolerance", 1);
         }
         let acked = |n| log.devices.values().filter_map(|device| device.acked_at(n)).min();
         if message.received.and_then(acked).is_some_and(|acked| acked < at) {

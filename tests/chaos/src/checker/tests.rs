@@ -54,6 +54,15 @@ fn a_valid_history_has_no_anomalies() {
 }
 
 #[test]
+fn each_excuse_is_counted_by_its_cause() {
+    assert_eq!(Verdict::default().excuses(), "excused: nothing");
+    let line = finds(&[], |h| h.add(Occurrence::Excused { cause: text("late drain") })).excuses();
+    assert!(line.starts_with("excused: direct message refused as "), "{line}");
+    let others = "late drain 1, message without a reply 2, retry of a message 2";
+    assert!(line.ends_with(others), "{line}");
+}
+
+#[test]
 fn a_message_missing_on_one_device_is_lost() {
     finds(&[Kind::Lost], |h| h.drop(|what| is_event(what, "alice", Some("tablet"), 10)));
 }

@@ -52,7 +52,8 @@ impl Nemesis {
         });
         cluster.launch(index)?;
         saved?;
-        let expected = expected(&self.recorder.lines()?, confirmed);
+        let (expected, moved) = expected(&self.recorder.lines()?, confirmed);
+        (0..moved).for_each(|_| self.recorder.excuse("former member unchecked in a backup"));
         let mut restored = cluster.beside().await?;
         let mut restore = restored.command();
         restore.arg("restore").arg(cluster.backups()).arg("--config").arg(restored.config(0));
@@ -86,16 +87,17 @@ impl Nemesis {
     }
 }
 
-/// Returns the messages that the first `confirmed` lines of a history promise to each user.
-fn expected(lines: &[Line], confirmed: usize) -> ExpectedMessages {
+/// Returns the messages that the first `confirmed` lines of a history promise to each user. Also
+/// returns the number of memberships whose messages it leaves out.
+fn expected(lines: &[Line], confirmed: usize) -> (ExpectedMessages, usize) {
     let (mut expected, mut targets, mut moved) =
         (ExpectedMessages::new(), HashMap::new(), BTreeSet::new());
     for line in lines {
         // Former members cannot read the messages of a large group.
-        if let Occurrence::Event { event: Event::Group { conv, seq: 2.., by, users, .. }, .. } =
-            &line.what
-        {
-            moved.extend(users.iter().chain([by]).map(|user| (user, conv)));
+        let Occurrence::Event { event, .. } = &line.what else { continue };
+        if let Event::Group { conv, seq: 2.., by, change, users, .. } = event {
+            let leaver = (change == "left").then_some(by);
+            moved.extend(users.iter().chain(leaver).map(|user| (user, conv)));
         }
     }
     for line in &lines[..confirmed] {
@@ -118,7 +120,7 @@ fn expected(lines: &[Line], confirmed: usize) -> ExpectedMessages {
             _ => {}
         }
     }
-    expected
+    (expected, moved.len())
 }
 
 /// Checks the messages of all users, oldest first.

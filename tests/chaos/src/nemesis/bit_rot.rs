@@ -18,10 +18,11 @@ impl Nemesis {
         let state = cluster.data(index).join("state");
         let place = parts.into_iter().find_map(|part| rot.strike(&state, part, self.rng.next()));
         println!("{rot:?} at {:?}", place.ok_or("no file to damage")?);
+        cluster.launch(index)?;
         let until = Instant::now() + PATIENCE;
         loop {
             // A node with a damaged page of sled exits, and relies on its service manager.
-            cluster.launch_missing()?;
+            self.restart_if_ended(cluster, index, "exit with damaged state")?;
             let mut command = cluster.command();
             command.args(["verify", "--config"]).arg(cluster.config(index));
             match super::run(command).await {

@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{CommandError, Nemesis, empty};
 use crate::cluster::{Cluster, WHOLE_WITHIN};
+use crate::recorder::Recorder;
 
 /// Exit code of `rookery nodes` if a later attempt can succeed.
 const TRY_LATER: Option<i32> = Some(1);
@@ -69,7 +70,7 @@ impl Nemesis {
         let mut killed: Vec<usize> =
             change.leaving().filter(|_| self.rng.one_in(4)).into_iter().collect();
         cluster.kill(&killed);
-        begin(cluster, staying[0], change).await?;
+        begin(cluster, &self.recorder, staying[0], change).await?;
         if !self.rng.one_in(3) {
             let running = staying.iter().copied().chain(change.leaving());
             let running: Vec<usize> = running.filter(|index| !killed.contains(index)).collect();
@@ -80,7 +81,7 @@ impl Nemesis {
             cluster.launch(victim)?;
             killed.push(victim);
         }
-        finish(cluster, &staying).await?;
+        finish(cluster, &self.recorder, &staying).await?;
         cluster.set_members(staying)?;
         match change.leaving() {
             Some(old) => retire(cluster, old, killed.contains(&old)).await,
@@ -90,17 +91,28 @@ impl Nemesis {
 }
 
 /// Begins a change with the configuration of a node.
-async fn begin(cluster: &Cluster, index: usize, change: Change) -> Result<(), String> {
-    let before = list(cluster, index).await?.version;
-    let Err(why) = nodes(cluster, index, &change.arguments(cluster)).await else { return Ok(()) };
+async fn begin(
+    cluster: &Cluster,
+    recorder: &Recorder,
+    index: usize,
+    change: Change,
+) -> Result<(), String> {
+    let before = list(cluster, recorder, index).await?.version;
+    let Err(why) = nodes(cluster, recorder, index, &change.arguments(cluster)).await else {
+        return Ok(());
+    };
     // An attempt without an answer can have begun the change. The next one is then refused.
-    if list(cluster, index).await?.version > before { Ok(()) } else { Err(why) }
+    if list(cluster, recorder, index).await?.version <= before {
+        return Err(why);
+    }
+    recorder.excuse("refusal of a change of nodes that has begun");
+    Ok(())
 }
 
 /// Waits for the end of the running change, and checks that the cluster has exactly these members.
-async fn finish(cluster: &Cluster, members: &[usize]) -> Result<(), String> {
-    nodes(cluster, members[0], "wait").await?;
-    let listed = list(cluster, members[0]).await?.nodes.into_iter();
+async fn finish(cluster: &Cluster, recorder: &Recorder, members: &[usize]) -> Result<(), String> {
+    nodes(cluster, recorder, members[0], "wait").await?;
+    let listed = list(cluster, recorder, members[0]).await?.nodes.into_iter();
     let listed = listed.filter(|node| node.state != MemberState::Waiting);
     let found: BTreeSet<String> = listed.map(|node| node.name).collect();
     let wanted: BTreeSet<String> = members.iter().map(|index| cluster.name(*index)).collect();
@@ -110,13 +122,18 @@ async fn finish(cluster: &Cluster, members: &[usize]) -> Result<(), String> {
     Ok(())
 }
 
-async fn list(cluster: &Cluster, index: usize) -> Result<NodesView, String> {
-    let output = nodes(cluster, index, "--json").await?;
+async fn list(cluster: &Cluster, recorder: &Recorder, index: usize) -> Result<NodesView, String> {
+    let output = nodes(cluster, recorder, index, "--json").await?;
     serde_json::from_slice(&output).map_err(|error| format!("nodes --json: {error}"))
 }
 
 /// Runs `rookery nodes` with the configuration of a node, and repeats it until it succeeds.
-async fn nodes(cluster: &Cluster, index: usize, arguments: &str) -> Result<Vec<u8>, String> {
+async fn nodes(
+    cluster: &Cluster,
+    recorder: &Recorder,
+    index: usize,
+    arguments: &str,
+) -> Result<Vec<u8>, String> {
     let until = Instant::now() + WHOLE_WITHIN;
     loop {
         let mut command = cluster.command();
@@ -125,6 +142,7 @@ async fn nodes(cluster: &Cluster, index: usize, arguments: &str) -> Result<Vec<u
         let late = |_| format!("nodes {arguments}: no end after {} s", WHOLE_WITHIN.as_secs());
         match ended.map_err(late)? {
             Err(CommandError { code: TRY_LATER, .. }) if Instant::now() < until => {
+                recorder.excuse("retry of `rookery nodes`");
                 sleep(AGAIN_AFTER).await;
             }
             ended => return Ok(ended?),

@@ -54,7 +54,11 @@ impl Nemesis {
         let (count, until) = (self.recorder.progress().count(), Instant::now() + PATIENCE);
         loop {
             let missing = self.recorder.progress().missing(count);
-            let Some(missing) = missing.filter(|_| self.demands_progress) else { return Ok(()) };
+            let Some(missing) = missing else { return Ok(()) };
+            if !self.demands_progress {
+                self.recorder.excuse("unchecked progress of encrypting clients");
+                return Ok(());
+            }
             if Instant::now() > until {
                 return Err(format!("no progress for {} s: {missing}", PATIENCE.as_secs()));
             }

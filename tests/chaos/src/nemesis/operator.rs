@@ -63,6 +63,9 @@ impl Nemesis {
                 "node {name} ended with exit code {code} instead of 1, with {limit} {resource:?}"
             ));
         }
+        if !cluster.runs(index) {
+            self.recorder.excuse("exit for lack of files or threads");
+        }
         cluster.kill(&[index]);
         cluster.launch(index)
     }
@@ -160,22 +163,28 @@ impl Nemesis {
         }
         cluster.set_clock(index, 0)
     }
-}
 
-/// Empties a running node, and takes this back after a while.
-pub(super) async fn drain(cluster: &Cluster, index: usize, span: Duration) -> Result<(), String> {
-    for option in ["--anyway", "--undo"] {
-        let mut tries = 0;
-        while let Err(why) = drained(cluster, index, option).await {
-            tries += 1;
-            if tries == DRAINS_MAX {
-                return Err(format!("drain {option}: {why}"));
+    /// Empties a running node, and takes this back after a while.
+    pub(super) async fn drain(
+        &self,
+        cluster: &Cluster,
+        index: usize,
+        span: Duration,
+    ) -> Result<(), String> {
+        for option in ["--anyway", "--undo"] {
+            let mut tries = 0;
+            while let Err(why) = drained(cluster, index, option).await {
+                tries += 1;
+                if tries == DRAINS_MAX {
+                    return Err(format!("drain {option}: {why}"));
+                }
+                self.recorder.excuse("retry of a drain");
+                sleep(AGAIN_AFTER).await;
             }
-            sleep(AGAIN_AFTER).await;
+            sleep(span).await;
         }
-        sleep(span).await;
+        Ok(())
     }
-    Ok(())
 }
 
 async fn drained(cluster: &Cluster, index: usize, option: &str) -> Result<(), String> {

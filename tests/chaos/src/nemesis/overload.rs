@@ -62,6 +62,8 @@ impl Nemesis {
         println!("overload at {:.1} % of a core: {}", 100.0 * share, work.describe());
         if work.is_wasteful() {
             self.findings.push(format!("fault {} wasted work: {}", self.done, work.describe()));
+        } else if (Work { terms: 0.0, ..work }).is_wasteful() {
+            self.recorder.excuse("wasted work after elections");
         }
         self.traffic.send_replace(Traffic::Usual);
         Ok(())
@@ -75,6 +77,7 @@ impl Nemesis {
             if drained.is_ok() || self.recorder.progress().volume() == before {
                 return drained;
             }
+            self.recorder.excuse("slow backlog after an overload");
         }
     }
 

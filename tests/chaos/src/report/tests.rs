@@ -92,6 +92,7 @@ fn judged() -> CheckResult {
         anomalies: vec![("lost".to_owned(), 0), ("out_of_order".to_owned(), 2)],
         texts: vec!["3 before 2\nat bob".to_owned()],
         counts: vec![("reconnects".to_owned(), 12_345)],
+        excuses: "excused: nothing".to_owned(),
     }
 }
 
@@ -280,7 +281,7 @@ fn a_history_without_faults_or_messages_has_a_report() {
     let calm = vec![run(), invoke(10, "a"), ok(12, "a", "n1")];
     for lines in [vec![], vec![run()], calm] {
         let figures = told(lines);
-        let none = CheckResult { anomalies: vec![], texts: vec![], counts: vec![] };
+        let none = CheckResult { anomalies: vec![], texts: vec![], counts: vec![], ..judged() };
         for judged in [none, judged()] {
             let text = markdown(&figures, &judged, &[]);
             assert!(text.contains("No faults were injected."), "{text}");
@@ -315,8 +316,12 @@ fn the_report_contains_all_figures() {
     ] {
         assert!(text.contains(part), "{part:?} is missing in:\n{text}");
     }
-    let clean =
-        CheckResult { anomalies: vec![("lost".to_owned(), 0)], texts: vec![], counts: vec![] };
+    let clean = CheckResult {
+        anomalies: vec![("lost".to_owned(), 0)],
+        texts: vec![],
+        counts: vec![],
+        ..judged()
+    };
     let text = markdown(&told(one_fault()), &clean, &[]);
     assert!(text.starts_with("# Chaos: 0 anomalies\n"), "{text}");
 }
