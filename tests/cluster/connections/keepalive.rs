@@ -11,9 +11,10 @@ use crate::shared;
 /// Time after which a client with the shortest heartbeat is closed if it is silent.
 const CLOSED_AFTER: Duration = Duration::from_secs(4);
 
-/// Logs in with the shortest heartbeat.
+/// Logs in with the shortest heartbeat. The socket answers pings only while the test reads it.
 async fn login(cluster: &Cluster, user: &User, device: &str) -> Socket {
-    let mut socket = Socket::connect(&cluster.first_url()).await;
+    let mut socket = Socket::passive(&cluster.first_url()).await;
+    socket.expect_hello().await;
     let d = json!({"token": user.token, "device": device, "heartbeat_ms": 1_000});
     assert_eq!(socket.request("auth", d).await.unwrap()["heartbeat_ms"], 1_000);
     assert_eq!(socket.next_event().await["ev"], "caught_up");

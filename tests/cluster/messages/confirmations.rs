@@ -241,7 +241,7 @@ async fn many_messages_arrive_in_the_order_of_sending() {
     let send = async {
         let message = |i| json!({"to": conv, "cid": format!("m{i}"), "body": format!("{i}")});
         // Stays below the maximum number of requests in flight on one socket.
-        for (i, ok) in a.send_all((1..=MANY).map(message), 100).await.iter().enumerate() {
+        for (i, ok) in a.send_all((1..=MANY).map(message), 100).await.stored.iter().enumerate() {
             assert_eq!(ok["seq"], i + 1);
         }
     };

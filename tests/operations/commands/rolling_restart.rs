@@ -96,8 +96,7 @@ async fn stay(url: String, user: User, moves: Arc<AtomicU64>, stop: Arc<AtomicBo
                 (socket, _) = entered.unwrap_or_else(|over| panic!("{url} refused: {over:?}"));
                 moves.fetch_add(1, Ordering::SeqCst);
             }
-            Ok(_) => {}
-            Err(Over::Silent) => socket.tell("ping", json!({})).await,
+            Ok(_) | Err(Over::Silent) => {}
             Err(over) => panic!("the connection ended without `goaway`: {over:?}"),
         }
     }

@@ -76,7 +76,7 @@ async fn a_device_from_a_lost_branch_renews_its_mailbox_and_misses_nothing() {
     // The restart moves the entry with the device's number to the disk.
     stop_all(&cluster).await;
     start_all(&cluster, || ROOKERY.command()).await;
-    let untouched = open(&cluster, &ann).await.1;
+    let (mut of_ann, untouched) = open(&cluster, &ann).await;
     let (mut of_bob, before) = open(&cluster, &bob).await;
     let (is_fresh, texts) = visit(&cluster, &bob, &bookmark).await;
     assert!(is_fresh);
@@ -92,6 +92,7 @@ async fn a_device_from_a_lost_branch_renews_its_mailbox_and_misses_nothing() {
     assert_eq!((&limited["reason"], &limited["n"]), (&json!("unknown_epoch"), &json!(0)));
     assert_eq!(limited["epoch"], renewed["epoch"], "one renewal is enough");
 
+    of_ann.request("device.list", json!({})).await.expect("Ann's socket stays open");
     let (mut of_ann, welcome) = open(&cluster, &ann).await;
     assert_eq!(welcome["epoch"], untouched["epoch"], "only Bob's mailbox is renewed");
     assert!(done(&cluster, &["renew", "--yes"]).await["renewed"].as_u64() >= Some(2));

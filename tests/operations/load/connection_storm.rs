@@ -7,12 +7,12 @@ use futures_util::future::join_all;
 use rookery::client::{Client, Credential, Event, Options, Why};
 use serde_json::json;
 use testkit::capacity::{self, Load};
-use testkit::client::socket::Socket;
+use testkit::client::socket::{Batch, Socket};
 use testkit::client::traffic::{Traffic, enter};
 use testkit::cluster::resource_limits::raise_file_limit;
 use testkit::cluster::{Cluster, User};
 use testkit::deadline::PATIENCE;
-use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::ROOKERY;
 
@@ -42,23 +42,7 @@ async fn a_thousand_simultaneous_connections_do_not_affect_other_users() {
     traffic.goes_on(20).await;
     let users: Vec<User> = (0..MANY).map(|_| cluster.user_without_account("crowd")).collect();
     let urls = cluster.urls();
-    let (all_here, here) = watch::channel(0);
-    let come = users.iter().zip(urls.iter().cycle()).map(|(user, url)| {
-        let mut here = here.clone();
-        let all_here = &all_here;
-        async move {
-            let mut socket = come_in(url, user).await;
-            all_here.send_modify(|here| *here += 1);
-            let mut pause = tokio::time::interval(Duration::from_secs(3));
-            while *here.borrow_and_update() < MANY {
-                tokio::select! {
-                    _ = here.wait_for(|here| *here == MANY) => {}
-                    _ = pause.tick() => socket.tell("ping", json!({})).await,
-                }
-            }
-            socket
-        }
-    });
+    let come = users.iter().zip(urls.iter().cycle()).map(|(user, url)| come_in(url, user));
     let mut sockets: Vec<Socket> = traffic.amid(join_all(come)).await;
     traffic.goes_on(20).await;
     // Each client writes to the next client, on another node, and receives a message from the
@@ -67,16 +51,20 @@ async fn a_thousand_simultaneous_connections_do_not_affect_other_users() {
         let (to, from) = (&users[(at + 1) % MANY], &users[(at + MANY - 1) % MANY]);
         async move {
             let d = json!({"to": to.conv(), "cid": "hi", "kind": "text", "body": from.name});
-            let ok = socket.send_all([d], 1).await.remove(0);
+            let batch = socket.send_all([d], 1).await;
             let message = socket.event("message").await;
             assert_eq!(
                 (&message["d"]["from"], &message["d"]["seq"]),
                 (&json!(from.name), &json!(1))
             );
-            ok
+            batch
         }
     });
-    assert!(join_all(chat).await.iter().all(|ok| ok["seq"] == 1));
+    let began = Instant::now();
+    let batches = join_all(chat).await;
+    assert!(batches.iter().all(|batch| batch.stored[0]["seq"] == 1));
+    let retries = Batch::retries_of_burst(&batches, began);
+    assert!(retries < MANY, "{retries} retries of {MANY} messages");
     traffic.goes_on(20).await;
     traffic.finish().await;
 }

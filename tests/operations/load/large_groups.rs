@@ -32,7 +32,7 @@ async fn ask(cluster: &Cluster, user: &User, path: &str) -> Value {
 /// numbers.
 async fn post(socket: &mut Socket, conv: &str, numbers: std::ops::Range<u64>) {
     let message = |n| json!({"to": conv, "cid": format!("p-{n}"), "body": format!("post {n}")});
-    let stored = socket.send_all(numbers.clone().map(message), 200).await;
+    let stored = socket.send_all(numbers.clone().map(message), 200).await.stored;
     for (number, ok) in numbers.zip(stored) {
         assert_eq!(ok["seq"], number);
     }

@@ -49,8 +49,6 @@ async fn a_client_that_never_acknowledges_gets_one_window() {
     let mut a = Socket::login(&cluster.url("a"), &alice.token, "phone").await;
     let (quarter, many) = (WINDOW / 4, WINDOW + WINDOW / 4 + 44);
     fill(&mut a, &bob, many, "").await;
-    // Connects after all messages are stored: on a busy machine, the node would disconnect a silent
-    // client before.
     let mut b = Socket::login(&cluster.url("b"), &bob.token, "laptop").await;
     for n in 1..=WINDOW {
         assert_eq!(b.event("message").await["n"], n);
@@ -99,7 +97,7 @@ async fn a_client_that_never_reads_is_disconnected_without_affecting_others() {
     let before: Vec<u64> = cluster.names().iter().map(|name| cluster.memory(name)).collect();
     let mut deaf = Vec::new();
     for (device, node) in [("d1", "a"), ("d2", "b"), ("d3", "c"), ("d4", "b")] {
-        let mut socket = Socket::narrow(&cluster.url(node)).await;
+        let mut socket = Socket::passive(&cluster.url(node)).await;
         socket.expect_hello().await;
         socket.auth(&bob.token, device, None).await;
         deaf.push(socket);

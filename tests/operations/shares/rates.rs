@@ -4,9 +4,10 @@ use futures_util::future::join_all;
 use hyper::Method;
 use serde_json::{Value, json};
 use testkit::client::key_directory::call;
-use testkit::client::socket::Socket;
+use testkit::client::socket::{Batch, Socket};
 use testkit::client::web;
 use testkit::cluster::{User, unique};
+use tokio::time::Instant;
 
 use super::kit::Scene;
 use super::stalled_request::{assert_limited, bearer, stall};
@@ -50,13 +51,19 @@ async fn each_account_has_its_own_http_rates_and_export() {
 async fn the_window_of_an_account_delays_its_sockets_and_refuses_nothing() {
     let scene = Scene::start(1, "").await;
     let (url, greedy) = (scene.cluster.first_url(), &scene.greedy);
-    let burst = async |device: &str| {
-        let mut socket = Socket::login(&url, &greedy.token, device).await;
-        socket.send_all((0..80).map(|_| note(greedy, 1)), 80).await;
+    let devices = ["a", "b", "c", "d", "e", "f", "g", "h"];
+    // A large note exceeds the pace by itself. A busy machine answers small ones too slowly for that.
+    let notes = || (0..80).map(|at| note(greedy, if at % 40 == 0 { 32 << 10 } else { 1 }));
+    let bursts = async {
+        let login = |device| Socket::login(&url, &greedy.token, device);
+        let mut sockets = join_all(devices.map(login)).await;
+        let began = Instant::now();
+        let batches = join_all(sockets.iter_mut().map(|it| it.send_all(notes(), 80))).await;
+        Batch::retries_of_burst(&batches, began)
     };
-    scene
-        .beside_ordinary_users(join_all(["a", "b", "c", "d", "e", "f", "g", "h"].map(burst)))
-        .await;
+    // Only the load limit of a slow machine may refuse.
+    let retries = scene.beside_ordinary_users(bursts).await;
+    assert!(retries <= 4 * devices.len(), "{retries} retries");
     let metrics = web::get(&format!("{}/metrics", scene.cluster.admin_url("a"))).await.unwrap();
     assert!(metrics.text.contains("\nrookery_socket_pauses_total"), "the account was paced");
 }

@@ -4,10 +4,12 @@
 pub mod authenticator;
 pub mod backup_owner;
 pub mod files;
+mod frame_reader;
 pub mod greedy_account;
 pub mod issuer;
 pub mod key_directory;
 pub mod mock_server;
+pub mod people;
 pub mod schema_check;
 pub mod signer;
 pub mod socket;

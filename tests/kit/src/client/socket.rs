@@ -1,17 +1,23 @@
 //! Socket: WebSocket client of the cluster tests, independent of the project's client library.
+//!
+//! A socket answers the node's pings while the test awaits something else, unless it is
+//! [passive](Socket::passive).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use futures_util::stream::SplitSink;
 use futures_util::{SinkExt, StreamExt};
 use serde_json::{Value, json};
 use tokio::net::{TcpSocket, TcpStream};
+use tokio::time::Instant;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
 
+use super::frame_reader::FrameReader;
 use super::schema_check::ApiDocument;
 use crate::deadline::PATIENCE;
 
@@ -21,6 +27,11 @@ pub const MSGPACK: &str = "rookery.v1.msgpack";
 
 /// Name and version in the first frame of a node.
 const SERVER: &str = concat!("rookery/", env!("CARGO_PKG_VERSION"));
+
+/// Maximum refusals of one message as overload. The load limit's own tests allow 8 attempts.
+const REFUSALS_MAX: usize = 8;
+/// Time for which a node admits each burst: `BURST` of its load limit, less a margin.
+const BURST: Duration = Duration::from_millis(900);
 
 /// Reason why no more frames arrive.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,11 +44,33 @@ pub enum Over {
     Silent,
 }
 
+/// Result of [`Socket::send_all`].
+#[derive(Debug)]
+pub struct Batch {
+    /// Content of the `ok` reply to each message.
+    pub stored: Vec<Value>,
+    /// Time of each refusal as overload. Each one has caused a retry.
+    pub retries: Vec<Instant>,
+}
+
+impl Batch {
+    /// Returns the number of retries of batches that have met an idle node at `began`. Panics at a
+    /// refusal that came too early for a slow machine to be its cause.
+    #[track_caller]
+    pub fn retries_of_burst(batches: &[Self], began: Instant) -> usize {
+        let retries = || batches.iter().flat_map(|batch| &batch.retries);
+        let early = retries().filter(|at| **at < began + BURST).count();
+        assert_eq!(early, 0, "an idle node has refused messages of a burst");
+        retries().count()
+    }
+}
+
 /// Client end of a WebSocket.
 pub struct Socket {
     /// Reason text of the close frame, once that has arrived.
     pub close_reason: String,
-    stream: WebSocketStream<TcpStream>,
+    writer: SplitSink<WebSocketStream<TcpStream>, Message>,
+    reader: FrameReader,
     msgpack: bool,
     requests: u64,
     /// Operation of each unanswered request, by id.
@@ -64,20 +97,46 @@ impl Socket {
     pub async fn open(url: &str, subprotocol: Option<&str>) -> Result<Self, u16> {
         let connect = async {
             let stream = TcpStream::connect(address(url)).await.map_err(|_| 0_u16)?;
-            Self::upgrade(stream, url, subprotocol).await
+            let (writer, frames) = Self::upgrade(stream, url, subprotocol).await?.split();
+            Ok(Self::new(writer, FrameReader::background(frames), subprotocol))
         };
         tokio::time::timeout(PATIENCE, connect).await.unwrap_or(Err(0))
     }
 
-    /// Connects with a small receive buffer, so that the kernel stores few unread bytes.
-    pub async fn narrow(url: &str) -> Self {
+    /// Connects as a client that reads frames and answers pings only while the test waits for a frame
+    /// of this socket. The receive buffer is small, so that the kernel stores few unread bytes.
+    pub async fn passive(url: &str) -> Self {
         let socket = TcpSocket::new_v4().unwrap();
         socket.set_recv_buffer_size(4 << 10).unwrap();
         let stream = socket.connect(address(url).parse().unwrap()).await.unwrap();
-        Self::upgrade(stream, url, None).await.expect("the node accepts the socket")
+        let stream = Self::upgrade(stream, url, None).await.expect("the node accepts the socket");
+        let (writer, frames) = stream.split();
+        Self::new(writer, FrameReader::OnDemand(frames), None)
     }
 
-    async fn upgrade(stream: TcpStream, url: &str, subprotocol: Option<&str>) -> Result<Self, u16> {
+    fn new(
+        writer: SplitSink<WebSocketStream<TcpStream>, Message>,
+        reader: FrameReader,
+        subprotocol: Option<&str>,
+    ) -> Self {
+        Self {
+            close_reason: String::new(),
+            writer,
+            reader,
+            msgpack: subprotocol == Some(MSGPACK),
+            requests: 0,
+            asked: BTreeMap::new(),
+            replies: BTreeMap::new(),
+            events: VecDeque::new(),
+            is_documented: true,
+        }
+    }
+
+    async fn upgrade(
+        stream: TcpStream,
+        url: &str,
+        subprotocol: Option<&str>,
+    ) -> Result<WebSocketStream<TcpStream>, u16> {
         let mut request = ws(url).into_client_request().unwrap();
         if let Some(offered) = subprotocol {
             let offered = HeaderValue::from_str(offered).unwrap();
@@ -88,16 +147,7 @@ impl Socket {
             Ok((stream, response)) => {
                 let chosen = response.headers().get("sec-websocket-protocol");
                 assert_eq!(chosen.map(HeaderValue::as_bytes), subprotocol.map(str::as_bytes));
-                Ok(Self {
-                    close_reason: String::new(),
-                    stream,
-                    msgpack: subprotocol == Some(MSGPACK),
-                    requests: 0,
-                    asked: BTreeMap::new(),
-                    replies: BTreeMap::new(),
-                    events: VecDeque::new(),
-                    is_documented: true,
-                })
+                Ok(stream)
             }
             Err(Error::Http(response)) => Err(response.status().as_u16()),
             Err(_) => Err(0),
@@ -137,7 +187,7 @@ impl Socket {
 
     /// Sends a WebSocket message unchanged.
     pub async fn write(&mut self, message: Message) -> Result<(), Over> {
-        self.stream.send(message).await.map_err(|error| Over::Broken(error.to_string()))
+        self.writer.send(message).await.map_err(|error| Over::Broken(error.to_string()))
     }
 
     /// Sends a frame.
@@ -196,15 +246,16 @@ impl Socket {
         self.request("send", d).await.unwrap_or_else(|err| panic!("{cid} was refused: {err}"))
     }
 
-    /// Sends the messages of one conversation with up to `window` in flight, and returns their `ok`
-    /// replies. Resends those that a slow machine refuses as overload, and panics at other refusals.
+    /// Sends the messages of one conversation with up to `window` in flight. Resends those that a
+    /// slow machine refuses as overload, up to `REFUSALS_MAX` times each. Panics at other refusals.
     pub async fn send_all(
         &mut self,
         messages: impl IntoIterator<Item = Value>,
         window: usize,
-    ) -> Vec<Value> {
+    ) -> Batch {
         let messages: Vec<Value> = messages.into_iter().collect();
         let (mut stored, mut asked) = (Vec::new(), VecDeque::new());
+        let (mut retries, mut refusals) = (Vec::new(), vec![0; messages.len()]);
         loop {
             for at in stored.len() + asked.len()..messages.len().min(stored.len() + window) {
                 let mut d = messages[at].clone();
@@ -213,11 +264,14 @@ impl Socket {
                 }
                 asked.push_back(self.ask("send", d).await.expect("the socket is open"));
             }
-            let Some(oldest) = asked.pop_front() else { return stored };
+            let Some(oldest) = asked.pop_front() else { return Batch { stored, retries } };
             match self.reply(&oldest).await {
                 Ok(ok) => stored.push(ok),
                 Err(err) => {
                     assert!(err["message"].to_string().contains("node overloaded"), "{err}");
+                    retries.push(Instant::now());
+                    refusals[stored.len()] += 1;
+                    assert!(refusals[stored.len()] <= REFUSALS_MAX, "too many refusals: {err}");
                     for id in asked.drain(..) {
                         self.reply(&id).await.expect_err("its predecessor was refused");
                     }
@@ -310,7 +364,7 @@ impl Socket {
 
     /// Closes the socket normally.
     pub async fn leave(mut self) {
-        let _ = self.stream.close(None).await;
+        let _ = self.writer.send(Message::Close(None)).await;
     }
 
     /// Returns a reply that has already been read, if any.
@@ -330,7 +384,7 @@ impl Socket {
 
     /// Reads one frame and puts it into the queue of replies or events.
     pub async fn read(&mut self) -> Result<(), Over> {
-        let next = tokio::time::timeout(PATIENCE, self.stream.next()).await;
+        let next = tokio::time::timeout(PATIENCE, self.reader.next()).await;
         let frame: Value = match next {
             Err(_) => return Err(Over::Silent),
             Ok(None) => return Err(Over::Broken("end of stream".to_owned())),

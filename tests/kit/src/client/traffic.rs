@@ -155,7 +155,9 @@ impl Traffic {
     /// Does the same as [`Traffic::finish`]. Returns the latency of each message.
     pub async fn finish_timed(self) -> Vec<Duration> {
         self.progress.stop.store(true, Ordering::SeqCst);
-        let sent = self.sender.await.expect("the sender found no error");
+        let sent = tokio::time::timeout(PATIENCE, self.sender).await;
+        let sent = sent.expect("the retries of the sender should end");
+        let sent = sent.expect("the sender found no error");
         self.progress.all_sent.store(true, Ordering::SeqCst);
         let received = tokio::time::timeout(PATIENCE, self.listener).await;
         let received = received
