@@ -7,7 +7,7 @@ use testkit::cluster::Cluster;
 use testkit::cluster::config_edit::edited;
 use testkit::deadline::eventually;
 
-use super::lost_disk::{fetch, store, whole};
+use super::lost_disk::{fetch, store};
 use crate::ROOKERY;
 
 /// Number of missed messages. They are larger than the log in memory.
@@ -29,7 +29,7 @@ async fn a_returning_node_fetches_only_the_missed_entries() {
     cluster.start_all();
     cluster.ready().await;
     let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
-    whole(&cluster, "a").await;
+    cluster.settled().await;
     let view = cluster.view("a").await;
     // The first replica is on the preferred leader.
     let absent = view["shards"][0]["replicas"][0]["node"].as_str().unwrap();
@@ -44,11 +44,7 @@ async fn a_returning_node_fetches_only_the_missed_entries() {
     })
     .await;
     cluster.start_node(absent);
-    cluster.node_ready(absent).await;
-    eventually("the node should lead again", || async {
-        (cluster.view(absent).await["shards"][0]["leader"] == absent).then_some(())
-    })
-    .await;
+    cluster.settled().await;
     fetch(&cluster, absent, &bob, MISSED).await;
     assert_eq!(installed(), before, "{}", cluster.log(absent));
 }

@@ -36,8 +36,8 @@ fn aside(cluster: &Cluster, name: &str) -> PathBuf {
     cluster.data(name).with_extension("away")
 }
 
-/// Waits until every shard has all its replicas and none is far behind.
-pub(super) async fn whole(cluster: &Cluster, asked: &str) {
+/// Waits until every shard has all its replicas and none is far behind. Works beside traffic.
+async fn whole(cluster: &Cluster, asked: &str) {
     eventually("every shard should have all its replicas", || async {
         let view = cluster.view(asked).await;
         let shards = view["shards"].as_array().expect("shards");

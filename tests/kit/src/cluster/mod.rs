@@ -17,6 +17,7 @@ pub mod probe;
 pub mod process;
 mod program;
 pub mod proxy;
+mod quiescence;
 pub mod resource_limits;
 mod shared_cluster;
 pub mod versions;
@@ -321,7 +322,7 @@ impl Cluster {
     }
 
     /// Waits until every running node is ready and knows a leader for every shard. After the first
-    /// start of all nodes, also waits until the leaders have settled.
+    /// start of all nodes, also waits for the preferred leaders. [`Cluster::settled`] waits for more.
     pub async fn ready(&self) {
         let names: Vec<String> = self.lock().keys().cloned().collect();
         for name in &names {
@@ -329,16 +330,16 @@ impl Cluster {
         }
         if self.is_fresh.swap(false, Ordering::Relaxed) && names.len() == self.config.nodes.len() {
             for name in &names {
-                self.leaders_settle(name).await;
+                self.preferred_replicas_lead(name).await;
             }
         }
     }
 
     /// Waits until a node knows the preferred replicas as leaders.
-    async fn leaders_settle(&self, name: &str) {
-        let is_settled = |shard: &Value| shard["leader"] == shard["replicas"][0]["node"];
+    async fn preferred_replicas_lead(&self, name: &str) {
+        let is_preferred = |shard: &Value| shard["leader"] == shard["replicas"][0]["node"];
         eventually(&format!("node {name} should know the preferred leaders"), || async {
-            self.view(name).await["shards"].as_array()?.iter().all(is_settled).then_some(())
+            self.view(name).await["shards"].as_array()?.iter().all(is_preferred).then_some(())
         })
         .await;
     }
@@ -379,8 +380,8 @@ impl Cluster {
         .await
     }
 
-    /// Like `leader_of`, but waits until the shard has stopped moving after a start of the nodes.
-    /// All its replicas must run.
+    /// Like `leader_of`, but waits for the preferred leader, which must run. Unlike
+    /// [`Cluster::settled`], works beside traffic and damaged replicas.
     pub async fn preferred_leader_of(&self, user: &str, asked: &str) -> String {
         let url = format!("{}/admin/where?user={user}", self.admin_url(asked));
         eventually("the first replica should lead the shard", || async {

@@ -67,16 +67,6 @@ pub(super) fn prepared(nodes: u16) -> Cluster {
     cluster
 }
 
-/// Waits until the sender's mailbox has its copy of a message. The copy follows the answer to the
-/// sender in a log entry of its own, which a stop can postpone until the next start.
-pub(super) async fn await_senders_copy(cluster: &Cluster, from: &User, to: &User, body: &str) {
-    let (url, path) = (cluster.first_url(), format!("/v1/conversations/{}/messages", to.conv()));
-    eventually("the sender should have a copy of the message", || async {
-        call(&url, Method::GET, &path, from, None).await.text.contains(body).then_some(())
-    })
-    .await;
-}
-
 impl Scene {
     pub(super) async fn start(nodes: u16) -> Self {
         let cluster = prepared(nodes);
@@ -99,7 +89,7 @@ impl Scene {
         let mut socket = Socket::login(&cluster.first_url(), &alice.token, "phone").await;
         socket.send_all((1..=MESSAGES).map(send), 32).await;
         socket.leave().await;
-        await_senders_copy(&cluster, &alice, &bob, &body(MESSAGES)).await;
+        cluster.settled().await;
         if nodes > 1 {
             // Repairs must also work beside periodic checkpoints.
             fs::write(cluster.config_file(), with_periodic_checkpoints).unwrap();

@@ -8,7 +8,7 @@ use testkit::client::web::{self, PASSWORD, ok, refused};
 use testkit::cluster::bit_rot::{Rot, files};
 use testkit::cluster::commands::{answers, done, run};
 
-use super::scene::{Damage, MESSAGES, Scene, await_senders_copy, body, prepared};
+use super::scene::{Damage, MESSAGES, Scene, body, prepared};
 use crate::ROOKERY;
 
 impl Scene {
@@ -94,7 +94,7 @@ async fn a_shard_stops_only_if_it_needs_the_damaged_mailbox_and_is_still_saved()
     // The end of a socket would leave an entry for the mailbox in the log.
     let hello = json!({"to": carol.conv(), "cid": "c1", "body": "hello"});
     ok(call(&url, Method::POST, "/v1/messages", bob, Some(hello)).await);
-    await_senders_copy(cluster, bob, carol, "hello").await;
+    cluster.settled().await;
     cluster.terminate("a").await;
     scene.damage("a", Damage::Head, 0).await;
     cluster.start_node("a");
