@@ -1,6 +1,6 @@
 //! Upgrades: an older and a newer version run side by side.
 //!
-//! `tests/cluster/stored_data` opens the recorded data of older releases.
+//! `tests/cluster/stored_data` has the recorded data of older releases.
 
 #![allow(
     clippy::unwrap_used,
@@ -12,6 +12,7 @@
 
 mod previous_release;
 mod procedures;
+mod recorded_nodes;
 mod release_0_2;
 mod release_0_3;
 mod release_0_4;

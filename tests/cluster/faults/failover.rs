@@ -1,34 +1,21 @@
 //! Failover: after the death of any node, the chat continues and no accepted message is lost or
-//! duplicated.
+//! duplicated. `tests/operations/faults/failover.rs` has the longer variants.
 
-use std::time::Duration;
-
-use futures_util::future::LocalBoxFuture;
+use hyper::Method;
+use testkit::client::key_directory::call;
 use testkit::client::socket::Socket;
 use testkit::client::traffic::Traffic;
-use testkit::cluster::{Cluster, SHARDS, User};
+use testkit::cluster::Cluster;
 use testkit::deadline::eventually;
 
 use crate::ROOKERY;
 
-/// Starts three nodes and creates two users. `leader` leads the shard of the recipient, and another
-/// node leads that of the sender.
-async fn scene(leader: &str) -> (Cluster, User, User) {
-    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
-    let elsewhere = cluster.others(leader).remove(0);
-    let alice = cluster.user_led_by("alice", &elsewhere).await;
-    let bob = cluster.user_led_by("bob", leader).await;
-    (cluster, alice, bob)
-}
-
-fn via(cluster: &Cluster, first: &[&str]) -> Vec<String> {
-    first.iter().map(|name| cluster.url(name)).collect()
-}
-
 #[tokio::test]
 async fn the_chat_survives_the_death_of_the_leader() {
-    let (cluster, alice, bob) = scene("c").await;
-    let traffic = Traffic::start(&alice, &via(&cluster, &["a"]), &bob, &via(&cluster, &["b"]));
+    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
+    let alice = cluster.user_led_by("alice", "a").await;
+    let bob = cluster.user_led_by("bob", "c").await;
+    let traffic = Traffic::start(&alice, &[cluster.url("a")], &bob, &[cluster.url("b")]);
     traffic.goes_on(100).await;
     traffic.kill9(&cluster, "c").await;
     traffic.goes_on(200).await;
@@ -37,66 +24,6 @@ async fn the_chat_survives_the_death_of_the_leader() {
     cluster.node_ready("c").await;
     traffic.goes_on(100).await;
     traffic.finish().await;
-}
-
-#[tokio::test]
-async fn the_chat_survives_the_death_of_a_follower_and_of_the_gateways() {
-    let (cluster, alice, bob) = scene("a").await;
-    // Bob is connected to c, a follower of his shard. Alice is connected to b, the second victim.
-    let traffic = Traffic::start(
-        &alice,
-        &via(&cluster, &["b", "a", "c"]),
-        &bob,
-        &via(&cluster, &["c", "a", "b"]),
-    );
-    traffic.goes_on(100).await;
-    for victim in ["c", "b", "a"] {
-        traffic.kill9(&cluster, victim).await;
-        traffic.goes_on(100).await;
-        cluster.start_node(victim);
-        cluster.node_ready(victim).await;
-    }
-    traffic.goes_on(100).await;
-    traffic.finish().await;
-}
-
-/// Prints the latencies of a conversation. The test does not check them.
-fn show(what: &str, mut waited: Vec<Duration>) {
-    waited.sort_unstable();
-    let at = |share: usize| waited[(waited.len() - 1) * share / 100];
-    println!(
-        "{what}: {} messages, p50 {:?}, p99 {:?}, max {:?}",
-        waited.len(),
-        at(50),
-        at(99),
-        at(100)
-    );
-}
-
-#[tokio::test]
-async fn clients_of_other_nodes_continue_when_a_node_dies() {
-    let cluster = Cluster::start(ROOKERY.with_product_timers(), 3).await;
-    let mut pairs = Vec::new();
-    for leader in ["a", "b", "c", "c"] {
-        let (from, to) = (cluster.user("alice").await, cluster.user_led_by("bob", leader).await);
-        let roads = ["a", "b"].map(|name| cluster.url(name));
-        pairs.push((leader, Traffic::start(&from, &roads[..1], &to, &roads[1..])));
-    }
-    for (_, traffic) in &pairs {
-        traffic.goes_on(100).await;
-    }
-    // All pairs have messages in flight.
-    let mut kill: LocalBoxFuture<()> = Box::pin(async { cluster.kill9("c") });
-    for (_, traffic) in &pairs {
-        kill = Box::pin(traffic.amid(kill));
-    }
-    kill.await;
-    for (_, traffic) in &pairs {
-        traffic.goes_on(200).await;
-    }
-    for (leader, traffic) in pairs {
-        show(&format!("to a mailbox led by {leader}, c killed"), traffic.finish_timed().await);
-    }
 }
 
 #[tokio::test]
@@ -120,54 +47,19 @@ async fn a_stopping_node_sends_its_clients_the_url_of_another_node() {
     assert_eq!(status.code(), Some(0));
 }
 
-/// Waits until node b leads this number of shards, according to node a.
-async fn b_leads(cluster: &Cluster, shards: u64) {
-    eventually("node b should lead the right number of shards", || async {
-        let view = cluster.view("a").await;
-        let nodes = view["nodes"].as_array().expect("nodes");
-        let b = nodes.iter().find(|node| node["name"] == "b").expect("node b");
-        (b["leads"] == shards).then_some(())
-    })
-    .await;
-}
-
 #[tokio::test]
-async fn a_restarted_node_leads_its_shards_again() {
+async fn a_settled_cluster_has_its_preferred_leaders_and_the_senders_copy() {
     let cluster = Cluster::start(ROOKERY, 3).await;
-    b_leads(&cluster, SHARDS / 3).await;
+    let alice = cluster.user_led_by("alice", "b").await;
+    let bob = cluster.user_led_by("bob", "c").await;
     cluster.kill9("b");
-    b_leads(&cluster, 0).await;
+    cluster.settled().await;
+    let mut socket = Socket::login(&cluster.url("a"), &alice.token, "phone").await;
+    socket.send(&bob.conv(), "m1", "hello").await;
     cluster.start_node("b");
-    b_leads(&cluster, SHARDS / 3).await;
-}
-
-#[tokio::test]
-async fn the_whole_cluster_can_be_killed_and_started_again() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
-    let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
-    let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
-    for _ in 0..2 {
-        traffic.goes_on(100).await;
-        traffic.kill9_all(&cluster).await;
-        cluster.start_all();
-        cluster.ready().await;
-    }
-    traffic.goes_on(100).await;
-    traffic.finish().await;
-}
-
-#[tokio::test]
-async fn nodes_can_be_restarted_one_after_the_other() {
-    let cluster = Cluster::start(ROOKERY, 3).await;
-    let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
-    let traffic = Traffic::start(&alice, &cluster.urls(), &bob, &cluster.urls());
-    for name in cluster.names() {
-        traffic.goes_on(50).await;
-        let status = traffic.amid(cluster.terminate(&name)).await;
-        assert_eq!(status.code(), Some(0), "node {name} must stop without an error");
-        cluster.start_node(&name);
-        cluster.node_ready(&name).await;
-    }
-    traffic.goes_on(50).await;
-    traffic.finish().await;
+    cluster.settled().await;
+    assert_eq!(cluster.leader_of(&alice.name, "a").await, "b");
+    let path = format!("/v1/conversations/{}/messages", bob.conv());
+    let page = call(&cluster.url("b"), Method::GET, &path, &alice, None).await;
+    assert_eq!(page.body["messages"][0]["body"], "hello", "{page:?}");
 }

@@ -1,4 +1,5 @@
-//! Faults: killed and frozen nodes lose no data.
+//! Faults: crashed actors, and killed and frozen nodes, lose no data.
 
+mod actor_tree;
 mod failover;
 mod quorum;

@@ -250,7 +250,6 @@ async fn walk(url: &str, path: &str, user: &User) -> Vec<u64> {
 async fn history_on_disk_can_be_read_while_new_messages_arrive() {
     const STORED: u64 = 150;
     let cluster = Cluster::start(ROOKERY, 3).await;
-    cluster.ready().await;
     let (ann, bob, cat) =
         (cluster.user("ann").await, cluster.user("bob").await, cluster.user("cat").await);
     let mut mids = Vec::new();
@@ -266,6 +265,7 @@ async fn history_on_disk_can_be_read_while_new_messages_arrive() {
     b.ack(200).await;
     while b.next_event().await["n"].as_u64() != Some(2 * STORED) {}
     b.ack(2 * STORED).await;
+    b.leave().await;
     // An orderly stop writes everything into the checkpoints. Memory is empty after the restart.
     for name in cluster.names() {
         assert!(cluster.terminate(&name).await.success());

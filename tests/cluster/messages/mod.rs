@@ -9,8 +9,6 @@ mod group_access;
 mod groups;
 mod history;
 mod presence;
-mod push;
 mod recovery;
 mod signals;
 mod silent_messages;
-mod web_push;

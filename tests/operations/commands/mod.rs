@@ -1,5 +1,4 @@
 //! Commands: the commands and procedures of operators.
-mod actor_tree;
 mod admin_document;
 mod archive;
 mod backup;

@@ -21,6 +21,9 @@ use crate::cluster::commands::done;
 use crate::cluster::config_edit::edited;
 use crate::cluster::{Cluster, Program, User};
 
+/// Level of the first release with files and archives. Its archives have no files.
+pub const ARCHIVE_LEVEL: u8 = 2;
+
 /// Release whose data is in `tests/cluster/stored_data`.
 #[derive(Debug)]
 pub struct Recorded {

@@ -346,8 +346,6 @@ async fn an_urgent_message_wakes_sleeping_devices_at_once() {
     let (service, settings) = Service::start(Duration::from_secs(600));
     let cluster = Cluster::with(ROOKERY, 3, &settings).await;
     let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
-    // A new leader knows of no connection until the sessions have attached again.
-    cluster.preferred_leader_of(&bob.name, "a").await;
     asleep(&cluster, &bob, "phone").await;
     let _awake = Socket::login(&cluster.url("b"), &bob.token, "laptop").await;
     let mut a = Socket::login(&cluster.url("a"), &ann.token, "phone").await;

@@ -188,9 +188,9 @@ async fn a_browser_without_a_page_gets_encrypted_notifications() {
     drop(a);
     cluster.kill9_all();
     cluster.start_all();
-    cluster.ready().await;
     // Each further leader would repeat a notification.
-    let leader = cluster.preferred_leader_of(&bob.name, "a").await;
+    cluster.settled().await;
+    let leader = cluster.leader_of(&bob.name, "a").await;
     let mut a = Socket::login(&cluster.url("a"), &ann.token, "phone").await;
     let seen = service.at("/bob").len();
     ring(&mut a, &bob, "m2").await;
