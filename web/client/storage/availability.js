@@ -1,6 +1,7 @@
 // Storage state: whether this device can store messages and keys, in this tab and in the tab with the socket.
 
 import { live } from "../live.js";
+import { BLOCKED_AFTER } from "./wait-watch.js";
 
 /** @import { StorageState as State } from "../rookery.js" */
 /** @import { Failure } from "./write-queue.js" */
@@ -10,6 +11,10 @@ export class StorageState {
   #chat;
   /** Failures by their source: a store of this tab, or the tab with the socket. @type {Map<unknown, Failure>} */
   #failures = new Map();
+  /** Failure that is shown and shared. @type {Failure | undefined} */
+  #shown;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
 
   /** @param {{ leader?: unknown, post(notice: { storage: { failure?: Failure } }): void }} chat */
   constructor(chat) {
@@ -26,12 +31,24 @@ export class StorageState {
     if (this.#failures.get(source) === failure) return;
     if (failure) this.#failures.set(source, failure);
     else this.#failures.delete(source);
-    this.state.set([...this.#failures.values()][0] ?? "ok");
+    clearTimeout(this.#timer);
+    const failures = [...this.#failures.values()];
+    // A tab keeps its locks while it repeats a write. So a failed write explains a wait, even for a moment after its end.
+    const cause = failures.find((each) => each !== "blocked") ?? failures[0];
+    const isExplained = cause === "blocked" && this.#shown && this.#shown !== "blocked";
+    if (isExplained) this.#timer = setTimeout(() => this.#show(cause), BLOCKED_AFTER * 1_000);
+    else this.#show(cause);
+  }
+
+  /** @param {Failure} [failure] */
+  #show(failure) {
+    this.#shown = failure;
+    this.state.set(failure ?? "ok");
     this.share();
   }
 
   /** Tells the other tabs, if this one has the socket. */
   share() {
-    if (this.#chat.leader) this.#chat.post({ storage: { failure: [...this.#failures.values()][0] } });
+    if (this.#chat.leader) this.#chat.post({ storage: { failure: this.#shown } });
   }
 }

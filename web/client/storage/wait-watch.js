@@ -2,7 +2,7 @@
 // wherever it is.
 
 /** Number of seconds without progress after which a tab is blocked. Single seconds are counted, so its own pauses add only one. */
-const BLOCKED_AFTER = 5;
+export const BLOCKED_AFTER = 5;
 
 export class WaitWatch {
   #report;
