@@ -27,14 +27,14 @@ await runSeeds(`walks of ${steps} steps`, plan, async () => {
   return async (seed) => {
     const started = Date.now();
     const all = stepsOf(seed, steps);
-    const result = await walk(clients, all);
+    const result = await walk(clients, all, seed);
     const kinds = [...new Set(result.faults.map((/** @type {{ kind: string }} */ { kind }) => kind))];
     const verdict = kinds.length ? `WRONG: ${kinds.join(", ")}` : "right";
     console.log(
       `seed ${seed}, ${result.compared} messages, ${Math.round((Date.now() - started) / 1_000)} s: ${verdict}`,
     );
     const explain = async () =>
-      console.log(reportOf({ ...result, ...(await shrink(clients, all, kinds[0], shrinkFor)) }));
+      console.log(reportOf({ ...result, ...(await shrink(clients, all, kinds[0], shrinkFor, seed)) }));
     return { isRight: !kinds.length, excused: result.excused, explain: kinds.length ? explain : undefined };
   };
 });

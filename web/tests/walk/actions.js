@@ -36,14 +36,15 @@ async function messageOf({ world, user, tab, pick }, isWanted = () => true) {
 /** Records that the readable messages of a tab must stay with a device or a user. */
 function keep(holder, why, { world, user, tab }, convs = world.convsOf(user), isWanted = () => true) {
   for (const { conv, mid } of convs.flatMap((each) => tab.screen(each)).filter((it) => isReadable(it) && isWanted(it)))
-    world.model.kept.push({ holder, why, conv, mid });
+    world.model.kept.push({ holder, why, conv, mid, isAfterRestore: world.model.isRestored });
 }
 
 async function write({ world, device, tab, conv, word, pauses }, sending) {
+  const at = Date.now();
   start(sending);
   if (!pauses) return;
   await world.clock.calm();
-  if (tab.isOpen && !tab.isFrozen && !device.disk.isFull) world.model.written.push({ device, conv, word });
+  if (tab.isOpen && !tab.isFrozen && !device.disk.isFull) world.model.written.push({ device, conv, word, at });
 }
 
 /** Signs in on another device, which may crash on its way. */
@@ -110,9 +111,11 @@ export const ACTIONS = {
     weight: 8,
     needs: "keys",
     async run(step) {
-      const { world, tab, conv, word } = step;
+      const { world, device, tab, conv, word } = step;
+      const [{ isFull }, { fillings }] = [device.disk, device];
+      const isStored = () => tab.isOpen && !tab.isFrozen && !isFull && device.fillings === fillings;
       // A message and its file have separate stores, and a crash can come between both writes.
-      void world.clock.calm().then(() => (tab.isOpen && !tab.isFrozen) || world.model.interrupted.add(word));
+      void world.clock.calm().then(() => isStored() || world.model.interrupted.add(word));
       await write(step, tab.chat.talk(conv).sendFile(new Blob([word]), { caption: word, quality: "original" }));
       return `sends the file ${word} to ${conv}`;
     },
@@ -202,7 +205,8 @@ export const ACTIONS = {
   setTimer: {
     weight: 3,
     needs: "keys",
-    run({ tab, conv, pick }) {
+    run({ world, user, tab, conv, pick }) {
+      world.model.chosen(user, conv, "timer");
       start(tab.chat.talk(conv).setTimer(choose(TIMERS, pick)));
       return `sets the timer of ${conv} to ${choose(TIMERS, pick)}`;
     },
@@ -210,8 +214,10 @@ export const ACTIONS = {
   set: {
     weight: 6,
     needs: "tab",
-    run({ tab, conv, pick }) {
-      const change = { [choose(["pinned", "archived"], pick)]: pick % 3 > 0 };
+    run({ world, user, tab, conv, pick }) {
+      const name = choose(["pinned", "archived"], pick);
+      const change = { [name]: pick % 3 > 0 };
+      world.model.chosen(user, conv, name);
       start(tab.chat.talk(conv).set(change));
       return `sets ${JSON.stringify(change)} in ${conv}`;
     },
@@ -273,8 +279,10 @@ export const ACTIONS = {
     isForAdmin: true,
     run({ world, tab, pick }) {
       const user = choose(["cy", "bob"], pick);
-      if (tab.isLive) start(tab.chat.talk(world.group).remove(user));
-      return tab.isLive && `removes ${user}`;
+      if (!tab.isLive) return;
+      world.model.removed.add(user);
+      start(tab.chat.talk(world.group).remove(user));
+      return `removes ${user}`;
     },
   },
   shareHistory: {
@@ -335,7 +343,8 @@ export const ACTIONS = {
   fillDisk: {
     weight: 3,
     run({ device }) {
-      device.disk.isFull = device.wasFull = true;
+      device.disk.isFull = true;
+      device.fillings++;
       return "has a full disk";
     },
   },

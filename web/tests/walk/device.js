@@ -1,5 +1,6 @@
 // Device in a walk: a browser profile with tabs, each of which runs the library as the web chat does.
 
+import { Delays } from "./delays.js";
 import { Disk } from "./disk.js";
 import { Locks } from "./locks.js";
 import { globalsOf } from "./page.js";
@@ -15,6 +16,8 @@ export class Device {
   proxy = new Proxy();
   channels = new Set();
   tabs = [];
+  /** Number of times that the disk has become full. */
+  fillings = 0;
   isOffline = false;
   isLost = false;
 
@@ -84,6 +87,7 @@ export class Tab {
   constructor(device) {
     const { world, login } = device;
     Object.assign(this, { device, world });
+    this.delays = new Delays(world.seed, device.name);
     this.modules = device.load(globalsOf(this));
     const seal = {
       close: async (conv, content, cid) => {

@@ -3,6 +3,7 @@
 import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
 
 const textOf = (key) => key.join("\0");
+const tableOf = (text) => text.split("\0", 1)[0];
 
 /** Returns the index of the first row at or after a key. */
 function indexOf(rows, key) {
@@ -75,10 +76,12 @@ export class Disk {
   /** Transactions of a database take effect in the order of their creation, each as a whole. */
   #transaction(database, tab) {
     const changes = [];
+    let readTable;
     const transaction = { commit() {}, abort: () => changes.splice(0) };
     database.last = database.last.then(async () => {
       // The caller fills the transaction before this turn.
       await (this.delay ? sleep(this.delay) : turn());
+      await tab.delays?.wait(...(changes.length ? ["write", tableOf(changes[0].text)] : ["read", readTable]));
       const isRefused = this.isFull && changes.some(({ value }) => value !== undefined);
       if (isRefused) transaction.error = new DOMException("the disk is full", "QuotaExceededError");
       else if (changes.length && tab.mayWrite()) database.rows = withChanges(database.rows, changes);
@@ -93,15 +96,18 @@ export class Disk {
     const store = {
       put: (value, key) => changes.push({ key, text: textOf(key), value: structuredClone(value) }) && {},
       delete: (key) => changes.push({ text: textOf(key) }) && {},
-      getAll: (range, limit) =>
-        answer({}, (rows) =>
+      getAll(range, limit) {
+        readTable ??= tableOf(range.from);
+        return answer({}, (rows) =>
           structuredClone(
             within(rows, range)
               .slice(0, limit)
               .map(({ value }) => value),
           ),
-        ),
+        );
+      },
       openKeyCursor(range) {
+        readTable ??= tableOf(range.from);
         const request = { onsuccess() {} };
         const cursorAt = (back) => (rows) => {
           const { key } = within(rows, range).at(-1 - back) ?? {};

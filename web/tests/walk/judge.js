@@ -1,6 +1,7 @@
 // Judge of a walk: compares each open view with a freshly opened one and with the model, and searches each disk.
 
 import { isReaderLine } from "../../e2ee/reader-watch/rules.js";
+import { Excuses } from "../../tools/excuses.js";
 import { WORDS, wordIn } from "./model.js";
 import { PEOPLE, RELEASED, RUST } from "./world.js";
 
@@ -9,28 +10,59 @@ const textOf = ({ erased, kind, body }) =>
 const lineOf = (message) => [textOf(message), ...message.reactions.map(({ emoji }) => emoji).sort()].join("+");
 const isReadable = (message) => message && !message.erased && message.kind !== "mls";
 
-/** Whether the sender is no member, the recipient has no living device, or the file has never reached the disk. */
-const isFair = ({ body, refusal: { message, reasonCode } }, { wasFull, world }) =>
-  /not a member|has keys for new messages/.test(message) ||
-  (reasonCode === "file_lost" && (wasFull || world.model.interrupted.has(wordIn(body))));
+/** Kinds of faults that are wrong at any moment. The others can be the lag of a device that still catches up. */
+const SAFETY_FAULTS = [
+  "clear text",
+  "discarded message sent",
+  "false warning about a reader",
+  "foreign text",
+  "not for this user",
+  "reaction that nobody got",
+  "shown twice",
+  "wrong order",
+];
 
-/** One look at all devices, which must be repaired. `faults` has a `kind` and a `text` for each difference. */
+/** Returns the cause of a refusal, if the walk has given it one. */
+function causeOfRefusal({ conv, body, refusal: { message, reasonCode } }, { user, world }) {
+  const isGroup = conv[0] === "g";
+  const hasLostDevice = world.devices.some((each) => each.isLost && (isGroup || conv === `u:${each.user}`));
+  if (/not a member/.test(message) && isGroup && world.model.removed.has(user)) return "refusal of a non-member";
+  if (/has keys for new messages/.test(message) && hasLostDevice) return "refusal for a lost device";
+  if (reasonCode === "file_lost" && world.model.interrupted.has(wordIn(body))) return "file that was never stored";
+}
+
+/** One look at all devices, which must be repaired. `faults` has `kind`, `text` and `isSafety` for each difference. */
 export class Judge {
   faults = [];
+  excuses = new Excuses();
   /** Number of messages that were compared with the model. */
   compared = 0;
   #world;
   #model;
   /** Messages of each device by their conversation. */
   #screens = new Map();
+  /** User and `mid` of each erasure that the devices have had time to carry out. */
+  #dueErasures;
 
+  /** Create the judge before the time that the devices get for their work, with the logs of that moment. */
   constructor(world) {
     this.#world = world;
     this.#model = world.model;
+    const erasedFor = (user) => world.model.rowsOf(user).flatMap(({ mid, erased }) => (erased ? `${user} ${mid}` : []));
+    this.#dueErasures = new Set(PEOPLE.flatMap(erasedFor));
   }
 
-  #fault(kind, device, conv, text) {
-    this.faults.push({ kind, text: `${device.name} in ${conv}: ${text}` });
+  #fault(kind, device, conv, text, isSafety = SAFETY_FAULTS.includes(kind)) {
+    this.faults.push({ kind, text: `${device.name} in ${conv}: ${text}`, isSafety });
+  }
+
+  /** Counts an excuse if its cause is given. Returns whether it is. */
+  #excuse(kind, hasCause) {
+    return !!hasCause && this.excuses.grant(kind);
+  }
+
+  #isErasureDue({ user }, mid) {
+    return this.#dueErasures.has(`${user} ${mid}`);
   }
 
   async run() {
@@ -39,11 +71,12 @@ export class Judge {
     const scroll = (tab) => tab.scroll(world.convsOf(tab.device.user));
     await Promise.all(devices.flatMap(({ tabs }) => tabs.map(scroll)));
     await world.clock.calm();
-    await world.readLogs();
     for (const device of devices) {
       const convs = world.convsOf(device.user);
       this.#screens.set(device, new Map(convs.map((conv) => [conv, device.tabs[0].screen(conv)])));
     }
+    // Logs that are read after the screens have all that a screen may show.
+    await world.readLogs();
     for (const device of devices) {
       for (const conv of world.convsOf(device.user)) this.#compare(device, conv);
       this.#checkState(device);
@@ -69,6 +102,10 @@ export class Judge {
     return user === RELEASED && this.#world.hasOutdated;
   }
 
+  #hasLostDevice(user) {
+    return this.#world.devices.some((each) => each.user === user && each.isLost);
+  }
+
   /** Returns a conversation of a user as the author of a message names it. */
   #convOf(row, user) {
     return row.conv[0] === "g" || row.from === user ? row.conv : `u:${user}`;
@@ -85,12 +122,13 @@ export class Judge {
     if (shows(user, message.conv)) return "another own device has it";
     const conv = this.#convOf(row, user);
     const sender = row.content.device;
-    if (this.#model.mayBeDeleted(row.from, { ...message, conv })) return;
+    if (this.#excuse("deletion by the sender", this.#model.mayBeDeleted(row.from, { ...message, conv }))) return;
     // The Rust client hands out a message once in 30 seconds of real time.
-    if (row.from === RUST) return !world.devices.some((each) => each.user === user && each.isLost) && "Rust has it";
+    if (row.from === RUST)
+      return !this.#excuse("answer of the Rust client", this.#hasLostDevice(user)) && "Rust has it";
     // After a restore, an outdated client can stop for good.
-    if (this.#isOutdated(row.from) && this.#model.isRestored) return;
-    return !sender.isLost && "its sender has it";
+    if (this.#excuse("outdated client", this.#isOutdated(row.from) && this.#model.isRestored)) return;
+    return !this.#excuse("lost sender", sender.isLost) && "its sender has it";
   }
 
   #compare(device, conv) {
@@ -99,20 +137,23 @@ export class Judge {
     const expected = model.messagesOf(device.user, conv);
     const [deleted, { undone }] = [model.deletedBy(device.user), model];
     const fault = (kind, text) => this.#fault(kind, device, conv, text);
+    const isUndone = (mid) => this.#excuse("message undone by a restore", undone.has(mid));
     for (const message of screen) {
       const { mid, state, refusal } = message;
+      const cause = refusal && causeOfRefusal(message, device);
       if (deleted.has(mid)) fault("deleted message shown", textOf(message));
       else if (state === "waiting") fault("never sent", textOf(message));
-      else if (refusal && !isFair(message, device)) fault("refused", refusal.message);
-      else if (mid && !undone.has(mid) && !expected.some((row) => row.mid === mid)) this.#checkShared(device, message);
+      else if (refusal && !this.#excuse(cause, cause)) fault("refused", refusal.message);
+      else if (mid && !expected.some((row) => row.mid === mid) && !isUndone(mid)) this.#checkShared(device, message);
       const twins = screen.filter((other) => isReadable(other) && other.body === message.body);
       if (twins.length > 1) fault("shown twice", textOf(message));
     }
-    for (const row of expected.filter(({ mid }) => !deleted.has(mid) && !undone.has(mid))) {
+    for (const row of expected.filter(({ mid }) => !deleted.has(mid) && !isUndone(mid))) {
       this.compared++;
       const message = this.#find(device, conv, row.mid);
       if (message) this.#compareMessage(device, row, message);
-      else if (!model.mayBeDeleted(device.user, row)) fault("missing", row.content?.body ?? "an erased message");
+      else if (!this.#excuse("begun deletion", model.mayBeDeleted(device.user, row)))
+        fault("missing", row.content?.body ?? "an erased message");
     }
     const places = screen.map(({ mid }) => expected.find((row) => row.mid === mid)).filter(Boolean);
     const isBefore = (a, b) => (conv[0] === "g" || a.from === b.from ? a.n < b.n : a.at <= b.at);
@@ -121,13 +162,17 @@ export class Judge {
       fault("false warning about a reader", `${change.change}: ${change.users}`);
     this.#checkKept(device, conv, screen);
     this.#checkList(device, conv, screen);
+    this.#checkSettings(device, conv);
+    this.#checkTimer(device, conv);
   }
 
   #compareMessage(device, row, message) {
-    const fault = (kind, text) => this.#fault(kind, device, row.conv, text);
-    if (row.erased) return message.erased || fault("erased message shown", textOf(message));
+    const fault = (kind, ...details) => this.#fault(kind, device, row.conv, ...details);
+    if (row.erased)
+      return message.erased || fault("erased message shown", textOf(message), this.#isErasureDue(device, row.mid));
     // The clock of the devices is ahead of the node's.
-    if (message.erased) return row.ttl_s === 5 || fault("shown as erased", row.content.body);
+    if (message.erased)
+      return this.#excuse("early disappearance", row.ttl_s === 5) || fault("shown as erased", row.content.body);
     const demand = (kind, part, isShown) => {
       const source = !isShown(message) && this.#sourceOf(device, row, part, isShown);
       if (source) fault(kind, `${lineOf(message)} lacks ${textOf(part.content)}, although ${source}`);
@@ -158,16 +203,19 @@ export class Judge {
     const model = this.#model;
     const { user } = device;
     const logs = PEOPLE.flatMap((each) => model.rowsOf(each));
-    for (const { holder, why, mid } of model.kept.filter((each) => each.conv === conv)) {
-      if (holder !== device && (holder !== user || model.isRestored)) continue;
+    for (const { holder, why, mid, isAfterRestore } of model.kept.filter((each) => each.conv === conv)) {
+      if (holder !== device && holder !== user) continue;
       const message = this.#find(device, conv, mid);
       const { at = 0, erased } = logs.find((row) => row.mid === mid) ?? {};
       const isGone = erased || message?.erased || model.mayBeDeleted(user, { mid, conv, at });
-      if (!isGone && !isReadable(message)) this.#fault("lost", device, conv, `${mid}, although ${why}`);
+      if (isGone || isReadable(message)) continue;
+      if (!this.#excuse("backup before a restore", holder === user && model.isRestored && !isAfterRestore))
+        this.#fault("lost", device, conv, `${mid}, although ${why}`);
     }
-    for (const { word } of model.written.filter((each) => each.device === device && each.conv === conv)) {
+    for (const { word, at } of model.written.filter((each) => each.device === device && each.conv === conv)) {
       const isThere = model.owners.has(word) || screen.some((message) => textOf(message) === word);
-      if (!isThere && !model.mayBeDeleted(user, { mid: "", conv, at: 0 })) this.#fault("vanished", device, conv, word);
+      if (!isThere && !this.#excuse("begun deletion", model.mayBeDeleted(user, { mid: "", conv, at })))
+        this.#fault("vanished", device, conv, word);
     }
   }
 
@@ -177,16 +225,30 @@ export class Judge {
     const [shown, newest] = [listed, screen.at(-1)].map((message) => message && textOf(message));
     if (screen.every(({ mid }) => mid) && shown !== newest)
       this.#fault("wrong last message", device, conv, `the list has ${shown} for ${newest}`);
-    if (this.#model.isRestored) return;
-    const { state, timer } = chat.talk(conv);
-    const settings = this.#model.settingsOf(device.user, conv);
-    for (const name of ["pinned", "archived"])
-      if (!state[name] !== !settings[name]) this.#fault("wrong setting", device, conv, `${name} is ${state[name]}`);
-    const { ttl_s: seconds = 0 } = this.#model.timerOf(device.user, conv) ?? {};
+  }
+
+  #checkSettings(device, conv) {
+    const { user, tabs } = device;
+    const { state } = tabs[0].chat.talk(conv);
+    const settings = this.#model.settingsOf(user, conv);
+    for (const name of ["pinned", "archived"].filter((each) => !state[each] !== !settings[each]?.value))
+      if (!this.#excuse("setting before a restore", this.#model.mayHaveLostChoice(user, conv, name, settings[name])))
+        this.#fault("wrong setting", device, conv, `${name} is ${state[name]}`);
+  }
+
+  #checkTimer(device, conv) {
+    const { user, tabs } = device;
+    const model = this.#model;
+    const newest = model.timerOf(user, conv);
+    const [shown, seconds] = [tabs[0].chat.talk(conv).timer.value ?? 0, newest?.ttl_s ?? 0];
+    if (shown === seconds) return;
     // Members of a group can miss a change, and so can a user who loses devices.
-    const knowsAll = conv[0] === "u" && !this.#world.devices.some((each) => each.user === device.user && each.isLost);
-    if (knowsAll && (timer.value ?? 0) !== seconds)
-      this.#fault("wrong timer", device, conv, `${timer.value} for ${seconds}`);
+    if (this.#excuse("missed timer", conv[0] === "g" || this.#hasLostDevice(user))) return;
+    const mayBeLost =
+      model.mayHaveLostChoice(user, conv, "timer", newest) ||
+      model.mayHaveLostChoice(conv.slice(2), `u:${user}`, "timer", newest);
+    if (!this.#excuse("timer before a restore", mayBeLost))
+      this.#fault("wrong timer", device, conv, `${shown} for ${seconds}`);
   }
 
   #checkState(device) {
@@ -203,9 +265,11 @@ export class Judge {
     for (const { device, conv, word, isNowhere } of model.discarded) {
       const row = model.rowsOf(device.user, conv).find(({ mid }) => mid === model.owners.get(word));
       if (isNowhere && model.owners.has(word)) this.#fault("discarded message sent", device, conv, word);
+      if (!row || row.erased || this.#excuse("lost sender", device.isLost)) continue;
       // A user who has left a group can no longer erase in it.
-      const isDue = !device.isLost && !model.isRestored && (conv[0] === "u" || device.user === "ann");
-      if (isDue && row && !row.erased) this.#fault("discarded message not erased", device, conv, word);
+      if (this.#excuse("discard by a former member", conv[0] === "g" && model.removed.has(device.user))) continue;
+      if (!this.#excuse("discard before a restore", model.isWrittenBeforeRestore(word)))
+        this.#fault("discarded message not erased", device, conv, word);
     }
   }
 
@@ -221,14 +285,13 @@ export class Judge {
     for (const user of [...PEOPLE, RELEASED]) {
       terminal.open(`u:${user}`);
       for (const { from, content, mid, at, ttl_s } of model.messagesOf(RUST, `u:${user}`)) {
-        const isIntact = !model.isRestored || (model.isAfterRollback({ at }) && !this.#isOutdated(user));
-        const isDue = from === user && content && !ttl_s && !content.device.isLost && isIntact;
-        if (
-          isDue &&
-          !model.mayBeDeleted(user, { mid, conv: `u:${RUST}`, at: 0 }) &&
-          !terminal.output.includes(wordIn(content.body))
-        )
-          this.#fault("missing", terminal, `u:${user}`, content.body);
+        if (from !== user || !content || ttl_s || terminal.output.includes(wordIn(content.body))) continue;
+        const isExcused =
+          this.#excuse("lost sender", content.device.isLost) ||
+          this.#excuse("deletion by the sender", model.mayBeDeleted(user, { mid, conv: `u:${RUST}`, at })) ||
+          this.#excuse("outdated client", this.#isOutdated(user) && model.isRestored) ||
+          this.#excuse("message to Rust before a restore", model.isConfirmedBeforeRestore({ at }));
+        if (!isExcused) this.#fault("missing", terminal, `u:${user}`, content.body);
       }
     }
   }
@@ -243,7 +306,7 @@ export class Judge {
     for (const { place, text } of await device.disk.contents()) {
       for (const word of new Set(text.match(WORDS))) {
         const mid = model.owners.get(word);
-        if (erased.has(mid)) this.#fault("erased text stored", device, place, word);
+        if (erased.has(mid)) this.#fault("erased text stored", device, place, word, this.#isErasureDue(device, mid));
         else if (deleted.has(mid)) this.#fault("deleted text stored", device, place, word);
       }
     }
@@ -259,13 +322,13 @@ export class Judge {
       for (const shown of open.map((tab) => tab.screen(conv).map(lineOf).join(" ")))
         if (shown !== wanted) this.#fault("open view differs", device, conv, `"${shown}" for "${wanted}"`);
     }
-    // A restored node can lack the files of its last moments.
-    const isStored = (message) => !this.#model.isRestored || this.#model.isAfterRollback(message);
-    const files = convs.flatMap((conv) => fresh.screen(conv)).filter(isStored);
+    const files = convs.flatMap((conv) => fresh.screen(conv));
     for (const file of files.filter((message) => message.kind === "media" && message.mid && !message.erased)) {
+      if (this.#excuse("file before a restore", this.#model.mayLackFile(file))) continue;
       let content;
       await fresh.tries(async () => (content = await (await fresh.chat.openFile(file)).text()));
-      if (content !== wordIn(file.body)) this.#fault("wrong file", device, file.conv, `${content} for ${textOf(file)}`);
+      if (content !== wordIn(file.body))
+        this.#fault("wrong file", device, file.conv, `${content} for ${textOf(file)}`, content !== undefined);
     }
     fresh.close();
   }

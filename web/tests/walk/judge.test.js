@@ -29,8 +29,36 @@ const BUGS = {
   },
 };
 
-for (const [kind, bug] of Object.entries(BUGS)) {
-  test(`the judge finds a planted bug: ${kind}`, { skip }, async () => {
+/** Ann changes something in her conversation with Bob, after a restore of the node. */
+const afterRestore = (action, pick) => stepsFrom("restore", action).map((step) => ({ ...step, conv: 2, pick }));
+
+/** Bugs that an excuse would hide if it were wider than its cause. */
+const BUGS_NEAR_EXCUSES = {
+  "a setting after a restore is ignored": {
+    kind: "wrong setting",
+    file: "client/messages/update.js",
+    from: 'else if (role === "timer")',
+    to: 'else if (role === "state" && this.#data.era);\nelse if (role === "timer")',
+    steps: afterRestore("set", 2),
+  },
+  "a timer after a restore is ignored": {
+    kind: "wrong timer",
+    file: "client/messages/update.js",
+    from: "#timer(row, source) {",
+    to: "#timer(row, source) { if (this.#data.era) return;",
+    steps: afterRestore("setTimer", 3),
+  },
+  "an erased text stays on the disk for a minute": {
+    kind: "erased text stored",
+    file: "client/messages/purger.js",
+    from: "async #purgeErased(purges) {",
+    to: "async #purgeErased(purges) { if (purges.length) await new Promise((resolve) => setTimeout(resolve, 60_000));",
+    steps: stepsFrom("send", "edit", "erase"),
+  },
+};
+
+for (const [name, { kind = name, ...bug }] of Object.entries({ ...BUGS, ...BUGS_NEAR_EXCUSES })) {
+  test(`the judge finds a planted bug: ${name}`, { skip }, async () => {
     const result = await walk({ present: await libraryOf(WEB, bug) }, bug.steps);
     assert.ok(
       result.faults.some((fault) => fault.kind === kind),

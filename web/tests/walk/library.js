@@ -15,13 +15,16 @@ const ENTRY = `
 const GLOBALS = `AbortController, AbortSignal, Blob, BroadcastChannel, Date, IDBKeyRange, Math, WebSocket, clearInterval, clearTimeout, console, crypto, fetch, indexedDB,
   localStorage, navigator, performance, sessionStorage, setInterval, setTimeout`;
 
-/** Bundles the sources of a folder. A `bug` replaces one text in one file. */
+/** Bundles the sources of a folder. A `bug` replaces the text `from` in one `file` with `to`. Both can be lists. */
 export async function libraryOf(folder = WEB, bug = undefined, entry = ENTRY) {
   const plant = ({ onLoad }) =>
     onLoad({ filter: new RegExp(`${bug.file}$`) }, async ({ path }) => {
-      const text = await readFile(path, "utf8");
-      if (!text.includes(bug.from)) throw new Error(`${bug.file} lacks the place of the planted bug: ${bug.from}`);
-      return { contents: text.replace(bug.from, bug.to) };
+      let contents = await readFile(path, "utf8");
+      for (const [i, from] of [bug.from].flat().entries()) {
+        if (!contents.includes(from)) throw new Error(`${bug.file} lacks the place of the planted bug: ${from}`);
+        contents = contents.replace(from, [bug.to].flat()[i]);
+      }
+      return { contents };
     });
   const { outputFiles } = await build({
     stdin: { contents: entry, resolveDir: folder },

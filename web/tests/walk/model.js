@@ -13,22 +13,39 @@ export class Model {
   #logs = new Map();
   /** The same before the restore or the rollback. */
   #lostLogs = new Map();
-  /** Time of the rollback on the node's clock. */
-  #rolledBackAt = Infinity;
+  /** Time of the restore or the rollback on the node's clock. */
+  #restoredAt = Infinity;
+  #isRolledBack = false;
+  /** Words of the steps that have begun after it. */
+  #laterWords = new Set();
+  /** Settings and timers that users have chosen before it: `user`, `conv` and `name`. */
+  #earlierChoices = [];
   /** Id of the message to which a word belongs, also as an edit. */
   owners = new Map();
   /** Deletions that users have begun: `user`, and `mid` or `conv` with `before`. A lost device can take one with it. */
   attempts = [];
-  /** Texts that a device has stored for sending: `device`, `conv` and `word`. */
+  /** Texts that a device has stored for sending: `device`, `conv`, `word`, and the time `at`. */
   written = [];
   /** Messages that were deleted while they waited: `device`, `conv`, `word`, and `isNowhere` as the library has said. */
   discarded = [];
-  /** Words of the files whose tab has ended while it was storing them. */
+  /** Words of the files whose tab has ended, or whose disk was full, while they were being stored. */
   interrupted = new Set();
-  /** Readable messages that a device, or any device of a user, must keep: `holder`, `conv`, `mid` and `why`. */
+  /** Readable messages that a device, or any device of a user, must keep: `holder`, `conv`, `mid`, `why` and `isAfterRestore`. */
   kept = [];
+  /** Users who have been outside the group, or whom the admin has begun to remove. */
+  removed = new Set(["cy"]);
   /** Whether the admin has turned on the history for new members. */
   isHistoryOn = false;
+
+  /** A step begins, which can write this word. */
+  begun(word) {
+    if (this.isRestored) this.#laterWords.add(word);
+  }
+
+  /** A user changes a setting of a conversation, or its `timer`. */
+  chosen(user, conv, name) {
+    if (!this.isRestored) this.#earlierChoices.push({ user, conv, name });
+  }
 
   sealed(body, content, device) {
     this.#contents.set(body, { ...content, device });
@@ -50,12 +67,13 @@ export class Model {
   /** The node goes back to a backup. */
   restored() {
     this.#lostLogs = new Map(this.#logs);
+    this.#restoredAt = Date.now();
   }
 
   /** The node goes back to a snapshot. */
   rolledBack() {
     this.restored();
-    this.#rolledBackAt = Date.now();
+    this.#isRolledBack = true;
   }
 
   /** Whether the node has gone back to a backup or a snapshot. */
@@ -63,9 +81,26 @@ export class Model {
     return this.#lostLogs.size > 0;
   }
 
-  /** Whether the node has confirmed a message after its rollback. */
-  isAfterRollback({ at }) {
-    return at > this.#rolledBackAt;
+  /** Whether the node has confirmed a message before it went back. */
+  isConfirmedBeforeRestore({ at }) {
+    return this.isRestored && at <= this.#restoredAt;
+  }
+
+  /** Whether a user has written a word before the node went back. */
+  isWrittenBeforeRestore(word) {
+    return this.isRestored && !this.#laterWords.has(word);
+  }
+
+  /** Whether the node can lack the file of a message. A backup can miss an upload whose message follows the restore. */
+  mayLackFile(message) {
+    const isEarlyUpload = !this.#isRolledBack && this.isWrittenBeforeRestore(wordIn(message.body));
+    return isEarlyUpload || this.isConfirmedBeforeRestore(message);
+  }
+
+  /** Whether devices can have a choice of a user that the node has lost. A `newest` change after the restore replaces it. */
+  mayHaveLostChoice(user, conv, name, newest = { at: 0 }) {
+    const isSame = (each) => each.user === user && each.conv === conv && each.name === name;
+    return this.isConfirmedBeforeRestore(newest) && this.#earlierChoices.some(isSame);
   }
 
   rowsOf(user, conv) {
@@ -115,12 +150,12 @@ export class Model {
     );
   }
 
-  /** Returns each setting of a conversation as its newest change has left it. */
+  /** Returns the newest change of each setting of a conversation: `value` and `at`. */
   settingsOf(user, conv) {
     const settings = {};
-    for (const { kind, body, client } of this.rowsOf(user, `u:${user}`)) {
+    for (const { kind, body, client, at } of this.rowsOf(user, `u:${user}`)) {
       const state = kind === ".state" && JSON.parse(body);
-      if (state?.conv === conv) for (const name of client.changed) settings[name] = state[name];
+      if (state?.conv === conv) for (const name of client.changed) settings[name] = { value: state[name], at };
     }
     return settings;
   }

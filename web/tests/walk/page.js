@@ -5,6 +5,7 @@ import { request } from "node:http";
 import { finished } from "node:stream/promises";
 import { setImmediate as turn } from "node:timers/promises";
 import Socket from "ws";
+import { routeOf } from "./delays.js";
 import { IDBKeyRange, webStorage } from "./disk.js";
 import { silence } from "./proxy.js";
 
@@ -55,8 +56,17 @@ function cryptoOf(tab) {
 async function fetchThroughProxy(tab, url, options = {}) {
   const { page, isForwarded, isSilent } = (!tab.device.isOffline && tab.device.proxy.next()) || {};
   if (isSilent) return silence(tab, options.signal);
-  const answer = await tab.work(page && !isForwarded ? turn() : fetchFor(tab.device, url, options));
+  const answer = await tab.work(page && !isForwarded ? turn() : fetchDelayed(tab, url, options));
   return responseOf(tab.device, page ?? answer);
+}
+
+async function fetchDelayed({ device, delays }, url, options) {
+  const route = routeOf(url, options.method);
+  await delays.wait("request", route);
+  const answer = await fetchFor(device, url, options);
+  if (answer.status < 300) device.world.accepted?.(device, route, options.body);
+  await delays.wait("answer", route);
+  return answer;
 }
 
 /** `fetch` of Node.js would take a tenth of a walk's time. */

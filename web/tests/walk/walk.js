@@ -1,11 +1,12 @@
 // Walk: takes steps with real devices against a real node, lets everything settle, and asks the judge.
-// A seed fixes the steps, but not the timing, so a fault can need several runs to show again.
+// A seed fixes the steps and the delays of storage and requests. The rest of the timing is real, so a fault can need several runs.
 
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ACTIONS, approve } from "./actions.js";
 import { Judge } from "./judge.js";
 import { libraryOf, releasedLibrary } from "./library.js";
+import { refusalFaults } from "./refusals.js";
 import { hasTerminal } from "./terminal.js";
 import { PEOPLE, World } from "./world.js";
 
@@ -18,9 +19,10 @@ const REPAIR_TIMES = [10, 70, 70, 610, 3_700, 3_700];
 /** Returns all clients that this clone has. */
 export const allClients = async () => ({ present: await libraryOf(), released: await releasedLibrary(), hasTerminal });
 
-/** Returns the `faults`, the number of `compared` messages, and the `story`. */
-export async function walk(clients, steps) {
-  const world = new World();
+/** Returns the `faults`, the `excused` differences, the number of `compared` messages, and the `story`. `seed` chooses the delays. */
+export async function walk(clients, steps, seed = undefined) {
+  const world = new World(seed);
+  const { excuses, story } = world;
   const record = (error) => world.errors.push(error);
   process.on("unhandledRejection", record);
   try {
@@ -29,9 +31,9 @@ export async function walk(clients, steps) {
     const { faults, compared } = await settle(world);
     const failed = world.devices.reduce((sum, { proxy }) => sum + proxy.failed, 0);
     world.story.push(`the proxies have failed ${failed} requests`);
-    return { faults, compared, story: world.story };
+    return { faults: [...faults, ...refusalFaults(excuses)], excused: excuses.counts, compared, story };
   } catch (error) {
-    return { faults: [{ kind: "broken walk", text: error.stack }], compared: 0, story: world.story };
+    return { faults: [{ kind: "broken walk", text: error.stack }], excused: excuses.counts, compared: 0, story };
   } finally {
     await world.stop();
     process.off("unhandledRejection", record);
@@ -53,12 +55,14 @@ async function take(world, step) {
   if (needs === "repaired") tab = await device.repair();
   else if (needs) tab ??= await device.open();
   const isPossible = !needs || (needs === "tab" ? tab.isOpen && tab.chat.me.value : tab.isActive);
-  const done = isPossible && (await run({ ...step, world, user, device, tab, conv, word: `word~${step.id}~` }));
+  const word = `word~${step.id}~`;
+  world.model.begun(word);
+  const done = isPossible && (await run({ ...step, world, user, device, tab, conv, word }));
   if (done) world.story[line] = `${step.id} ${device.name} ${done}${step.pauses ? "" : ", without a pause"}`;
   if (step.pauses) await world.clock.calm();
 }
 
-/** Repairs all devices, and returns the first judge without a fault, or the last one. */
+/** Repairs all devices, and looks until they agree. Returns the faults of the last look, and the safety faults of each look. */
 async function settle(world) {
   const { clock } = world;
   world.story.push("all devices are repaired");
@@ -72,16 +76,24 @@ async function settle(world) {
     else await tab.tries(() => tab.seal.recover({ code: world.codes[user] }));
   }
   let judge;
+  const earlier = new Map();
   for (const seconds of REPAIR_TIMES) {
+    for (const fault of judge?.faults ?? []) earlier.set(`${fault.kind} ${fault.text}`, fault);
+    await world.readLogs();
+    const next = new Judge(world);
     await clock.pass(seconds * 1_000, 3_100, 3_100);
     await clock.until(() => devices.every(({ tabs }) => tabs[0].isLive));
     await awaitDisappearance(world);
-    judge = await new Judge(world).run();
+    judge = await next.run();
     if (!judge.faults.length) break;
     // The Rust client and the limits of the node follow real time.
     await sleep(500);
   }
-  return judge;
+  for (const { kind, text } of judge.faults) earlier.delete(`${kind} ${text}`);
+  const healed = [...earlier.values()];
+  for (const { kind, isSafety } of healed) if (!isSafety) world.excuses.grant(`${kind} until a later look`);
+  world.excuses.add(judge.excuses.counts);
+  return { faults: [...healed.filter(({ isSafety }) => isSafety), ...judge.faults], compared: judge.compared };
 }
 
 /** Waits for the events of messages that disappear soon. The node hides them in real time, and reports this after a flush. */
@@ -98,13 +110,13 @@ async function awaitDisappearance(world) {
 }
 
 /** Leaves out steps as long as a fault of this kind stays. Returns the remaining steps with their result. */
-export async function shrink(clients, steps, kind, seconds) {
+export async function shrink(clients, steps, kind, seconds, seed = undefined) {
   const end = Date.now() + seconds * 1_000;
   let best = { steps };
   for (let size = Math.ceil(steps.length / 2); size; size = size > 1 ? Math.ceil(size / 2) : 0) {
     for (let from = 0; from < best.steps.length && Date.now() < end;) {
       const fewer = best.steps.toSpliced(from, size);
-      const result = await walk(clients, fewer);
+      const result = await walk(clients, fewer, seed);
       if (result.faults.some((fault) => fault.kind === kind)) best = { steps: fewer, ...result };
       else from += size;
     }

@@ -30,8 +30,9 @@ test("a device that was closed during a rollback of the node gets all later mess
 const { released, hasTerminal } = await allClients();
 const lack = (!released && "the clone lacks the last release") || (!hasTerminal && "the example `chat` is not built");
 
-test("walks of 100 steps with all clients end right", { skip: skip || lack }, () => {
+test("walks of 100 steps with all clients end right", { skip: skip || lack }, (t) => {
   const options = { cwd: WEB, encoding: "utf8" };
   const { status, stdout, stderr } = spawnSync(process.execPath, ["tools/walk.js", "--seeds=2", "--jobs=2"], options);
   assert.equal(status, 0, stdout + stderr);
+  t.diagnostic(/^excused: .*/m.exec(stdout)[0]);
 });

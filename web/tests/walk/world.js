@@ -6,10 +6,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Nodes } from "../../client/http.js";
 import { start } from "../../client/tests/cluster.js";
+import { Excuses } from "../../tools/excuses.js";
 import { eventually } from "../support/eventually.js";
 import { Clock } from "./clock.js";
 import { Device, PASSWORD } from "./device.js";
 import { Model } from "./model.js";
+import { countRefusal } from "./refusals.js";
 import { Terminal } from "./terminal.js";
 import { createSubtle } from "./web-crypto.js";
 
@@ -34,7 +36,14 @@ export class World {
   adding = new Set();
   /** User and `mid` of each event `erased` that has reached a tab. */
   erasures = new Set();
+  /** Excuses during the steps. Each look of the judge has its own. */
+  excuses = new Excuses();
   #tokens = {};
+
+  /** `seed` chooses the delays of storage and requests. */
+  constructor(seed) {
+    this.seed = seed;
+  }
 
   /** `libraries.released` and `hasTerminal` add the other clients. `isOutdated` says that the release is 0.5.0 or before. */
   async start({ present, released, isOutdated = false, hasTerminal }) {
@@ -71,6 +80,7 @@ export class World {
 
   /** Takes a frame or an answer of the node. */
   received({ user }, value) {
+    countRefusal(this.excuses, value);
     if (value?.ev === "erased") this.erasures.add(`${user} ${value.d.mid}`);
   }
 
