@@ -18,12 +18,12 @@ const contentOf = (messages) => messages.filter(({ change }) => !change);
 
 /** What the log says about each message. */
 class Model {
-  constructor({ node, copied, edits, hasReleasedTabs }) {
+  constructor({ node, copied, edits, excuses, hasReleasedTabs }) {
+    this.excuses = excuses;
     this.hasReleasedTabs = hasReleasedTabs;
     this.node = node;
     this.copied = copied;
     this.edits = edits;
-    this.isRestored = node.epoch !== "e0";
     const deletionsIn = (rows) => rows.flatMap(({ kind, body }) => (kind === ".delete" ? JSON.parse(body) : []));
     this.deletions = deletionsIn(node.messages);
     this.lostDeletions = deletionsIn(node.lost.map(({ d }) => d));
@@ -39,8 +39,34 @@ class Model {
     return (
       !this.node.lost.some(({ d }) => d.mid === mid || d.reply_to === mid) &&
       !this.lostDeletions.some((deletion) => deletion.mid === mid || isCut(deletion)) &&
-      !(this.isRestored && this.deletions.some(isCut))
+      !this.deletions.some((cut) => cut.epoch !== this.node.epoch && isCut(cut))
     );
+  }
+
+  /** Whether a restore has dropped an entry or a deletion in a conversation, or has followed its clearing. */
+  isTouched(conv) {
+    const { node } = this;
+    return (
+      node.lost.some(({ d }) => d.conv === conv) ||
+      this.lostDeletions.some((deletion) => deletion.conv === conv) ||
+      node.messages.some((row) => row.conv === conv && !this.isCertain(row))
+    );
+  }
+
+  /** Whether the device has carried the unread messages of a conversation over a restore, as a mere number. */
+  hasCarriedBadge(conv) {
+    return this.node.messages.some((row) => row.conv === conv && row.from !== "ann" && row.n <= this.node.repeatedUpTo);
+  }
+
+  /** Whether a restore has dropped a timer that no later one replaces. */
+  hasLostTimer(conv) {
+    const { at = 0 } = this.#newestTimer(conv) ?? {};
+    return this.node.lost.some(({ d }) => d.conv === conv && d.kind === ".timer" && d.at >= at);
+  }
+
+  /** Counts an excuse if its cause is given. Returns whether it is. */
+  excuse(kind, hasCause) {
+    return hasCause && this.excuses.grant(kind);
   }
 
   messages(conv) {
@@ -65,10 +91,12 @@ class Model {
     return this.node.messages.filter((row) => row.kind === kind && row.reply_to === mid);
   }
 
+  #newestTimer(conv) {
+    return this.node.messages.findLast((each) => each.conv === conv && each.kind === ".timer" && each.from === "bob");
+  }
+
   timer(conv) {
-    const row = this.node.messages.findLast(
-      (each) => each.conv === conv && each.kind === ".timer" && each.from === "bob",
-    );
+    const row = this.#newestTimer(conv);
     return row && JSON.parse(row.body).ttl_s;
   }
 
@@ -102,7 +130,7 @@ export async function judge(order) {
   order.faults.push(...order.writer.faults(model));
   const check = (kind, tab, conv, isRight, text) =>
     isRight ||
-    (order.isHalfDeleted(conv) && HALF_DELETED.includes(kind)) ||
+    model.excuse("half-done deletion", order.isHalfDeleted(conv) && HALF_DELETED.includes(kind)) ||
     order.faults.push({ kind, text: `tab ${tab.name} in ${conv}: ${text}` });
   const each = (action) =>
     browser.tabs.forEach((tab) =>
@@ -149,31 +177,41 @@ function checkList(model, tab, conv, expect) {
   const { last, unread = 0, mentioned = false } = entryOf(tab, conv) ?? {};
   const row = model.messages(conv).at(-1);
   const shown = last && textOf(last);
-  if (!model.isRestored || (row && last?.mid === row.mid && model.isCertain(row)))
-    expect(
-      "wrong last message",
-      row ? model.texts(row).includes(shown) : !last,
-      `${shown} for ${row && model.texts(row)}`,
-    );
-  if (model.isRestored) return;
+  const expectUnlessTouched = (kind, isRight, text) =>
+    expect(kind, isRight || model.excuse("list after a restore", model.isTouched(conv)), text);
+  const isLastCertain = row && last?.mid === row.mid && model.isCertain(row);
+  (isLastCertain ? expect : expectUnlessTouched)(
+    "wrong last message",
+    row ? model.texts(row).includes(shown) : !last,
+    `${shown} for ${row && model.texts(row)}`,
+  );
   const counted = model.node.unread(conv).filter((each) => !model.isDeleted(each));
-  expect("wrong badge", unread === counted.length, `${unread} for ${counted.length}`);
+  const isCarried = () => model.excuse("badge carried over a restore", model.hasCarriedBadge(conv));
+  expectUnlessTouched("wrong badge", unread === counted.length || isCarried(), `${unread} for ${counted.length}`);
   // A new device knows only the mentions that it has loaded, and a tab of 0.4.0 records none.
   const isMentioned = counted.some(({ mid, client }) => client?.mentions && !model.node.isErased(mid));
-  if (mentioned || (tab.watched.has(conv) && !model.hasReleasedTabs))
-    expect("wrong mention", mentioned === isMentioned, `${mentioned}`);
+  const mayMiss = !mentioned && (!tab.watched.has(conv) || model.hasReleasedTabs);
+  expectUnlessTouched(
+    "wrong mention",
+    mentioned === isMentioned || model.excuse("unloaded mention", mayMiss) || isCarried(),
+    `${mentioned}`,
+  );
 }
 
 function checkChat(model, tab, conv, expect) {
   const shown = contentOf(tab.shown(conv));
   const rows = model.messages(conv).filter((row) => model.isCertain(row));
   const isCertain = ({ mid, at }) => model.isCertain({ conv, mid, at });
-  const certain = shown.filter(isCertain);
+  const certain = shown.filter((message) => !model.excuse("message touched by a restore", !isCertain(message)));
   const isRight = (row, i) => certain[i].mid === row.mid && model.lines(row).includes(lineOf(certain[i]));
   const text = `"${certain.map(lineOf).join(" ")}" for "${rows.map((row) => model.lines(row).join("|")).join(" ")}"`;
   expect("wrong messages", certain.length === rows.length && rows.every(isRight), text);
   const timer = tab.chat.talk(conv).timer.value;
   // A cleared chat no longer loads its older pages.
-  if (!model.isRestored && !model.deletions.some((deletion) => deletion.conv === conv && !deletion.mid))
-    expect("wrong timer", timer === model.timer(conv), `${timer} for ${model.timer(conv)}`);
+  const isCleared = (deletion) => deletion.conv === conv && !deletion.mid;
+  const isTimerRight =
+    timer === model.timer(conv) ||
+    model.excuse("timer of a cleared chat", [...model.deletions, ...model.lostDeletions].some(isCleared)) ||
+    model.excuse("timer dropped by a restore", model.hasLostTimer(conv));
+  expect("wrong timer", isTimerRight, `${timer} for ${model.timer(conv)}`);
 }

@@ -41,6 +41,12 @@ const BUGS = {
     "undefined",
   ],
   "a deleted message stays unread": ["wrong badge", "messages/update.js", "!this.deletions.has(row) && !this", "!this"],
+  "no message counts as unread after a restore": [
+    "wrong badge",
+    "messages/update.js",
+    "const isCounted = ",
+    "const isCounted = !this.#data.era && ",
+  ],
   "a late edit outlasts its message": ["removed text stored", "client/leader-tab.js", ' || table === "edits"', ""],
 };
 

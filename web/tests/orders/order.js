@@ -1,6 +1,7 @@
 // Order: one device of the user Ann, whose tabs run the real library on a simulated browser and node. The backup and the
 // answers of other devices pass through the code of the encryption, without a cipher.
 
+import { Excuses } from "../../tools/excuses.js";
 import { libraryOf, releasedLibrary } from "../walk/library.js";
 import { Browser, Tab, globalsOf } from "./browser.js";
 import { judge } from "./judge.js";
@@ -80,6 +81,7 @@ export class Order {
   writer = new Writer(this);
   story = [];
   faults = [];
+  excuses = new Excuses();
   hasReleasedTabs = false;
   /** Time that passes after the present step, in milliseconds. */
   pause = 0;
@@ -93,6 +95,7 @@ export class Order {
   #libraries;
   #hasFiles;
   #opened = 0;
+  #wasFull = false;
 
   /** `libraries`: the tabs take them in turns. */
   constructor(libraries, hasFiles) {
@@ -105,13 +108,20 @@ export class Order {
     const slot = this.#hasFiles
       ? slotOf(load, true)
       : slots.find(({ tab }) => tab?.browser !== this.browser || !tab.isOpen);
-    const warn = (text) =>
-      /cannot be reached|no connection|cannot write to the store/.test(text) ||
-      this.faults.push({ kind: "warning", text });
-    const tab = Object.assign(new ChatTab(this, ++this.#opened, slot, warn), { isPresent, keepsOrder });
+    const tab = Object.assign(new ChatTab(this, ++this.#opened, slot, (text) => this.#warn(text)), {
+      isPresent,
+      keepsOrder,
+    });
     this.hasReleasedTabs ||= !tab.chat.messages;
     this.writer.hasOlderTabs ||= !keepsOrder;
     return tab;
+  }
+
+  #warn(text) {
+    if (/cannot be reached|no connection/.test(text)) this.excuses.grant("warning about the network");
+    else if (/cannot write to the store/.test(text) && this.#wasFull)
+      this.excuses.grant("warning about a full storage");
+    else this.faults.push({ kind: "warning", text });
   }
 
   /** Makes sure that a tab of this tree is open, if the order has that library. */
@@ -127,6 +137,7 @@ export class Order {
 
   setFull(isFull) {
     this.browser.isFull = isFull;
+    this.#wasFull ||= isFull;
     for (const deletion of this.#deletions) deletion.wasFull ||= isFull;
     return isFull;
   }
@@ -222,7 +233,7 @@ export class Order {
   }
 }
 
-/** Runs steps. Returns their `story`, and the `faults` at their end. */
+/** Runs steps. Returns their `story`, the `faults` at their end, and the `excused` differences. */
 export async function run(libraries, steps) {
   const order = new Order(
     libraries,
@@ -235,7 +246,7 @@ export async function run(libraries, steps) {
     order.faults.push({ kind: "error", text: error.stack });
   }
   for (const tab of order.browser.tabs) tab.close();
-  return { story: order.story, faults: order.faults };
+  return { story: order.story, faults: order.faults, excused: order.excuses.counts };
 }
 
 /** Drops steps as long as a kind of fault stays. Returns the remaining ones. */

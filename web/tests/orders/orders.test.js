@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Excuses } from "../../tools/excuses.js";
 import { RELEASES } from "../upgrades/recordings.js";
 import { lacks } from "../upgrades/released-sources.js";
 import { present, released, reportOf, run, shrink } from "./order.js";
@@ -26,19 +27,24 @@ const FAULTY_SEEDS = {
 
 const now = await present();
 
-/** Asserts that steps end right. Otherwise the message has the shortest story. */
+/** Asserts that steps end right. Otherwise the message has the shortest story. Returns the excused differences. */
 async function assertRight(libraries, steps, seed) {
-  const [fault] = (await run(libraries, steps)).faults;
+  const { faults, excused } = await run(libraries, steps);
+  const [fault] = faults;
   if (fault) assert.fail(`seed ${seed}\n${reportOf(await run(libraries, await shrink(libraries, steps, fault.kind)))}`);
+  return excused;
 }
 
-test("the first orders end right, and so do all that have failed before", async () => {
-  for (const seed of CHECKED_SEEDS) await assertRight([now], stepsOf(seed), seed);
+test("the first orders end right, and so do all that have failed before", async (t) => {
+  const excuses = new Excuses();
+  for (const seed of CHECKED_SEEDS) excuses.add(await assertRight([now], stepsOf(seed), seed));
+  t.diagnostic(`${excuses}`);
 });
 
 for (const { version, commit } of RELEASES.slice(RELEASES.findIndex(({ version }) => version === "0.4.0"))) {
   const name = `a tab of ${version} shares the database with a present one, and either can have the socket`;
-  test(name, { skip: lacks(commit) }, async () => {
+  test(name, { skip: lacks(commit) }, async (t) => {
+    const excuses = new Excuses();
     const old = await released(commit);
     for (let seed = 1; seed <= 200; seed++) {
       const all = stepsOf(seed).filter(({ action }) => !FAULTY_STEPS[version]?.includes(action));
@@ -46,8 +52,9 @@ for (const { version, commit } of RELEASES.slice(RELEASES.findIndex(({ version }
       const [open, ...steps] = all.slice(all.findIndex(({ action }) => action === "openTab"));
       const order = [seed % 2 ? [now, old] : [old, now], [open, { ...open, id: -1 }, ...steps]];
       const known = FAULTY_SEEDS[version]?.[seed];
-      if (!known) await assertRight(...order, seed);
+      if (!known) excuses.add(await assertRight(...order, seed));
       else assert.deepEqual(new Set((await run(...order)).faults.map(({ kind }) => kind)), new Set(known));
     }
+    t.diagnostic(`${excuses}`);
   });
 }

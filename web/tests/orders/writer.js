@@ -17,7 +17,7 @@ export class Writer {
   /** Whether uploads have ever stalled or failed beside a working socket. */
   hasStalled = false;
   #order;
-  /** Messages by their words: `{ conv, tab, at, size, isStored, isEncrypted, wasRefused, discards }`. */
+  /** Messages by their words: `{ conv, tab, at, epoch, size, isStored, isEncrypted, wasRefused, discards }`. */
   #written = new Map();
   /** Unsent messages that a tab has shown. The user can open a menu long before choosing from it. */
   #shown = [];
@@ -35,7 +35,8 @@ export class Writer {
   /** Writes a text, or a file of some size. Returns its word. */
   write(tab, conv, id, size) {
     const [word, talk] = [`own-${id}-`, tab.chat.talk(conv)];
-    this.#written.set(word, { conv, tab, size, at: this.#order.scheduler.now, discards: [] });
+    const { node, scheduler } = this.#order;
+    this.#written.set(word, { conv, tab, size, at: scheduler.now, epoch: node.epoch, discards: [] });
     tab.tries(size ? talk.sendFile(new Content(word, size), { caption: word }) : talk.send(word));
     if (!size) this.#shown.push(...this.unsentIn(tab).filter(({ body }) => body === word));
     return word;
@@ -96,7 +97,6 @@ export class Writer {
   /** Returns the faults, once all troubles have ended. */
   *faults(model) {
     const { node, browser } = this.#order;
-    const isRestored = node.epoch !== "e0";
     const all = [...node.messages, ...node.lost.map(({ d }) => d)].filter((row) => row.kind && !isSilent(row));
     for (const tab of browser.tabs)
       for (const { body } of this.unsentIn(tab))
@@ -107,9 +107,10 @@ export class Writer {
       if (answers.includes(true) && rows.length) yield { kind: "discarded but sent", text: word };
       if (!this.hasOlderTabs && record.discards.some(({ isDue, answer }) => isDue && !answer))
         yield { kind: "unsent but doubted", text: word };
-      if (!isRestored) yield* this.#fateFaults(word, record, rows, model);
+      for (const fault of this.#fateFaults(word, record, rows, model))
+        if (!model.excuse("written before a restore", record.epoch !== node.epoch)) yield fault;
     }
-    if (!isRestored && !this.hasOlderTabs) yield* this.#orderFaults(all);
+    yield* this.#orderFaults(all, model);
   }
 
   *#fateFaults(word, { conv, isStored, wasRefused, discards }, rows, model) {
@@ -124,7 +125,7 @@ export class Writer {
   }
 
   /** Compares the messages of one tab in one conversation. Those of two tabs have no order. */
-  *#orderFaults(all) {
+  *#orderFaults(all, model) {
     const arrived = [...this.#written].flatMap(([word, record]) => {
       const row = all.find(({ body }) => wordIn(body) === word);
       return row && !record.discards.length ? { ...record, word, row } : [];
@@ -133,8 +134,12 @@ export class Writer {
       for (const later of arrived.slice(i + 1)) {
         if (later.tab !== first.tab || later.conv !== first.conv || later.row.n > first.row.n) continue;
         const mayHaveStalled = first.size && this.hasStalled && later.row.at >= first.at + STALLED_AFTER;
-        if (!first.wasRefused && !(first.size > AWAITED_MAX) && !mayHaveStalled)
-          yield { kind: "overtaken", text: `${first.word} by ${later.word}` };
+        const isExcused =
+          model.excuse("overtaken beside an older tab", this.hasOlderTabs) ||
+          model.excuse("written before a restore", first.epoch !== model.node.epoch) ||
+          model.excuse("overtaken after a refusal", first.wasRefused) ||
+          model.excuse("overtaken large or stalled file", first.size > AWAITED_MAX || mayHaveStalled);
+        if (!isExcused) yield { kind: "overtaken", text: `${first.word} by ${later.word}` };
       }
     }
   }
