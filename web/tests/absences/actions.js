@@ -29,7 +29,8 @@ async function send(step, kind, post, target = undefined) {
   const deed = `${kind} ${word}${target ? ` about ${target.word}` : ""} to ${conv[0] === "g" ? "the group" : conv}`;
   family.tell(device, refusal ? `cannot send the ${deed}: ${refusal.message}` : `sends the ${deed}`);
   if (!refusal) return family.model.entryOf(word);
-  if (!isRefusalFair(step, refusal)) family.report([{ kind: "refused", subject: word, text: refusal.message }]);
+  if (isRefusalFair(step, refusal)) family.excuses.grant("refusal for an unreachable user");
+  else family.report([{ kind: "refused", subject: word, text: refusal.message }]);
   for (const row of tab.screen(conv).filter(({ mid }) => !mid)) await tab.tries(() => tab.chat.talk(conv).discard(row));
 }
 

@@ -18,6 +18,7 @@ import { DEADLINE, eventually } from "../support/eventually.js";
 import { backdate } from "../support/tokens.js";
 import { Clock } from "../walk/clock.js";
 import { PASSWORD } from "../walk/device.js";
+import { countRefusal } from "../walk/refusals.js";
 
 export const HOUR = 3_600_000;
 export const DAY = 24 * HOUR;
@@ -46,6 +47,12 @@ export class AgeingNode {
   #folder;
   #leadFile;
   #cluster;
+  #excuses;
+
+  /** `excuses` counts the refusals of the requests that this class retries. */
+  constructor(excuses) {
+    this.#excuses = excuses;
+  }
 
   /** With `hasShortTokens`, a token lasts the usual 30 days. Each sign-in after that costs a password hash. */
   async start({ hasShortTokens }) {
@@ -87,7 +94,9 @@ export class AgeingNode {
     const headers = { "content-type": "application/json", ...(token && { authorization: `Bearer ${token}` }) };
     const asked = request(this.url + path, { method, headers, agent: false }).end(JSON.stringify(body));
     const [response] = await once(asked, "response");
-    return { ...(await json(response)), status: response.statusCode };
+    const answer = await json(response);
+    countRefusal(this.#excuses, answer);
+    return { ...answer, status: response.statusCode };
   }
 
   /** Lets a long time pass. The node must renew this number of `backups`, and delete the newest canary that is due. */

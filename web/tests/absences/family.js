@@ -2,8 +2,11 @@
 
 import { Agent } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
+import { signatureKeyOf } from "../../e2ee/mls.js";
+import { Excuses } from "../../tools/excuses.js";
 import { approve } from "../walk/actions.js";
 import { Device, PASSWORD, Tab } from "../walk/device.js";
+import { countRefusal } from "../walk/refusals.js";
 import { createSubtle } from "../walk/web-crypto.js";
 import { AgeingNode, DAY } from "./ageing-node.js";
 import { Judge } from "./judge.js";
@@ -29,6 +32,8 @@ class Profile extends Device {
   isRestored = false;
   /** Events of the log in this visit: `ev`, `mid` and `at`. */
   events = [];
+  /** Signature keys of the key packages in the last upload that the node has accepted. */
+  publishedKeys = [];
 
   /** As in the web chat, a stored session starts without the password. */
   get login() {
@@ -53,7 +58,8 @@ class ChainWatch extends Agent {
 }
 
 export class Family {
-  node = new AgeingNode();
+  excuses = new Excuses();
+  node = new AgeingNode(this.excuses);
   clock = this.node.clock;
   model = new Model(this);
   agent = new ChainWatch({ keepAlive: true });
@@ -72,6 +78,13 @@ export class Family {
   #libraries;
   #begunAt = this.clock.now();
   #words = 0;
+  /** Kinds of the faults that have made the judge look again, by their kind and subject. */
+  #lagging = new Map();
+
+  /** `seed` chooses the delays of storage and requests. */
+  constructor(seed) {
+    this.seed = seed;
+  }
 
   /** `libraries.released` adds a fourth person. `libraries.isOutdated` says that it is of 0.5.0 or before. */
   async start(libraries, { hasShortTokens }) {
@@ -131,10 +144,22 @@ export class Family {
 
   /** Takes a frame or an answer of the node. */
   received(device, value) {
+    countRefusal(this.excuses, value);
+    this.#record(device, value);
+  }
+
+  #record(device, value) {
     if (value?.ev === "message" || value?.ev === "erased")
       device.events.push({ ev: value.ev, mid: value.d.mid, at: this.clock.now() });
     if (value?.mid && value.body) this.model.fetched(device, value.mid);
-    else if (typeof value === "object") for (const part of Object.values(value ?? {})) this.received(device, part);
+    else if (typeof value === "object") for (const part of Object.values(value ?? {})) this.#record(device, part);
+  }
+
+  /** Takes a request of a device that the node has accepted. */
+  accepted(device, route, body) {
+    if (route !== "PUT devices/*/keys") return;
+    const { single = [], last, long } = JSON.parse(body);
+    device.publishedKeys = [...single, last, long].filter(Boolean).map(signatureKeyOf);
   }
 
   /** Lets a long time pass while all pages are closed. */
@@ -275,6 +300,21 @@ export class Family {
     return judge.faults.every(({ kind, subject }) => this.faults.has(`${kind} ${subject}`));
   }
 
+  /** Reports the safety faults of a look, which no later look can excuse. Returns its judge. */
+  noteLook(judge) {
+    this.report(judge.faults.filter(({ isSafety }) => isSafety));
+    for (const { kind, subject } of judge.faults) this.#lagging.set(`${kind} ${subject}`, kind);
+    return judge;
+  }
+
+  /** Reports all faults of the last look, and counts its excuses and the faults that have healed before it. */
+  conclude(judge) {
+    this.report(judge.faults);
+    this.excuses.add(judge.excuses.counts);
+    for (const [id, kind] of this.#lagging) if (!this.faults.has(id)) this.excuses.grant(`${kind} until a later look`);
+    this.#lagging.clear();
+  }
+
   report(faults) {
     for (const { kind, subject, text } of faults) {
       if (this.faults.has(`${kind} ${subject}`)) continue;
@@ -290,8 +330,9 @@ export class Family {
     await this.stay();
     for (const tab of this.tabs) await this.learnChain(tab);
     let judge;
-    await this.until(() => this.isClear((judge = new Judge(this, judged).checkVisit())), PATIENCE.slice(0, 3));
-    this.report(judge.faults);
+    const look = () => (judge = this.noteLook(new Judge(this, judged).checkVisit()));
+    await this.until(() => this.isClear(look()), PATIENCE.slice(0, 3));
+    this.conclude(await judge.checkDisks());
     judge.remember();
     await this.close();
   }

@@ -1,9 +1,21 @@
 // Judge of absences: compares the screens of devices with the rules in `model.js`.
 
+import { Excuses } from "../../tools/excuses.js";
 import { WORDS, wordIn } from "../walk/model.js";
 
 /** Visits after which a device has removed another one that the node has forgotten. The second one is enough. */
 const UNLISTED_VISITS = 3;
+
+/** Kinds of faults that are wrong at any moment. The others can be the lag of a device that still catches up. */
+const SAFETY_FAULTS = [
+  "erased text shown",
+  "false check mark",
+  "foreign row",
+  "foreign text",
+  "resent too late",
+  "shown as erased",
+  "wrong order",
+];
 
 const isGap = ({ change }) => change?.change === "gap";
 const isPlaceholder = ({ unreadable, kind, erased }) => !erased && (unreadable || kind === "mls");
@@ -43,9 +55,10 @@ class Screen {
   }
 }
 
-/** One look at open tabs. Each fault has a `kind`, a `subject` and a `text`. */
+/** One look at open tabs. Each fault has a `kind`, a `subject`, a `text` and `isSafety`. */
 export class Judge {
   faults = [];
+  excuses = new Excuses();
   /** Number of texts that were readable, placeholders, or in a gap. */
   counts = { readable: 0, placeholders: 0, missing: 0 };
   /** Author and user of each placeholder that is not repaired yet, with a space between them. */
@@ -71,20 +84,22 @@ export class Judge {
       this.#checkRows(view);
       for (const text of view.texts) this.#checkText(view, text);
     }
+    for (const device of this.#screens.keys()) this.#checkPackages(device);
     return this;
   }
 
   /** Checks all that holds after all devices have been online together. */
   checkRepair() {
     for (const view of this.#views()) {
-      if (view.device.isOutdated) continue;
+      if (view.device.isOutdated && this.excuses.grant("outdated client")) continue;
       const texts = view.texts.filter(({ erasedAt }) => !erasedAt);
       for (const text of texts) this.#checkSources(view, text);
       const missing = view.texts.filter((text) => !view.screen.rowOf(text));
       const needed = missing.flatMap((text) => view.screen.gapsAt(text, view.texts));
       // A device that has come after the first message cannot know that it was the first.
       const isStartKnown = this.#family.devicesOf(view.device.user).some(({ addedAt }) => addedAt < view.texts[0]?.at);
-      if (view.screen.rows.some((row, i) => isGap(row) && !needed.includes(row) && (i || isStartKnown)))
+      const isExcused = (i) => !i && !isStartKnown && this.excuses.grant("gap line before the first message");
+      if (view.screen.rows.some((row, i) => isGap(row) && !needed.includes(row) && !isExcused(i)))
         view.fault("empty gap", "a gap line", "stands where nothing is missing");
     }
     return this;
@@ -128,11 +143,20 @@ export class Judge {
       for (const [conv, screen] of screens) {
         const fault = (kind, what, text) => {
           const subject = `${device.name} in ${conv}: ${what}`;
-          this.faults.push({ kind, subject, text: `${subject} ${text}. The screen has ${screen}` });
+          const isSafety = SAFETY_FAULTS.includes(kind);
+          this.faults.push({ kind, subject, text: `${subject} ${text}. The screen has ${screen}`, isSafety });
         };
         yield { device, conv, screen, texts: this.#model.textsFor(device.user, conv), fault };
       }
     }
+  }
+
+  /** Senders refuse a key package whose signature key is not in the chain. */
+  #checkPackages(device) {
+    const { name, publishedKeys } = device;
+    const key = this.#model.keyOf(device);
+    if (!key || publishedKeys.every((each) => each === key)) return;
+    this.faults.push({ kind: "packages of a removed key", subject: name, text: `${name} has published them` });
   }
 
   #checkRows({ device, screen, texts, fault }) {
@@ -173,13 +197,14 @@ export class Judge {
     for (const { word } of [text, ...model.notesAbout(text)].filter((entry) => !screen.shows(entry)))
       if (memory.words.has(word)) fault("lost", word, "was readable here before");
     // Version 0.5.0 promises neither gap lines nor keys after an absence, and can count expired messages.
-    if (isOutdated) return;
+    if (isOutdated) return void this.excuses.grant("outdated client");
     const users = model.overstatedBy(row?.state, text);
     if (users.length) fault("false check mark", text.word, `shows as ${row.state}, which is not true of ${users}`);
     if (!row && memory.delivered.has(text.mid)) fault("lost", text.word, "was delivered, but has no row");
     else if (!row && !screen.gapsAt(text, texts).length) fault("silent hole", text.word, "is missing without a line");
     for (const entry of this.#unreadable(view, text).filter((each) => model.isInvited(each, device)))
-      fault("invited but unreadable", entry.word, "needs its sender, although the device has kept its keys");
+      if (model.mayLackKeys(entry, device)) this.excuses.grant("keys of a restored profile");
+      else fault("invited but unreadable", entry.word, "needs its sender, although the device has kept its keys");
   }
 
   /** Returns a text if it is a placeholder, or otherwise its delivered edits and reactions that the device does not show. */
@@ -200,10 +225,12 @@ export class Judge {
     const ownSourceOf = (entry) => holdersOf(entry, user)[0]?.name ?? (model.isInBackup(entry, user) && "the backup");
     if (!screen.rowOf(text) && ownSourceOf(text))
       fault("gap not filled", text.word, `is missing, although ${ownSourceOf(text)} has it`);
+    else if (!screen.rowOf(text)) this.excuses.grant("gap without a source");
     for (const entry of this.#unreadable(view, text)) {
       const source =
         ownSourceOf(entry) || holdersOf(entry, entry.from).find((each) => model.mustAnswer(entry, each, user))?.name;
       if (source) fault("not repaired", entry.word, `is unreadable, although ${source} has it`);
+      else this.excuses.grant("placeholder without a source");
       if (source && entry.from !== user) this.awaited.add(`${entry.from} ${user}`);
     }
   }

@@ -10,7 +10,7 @@ import { liveThrough } from "./years.js";
 
 for (const [kind, bug] of Object.entries(PLANTED_BUGS)) {
   test(`the judge finds a planted bug: ${kind}`, { skip }, async () => {
-    const plan = { steps: bug.steps, endsAtFault: true };
+    const plan = { steps: bug.steps, seed: bug.seed, endsAtFault: true };
     const { faults, story } = await liveThrough({ present: await libraryOf(WEB, bug) }, plan);
     assert.equal(faults[0]?.kind, kind, story.join("\n"));
   });

@@ -181,13 +181,18 @@ export class Model {
     return entry.from === user || !!entry.chains?.has(user);
   }
 
-  /** Rule 2. A restored sender can use a key twice, which its readers refuse. */
+  /** Rule 2, apart from restored profiles. */
   isInvited(entry, device) {
-    const lacksKeys = ({ isRestored, restoredAt = Infinity }) => isRestored && entry.at < restoredAt + RENEWED_WITHIN;
     const key = entry.invited.get(device);
     // Another device of the user can have passed on its placeholder.
     if (!key || !device.memory.fetched.has(entry.mid)) return false;
-    return key === this.keyOf(device) && !lacksKeys(device) && !lacksKeys(entry.device);
+    return key === this.keyOf(device);
+  }
+
+  /** Exception of rule 2. A restored sender can use a key twice, which its readers refuse. */
+  mayLackKeys(entry, device) {
+    const lacksKeys = ({ isRestored, restoredAt = Infinity }) => isRestored && entry.at < restoredAt + RENEWED_WITHIN;
+    return lacksKeys(device) || lacksKeys(entry.device);
   }
 
   /** Rule 3. */
@@ -198,9 +203,10 @@ export class Model {
   /** Rule 4: whether a device of the author that can read an entry must send it to a user. */
   mustAnswer(entry, author, user) {
     const isRecent = this.#now < entry.at + RESENT_FOR - HOUR;
-    if (isRecent && author === entry.device && !author.isRestored) return true;
+    const hasRecord = author === entry.device && (!author.isRestored || entry.at > author.restoredAt);
+    if (isRecent && hasRecord) return true;
     // Other devices of the author record only the readers whose devices they find in the MLS group.
-    if (!entry.reached.has(user) && (author !== entry.device || author.isRestored)) return false;
+    if (!entry.reached.has(user) && !hasRecord) return false;
     return !author.isOutdated && entry.chains.get(user) === this.chainOf(user).id;
   }
 

@@ -7,6 +7,16 @@ const [GROUP, DIRECT] = [0, 6];
 /** After some days, a user does an action with the first device. */
 const step = (wait, user, action, conv = GROUP) => ({ wait, user, action, conv, device: 0, pick: 0, looks: true });
 
+/** Ann's first device removes her absent second one, which then returns to an invitation and is approved again. */
+const REAPPROVAL = [
+  step(1, ANN, "write", DIRECT),
+  step(42, BOB, "write", DIRECT),
+  step(1, ANN, "read"),
+  step(1, ANN, "read"),
+  step(1, ANN, "read"),
+  { ...step(1, ANN, "read"), device: 1 },
+];
+
 export const PLANTED_BUGS = {
   "silent hole": {
     file: "client/sources/holes.js",
@@ -62,5 +72,27 @@ export const PLANTED_BUGS = {
       step(10, ANN, "answer"),
       step(1, BOB, "read"),
     ],
+  },
+  // A race: a refill of the key packages overlaps the renewal of the device's key.
+  "packages of a removed key": {
+    file: "e2ee/own-key-packages.js",
+    from: [
+      "  refill() {",
+      "if (!this.#device.isIn(await this.#directory.known(this.#device.user))) return;",
+      "signatureKeyOf(value) === keys.publicKey",
+      "await this.#store(keys, rows)",
+      "createPackage(this.#device.id, keys,",
+    ],
+    to: [
+      "  refill() { return this.#refill();",
+      "",
+      "true",
+      'await this.#vault.write(rows.map((row) => ({ table: "packages", key: row.ref, row }))).then(() => true)',
+      "createPackage(this.#device.id, this.#device.keys,",
+    ],
+    // On the second device, this seed delays the requests for the chain and the supply, and a read of the packages.
+    seed: 369_198,
+    // The rest of the timing is real, so a single return can miss the race. The story ends at its first fault.
+    steps: [step(1, ANN, "addDevice"), ...Array(12).fill(REAPPROVAL).flat()],
   },
 };

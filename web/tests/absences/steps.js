@@ -25,6 +25,7 @@ function stepsOf(seed, length) {
 
 /** Every fourth family has a user of the last release, and another fourth signs in again after each long absence. */
 export const planOf = (seed, length) => ({
+  seed,
   steps: stepsOf(seed, length),
   hasReleased: seed % 4 === 0,
   hasShortTokens: seed % 4 === 1,

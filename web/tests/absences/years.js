@@ -1,7 +1,8 @@
 // Years of a family: takes the steps, brings all devices together, and asks the judge.
-// A seed fixes the steps, but not the timing, so a fault can need several runs to show again.
+// A seed fixes the steps and the delays of storage and requests. The rest of the timing is real, so a fault can need several runs.
 
 import { setMaxListeners } from "node:events";
+import { refusalFaults } from "../walk/refusals.js";
 import { ACTIONS, write } from "./actions.js";
 import { DAY, EXPIRED_AFTER, HOUR } from "./ageing-node.js";
 import { Family, RELEASED } from "./family.js";
@@ -15,9 +16,9 @@ const LAST_PAUSES = [2 * HOUR, 2 * HOUR, DAY + HOUR, DAY + HOUR, DAY + HOUR];
 /** Time after which a new device asks the senders, and a question is first repeated. In milliseconds. */
 const ASKS_AGAIN = 61_000;
 
-/** Returns the `faults`, a `summary` and the `story`. With `endsAtFault`, no step follows a fault. */
-export async function liveThrough(libraries, { steps, endsAtFault, ...options }) {
-  const family = new Family();
+/** Returns the `faults`, the `excused` differences, a `summary` and the `story`. `seed` chooses the delays. With `endsAtFault`, no step follows a fault. */
+export async function liveThrough(libraries, { steps, seed, endsAtFault, ...options }) {
+  const family = new Family(seed);
   const record = (error) => family.errors.push(error);
   let summary = "no end";
   process.on("unhandledRejection", record);
@@ -33,7 +34,8 @@ export async function liveThrough(libraries, { steps, endsAtFault, ...options })
     process.off("unhandledRejection", record);
   }
   family.report(family.errors.map(({ stack }) => ({ kind: "uncaught error", subject: stack, text: stack })));
-  return { faults: [...family.faults.values()], summary, story: family.story };
+  family.report(refusalFaults(family.excuses));
+  return { faults: [...family.faults.values()], excused: family.excuses.counts, summary, story: family.story };
 }
 
 function summaryOf({ day, node }, { counts: { readable, placeholders, missing } }) {
@@ -100,7 +102,7 @@ async function reunite(family) {
     for (const tab of tabs) await family.openBackup(tab);
     await family.scroll(tabs);
     if (visit) await greet(family, judge);
-    const look = () => (judge = new Judge(family, tabs).checkVisit().checkRepair());
+    const look = () => (judge = family.noteLook(new Judge(family, tabs).checkVisit().checkRepair()));
     await family.stay();
     if (!family.isClear(look())) {
       await clock.pass(ASKS_AGAIN);
@@ -112,6 +114,6 @@ async function reunite(family) {
     if (family.isClear(look()) || visit === LAST_PAUSES.length - 1) break;
     await family.leave();
   }
-  family.report((await judge.checkDisks()).faults);
+  family.conclude(await judge.checkDisks());
   return judge;
 }
