@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use proptest::prelude::{prop, prop_assert, proptest};
+use proptest::prelude::{ProptestConfig, prop, prop_assert, proptest};
 
 use super::rules::{EVERY, Link, Observation, Rules, Tick};
 use super::{Cause, LinkFault, Reports, Unfit, bad_links};
@@ -350,6 +350,8 @@ fn a_hung_disk_is_found_among_nodes_of_an_earlier_release() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(testbase::cases(256)))]
+
     #[test]
     fn at_most_a_minority_gives_way_and_a_ready_node_keeps_its_clients(
         nodes in 1_u16..=6,

@@ -287,7 +287,10 @@ impl Senders {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { max_shrink_iters: 20, ..ProptestConfig::with_cases(24) })]
+    #![proptest_config(ProptestConfig {
+        max_shrink_iters: 20,
+        ..ProptestConfig::with_cases(testkit::cases(24))
+    })]
 
     #[test]
     fn clients_that_wait_as_told_succeed_after_some_attempts(

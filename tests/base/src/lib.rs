@@ -12,6 +12,13 @@ use std::time::Duration;
 /// Timeout of every wait whose time is not the promise of the test. Long enough for a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
+/// Returns the number of cases for a slow property test: `all` if `ROOKERY_ALL_CASES` is set, as in
+/// `.ci/run`, and otherwise a tenth.
+#[must_use]
+pub fn cases(all: u32) -> u32 {
+    if std::env::var_os("ROOKERY_ALL_CASES").is_some() { all } else { all.div_ceil(10) }
+}
+
 /// Reports that the running test checks nothing on this machine. `.ci/run` fails unless the test is
 /// in `.ci/skips`.
 pub fn skip(reason: &str) {

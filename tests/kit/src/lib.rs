@@ -22,4 +22,4 @@ pub mod costs;
 pub mod deadline;
 pub mod svg_elements;
 
-pub use testbase::skip;
+pub use testbase::{cases, skip};

@@ -327,7 +327,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(150))]
+    #![proptest_config(ProptestConfig::with_cases(testbase::cases(150)))]
 
     #[test]
     fn a_mailbox_agrees_with_the_model(

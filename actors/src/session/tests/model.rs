@@ -370,7 +370,7 @@ fn survives(seed: u64) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(200))]
+    #![proptest_config(ProptestConfig::with_cases(testbase::cases(200)))]
     #[test]
     fn order_and_answers_survive_failing_links_and_leaders(seed in any::<u64>()) {
         survives(seed);

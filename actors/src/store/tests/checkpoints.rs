@@ -491,7 +491,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(testbase::cases(24)))]
 
     #[test]
     fn garbage_collection_keeps_all_values_and_limits_the_size(steps in steps()) {

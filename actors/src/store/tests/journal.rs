@@ -205,7 +205,7 @@ impl Recovered {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 40, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(testbase::cases(40)))]
 
     /// Purging runs after every batch here, so old files are constantly rewritten and deleted.
     #[test]

@@ -144,7 +144,7 @@ fn a_damaged_head_of_the_newest_file_is_an_error_at_every_byte() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 150, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(testbase::cases(150)))]
 
     #[test]
     fn one_bad_byte_anywhere_is_an_error_or_costs_the_last_batch(
@@ -199,7 +199,7 @@ fn a_batch_with_an_overflowing_length_is_cut() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 150, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(testbase::cases(150)))]
 
     #[test]
     fn a_damaged_journal_opens_or_is_refused(

@@ -371,7 +371,7 @@ fn turn() -> impl Strategy<Value = Turn> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(500))]
+    #![proptest_config(ProptestConfig::with_cases(testbase::cases(500)))]
 
     /// The group keeps every message to which a mailbox refers, whether devices are added late,
     /// stay away or never fetch anything.

@@ -143,7 +143,7 @@ impl Stored {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(32))]
+    #![proptest_config(ProptestConfig::with_cases(testbase::cases(32)))]
 
     #[test]
     fn partly_loaded_mailboxes_have_the_results_and_the_stored_form_of_whole_ones(
