@@ -5,6 +5,8 @@ use actors::ids::ShardId;
 use raft::Storage;
 
 use super::disk::Drive;
+use super::environment::Plant;
+use super::excuses::Excuse;
 use super::node::index_of;
 use super::world::{MS, SECOND, World};
 
@@ -12,9 +14,9 @@ use super::world::{MS, SECOND, World};
 const REPAIRED_WITHIN: u64 = 120 * SECOND;
 
 impl World {
-    /// Damages all replicas of each shard but one, and crashes a node. Returns the shards that
+    /// Damages all replicas of each shard but one, and crashes a node. Tolerates the shards that
     /// keep their damage. Panics if damage remains although a good copy is within reach.
-    pub(crate) fn rot(&mut self) -> Vec<ShardId> {
+    pub(crate) fn rot(&mut self) {
         (self.is_quiet, self.env.has_rot, self.env.has_probes) = (false, true, true);
         let map = self.env.newest_map();
         for shard in (0..self.env.shards).map(ShardId) {
@@ -39,10 +41,16 @@ impl World {
         if !is_repaired
             && let Some(fault) = (0..self.env.shards).find_map(|it| self.fault_of(ShardId(it)))
         {
-            self.explain();
+            if self.env.plant == Plant::Nothing {
+                self.explain();
+            }
             panic!("{fault}");
         }
-        (0..self.env.shards).map(ShardId).filter(|it| !is_repaired && !self.is_whole(*it)).collect()
+        let shards = (0..self.env.shards).map(ShardId);
+        self.tolerated = shards.filter(|it| !is_repaired && !self.is_whole(*it)).collect();
+        if !self.tolerated.is_empty() {
+            self.env.oracle.excuses.record(Excuse::ToleratedDamage, 1);
+        }
     }
 
     fn is_whole(&self, shard: ShardId) -> bool {

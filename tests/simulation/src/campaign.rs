@@ -6,14 +6,18 @@
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::environment::{Counts, Plant};
+use super::excuses::{Excuse, Excuses};
 use super::faults::KINDS;
 use super::world::{Report, Scenario, run};
 
 /// Upper limit for the number of faults in a run.
 const FAULTS_MAX: u64 = 512;
+/// Maximum share of the runs that end with tolerated damage, in percent.
+const TOLERATED_PERCENT_MAX: u64 = 5;
+/// Number of runs from which that share is checked. In fewer runs, chance could exceed it.
+const TOLERATED_CHECKED_FROM: u64 = 60;
 
 /// Combined results of many runs.
 #[derive(Debug, Clone, Copy, Default)]
@@ -23,16 +27,30 @@ pub(crate) struct Summary {
     pub(crate) virtual_us: u64,
     pub(crate) sends: u64,
     pub(crate) counts: Counts,
+    pub(crate) excuses: Excuses,
     pub(crate) faults: [u64; KINDS],
 }
 
 impl Summary {
+    /// Returns an error message if too many runs have ended with tolerated damage.
+    pub(crate) fn excess(&self) -> Option<String> {
+        let (tolerated, seeds) = (self.excuses.uses(Excuse::ToleratedDamage), self.seeds);
+        (seeds >= TOLERATED_CHECKED_FROM && 100 * tolerated > TOLERATED_PERCENT_MAX * seeds).then(
+            || {
+                format!(
+                    "{tolerated} of {seeds} runs kept damage, more than {TOLERATED_PERCENT_MAX} %"
+                )
+            },
+        )
+    }
+
     fn add(&mut self, report: &Report) {
         self.seeds += 1;
         self.steps += report.steps;
         self.virtual_us += report.virtual_us;
         self.sends += report.sends as u64;
         self.counts.add(report.counts);
+        self.excuses.add(report.excuses);
         for (sum, more) in self.faults.iter_mut().zip(report.faults) {
             *sum += more;
         }
@@ -58,22 +76,19 @@ pub(crate) fn outcome(scenario: &Scenario) -> Result<Report, String> {
     })
 }
 
-/// Runs seeds in this many threads and calls `done` after each run. Stops at the first failure, and
-/// returns the lowest failed seed.
+/// Runs seeds in this many threads and calls `done` after each run. Stops at the first failure.
+/// Returns the summary of the passed seeds, and the lowest failed seed.
 pub(crate) fn campaign(
-    seeds: std::ops::Range<u64>,
+    seeds: impl Iterator<Item = u64> + Send,
     threads: usize,
     done: impl Fn(&Summary) + Sync,
-) -> Result<Summary, Failure> {
-    let next = AtomicU64::new(seeds.start);
+) -> (Summary, Option<Failure>) {
+    let seeds = Mutex::new(seeds);
     let summary = Mutex::new(Summary::default());
     let failed: Mutex<Option<(u64, String)>> = Mutex::new(None);
     let work = || {
         while failed.lock().unwrap().is_none() {
-            let seed = next.fetch_add(1, Ordering::Relaxed);
-            if seed >= seeds.end {
-                return;
-            }
+            let Some(seed) = seeds.lock().unwrap().next() else { return };
             match outcome(&Scenario::new(seed, Plant::Nothing)) {
                 Ok(report) => {
                     let mut summary = summary.lock().unwrap();
@@ -92,10 +107,8 @@ pub(crate) fn campaign(
     std::thread::scope(|scope| {
         (0..threads).for_each(|_| drop(scope.spawn(work)));
     });
-    match failed.into_inner().unwrap() {
-        None => Ok(summary.into_inner().unwrap()),
-        Some((seed, why)) => Err(Failure { seed, why, skip: shrink(seed, Plant::Nothing) }),
-    }
+    let reduce = |(seed, why)| Failure { seed, why, skip: shrink(seed, Plant::Nothing) };
+    (summary.into_inner().unwrap(), failed.into_inner().unwrap().map(reduce))
 }
 
 /// Returns the faults that a failing seed does not need. Omits the last faults together, and then
@@ -134,11 +147,15 @@ impl Failure {
     pub(crate) fn command(&self) -> String {
         let needed = (1..=FAULTS_MAX).filter(|fault| !self.skip.contains(fault));
         let faults: Vec<String> = needed.map(|fault| fault.to_string()).collect();
-        // Integer overflows only panic without `--release`.
-        let profile = if cfg!(debug_assertions) { "" } else { "--release " };
-        let (seed, faults) = (self.seed, faults.join(","));
-        format!("cargo run {profile}-p rookery-simulation -- --seed {seed} --faults '{faults}'")
+        command(&format!("--seed {} --faults '{}'", self.seed, faults.join(",")))
     }
+}
+
+/// Returns the command that runs the simulation with these arguments, and with the checks of this
+/// build. Debug assertions and integer overflows only panic without `--release`.
+pub(crate) fn command(arguments: &str) -> String {
+    let profile = if cfg!(debug_assertions) { "" } else { "--release " };
+    format!("cargo run {profile}-p rookery-simulation -- {arguments}")
 }
 
 /// Returns all fault numbers except these.

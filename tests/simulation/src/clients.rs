@@ -250,9 +250,9 @@ impl Client {
         }
     }
 
-    /// Returns a watched user whom the client sees offline.
-    pub(crate) fn misses(&self) -> Option<&UserId> {
-        self.friends.iter().find(|(_, online)| !**online).map(|(user, _)| user)
+    /// Returns the watched users whom the client sees offline.
+    pub(crate) fn misses(&self) -> impl Iterator<Item = &UserId> {
+        self.friends.iter().filter(|(_, online)| !**online).map(|(user, _)| user)
     }
 
     fn say(&self, up: Up, env: &mut Environment) {
@@ -265,7 +265,16 @@ impl Client {
         let cid = Cid::parse(&format!("{}-{}-{}", self.user, self.device, self.written)).unwrap();
         env.counts.cut_off += u64::from(env.cut_off(self.node.0).is_some());
         let (from, at) = (self.user.clone(), env.now);
-        let sending = SentMessage { from, to: to.clone(), accepted: None, at, refused: false };
+        let membership = env.oracle.group_model.as_ref().and_then(|it| it.membership(&from));
+        let sending = SentMessage {
+            from,
+            to: to.clone(),
+            accepted: None,
+            at,
+            refused: false,
+            membership,
+            writes: 0,
+        };
         env.oracle.sendings.insert(cid.clone(), sending);
         self.outbox.push_back((cid.clone(), to.clone()));
         if !self.held.contains(&to) {
@@ -374,11 +383,8 @@ impl Client {
                 self.outbox.retain(|(known, _)| *known != cid);
             }
             Err(Refusal::NotAMember) => {
-                let put_out =
-                    env.oracle.group_model.as_ref().is_some_and(|c| c.was_put_out(&self.user));
-                assert!(put_out, "{} was refused but is a member", self.user);
+                env.oracle.refused(&cid);
                 env.counts.outsiders += 1;
-                env.oracle.sendings.get_mut(&cid).expect("the message is known").refused = true;
                 self.outbox.retain(|(known, _)| *known != cid);
             }
             Err(refusal) => {

@@ -44,6 +44,24 @@ enum Operation {
     Repair(ShardId, Vec<u8>, Vec<u8>),
 }
 
+impl Operation {
+    fn shards(&self) -> Vec<ShardId> {
+        match self {
+            Self::Write(checkpoints, _) => checkpoints.iter().map(|one| one.shard).collect(),
+            Self::ReadLog(shard, ..)
+            | Self::Load(shard, ..)
+            | Self::Export(shard, ..)
+            | Self::ImportBegin(shard, _)
+            | Self::ImportChunk(shard, ..)
+            | Self::ImportDelete(shard, _)
+            | Self::ImportFinish(shard, ..)
+            | Self::ImportAbort(shard)
+            | Self::Discard(shard, _)
+            | Self::Repair(shard, ..) => vec![*shard],
+        }
+    }
+}
+
 /// Answer to a completed operation. It must be given without the lock of the disk, because the
 /// receiver may start the next operation at once.
 type Answer = Box<dyn FnOnce()>;
@@ -76,6 +94,8 @@ struct Disk {
     images: BTreeMap<ShardId, Image>,
     /// Received parts of checkpoints from other nodes.
     imports: BTreeMap<ShardId, BTreeMap<Vec<u8>, Vec<u8>>>,
+    /// Shards whose checkpoint has had an unreadable value, or whose deletion has begun.
+    harmed: BTreeSet<ShardId>,
     /// The previous checkpoint. A planted bug restores its position and head after a power failure.
     replaced: Option<(ShardId, ShardImage)>,
     /// Operations that have begun, by number. `fresh` is the first one without an end time.
@@ -121,6 +141,7 @@ impl Drive {
             undo: VecDeque::new(),
             images: BTreeMap::new(),
             imports: BTreeMap::new(),
+            harmed: BTreeSet::new(),
             replaced: None,
             operations: BTreeMap::new(),
             fresh: 0,
@@ -162,9 +183,17 @@ impl Drive {
         answer();
     }
 
-    /// Returns whether operations on checkpoints have not ended.
-    pub(crate) fn is_busy(&self) -> bool {
-        !self.disk().operations.is_empty()
+    /// Returns whether operations on checkpoints have not ended, apart from those of some shards.
+    pub(crate) fn is_busy(&self, ignored: &[ShardId]) -> bool {
+        let is_ignored = |one: &Operation| {
+            !ignored.is_empty() && one.shards().iter().all(|shard| ignored.contains(shard))
+        };
+        !self.disk().operations.values().all(is_ignored)
+    }
+
+    /// Returns whether this disk has damaged the state of a shard, or has begun to delete it.
+    pub(crate) fn may_lack_state(&self, shard: ShardId) -> bool {
+        self.disk().harmed.contains(&shard)
     }
 
     /// Returns whether a sync of the journal must start.
@@ -197,6 +226,7 @@ impl Drive {
 
     /// Makes a random value of a shard unreadable.
     pub(crate) fn rot(&self, shard: ShardId, rng: &mut SimRng) {
+        self.disk().harmed.insert(shard);
         if let Some(Image { pairs, rotten, .. }) = self.disk().images.get_mut(&shard) {
             rotten.extend(pairs.keys().nth(rng.below(pairs.len().max(1))).cloned());
         }
@@ -383,6 +413,7 @@ impl Storage for Drive {
     }
 
     fn discard(&self, shard: ShardId, reply: Reply<()>) {
+        self.disk().harmed.insert(shard);
         self.begin(Operation::Discard(shard, reply));
     }
 

@@ -2,13 +2,15 @@
 //!
 //! Some runs have one group.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use actors::ids::{Cid, Conversation, GroupId, MessageId, Seq, UserId};
 use actors::mailbox::rules::Mailbox;
 use actors::message::EntryKind;
 use actors::message::group::{Call, News};
 use actors::shard::state::State;
+
+use super::excuses::{Excuse, Excuses};
 
 /// Entry of the group.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +23,7 @@ enum Fact {
 #[derive(Debug)]
 pub(crate) struct GroupModel {
     pub(crate) group: GroupId,
+    founder: UserId,
     /// Entries by sequence number.
     order: BTreeMap<u64, Fact>,
     /// Newest entry of each member; `None` for former members.
@@ -29,9 +32,12 @@ pub(crate) struct GroupModel {
     had: BTreeMap<UserId, Seq>,
     /// Newest entry whose receipt has reached the group, by member and the entry that added them.
     confirmed: BTreeMap<(UserId, u64), u64>,
-    /// Users removed by a committed request.
-    put_out: BTreeSet<UserId>,
+    /// Log index of the newest committed request to remove each user.
+    put_out: BTreeMap<UserId, u64>,
+    /// Log index of the newest state of the group, and the entry that added each of its members.
+    joined: (u64, BTreeMap<UserId, Seq>),
     ticks: BTreeMap<UserId, (Seq, Seq)>,
+    pub(crate) excuses: Excuses,
 }
 
 impl GroupModel {
@@ -39,12 +45,15 @@ impl GroupModel {
     pub(crate) fn of(founder: &UserId) -> Self {
         Self {
             group: GroupId::made_by(founder, &Cid::parse("club").unwrap()),
+            founder: founder.clone(),
             order: BTreeMap::new(),
             place: BTreeMap::new(),
             had: BTreeMap::new(),
             confirmed: BTreeMap::new(),
-            put_out: BTreeSet::new(),
+            put_out: BTreeMap::new(),
+            joined: (0, BTreeMap::new()),
             ticks: BTreeMap::new(),
+            excuses: Excuses::default(),
         }
     }
 
@@ -67,19 +76,31 @@ impl GroupModel {
     }
 
     pub(crate) fn was_put_out(&self, user: &UserId) -> bool {
-        self.put_out.contains(user)
+        self.put_out.contains_key(user)
     }
 
-    /// Records a committed group request.
-    pub(crate) fn committed(&mut self, call: &Call) {
-        if let Call::Remove(users) = call {
-            self.put_out.extend(users.iter().cloned());
+    /// Returns the entry that added a user, if the user is certainly a member at the newest commit.
+    pub(crate) fn membership(&self, user: &UserId) -> Option<Seq> {
+        let (index, members) = &self.joined;
+        let is_current = self.put_out.get(user).is_none_or(|removal| removal <= index);
+        members.get(user).copied().filter(|_| is_current)
+    }
+
+    /// Records a group request that was committed at this log index.
+    pub(crate) fn committed(&mut self, call: &Call, index: u64) {
+        let Call::Remove(users) = call else { return };
+        for user in users {
+            let newest = self.put_out.entry(user.clone()).or_default();
+            *newest = index.max(*newest);
         }
     }
 
-    /// Records the receipts that the group has applied, if it is in this shard.
+    /// Records the members and the receipts that the group has applied, if it is in this shard.
     pub(crate) fn applied(&mut self, state: &State) {
         let Some(group) = state.mailbox(&self.owner()).and_then(Mailbox::group) else { return };
+        if state.applied().0 > self.joined.0 {
+            self.joined = (state.applied().0, group.joined().clone());
+        }
         let Some(any) = group.joined().keys().next() else { return };
         for member in group.progress(any).unwrap() {
             let since = group.joined()[&member.user].0;
@@ -129,11 +150,12 @@ impl GroupModel {
         *ticks = (delivered, read);
         for (other, since) in self.members() {
             let had = self.had.get(&other).copied().unwrap_or_default().0.max(since);
-            let counts = other != *user && !self.put_out.contains(&other);
-            assert!(
-                !counts || delivered.0 <= had,
-                "{user} got a receipt for {delivered}: {other} has {had}"
-            );
+            if other != *user && delivered.0 > had {
+                let has_left =
+                    self.was_put_out(&other) && self.membership(&other) != Some(Seq(since));
+                assert!(has_left, "{user} got a receipt for {delivered}: {other} has {had}");
+                self.excuses.record(Excuse::RemovedMember, 1);
+            }
         }
     }
 
@@ -174,16 +196,23 @@ impl GroupModel {
         self.order.get(&seq.0) == Some(&Fact::Post(mid, from.clone()))
     }
 
-    /// Final check: every member has all entries, and every sender has all receipts.
-    pub(crate) fn at_the_end(&self) {
+    /// Final check: every member has all entries, and every sender has all receipts. Omits only
+    /// the results that need a mailbox for which `is_judged` returns `false`.
+    pub(crate) fn at_the_end(&self, is_judged: impl Fn(&UserId) -> bool) {
+        if !is_judged(&self.owner()) {
+            return;
+        }
         let (members, head) = (self.members(), self.order.keys().next_back().copied());
-        assert!(
-            head.is_none_or(|head| self.order.len() as u64 == head),
-            "some group entries never arrived"
-        );
-        for (user, place) in &self.place {
-            let should = members.get(user).and(head);
-            assert_eq!(*place, should, "{user} must have all group entries");
+        let is_complete = head.is_none_or(|head| self.order.len() as u64 == head);
+        // Only the founder is a member all the time, and so receives every entry.
+        assert!(is_complete || !is_judged(&self.founder), "some group entries never arrived");
+        for (user, place) in self.place.iter().filter(|(user, _)| is_judged(user)) {
+            let is_member = if is_complete { members.contains_key(user) } else { place.is_some() };
+            assert_eq!(*place, head.filter(|_| is_member), "{user} must have all group entries");
+        }
+        // A receipt needs the acknowledgements of all members.
+        if !members.keys().all(is_judged) {
+            return;
         }
         for (user, since) in &members {
             let mut own = self.order.range(since..).filter(|(_, fact)| fact.is_by(user));

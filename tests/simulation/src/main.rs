@@ -12,6 +12,7 @@ mod clients;
 mod defects;
 mod disk;
 mod environment;
+mod excuses;
 mod faults;
 mod fitness;
 mod group_model;
@@ -36,7 +37,7 @@ use std::time::Duration;
 use actors::clock;
 use clap::Parser;
 
-use campaign::{Summary, all_but, campaign, outcome};
+use campaign::{Summary, all_but, campaign, command, outcome};
 use environment::Plant;
 use faults::TURNS;
 use planted_bugs::{PlantedBug, planted};
@@ -100,7 +101,7 @@ fn replay(seed: u64, faults: Option<&[String]>) -> ExitCode {
     let scenario = Scenario { skip, told: true, ..Scenario::new(seed, Plant::Nothing) };
     match outcome(&scenario) {
         Ok(report) => {
-            println!("seed {seed}: all promises held; {report:?}");
+            println!("seed {seed}: all promises held; {report:?}\n{}", report.excuses);
             ExitCode::SUCCESS
         }
         Err(why) => {
@@ -148,22 +149,23 @@ fn many(arguments: &Arguments) -> ExitCode {
     };
     // The message of a panic would repeat the failure that is printed at the end.
     std::panic::set_hook(Box::new(|_| {}));
-    let result = campaign(seeds, arguments.threads.unwrap_or(cores), progress);
+    let (summary, failure) = campaign(seeds, arguments.threads.unwrap_or(cores), progress);
     drop(std::panic::take_hook());
-    let found = match &result {
-        Ok(summary) => {
-            if !summary.counts.nothing_is_missing() {
-                eprintln!("note: too few seeds to cover all situations: {:?}", summary.counts);
-            }
-            told(summary, begin.elapsed())
-        }
-        Err(failure) => {
-            let (seed, why, command) = (failure.seed, &failure.why, failure.command());
-            format!("seed {seed}: {why}\nrepeat it with: {command}")
+    let error = match &failure {
+        Some(it) => Some((format!("seed {}: {}", it.seed, it.why), it.command())),
+        None => {
+            let again = command(&format!("--from {} --seeds {}", arguments.from, summary.seeds));
+            summary.excess().map(|why| (why, again))
         }
     };
+    let mut found = told(&summary, begin.elapsed());
+    if let Some((why, command)) = &error {
+        found = format!("{found}\n{why}\nrepeat it with: {command}");
+    } else if !summary.counts.nothing_is_missing() {
+        eprintln!("note: too few seeds to cover all situations: {:?}", summary.counts);
+    }
     println!("{found}");
-    let mut failed = result.is_err();
+    let mut failed = error.is_some();
     if let Some(file) = &arguments.report {
         let (table, missed) = break_rules();
         failed |= missed;
@@ -176,8 +178,7 @@ fn many(arguments: &Arguments) -> ExitCode {
 }
 
 fn write_report(file: &Path, found: &str, table: &str) -> std::io::Result<()> {
-    let command = std::env::args().skip(1).collect::<Vec<_>>().join(" ");
-    let profile = if cfg!(debug_assertions) { "" } else { "--release " };
+    let command = command(&std::env::args().skip(1).collect::<Vec<_>>().join(" "));
     let fewer = match cfg!(debug_assertions) {
         true => "",
         false => {
@@ -186,7 +187,7 @@ fn write_report(file: &Path, found: &str, table: &str) -> std::io::Result<()> {
         }
     };
     let text = format!(
-        "# Simulation\n\nMade with `cargo run {profile}-p rookery-simulation -- {command}`.\n\n\
+        "# Simulation\n\nMade with `{command}`.\n\n\
          ## Unchanged rules\n\n```text\n{found}\n```\n\n\
          ## Rules broken on purpose\n\nEach must be detected within the limit of seeds, counted \
          from 0.{fewer}\n\n{table}\n"
@@ -209,6 +210,7 @@ fn told(summary: &Summary, took: Duration) -> String {
         ),
         format!("{} messages sent; {:?}", summary.sends, summary.counts),
         format!("faults: {}", faults.collect::<Vec<_>>().join(", ")),
+        summary.excuses.to_string(),
     ]
     .join("\n")
 }

@@ -10,7 +10,9 @@ use actors::clock;
 use actors::cluster::{Class, Inbound as _};
 use actors::codec;
 use actors::facts::{self, Facts};
-use actors::ids::{BootId, Incarnation, NodeId, Seq, SessionId, ShardId, Timestamp, UserId};
+use actors::ids::{
+    BootId, Incarnation, NodeId, ReplicaId, Seq, SessionId, ShardId, Timestamp, UserId,
+};
 use actors::incarnation::rules::{Effect, Note, Rules};
 #[cfg(debug_assertions)]
 use actors::level::pretend as run_program;
@@ -208,9 +210,10 @@ impl Node {
         self.worker.replicas().find(|replica| replica.shard() == shard)
     }
 
-    /// Returns whether the node reads or writes checkpoints or mailboxes.
-    pub(crate) fn is_busy(&self) -> bool {
-        self.drive.is_busy() || self.worker.replicas().any(Replica::is_installing)
+    /// Returns whether the node reads or writes checkpoints or mailboxes, apart from some shards.
+    pub(crate) fn is_busy(&self, ignored: &[ShardId]) -> bool {
+        let mut replicas = self.worker.replicas().filter(|it| !ignored.contains(&it.shard()));
+        self.drive.is_busy(ignored) || replicas.any(Replica::is_installing)
     }
 
     /// Returns the node's connected peers.
@@ -479,14 +482,17 @@ impl Node {
                 replica.state().check();
             }
             // A crash can interrupt the deletion of a shard that has moved away.
-            let may_lack = replica.is_dormant() || env.changes.is_some() || env.has_rot;
+            let may_lack = replica.is_dormant() || self.drive.may_lack_state(shard);
             assert!(!replica.lacks_state() || may_lack, "{shard} has lost its state");
             if env.changes == Some(Changes::OfThree) && replica.role().serves {
                 // Only the replica of a lost disk is removed before it is replaced.
-                let lost =
-                    env.incarnations.iter().filter(|it| it.incarnation > Some(Incarnation::FIRST));
-                let voters = replica.members().voters.len();
-                assert!(voters >= 3 || lost.count() > 0, "{shard} has fewer voters than copies");
+                let voters = &replica.members().voters;
+                let lost = env.incarnations.iter().enumerate().filter(|(index, disk)| {
+                    let renewed = disk.incarnation.filter(|it| *it > Incarnation::FIRST);
+                    let replica = renewed.map(|it| ReplicaId::of(node_id(*index), it));
+                    replica.is_some_and(|it| !voters.contains(&it.0))
+                });
+                assert!(voters.len() + lost.count() >= 3, "{shard} has fewer voters than copies");
             }
         }
         let notices =
@@ -558,11 +564,11 @@ impl Node {
 
     /// Reads all mailboxes into memory, for a comparison of the replicas. Does nothing while the
     /// node itself reads a mailbox, because that read must not meet a newer checkpoint.
-    pub(crate) fn warm_all(&mut self) {
-        if self.drive.is_busy() {
+    pub(crate) fn warm_all(&mut self, ignored: &[ShardId]) {
+        if self.drive.is_busy(ignored) {
             return;
         }
-        for shard in (0..self.router.shards()).map(ShardId) {
+        for shard in (0..self.router.shards()).map(ShardId).filter(|it| !ignored.contains(it)) {
             // During an installation, the disk is ahead of the state.
             let replica = self.worker.replica_mut(shard).filter(|replica| !replica.is_installing());
             let Some(replica) = replica else { continue };

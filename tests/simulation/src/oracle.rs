@@ -13,6 +13,7 @@ use raft::{GetEntriesContext, Storage};
 use testbase::rng::mix;
 
 use super::disk::Drive;
+use super::excuses::{Excuse, Excuses};
 use super::group_model::GroupModel;
 
 /// Message from the point of view of its sender.
@@ -26,6 +27,10 @@ pub(crate) struct SentMessage {
     /// Whether the message was refused because its sender was not a member. An earlier attempt may
     /// still succeed after the sender has rejoined the group.
     pub(crate) refused: bool,
+    /// Sender's membership of the group at the first attempt, from [`GroupModel::membership`].
+    pub(crate) membership: Option<Seq>,
+    /// Number of committed attempts.
+    pub(crate) writes: u64,
 }
 
 /// Acknowledged and committed messages, and everything that clients have received.
@@ -52,6 +57,7 @@ pub(crate) struct Oracle {
     pub(crate) trace: u64,
     /// Whether the number of replicas changes during this run.
     pub(crate) replicas_vary: bool,
+    pub(crate) excuses: Excuses,
 }
 
 fn hash(bytes: &[u8]) -> u64 {
@@ -85,6 +91,7 @@ impl Oracle {
         assert_eq!(entries.len() as u64, after - before, "the log lacks applied entries");
         for entry in entries {
             let new = (entry.term, hash(&entry.data));
+            let is_first = !self.applied.contains_key(&(shard, entry.index));
             let known = *self.applied.entry((shard, entry.index)).or_insert(new);
             assert_eq!(
                 known, new,
@@ -98,14 +105,20 @@ impl Oracle {
                 disk.has_lost(shard, index) || disk.holds(shard, index, term)
             };
             let copies = disks.iter().filter(holds).count();
-            let majority = if self.replicas_vary { 1 } else { disks.len() / 2 + 1 };
+            let majority = match (self.replicas_vary, is_first) {
+                (false, _) => disks.len() / 2 + 1,
+                // The shard may have had one voter fewer at the commit.
+                (true, true) => replica.members().voters.len().div_ceil(2).max(1),
+                // The shard may have moved since, and its former replicas are deleted.
+                (true, false) => 1,
+            };
             assert!(
                 copies >= majority,
                 "entry {} of {shard} is not durable on a majority",
                 entry.index
             );
             if !entry.data.is_empty() && entry.get_entry_type() == EntryType::EntryNormal {
-                self.commit(Batch::decode(&entry.data).unwrap());
+                self.commit(Batch::decode(&entry.data).unwrap(), entry.index);
             }
             self.note(mix(new.0 ^ new.1 ^ entry.index));
         }
@@ -125,14 +138,15 @@ impl Oracle {
         }
     }
 
-    fn commit(&mut self, batch: Batch) {
+    fn commit(&mut self, batch: Batch, index: u64) {
         for command in batch.commands {
             match command {
-                Command::Mailbox(_, Change::Append { mid, .. }) => {
-                    self.committed.insert(mid);
+                Command::Mailbox(_, Change::Append { mid, send }) => {
+                    let is_new = self.committed.insert(mid);
+                    self.sendings.entry(send.cid).and_modify(|it| it.writes += u64::from(is_new));
                 }
                 Command::Mailbox(_, Change::Group { call, .. }) => {
-                    self.group_model.iter_mut().for_each(|model| model.committed(&call));
+                    self.group_model.iter_mut().for_each(|model| model.committed(&call, index));
                 }
                 _ => {}
             }
@@ -152,6 +166,17 @@ impl Oracle {
         let first = sending.accepted.get_or_insert(accepted);
         let same = (first.mid, first.seq, first.at) == (accepted.mid, accepted.seq, accepted.at);
         assert!(same, "{cid} got different replies: {first:?}, {accepted:?}");
+    }
+
+    /// Checks a refusal of a group message whose sender is not a member.
+    pub(crate) fn refused(&mut self, cid: &Cid) {
+        let sending = self.sendings.get_mut(cid).expect("the message is known");
+        let (from, before) = (&sending.from, sending.membership);
+        let was_outside = self.group_model.as_ref().is_some_and(|model| {
+            model.was_put_out(from) && (before.is_none() || model.membership(from) != before)
+        });
+        assert!(was_outside, "{from} was refused but is a member");
+        sending.refused = true;
     }
 
     pub(crate) fn epoch(&mut self, user: &UserId, epoch: Epoch) {
@@ -253,15 +278,15 @@ impl Oracle {
         assert_eq!(sending.from, *from);
         assert!(sending.to.group().is_some(), "{body} was not for the group");
         assert!(self.bodies.insert(format!("{user} {body}")), "{body} is stored twice");
-        if !sending.refused {
-            let (device, number) = body.rsplit_once('-').expect("a cid ends with a number");
-            let number = number.parse().expect("a cid ends with a number");
-            let key = (format!("{user} {device}"), sending.to.clone());
-            let before = self.written.insert(key, number);
-            assert!(
-                before.is_none_or(|before| before < number),
-                "{body} arrived after a later message"
-            );
+        let (device, number) = body.rsplit_once('-').expect("a cid ends with a number");
+        let number = number.parse().expect("a cid ends with a number");
+        let key = (format!("{user} {device}"), sending.to.clone());
+        let is_in_order = self.written.get(&key).is_none_or(|before| *before < number);
+        if sending.refused {
+            self.excuses.record(Excuse::RefusedOrder, u64::from(!is_in_order));
+        } else {
+            assert!(is_in_order, "{body} arrived after a later message");
+            self.written.insert(key, number);
         }
     }
 
@@ -295,8 +320,11 @@ impl Oracle {
     }
 
     /// Final check: each message arrived once, and its sender has the reply and the receipts.
-    pub(crate) fn at_the_end(&self) {
-        for (cid, sending) in &self.sendings {
+    /// Omits only the results that need a mailbox for which `is_judged` returns `false`.
+    pub(crate) fn at_the_end(&self, is_judged: impl Fn(&UserId) -> bool) {
+        let judged =
+            self.sendings.iter().filter(|(_, it)| is_judged(&it.from) && is_judged(&it.to));
+        for (cid, sending) in judged {
             let Some(accepted) = sending.accepted else {
                 assert!(sending.refused, "{cid} got no final reply");
                 continue;
@@ -309,9 +337,10 @@ impl Oracle {
                 );
             }
         }
-        self.check_copies(|_| true);
-        self.group_model.iter().for_each(GroupModel::at_the_end);
-        for ((to, from), newest) in &self.seqs {
+        self.check_copies(&is_judged);
+        self.group_model.iter().for_each(|model| model.at_the_end(&is_judged));
+        let judged = self.seqs.iter().filter(|((to, from), _)| is_judged(to) && is_judged(from));
+        for ((to, from), newest) in judged {
             let reported = self.ticks.get(&(from.clone(), to.clone())).map(|ticks| ticks.0);
             assert_eq!(
                 reported,
@@ -321,12 +350,12 @@ impl Oracle {
         }
     }
 
-    /// Checks that both logs have each confirmed direct message between users of whole shards.
-    pub(crate) fn check_copies(&self, is_whole: impl Fn(&UserId) -> bool) {
+    /// Checks that both logs have each confirmed direct message. The sender's copy comes from the
+    /// recipient's shard.
+    fn check_copies(&self, is_judged: impl Fn(&UserId) -> bool) {
         for (cid, sending) in &self.sendings {
-            let is_judged =
-                sending.to.group().is_none() && is_whole(&sending.to) && is_whole(&sending.from);
-            let Some(accepted) = sending.accepted.filter(|_| is_judged) else { continue };
+            let is_due = sending.to.group().is_none() && is_judged(&sending.to);
+            let Some(accepted) = sending.accepted.filter(|_| is_due) else { continue };
             let arrived = |entry: &&Entry| {
                 matches!(&entry.what, EntryKind::Message { mid, from, seq, .. }
                     if (mid, from, seq) == (&accepted.mid, &sending.from, &accepted.seq))
@@ -337,8 +366,10 @@ impl Oracle {
             };
             let count = self.logs[&sending.to].iter().filter(arrived).count();
             assert_eq!(count, 1, "{cid} must arrive exactly once");
-            let count = self.logs[&sending.from].iter().filter(copied).count();
-            assert_eq!(count, 1, "the sender of {cid} must get exactly one copy");
+            if is_judged(&sending.from) {
+                let count = self.logs[&sending.from].iter().filter(copied).count();
+                assert_eq!(count, 1, "the sender of {cid} must get exactly one copy");
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Overload: commits of a settled cluster take seconds, and each message must still be confirmed.
 
 use super::defects::Defect;
+use super::excuses::Excuse;
 use super::oracle::SentMessage;
 use super::world::{SECOND, World};
 
@@ -16,6 +17,7 @@ impl World {
     /// if retries write much to the logs.
     pub(crate) fn overload(&mut self) {
         let (known, appended) = (self.env.oracle.sendings.len(), self.env.oracle.committed.len());
+        let began = self.env.now;
         self.impair(Defect::Overload);
         (self.is_quiet, self.env.pace) = (false, PACE);
         self.until(self.env.now + WRITTEN_FOR, |_| false);
@@ -24,15 +26,15 @@ impl World {
         let is_done = self.until(self.env.now + CONFIRMED_WITHIN, |world| {
             world.env.oracle.sendings.values().all(is_answered)
         });
-        let oracle = &self.env.oracle;
+        let oracle = &mut self.env.oracle;
         let (messages, writes) = (oracle.sendings.len() - known, oracle.committed.len() - appended);
         assert!(is_done, "check marks are missing after {writes} writes of {messages} messages");
         // Only the log can refuse for good, so each attempt of a refused message may be written.
-        let has_refusals = oracle.sendings.values().any(|message| message.refused);
-        assert!(
-            has_refusals || 2 * writes <= 3 * messages,
-            "{writes} writes of {messages} messages"
-        );
+        let refused = oracle.sendings.values().filter(|it| it.at >= began && it.refused);
+        let excused: u64 = refused.map(|message| message.writes.saturating_sub(1)).sum();
+        oracle.excuses.record(Excuse::RefusedWrite, excused);
+        let writes = writes as u64 - excused;
+        assert!(2 * writes <= 3 * messages as u64, "{writes} writes of {messages} messages");
         self.env.counts.confirmed_late += messages as u64;
     }
 }

@@ -3,17 +3,32 @@
 //! `ROOKERY_SEED=7 cargo long-tests all_guarantees` runs one seed. `ROOKERY_SEEDS=5000` runs a
 //! longer campaign.
 
+use std::io::Write;
 use std::sync::Mutex;
 
 use actors::clock;
 
-use crate::campaign::{all_but, campaign, outcome, shrink};
-use crate::{Plant, Scenario, TURNS, planted};
+use crate::campaign::{Summary, all_but, campaign, outcome, shrink};
+use crate::excuses::Excuse;
+use crate::{Plant, Scenario, planted, told};
 
 const SEEDS: u64 = 60;
 
 fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok().and_then(|value| value.parse().ok())
+}
+
+/// Runs a campaign that must pass, and prints its summary.
+fn passing(seeds: impl Iterator<Item = u64> + Send) -> Summary {
+    let begin = clock::monotonic();
+    let (summary, failure) = campaign(seeds, 2, |_| ());
+    // The test harness hides the output of `eprintln!` if the test passes.
+    writeln!(std::io::stderr(), "\n{}", told(&summary, begin.elapsed())).unwrap();
+    if let Some(failure) = failure {
+        panic!("seed {}: {}; repeat with: {}", failure.seed, failure.why, failure.command());
+    }
+    assert_eq!(summary.excess(), None);
+    summary
 }
 
 #[test]
@@ -23,12 +38,21 @@ fn all_guarantees_hold_under_faults() {
         None => 0..number("ROOKERY_SEEDS").unwrap_or(SEEDS),
     };
     let whole = seeds.end - seeds.start >= SEEDS;
-    let summary = campaign(seeds, 2, |_| ()).unwrap_or_else(|failure| {
-        panic!("seed {}: {}; repeat with: {}", failure.seed, failure.why, failure.command())
-    });
-    eprintln!("{summary:?} of {TURNS:?}");
+    let summary = passing(seeds);
     let all = summary.counts.nothing_is_missing() && summary.faults.iter().all(|n| *n > 0);
     assert!(!whole || all, "some kind of event or fault never happened");
+}
+
+#[test]
+fn a_long_campaign_fails_if_many_runs_keep_damage() {
+    let has_excess = |seeds, tolerated| {
+        let mut summary = Summary { seeds, ..Summary::default() };
+        summary.excuses.record(Excuse::ToleratedDamage, tolerated);
+        summary.excess().is_some()
+    };
+    assert!(has_excess(200, 11));
+    assert!(!has_excess(200, 10));
+    assert!(!has_excess(10, 1), "one run of a short campaign is chance");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! World: a simulated cluster with its clients and faults.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use actors::ids::{DeviceId, ShardId, UserId, shard_of};
@@ -12,6 +13,7 @@ use super::clients::{Client, Line};
 use super::defects::Defect;
 use super::disk::DiskCopy;
 use super::environment::{At, Clock, Counts, DiskAge, Environment, Event, Plant, begins_old};
+use super::excuses::{Excuse, Excuses};
 use super::faults::{Faults, KINDS};
 use super::group_model::GroupModel;
 use super::node::{Node, node_id};
@@ -33,6 +35,7 @@ pub(crate) struct Report {
     pub(crate) sends: usize,
     pub(crate) trace: u64,
     pub(crate) counts: Counts,
+    pub(crate) excuses: Excuses,
     /// Number of faults of each kind.
     pub(crate) faults: [u64; KINDS],
 }
@@ -54,6 +57,8 @@ pub(crate) struct World {
     pub(crate) healed: bool,
     /// Whether the clients write no more messages.
     pub(crate) is_quiet: bool,
+    /// Shards with damage that the nodes cannot repair. The final checks omit their mailboxes.
+    pub(crate) tolerated: Vec<ShardId>,
     steps: u64,
     pub(crate) faults: Faults,
 }
@@ -93,43 +98,26 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
     let faults = world.env.rng.between(12, 25) * SECOND * world.env.pace.isqrt();
     world.until(faults, |_| false);
     world.heal();
-    // A change of the nodes can take several checkpoints in a row, each in hundreds of tiny pieces.
-    let is_moving = world.env.changes.is_some() && scenario.plant == Plant::Nothing;
-    let within = DRAINED_WITHIN * if is_moving { 2 } else { 1 };
-    let mut drained = world.until(faults + within, World::is_drained);
-    if drained && world.env.changes == Some(Changes::InZones) {
+    world.settle_after_faults(faults);
+    if world.env.changes == Some(Changes::InZones) {
         world.lose_zone();
-        world.heal();
-        drained = world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
+        world.settle();
     }
-    if drained && scenario.plant.has_defects() {
+    if scenario.plant.has_defects() {
         world.impair_minority();
-        world.heal();
-        drained = world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
+        world.settle();
     }
-    if drained && scenario.plant.has_defects() && scenario.seed.is_multiple_of(3) {
+    if scenario.plant.has_defects() && scenario.seed.is_multiple_of(3) {
         world.overload();
-        world.heal();
-        drained = world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
+        world.settle();
     }
-    let mut damaged = Vec::new();
-    if drained && scenario.plant == Plant::Nothing && scenario.seed % 3 == 1 {
-        damaged = world.rot();
-        drained =
-            !damaged.is_empty() || world.until(world.env.now + DRAINED_WITHIN, World::is_drained);
+    if scenario.plant == Plant::Nothing && scenario.seed % 3 == 1 {
+        world.rot();
+        world.settle();
     }
-    if !drained {
-        if scenario.plant == Plant::Nothing {
-            world.explain();
-        }
-        panic!("the cluster did not settle in time");
-    }
-    if damaged.is_empty() {
-        world.env.oracle.at_the_end();
-    } else {
-        let shards = world.env.shards;
-        world.env.oracle.check_copies(|user| !damaged.contains(&shard_of(user, shards)));
-    }
+    world.env.oracle.at_the_end(|owner| world.is_judged(owner));
+    let mut excuses = world.env.oracle.excuses;
+    world.env.oracle.group_model.iter().for_each(|model| excuses.add(model.excuses));
     if begins_old(scenario.seed) {
         world.env.counts.risen += u64::from(world.env.shards);
     }
@@ -143,6 +131,7 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         sends: world.env.oracle.sendings.len(),
         trace: mix(world.env.oracle.trace ^ world.steps ^ world.env.now),
         counts: world.env.counts,
+        excuses,
         faults: world.faults.done,
     }
 }
@@ -218,6 +207,7 @@ impl World {
             users,
             healed: false,
             is_quiet: false,
+            tolerated: Vec::new(),
             steps: 0,
             full: vec![0; disks],
             copies: vec![None; disks],
@@ -422,26 +412,72 @@ impl World {
         }
     }
 
+    /// Ends all faults, and waits until the cluster has settled. Panics if it does not.
+    pub(crate) fn settle(&mut self) {
+        self.heal();
+        let is_drained = self.until(self.env.now + DRAINED_WITHIN, Self::is_drained);
+        self.assert_settled(is_drained);
+    }
+
+    /// Waits like `settle` after the random faults, which were healed at the time `healed`.
+    ///
+    /// A change of the nodes can take several checkpoints in a row, each in hundreds of tiny
+    /// pieces. So the time limit counts from the end of the change, up to twice its length.
+    fn settle_after_faults(&mut self, healed: u64) {
+        let moved = Cell::new(healed);
+        let is_done = |world: &mut Self| {
+            if world.unsettled_map().is_some() {
+                moved.set(world.env.now);
+            }
+            world.is_drained()
+        };
+        let limit = healed + DRAINED_WITHIN;
+        let mut is_drained = self.until(limit, is_done);
+        if !is_drained && self.env.changes.is_some() && self.env.plant == Plant::Nothing {
+            self.env.oracle.excuses.record(Excuse::SlowMove, 1);
+            is_drained = self.until(moved.get().min(limit) + DRAINED_WITHIN, is_done);
+        }
+        self.assert_settled(is_drained);
+    }
+
+    fn assert_settled(&self, is_drained: bool) {
+        if !is_drained && self.env.plant == Plant::Nothing {
+            self.explain();
+        }
+        assert!(is_drained, "the cluster did not settle in time");
+    }
+
+    /// Returns whether the mailbox of a user or group is outside the tolerated shards.
+    fn is_judged(&self, owner: &UserId) -> bool {
+        !self.tolerated.contains(&shard_of(owner, self.env.shards))
+    }
+
+    fn judged_clients(&self) -> impl Iterator<Item = &Client> {
+        self.clients.iter().filter(|client| self.is_judged(&client.user))
+    }
+
     /// Returns the reason why the cluster has not settled, if any.
     ///
     /// A settled cluster has delivered all messages, and its replicas are equal.
     fn missing(&self) -> Option<String> {
         let sees_offline = |client: &Client| {
-            let friend = client.misses()?;
+            let friend = client.misses().find(|friend| self.is_judged(friend))?;
             Some(format!("{} of {} sees {friend} offline", client.device, client.user))
         };
-        let mut shards = (0..self.env.shards).map(ShardId);
+        let mut shards =
+            (0..self.env.shards).map(ShardId).filter(|it| !self.tolerated.contains(it));
         self.waiting_client()
-            .or_else(|| self.clients.iter().find_map(sees_offline))
+            .or_else(|| self.judged_clients().find_map(sees_offline))
             .or_else(|| self.unsettled_map())
             .or_else(|| shards.find_map(|shard| self.missing_in(shard)))
     }
 
     /// Describes a client that is offline, lacks a reply, or lacks an entry that another one has.
     pub(crate) fn waiting_client(&self) -> Option<String> {
-        self.clients.iter().find_map(|client| {
+        self.judged_clients().find_map(|client| {
             let log = self.env.oracle.logs.get(&client.user).map_or(0, Vec::len) as u64;
-            let (line, outbox) = (client.line, client.outbox.len());
+            let outbox = client.outbox.iter().filter(|(_, to)| self.is_judged(to)).count();
+            let line = client.line;
             let who = (&client.user, &client.device, client.stored, client.node.0);
             (line != Line::Online || outbox > 0 || client.stored != log)
                 .then(|| format!("{who:?} {line:?}, {outbox} unanswered, log {log}"))
@@ -462,7 +498,7 @@ impl World {
         if states.len() < nodes.len() || !self.is_full(shard, usize::MAX) {
             return Some(format!("{shard}: replicas are missing"));
         }
-        if nodes.iter().any(|node| node.is_busy()) {
+        if nodes.iter().any(|node| node.is_busy(&self.tolerated)) {
             return Some(format!("{shard}: a node reads or writes a checkpoint"));
         }
         if states.iter().any(|state| state.digest() != states[0].digest()) {
@@ -479,7 +515,7 @@ impl World {
     /// Describes a message that a shard has not passed on, or that a client has not acknowledged.
     pub(crate) fn undelivered(&self, state: &State) -> Option<String> {
         let shard = state.shard();
-        if let Some(to) = state.outbox().waiting().next() {
+        if let Some(to) = state.outbox().waiting().find(|to| !self.tolerated.contains(to)) {
             return Some(format!("{shard}: envelopes wait for {to}"));
         }
         for client in &self.clients {
@@ -499,7 +535,7 @@ impl World {
     fn is_drained(&mut self) -> bool {
         // Mailboxes that are only on disk are compared, too.
         for node in self.nodes.iter_mut().flatten() {
-            node.warm_all();
+            node.warm_all(&self.tolerated);
         }
         self.missing().is_none()
     }
