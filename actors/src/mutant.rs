@@ -55,6 +55,8 @@ pub enum Mutant {
     RemovesEarly,
     /// An unfit node keeps its shards and its clients.
     KeepsShardsWhenUnfit,
+    /// A damaged replica asks for a new state only if the damage blocks its log.
+    KeepsDamagedState,
 }
 
 #[cfg(debug_assertions)]

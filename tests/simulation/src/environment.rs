@@ -77,6 +77,15 @@ impl Plant {
         }
         matches!(self, Self::Nothing | Self::OmitsPredecessor)
     }
+
+    /// Returns whether a run may end with unreadable values.
+    pub(crate) fn has_rot(self) -> bool {
+        #[cfg(debug_assertions)]
+        if self == Self::Rule(Mutant::KeepsDamagedState) {
+            return true;
+        }
+        self == Self::Nothing
+    }
 }
 
 /// Frame from a client.

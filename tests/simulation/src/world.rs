@@ -111,7 +111,7 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         world.overload();
         world.settle();
     }
-    if scenario.plant == Plant::Nothing && scenario.seed % 3 == 1 {
+    if scenario.plant.has_rot() && scenario.seed % 3 == 1 {
         world.rot();
         world.settle();
     }

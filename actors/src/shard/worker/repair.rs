@@ -22,6 +22,7 @@ use crate::damage::Finding;
 use crate::facts;
 use crate::ids::{NodeId, Number, SessionId, ShardId, UserId};
 use crate::mailbox::checkpoint::{self, RowSource, RunCopy, RunKey};
+use crate::mutant::{Mutant, is_planted};
 use crate::router::Router;
 use crate::shard::leader::PageRequest;
 use crate::shard::replica::Replica;
@@ -247,6 +248,7 @@ impl WorkerCore {
             repairs.expects_until = now + HANDOVER_WITHIN;
         }
         let waits = is_next || repairs.is_suspended && now < repairs.expects_until;
+        let waits = waits && !is_planted(Mutant::KeepsDamagedState);
         let suspends = stalled_by.is_some() || needs_state && waits && peers.iter().any(is_whole);
         self.damage.change(shard, |damage| damage.stalled_by = stalled_by);
         if suspends && !replica.lacks_state() {
