@@ -55,6 +55,9 @@ struct Arguments {
     /// First seed.
     #[arg(long, default_value_t = 0)]
     from: u64,
+    /// Begin no new seed after this number of seconds.
+    #[arg(long, conflicts_with = "seed")]
+    seconds: Option<u64>,
     /// Run only this seed, and print each fault when it happens.
     #[arg(long)]
     seed: Option<u64>,
@@ -141,6 +144,8 @@ fn many(arguments: &Arguments) -> ExitCode {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let seeds = arguments.from..arguments.from.saturating_add(arguments.seeds);
     let begin = clock::monotonic();
+    let limit = arguments.seconds.map_or(Duration::MAX, Duration::from_secs);
+    let seeds = seeds.take_while(|_| begin.elapsed() < limit);
     let every = (arguments.seeds / 20).max(1);
     let progress = |summary: &Summary| {
         if summary.seeds.is_multiple_of(every) {
