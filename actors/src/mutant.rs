@@ -55,6 +55,8 @@ pub enum Mutant {
     RemovesEarly,
     /// An unfit node keeps its shards and its clients.
     KeepsShardsWhenUnfit,
+    /// A follower that has lost the link to its leader waits for the whole election timeout.
+    AwaitsElectionTimeout,
     /// A damaged replica asks for a new state only if the damage blocks its log.
     KeepsDamagedState,
 }

@@ -10,6 +10,7 @@ use std::sync::Mutex;
 use super::environment::{Counts, Plant};
 use super::excuses::{Excuse, Excuses};
 use super::faults::KINDS;
+use super::progress::Outages;
 use super::world::{Report, Scenario, run};
 
 /// Upper limit for the number of faults in a run.
@@ -28,6 +29,8 @@ pub(crate) struct Summary {
     pub(crate) sends: u64,
     pub(crate) counts: Counts,
     pub(crate) excuses: Excuses,
+    /// Longest outages of all runs.
+    pub(crate) outages: Outages,
     pub(crate) faults: [u64; KINDS],
 }
 
@@ -51,6 +54,7 @@ impl Summary {
         self.sends += report.sends as u64;
         self.counts.add(report.counts);
         self.excuses.add(report.excuses);
+        self.outages = self.outages.longest(report.outages);
         for (sum, more) in self.faults.iter_mut().zip(report.faults) {
             *sum += more;
         }

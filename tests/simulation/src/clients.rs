@@ -12,12 +12,20 @@ use actors::message::{Accepted, Content, Entry, EntryKind, Extra, Refusal, Resum
 use actors::packet::Answer;
 use actors::session::{Output, RequestRef};
 
+use super::defects::Defect;
 use super::environment::{At, Environment, Event, Plant, Up};
 use super::oracle::SentMessage;
 
 const WAKE: (u64, u64) = (20_000, 200_000);
 /// Time without a reply after which a client disconnects, in microseconds.
 const PATIENCE: u64 = 10_000_000;
+/// Longest first pause of the client libraries before they reconnect, in microseconds.
+const REDIAL_WITHIN: u64 = 500_000;
+/// Time after which the client libraries leave a silent node while a request waits, in
+/// microseconds.
+const SILENCE: u64 = 2_000_000;
+/// Time between the pings of an idle client library, in microseconds.
+pub(crate) const HEARTBEAT: u64 = 5_000_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Line {
@@ -34,6 +42,8 @@ pub(crate) struct Client {
     pub(crate) line: Line,
     pub(crate) connection: u64,
     pub(crate) node: (usize, u64),
+    /// Whether an `Event::Redial` is scheduled.
+    is_redialling: bool,
     epoch: Option<Epoch>,
     /// Whether the backlog has arrived on this connection.
     is_live: bool,
@@ -53,6 +63,8 @@ pub(crate) struct Client {
     next_request: u32,
     written: u64,
     heard: u64,
+    /// Time of the last login, reply to a message, or entry, in microseconds.
+    pub(crate) served_at: u64,
     acked: u64,
     /// Newest entry on this connection.
     sent: u64,
@@ -71,6 +83,7 @@ impl Client {
             line: Line::Offline,
             connection: 0,
             node: (0, 0),
+            is_redialling: false,
             epoch: None,
             is_live: false,
             stored: 0,
@@ -84,6 +97,7 @@ impl Client {
             next_request: 0,
             written: 0,
             heard: 0,
+            served_at: 0,
             acked: 0,
             sent: 0,
             counted: 0,
@@ -101,16 +115,41 @@ impl Client {
         let span = env.rng.between(WAKE.0, WAKE.1) * env.pace;
         env.after(span, Event::Wake(self.me));
         match self.line {
-            Line::Offline if env.rng.one_in(3) => self.connect(boots, env),
+            Line::Offline if env.has_prompt_clients => self.plan_redial(env),
+            Line::Offline if env.rng.one_in(3) => {
+                let node = env.rng.below(boots.len());
+                self.connect(node, boots, env);
+            }
             Line::Offline => {}
             Line::Connecting | Line::Online => self.look(to, env),
+        }
+    }
+
+    /// Connects to the next node that answers, as the client libraries try the nodes in turn.
+    pub(crate) fn redial(&mut self, boots: &[Option<u64>], env: &mut Environment) {
+        self.is_redialling = false;
+        let mut nodes = (1..=boots.len()).map(|step| (self.node.0 + step) % boots.len());
+        if self.line == Line::Offline
+            && let Some(node) = nodes.find(|node| boots[*node].is_some())
+        {
+            self.connect(node, boots, env);
+        }
+    }
+
+    fn plan_redial(&mut self, env: &mut Environment) {
+        if env.has_prompt_clients && !std::mem::replace(&mut self.is_redialling, true) {
+            let pause = env.rng.between(1, REDIAL_WITHIN);
+            env.after(pause, Event::Redial(self.me));
         }
     }
 
     fn look(&mut self, to: &[UserId], env: &mut Environment) {
         let waits = self.line == Line::Connecting || !self.requests.is_empty();
         let tired = waits && env.now > self.heard + PATIENCE;
-        if tired || (!to.is_empty() && env.rng.one_in(80)) {
+        let leaves = env.has_prompt_clients
+            && env.defects.has(Defect::Silent(self.node.0))
+            && env.now > self.heard + SILENCE + if waits { 0 } else { HEARTBEAT };
+        if tired || leaves || (!to.is_empty() && !env.network.is_calm && env.rng.one_in(80)) {
             self.hang_up(env);
             return;
         }
@@ -186,13 +225,13 @@ impl Client {
         }
     }
 
-    fn connect(&mut self, boots: &[Option<u64>], env: &mut Environment) {
-        let node = env.rng.below(boots.len());
+    fn connect(&mut self, node: usize, boots: &[Option<u64>], env: &mut Environment) {
         let Some(boot) = boots[node] else { return };
         env.connections += 1;
         (self.line, self.connection) = (Line::Connecting, env.connections);
         (self.node, self.heard) = ((node, boot), env.now);
-        if self.more_devices > 0 && env.rng.one_in(12) {
+        // A new device downloads the whole log, which would count as an outage.
+        if self.more_devices > 0 && !env.has_prompt_clients && env.rng.one_in(12) {
             self.change_device(env);
         }
         let forgets = env.rng.one_in(6);
@@ -224,11 +263,12 @@ impl Client {
         } else {
             self.say(Up::Gone, env);
         }
-        self.dropped();
+        self.dropped(env);
     }
 
     /// Resets the state after a disconnect.
-    pub(crate) fn dropped(&mut self) {
+    pub(crate) fn dropped(&mut self, env: &mut Environment) {
+        self.plan_redial(env);
         self.line = Line::Offline;
         self.connection = 0;
         self.is_live = false;
@@ -260,7 +300,8 @@ impl Client {
         env.socket(self.me, true, Event::Node(self.node.0, self.node.1, at));
     }
 
-    fn write(&mut self, to: UserId, env: &mut Environment) {
+    /// Sends a new message to a user or group.
+    pub(crate) fn write(&mut self, to: UserId, env: &mut Environment) {
         self.written += 1;
         let cid = Cid::parse(&format!("{}-{}-{}", self.user, self.device, self.written)).unwrap();
         env.counts.cut_off += u64::from(env.cut_off(self.node.0).is_some());
@@ -270,6 +311,7 @@ impl Client {
             from,
             to: to.clone(),
             accepted: None,
+            answered_at: None,
             at,
             refused: false,
             membership,
@@ -277,7 +319,7 @@ impl Client {
         };
         env.oracle.sendings.insert(cid.clone(), sending);
         self.outbox.push_back((cid.clone(), to.clone()));
-        if !self.held.contains(&to) {
+        if self.line == Line::Online && !self.held.contains(&to) {
             self.post(&cid, to, env);
         }
     }
@@ -316,6 +358,9 @@ impl Client {
     /// Handles a frame from the node.
     pub(crate) fn hear(&mut self, frame: Output, env: &mut Environment) {
         self.heard = env.now;
+        if matches!(frame, Output::Attached(_) | Output::Sent { .. } | Output::Entries { .. }) {
+            self.served_at = env.now;
+        }
         match frame {
             Output::Attached(position) => {
                 env.oracle.epoch(&self.user, position.epoch);
@@ -379,11 +424,11 @@ impl Client {
                     env.oracle.confirmed_by_minority(&cid, since);
                 }
                 env.counts.posts += u64::from(to.group().is_some());
-                env.oracle.accepted(&cid, accepted);
+                env.oracle.accepted(&cid, accepted, env.now);
                 self.outbox.retain(|(known, _)| *known != cid);
             }
             Err(Refusal::NotAMember) => {
-                env.oracle.refused(&cid);
+                env.oracle.refused(&cid, env.now);
                 env.counts.outsiders += 1;
                 self.outbox.retain(|(known, _)| *known != cid);
             }

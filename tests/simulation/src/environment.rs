@@ -72,7 +72,7 @@ impl Plant {
     /// need neither, and are found sooner without.
     pub(crate) fn has_defects(self) -> bool {
         #[cfg(debug_assertions)]
-        if self == Self::Rule(Mutant::KeepsShardsWhenUnfit) {
+        if let Self::Rule(Mutant::KeepsShardsWhenUnfit | Mutant::AwaitsElectionTimeout) = self {
             return true;
         }
         matches!(self, Self::Nothing | Self::OmitsPredecessor)
@@ -156,6 +156,8 @@ pub(crate) enum Event {
     Mend(u64),
     /// Next step of a client.
     Wake(usize),
+    /// End of the pause of a client that reconnects like the client libraries.
+    Redial(usize),
     /// Frame for a client, with its connection.
     Client(usize, u64, Box<Output>),
     Disconnected(usize, u64),
@@ -223,6 +225,8 @@ pub(crate) struct Counts {
     /// Nodes that became unfit, and sockets that they closed.
     pub(crate) unfit: u64,
     pub(crate) sent_away: u64,
+    /// Messages that a client of a killed node sent at the moment of the kill.
+    pub(crate) rerouted: u64,
     /// Runs in which all messages arrived while a minority had defects.
     pub(crate) outlasted: u64,
     /// Messages that were confirmed during a lasting overload.
@@ -258,6 +262,7 @@ impl Counts {
         self.zones_lost += other.zones_lost;
         self.unfit += other.unfit;
         self.sent_away += other.sent_away;
+        self.rerouted += other.rerouted;
         self.outlasted += other.outlasted;
         self.confirmed_late += other.confirmed_late;
         self.repaired_runs += other.repaired_runs;
@@ -281,8 +286,14 @@ impl Counts {
         let of_users = [self.notices, self.copies, self.presence, self.typing];
         let of_operators =
             [self.weeks_off, self.risen, self.versions, self.discards, self.zones_lost];
-        let of_defects =
-            [self.unfit, self.sent_away, self.outlasted, self.confirmed_late, self.repaired_runs];
+        let of_defects = [
+            self.unfit,
+            self.sent_away,
+            self.rerouted,
+            self.outlasted,
+            self.confirmed_late,
+            self.repaired_runs,
+        ];
         let all = all.iter().chain(&of_clients).chain(&of_users).chain(&of_operators);
         all.chain(&of_defects).all(|count| *count > 0)
     }
@@ -323,6 +334,10 @@ pub(crate) struct Environment {
     pub(crate) oracle: Oracle,
     pub(crate) plant: Plant,
     pub(crate) has_released_host: bool,
+    /// Whether starting nodes use the Raft timers of `cluster.toml`, instead of shorter ones.
+    pub(crate) has_product_timers: bool,
+    /// Whether clients leave a silent node and reconnect as quickly as the client libraries.
+    pub(crate) has_prompt_clients: bool,
     /// Whether values have become unreadable.
     pub(crate) has_rot: bool,
     /// Whether the nodes compare their replicas.
@@ -367,6 +382,8 @@ impl Environment {
             oracle: Oracle::default(),
             plant,
             has_released_host: false,
+            has_product_timers: false,
+            has_prompt_clients: false,
             has_rot: false,
             has_probes: false,
             shards,
@@ -426,7 +443,7 @@ impl Environment {
 
     /// Schedules the end of a disk sync.
     pub(crate) fn sync(&mut self, node: usize, boot: u64) {
-        let slow = self.rng.one_in(100);
+        let slow = !self.network.is_calm && self.rng.one_in(100);
         let (from, to) = match slow {
             _ if self.defects.has(Defect::SlowDisk(node)) => (300_000, 800_000),
             true => (5_000, 900_000),

@@ -215,6 +215,7 @@ fn told(summary: &Summary, took: Duration) -> String {
         ),
         format!("{} messages sent; {:?}", summary.sends, summary.counts),
         format!("faults: {}", faults.collect::<Vec<_>>().join(", ")),
+        format!("longest outages: {}", summary.outages),
         summary.excuses.to_string(),
     ]
     .join("\n")

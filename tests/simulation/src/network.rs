@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use testbase::rng::SimRng;
 
 /// Silence after which a link breaks, in microseconds.
-const SUSPECT: u64 = 600_000;
+pub(crate) const SUSPECT: u64 = 600_000;
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Link {
@@ -27,6 +27,8 @@ pub(crate) struct Network {
     doomed: BTreeSet<(usize, usize)>,
     newest: BTreeMap<(usize, usize, u8), u64>,
     pub(crate) loss_in_1000: u64,
+    /// Whether links, disks and clients are free of random stalls and disconnects.
+    pub(crate) is_calm: bool,
 }
 
 fn pair(a: usize, b: usize) -> (usize, usize) {
@@ -41,8 +43,12 @@ impl Network {
     }
 
     /// Returns a random packet delay, in microseconds.
-    pub(crate) fn delay(rng: &mut SimRng) -> u64 {
-        if rng.one_in(50) { rng.between(4_000, 250_000) } else { rng.between(200, 4_000) }
+    pub(crate) fn delay(&self, rng: &mut SimRng) -> u64 {
+        if !self.is_calm && rng.one_in(50) {
+            rng.between(4_000, 250_000)
+        } else {
+            rng.between(200, 4_000)
+        }
     }
 
     /// Returns the arrival time of a packet. Packets of one class keep their order.
@@ -53,8 +59,9 @@ impl Network {
         now: u64,
         rng: &mut SimRng,
     ) -> u64 {
+        let delay = self.delay(rng);
         let newest = self.newest.entry((way.0, way.1, class)).or_default();
-        *newest = (now + Self::delay(rng)).max(*newest + 1);
+        *newest = (now + delay).max(*newest + 1);
         *newest
     }
 
@@ -118,7 +125,7 @@ impl Network {
             if link.up {
                 link.silent = silent.then(|| link.silent.unwrap_or(now));
                 let late = link.silent.is_some_and(|since| now - since >= SUSPECT);
-                if dead || late || rng.one_in(2_000) {
+                if dead || late || !self.is_calm && rng.one_in(2_000) {
                     (link.up, link.silent) = (false, None);
                     changed.push((a, b, link.generation, false));
                 }

@@ -36,17 +36,28 @@ use super::disk::{Drive, cold_users};
 use super::environment::{At, Clock, DiskAge, Environment, Event, Plant};
 use super::fitness::Vitals;
 use super::host::{Actors, Links, Recipient, ReleasedHost};
-use super::network::Network;
 use super::operator::{Changes, commit};
 use super::sockets::{Frame, Socket};
 use testbase::rng::mix;
 
-/// Interval of Raft's ticks, in microseconds.
-const TICK: u64 = 50_000;
+/// Raft timers that give many elections in a short run.
+const SHORT_TIMERS: Timers = Timers { tick: 50_000, election_ticks: 10, heartbeat_ticks: 3 };
+/// Default Raft timers of `cluster.toml`.
+pub(crate) const PRODUCT_TIMERS: Timers =
+    Timers { tick: 100_000, election_ticks: 15, heartbeat_ticks: 5 };
 /// Interval of the heartbeats between nodes, in microseconds.
-const BEAT: u64 = 150_000;
+pub(crate) const BEAT: u64 = 150_000;
 /// Time that a device has to acknowledge a message before a push notification.
 const PUSH_AFTER: Duration = Duration::from_secs(2);
+
+/// Timers of Raft.
+#[derive(Clone, Copy)]
+pub(crate) struct Timers {
+    /// Interval of the ticks, in microseconds.
+    pub(crate) tick: u64,
+    pub(crate) election_ticks: usize,
+    pub(crate) heartbeat_ticks: usize,
+}
 
 /// Clocks of a node, set before each of its turns.
 struct NodeClock {
@@ -110,6 +121,10 @@ const STEADY: Duration = Duration::from_secs(1);
 #[cfg(not(debug_assertions))]
 const fn run_program(_newest: u8) {}
 
+const fn timers(env: &Environment) -> Timers {
+    if env.has_product_timers { PRODUCT_TIMERS } else { SHORT_TIMERS }
+}
+
 fn settings(
     env: &Environment,
     clock: Arc<dyn clock::Clock>,
@@ -118,9 +133,10 @@ fn settings(
 ) -> Settings {
     let choice = |salt: u64| usize::try_from(mix(env.seed ^ salt) % 3).unwrap();
     let tail_entries = [0, 5, 50][choice(0x7A11)];
+    let Timers { tick, election_ticks, heartbeat_ticks } = timers(env);
     Settings {
-        pace: Pace { tail_entries, seed: env.seed, ..Pace::default() },
-        tick: Duration::from_micros(TICK),
+        pace: Pace { election_ticks, heartbeat_ticks, tail_entries, seed: env.seed },
+        tick: Duration::from_micros(tick),
         quota: Quota::default(),
         policy: Policy::default(),
         large_group: env.large(),
@@ -197,7 +213,7 @@ impl Node {
             limits: Arc::new(Limits::default()),
         };
         node.adopt(env);
-        let (tick, beat) = (env.rng.between(1, TICK), env.rng.between(1, BEAT));
+        let (tick, beat) = (env.rng.between(1, timers(env).tick), env.rng.between(1, BEAT));
         env.after(tick, Event::Node(index, boot, At::Tick));
         env.after(beat, Event::Node(index, boot, At::Beat));
         node.settle(env);
@@ -282,7 +298,7 @@ impl Node {
             At::Run => self.run(env),
             At::Tick => {
                 self.actors.send(Msg::Tick);
-                env.after(TICK, Event::Node(self.index, self.boot, At::Tick));
+                env.after(timers(env).tick, Event::Node(self.index, self.boot, At::Tick));
             }
             At::Beat => self.beat(env),
             At::SessionTick(count) => self.frame(count, Frame::Tick),
@@ -367,7 +383,7 @@ impl Node {
             env.after(wait, Event::Node(self.index, self.boot, At::Timer(timer)));
         }
         for (number, writes) in self.drive.begun() {
-            let slow = env.rng.one_in(env.slow_once_in());
+            let slow = !env.network.is_calm && env.rng.one_in(env.slow_once_in());
             let (from, to) = if slow { (20_000, 800_000) } else { (500, 10_000) };
             let mut when = env.now + env.rng.between(from, to);
             // Changes of checkpoints keep their order.
@@ -400,7 +416,7 @@ impl Node {
     }
 
     /// Sends packets over a link. Raft messages may get lost, arrive twice or overtake each other,
-    /// which production links prevent.
+    /// which production links and a calm network prevent.
     fn transmit(
         &self,
         to: NodeId,
@@ -412,13 +428,14 @@ impl Node {
         let to = index_of(to);
         let queue = if class == Class::Control { 0 } else { env.defects.queue(self.index, to) };
         let overload = if class == Class::Control { 0 } else { env.defects.replication_delay() };
-        for packet in packets.extract_if(.., |packet| matches!(packet, Packet::Raft(..))) {
+        let is_calm = env.network.is_calm;
+        for packet in packets.extract_if(.., |it| !is_calm && matches!(it, Packet::Raft(..))) {
             if env.rng.between(0, 1000) < env.network.loss_in_1000 {
                 continue;
             }
             let copies = if env.rng.one_in(100) { 2 } else { 1 };
             for _ in 0..copies {
-                let delay = queue + overload + Network::delay(&mut env.rng);
+                let delay = queue + overload + env.network.delay(&mut env.rng);
                 let at = At::Raft(self.index, packet.clone());
                 env.after(delay, Event::Node(to, 0, at));
             }

@@ -24,6 +24,8 @@ pub(crate) struct SentMessage {
     pub(crate) accepted: Option<Accepted>,
     /// Time of the first attempt, in microseconds.
     pub(crate) at: u64,
+    /// Time of the final reply, in microseconds.
+    pub(crate) answered_at: Option<u64>,
     /// Whether the message was refused because its sender was not a member. An earlier attempt may
     /// still succeed after the sender has rejoined the group.
     pub(crate) refused: bool,
@@ -160,16 +162,17 @@ impl Oracle {
     }
 
     /// Checks an `ok` reply.
-    pub(crate) fn accepted(&mut self, cid: &Cid, accepted: Accepted) {
+    pub(crate) fn accepted(&mut self, cid: &Cid, accepted: Accepted, now: u64) {
         assert!(self.committed.contains(&accepted.mid), "{cid} is acknowledged but not committed");
         let sending = self.sendings.get_mut(cid).expect("the message is known");
+        sending.answered_at.get_or_insert(now);
         let first = sending.accepted.get_or_insert(accepted);
         let same = (first.mid, first.seq, first.at) == (accepted.mid, accepted.seq, accepted.at);
         assert!(same, "{cid} got different replies: {first:?}, {accepted:?}");
     }
 
     /// Checks a refusal of a group message whose sender is not a member.
-    pub(crate) fn refused(&mut self, cid: &Cid) {
+    pub(crate) fn refused(&mut self, cid: &Cid, now: u64) {
         let sending = self.sendings.get_mut(cid).expect("the message is known");
         let (from, before) = (&sending.from, sending.membership);
         let was_outside = self.group_model.as_ref().is_some_and(|model| {
@@ -177,6 +180,7 @@ impl Oracle {
         });
         assert!(was_outside, "{from} was refused but is a member");
         sending.refused = true;
+        sending.answered_at.get_or_insert(now);
     }
 
     pub(crate) fn epoch(&mut self, user: &UserId, epoch: Epoch) {

@@ -69,7 +69,7 @@ fn rules() -> [PlantedBug; 0] {
 
 /// Returns the production rules that can be broken.
 #[cfg(debug_assertions)]
-fn rules() -> [PlantedBug; 25] {
+fn rules() -> [PlantedBug; 26] {
     [
         bug(Plant::Rule(Mutant::ForgetsMessages), 0, 10, "per row"),
         bug(Plant::Rule(Mutant::LosesWatermark), 21, 60, "is stored twice"),
@@ -94,7 +94,8 @@ fn rules() -> [PlantedBug; 25] {
         bug(Plant::Rule(Mutant::JoinsUnasked), 6, 60, "applied different entries"),
         bug(Plant::Rule(Mutant::EndsChangeEarly), 1, 40, "did not settle"),
         bug(Plant::Rule(Mutant::RemovesEarly), 2, 40, "fewer voters"),
-        bug(Plant::Rule(Mutant::KeepsShardsWhenUnfit), 1, 20, "no progress during"),
+        bug(Plant::Rule(Mutant::KeepsShardsWhenUnfit), 2, 20, "no progress during"),
         bug(Plant::Rule(Mutant::KeepsDamagedState), 4, 40, "was not repaired in time"),
+        bug(Plant::Rule(Mutant::AwaitsElectionTimeout), 2, 20, "after a kill, the chat resumed"),
     ]
 }

@@ -9,7 +9,11 @@ use std::sync::Mutex;
 use actors::clock;
 
 use crate::campaign::{Summary, all_but, campaign, outcome, shrink};
+use crate::clients::HEARTBEAT;
 use crate::excuses::Excuse;
+use crate::network::SUSPECT;
+use crate::node::{BEAT, PRODUCT_TIMERS, Timers};
+use crate::world::MS;
 use crate::{Plant, Scenario, planted, told};
 
 const SEEDS: u64 = 60;
@@ -53,6 +57,22 @@ fn a_long_campaign_fails_if_many_runs_keep_damage() {
     assert!(has_excess(200, 11));
     assert!(!has_excess(200, 10));
     assert!(!has_excess(10, 1), "one run of a short campaign is chance");
+}
+
+#[test]
+fn the_simulated_timers_are_those_of_the_product() {
+    let Timers { tick, election_ticks, heartbeat_ticks } = PRODUCT_TIMERS;
+    for setting in [
+        format!("tick_ms = {}", tick / MS),
+        format!("election_ticks = {election_ticks}"),
+        format!("heartbeat_ticks = {heartbeat_ticks}"),
+        format!("probe_ms = {}", BEAT / MS),
+        format!("suspect_ms = {}", SUSPECT / MS),
+        format!("heartbeat_ms = {}", HEARTBEAT / MS),
+    ] {
+        let mut lines = include_str!("../../../cluster.toml").lines();
+        assert!(lines.any(|line| line == setting), "cluster.toml lacks `{setting}`");
+    }
 }
 
 #[test]

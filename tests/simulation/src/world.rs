@@ -18,6 +18,7 @@ use super::faults::{Faults, KINDS};
 use super::group_model::GroupModel;
 use super::node::{Node, node_id};
 use super::operator::{Changes, MACHINES};
+use super::progress::Outages;
 
 pub(crate) const MS: u64 = 1_000;
 pub(crate) const SECOND: u64 = 1_000 * MS;
@@ -36,6 +37,7 @@ pub(crate) struct Report {
     pub(crate) trace: u64,
     pub(crate) counts: Counts,
     pub(crate) excuses: Excuses,
+    pub(crate) outages: Outages,
     /// Number of faults of each kind.
     pub(crate) faults: [u64; KINDS],
 }
@@ -48,7 +50,7 @@ pub(crate) struct World {
     pub(crate) incarnations: u128,
     /// Delayed events of each paused node.
     pub(crate) paused: Vec<Option<Vec<Event>>>,
-    clients: Vec<Client>,
+    pub(crate) clients: Vec<Client>,
     pub(crate) users: Vec<UserId>,
     /// Time until which the disk of each node is full.
     pub(crate) full: Vec<u64>,
@@ -103,10 +105,8 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         world.lose_zone();
         world.settle();
     }
-    if scenario.plant.has_defects() {
-        world.impair_minority();
-        world.settle();
-    }
+    let outages =
+        if scenario.plant.has_defects() { world.measure_outages() } else { Outages::default() };
     if scenario.plant.has_defects() && scenario.seed.is_multiple_of(3) {
         world.overload();
         world.settle();
@@ -116,6 +116,8 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         world.settle();
     }
     world.env.oracle.at_the_end(|owner| world.is_judged(owner));
+    // The times are judged last, so that a failure here shows that all other promises held.
+    outages.check();
     let mut excuses = world.env.oracle.excuses;
     world.env.oracle.group_model.iter().for_each(|model| excuses.add(model.excuses));
     if begins_old(scenario.seed) {
@@ -132,6 +134,7 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         trace: mix(world.env.oracle.trace ^ world.steps ^ world.env.now),
         counts: world.env.counts,
         excuses,
+        outages,
         faults: world.faults.done,
     }
 }
@@ -249,6 +252,10 @@ impl World {
             Event::Pulse(defect) => self.pulse(defect),
             Event::Mend(defect) => self.mend(defect),
             Event::Wake(client) => self.wake(client),
+            Event::Redial(client) => {
+                let boots = self.answering_boots();
+                self.clients[client].redial(&boots, &mut self.env);
+            }
             Event::Client(client, connection, frame) => {
                 let client = &mut self.clients[client];
                 if client.connection == connection {
@@ -257,7 +264,7 @@ impl World {
             }
             Event::Disconnected(client, connection) => {
                 if self.clients[client].connection == connection {
-                    self.clients[client].dropped();
+                    self.clients[client].dropped(&mut self.env);
                 }
             }
         }
@@ -386,11 +393,15 @@ impl World {
             let me = &self.clients[client].user;
             to = self.users.iter().filter(|u| *u != me && known(u)).cloned().collect();
         }
+        let boots = self.answering_boots();
+        self.clients[client].wake(&to, &boots, &mut self.env);
+    }
+
+    /// Returns the boot of each node to which a client can connect.
+    fn answering_boots(&self) -> Vec<Option<u64>> {
         // Clients dial several nodes, so a silent one never gets a new connection.
         let answers = |node: &&Node| !self.env.defects.has(Defect::Silent(node.index));
-        let boots: Vec<Option<u64>> =
-            self.nodes.iter().map(|node| node.as_ref().filter(answers).map(|it| it.boot)).collect();
-        self.clients[client].wake(&to, &boots, &mut self.env);
+        self.nodes.iter().map(|node| node.as_ref().filter(answers).map(|it| it.boot)).collect()
     }
 
     fn heal(&mut self) {

@@ -277,7 +277,7 @@ impl Replica {
                 let term = self.raft.raft.term;
                 self.raft.raft.become_follower(term, raft::INVALID_ID);
             }
-        } else if self.role.leader == Some(node) {
+        } else if self.role.leader == Some(node) && !is_planted(Mutant::AwaitsElectionTimeout) {
             self.hurry(node);
         }
     }
