@@ -17,6 +17,11 @@ use crate::world::MS;
 use crate::{Plant, Scenario, planted, told};
 
 const SEEDS: u64 = 60;
+/// Seeds with which a search has found a fault.
+const FAILED_SEEDS: [u64; 2] = [
+    // The clock of a killed node was ahead, and its dead sockets displaced the new ones.
+    5_000_019, 5_000_023,
+];
 
 fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok().and_then(|value| value.parse().ok())
@@ -45,6 +50,11 @@ fn all_guarantees_hold_under_faults() {
     let summary = passing(seeds);
     let all = summary.counts.nothing_is_missing() && summary.faults.iter().all(|n| *n > 0);
     assert!(!whole || all, "some kind of event or fault never happened");
+}
+
+#[test]
+fn the_seeds_that_found_faults_pass() {
+    passing(FAILED_SEEDS.into_iter());
 }
 
 #[test]

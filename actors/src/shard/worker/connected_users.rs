@@ -9,7 +9,7 @@ use ractor::ActorId;
 
 use super::child_actors::WorkerPort;
 use super::{Child, Host};
-use crate::ids::{DeviceId, NodeId, Number, SessionId, ShardId, UserId};
+use crate::ids::{DeviceId, NodeId, Number, SessionId, ShardId, Timestamp, UserId};
 use crate::packet::{AttentionReport, DetachReason, ShardEvent};
 use crate::shard::leader::ConnectedDevice;
 use crate::supervision::{ActorKind, ActorStatus};
@@ -51,6 +51,8 @@ struct Attachment {
     session: SessionId,
     generation: u32,
     device: DeviceId,
+    /// Time at which the socket was opened, by the clock of its node.
+    since: Timestamp,
     /// Time of the last sign of life.
     heard: Duration,
     /// Newest acknowledgement that the user's actor was sent.
@@ -123,7 +125,7 @@ impl ConnectedUsers {
         let limits = self.limits;
         let connected =
             self.by_user.entry(user.clone()).or_insert_with(|| ConnectedUser::new(limits));
-        if let rules::Input::Attach { session, generation, device, .. } = &input {
+        if let rules::Input::Attach { session, generation, device, since, .. } = &input {
             let (session, generation, device) = (*session, *generation, device.clone());
             connected.sessions.retain(|known| known.session != session);
             // Space for a single session is reserved, because most users have one device.
@@ -132,6 +134,7 @@ impl ConnectedUsers {
                 session,
                 generation,
                 device,
+                since: *since,
                 heard: Duration::MAX,
                 acked: Number(0),
                 is_stored: false,
@@ -481,6 +484,19 @@ impl ConnectedUsers {
         found
     }
 
+    /// Returns the sessions of a device whose sockets were opened after `since`, each with its
+    /// generation.
+    pub(super) fn opened_after(
+        &self,
+        user: &UserId,
+        device: &DeviceId,
+        since: Timestamp,
+    ) -> Vec<(SessionId, u32)> {
+        let sessions = self.by_user.get(user).into_iter().flat_map(|it| &it.sessions);
+        let later = sessions.filter(|a| a.device == *device && a.since > since);
+        later.map(|a| (a.session, a.generation)).collect()
+    }
+
     /// Returns all sessions of a user, but none if `session` is one of them.
     pub(super) fn sessions_beside(
         &self,
@@ -515,7 +531,7 @@ mod tests {
     use super::super::Msg;
     use super::super::tests::WorkerInbox;
     use super::*;
-    use crate::ids::{BootId, Epoch, Timestamp};
+    use crate::ids::{BootId, Epoch};
     use crate::message::{Position, Resumed};
     use crate::packet::Start;
 

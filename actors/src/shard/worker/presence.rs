@@ -92,19 +92,23 @@ impl WorkerCore {
             );
         }
         for (user, session, generation) in dead {
-            let shard = self.router.shard_of(&user);
-            let Some(hosted) = self.shards.get_mut(&shard) else { continue };
-            hosted.leader.ended(session, generation);
-            let term = hosted.role.term;
-            tracing::debug!(%user, ?session, "detaching a dead session");
-            let gone = user::Input::Detach { session, generation };
-            // The last-seen time is that of the last sign of life.
-            let _device = self.users.send_if_connected(shard, term, &user, gone);
-            // `Lost` makes the session attach again, if it is still alive after all.
-            let why = crate::packet::DetachReason::Lost;
-            self.outgoing.tell(session, ShardEvent::Closed { generation, why });
-            self.schedule();
+            self.detach_dead_session(&user, session, generation);
         }
+    }
+
+    fn detach_dead_session(&mut self, user: &UserId, session: SessionId, generation: u32) {
+        let shard = self.router.shard_of(user);
+        let Some(hosted) = self.shards.get_mut(&shard) else { return };
+        hosted.leader.ended(session, generation);
+        let term = hosted.role.term;
+        tracing::debug!(%user, ?session, "detaching a dead session");
+        let gone = user::Input::Detach { session, generation };
+        // The last-seen time is that of the last sign of life.
+        let _device = self.users.send_if_connected(shard, term, user, gone);
+        // `Lost` makes the session attach again, if it is still alive after all.
+        let why = crate::packet::DetachReason::Lost;
+        self.outgoing.tell(session, ShardEvent::Closed { generation, why });
+        self.schedule();
     }
 
     /// Sends an input to a user's actor. An `Attach` input also counts as a sign of life of the
@@ -116,9 +120,15 @@ impl WorkerCore {
         user: UserId,
         input: user::Input,
     ) {
-        let user::Input::Attach { session, device, .. } = &input else {
+        let user::Input::Attach { session, device, since, .. } = &input else {
             return self.users.send(shard, term, user, input);
         };
+        // If the clock of a lost node was ahead, its dead socket looks newer and would stay.
+        for (rival, generation) in self.users.opened_after(&user, device, *since) {
+            if !self.router.is_up(rival.node) {
+                self.detach_dead_session(&user, rival, generation);
+            }
+        }
         let (session, device, wall) = (*session, device.clone(), self.wall());
         self.users.send(shard, term, user.clone(), input);
         self.users.mark_asked(&user, self.now());
