@@ -12,6 +12,12 @@ use super::world::{MS, SECOND, World};
 
 /// Time limit for all repairs, in microseconds.
 const REPAIRED_WITHIN: u64 = 120 * SECOND;
+/// Time for which an absent replica misses messages, in microseconds.
+const ABSENT_FOR: u64 = 8 * SECOND;
+/// Slowdown factor of the clients meanwhile.
+const ABSENCE_PACE: u64 = 4;
+/// Number of values that each of the other replicas loses.
+const ROTTEN_VALUES: usize = 8;
 
 impl World {
     /// Damages all replicas of each shard but one, and crashes a node. Tolerates the shards that
@@ -35,6 +41,34 @@ impl World {
         self.start(node);
         self.pass_some_time();
         (self.is_quiet, self.env.has_probes) = (true, false);
+        self.await_repairs();
+    }
+
+    /// Keeps one replica of a shard away while the clients write, and then damages all others.
+    /// Tolerates the shard if the absent replica is too far behind for a repair.
+    pub(crate) fn rot_behind_absent_replica(&mut self) {
+        let shard = ShardId(self.env.rng.below(self.env.shards.into()) as u16);
+        let map = self.env.newest_map();
+        let (absent, others) = map.voters(shard).split_first().expect("a shard has a voter");
+        self.crash(index_of(*absent));
+        (self.is_quiet, self.env.has_rot, self.env.pace) = (false, true, ABSENCE_PACE);
+        self.until(self.env.now + ABSENT_FOR, |_| false);
+        (self.is_quiet, self.env.pace) = (true, 1);
+        // A later checkpoint could overwrite the damaged values.
+        self.until(self.env.now + ABSENT_FOR, |_| false);
+        for disk in others.iter().map(|node| &self.env.disks[index_of(*node)]) {
+            (0..ROTTEN_VALUES).for_each(|_| disk.rot(shard, &mut self.env.rng));
+            disk.scrub();
+        }
+        self.start(index_of(*absent));
+        // Clients write on, so that messages and receipts wait for the damaged shard.
+        self.is_quiet = false;
+        self.pass_some_time();
+        self.is_quiet = true;
+        self.await_repairs();
+    }
+
+    fn await_repairs(&mut self) {
         let is_whole =
             |world: &mut Self| (0..world.env.shards).all(|it| world.is_whole(ShardId(it)));
         let is_repaired = self.until(self.env.now + REPAIRED_WITHIN, is_whole);

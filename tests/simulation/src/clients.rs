@@ -290,9 +290,14 @@ impl Client {
         }
     }
 
-    /// Returns the watched users whom the client sees offline.
-    pub(crate) fn misses(&self) -> impl Iterator<Item = &UserId> {
-        self.friends.iter().filter(|(_, online)| !**online).map(|(user, _)| user)
+    /// Returns a watched user whom the client sees offline, among those that `is_judged` selects.
+    pub(crate) fn misses(&self, is_judged: impl Fn(&UserId) -> bool) -> Option<&UserId> {
+        // One reply covers all watched users, so it needs the shards of all.
+        if !self.watches.is_empty() && !self.friends.keys().all(&is_judged) {
+            return None;
+        }
+        let offline = self.friends.iter().filter(|(_, online)| !**online);
+        offline.map(|(user, _)| user).find(|user| is_judged(user))
     }
 
     fn say(&self, up: Up, env: &mut Environment) {

@@ -57,6 +57,16 @@ fn the_seeds_that_found_faults_pass() {
     passing(FAILED_SEEDS.into_iter());
 }
 
+/// Random runs rarely end with tolerated damage, so this test provokes it.
+#[test]
+fn the_other_shards_settle_beside_tolerated_damage() {
+    let tolerated = [2, 6, 16].map(|seed| {
+        let scenario = Scenario { has_absent_replica: true, ..Scenario::new(seed, Plant::Nothing) };
+        outcome(&scenario).unwrap().excuses.uses(Excuse::ToleratedDamage)
+    });
+    assert!(tolerated.contains(&1), "all damage was repaired: choose other seeds");
+}
+
 #[test]
 fn a_long_campaign_fails_if_many_runs_keep_damage() {
     let has_excess = |seeds, tolerated| {

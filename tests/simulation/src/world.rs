@@ -76,11 +76,20 @@ pub(crate) struct Scenario {
     pub(crate) told: bool,
     /// Whether the workers run on a `ReleasedHost`.
     pub(crate) has_released_host: bool,
+    /// Whether the run ends with damage on all replicas of a shard but an absent one.
+    pub(crate) has_absent_replica: bool,
 }
 
 impl Scenario {
     pub(crate) const fn new(seed: u64, plant: Plant) -> Self {
-        Self { seed, plant, skip: BTreeSet::new(), told: false, has_released_host: false }
+        Self {
+            seed,
+            plant,
+            skip: BTreeSet::new(),
+            told: false,
+            has_released_host: false,
+            has_absent_replica: false,
+        }
     }
 }
 
@@ -111,7 +120,10 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         world.overload();
         world.settle();
     }
-    if scenario.plant.has_rot() && scenario.seed % 3 == 1 {
+    if scenario.has_absent_replica {
+        world.rot_behind_absent_replica();
+        world.settle();
+    } else if scenario.plant.has_rot() && scenario.seed % 3 == 1 {
         world.rot();
         world.settle();
     }
@@ -472,7 +484,7 @@ impl World {
     /// A settled cluster has delivered all messages, and its replicas are equal.
     fn missing(&self) -> Option<String> {
         let sees_offline = |client: &Client| {
-            let friend = client.misses().find(|friend| self.is_judged(friend))?;
+            let friend = client.misses(|friend| self.is_judged(friend))?;
             Some(format!("{} of {} sees {friend} offline", client.device, client.user))
         };
         let mut shards =
