@@ -14,6 +14,7 @@ export const TEST_ENVIRONMENT = {
   // The files for a faster second build would cost more time and space than they save here.
   CARGO_INCREMENTAL: "0",
   ROOKERY_REQUIRE_CHAT: "1",
+  ROOKERY_ALL_CASES: "1",
   ROOKERY: join(TARGET, "debug/rookery"),
   MOTO_SERVER: join(TARGET, "moto/bin/moto_server"),
   BOT_PYTHON: join(TARGET, "bots/bin/python"),

@@ -43,11 +43,15 @@ const numberIn = (pattern) => (output) => Number(pattern.exec(output)?.[1] ?? 0)
 /** @param {Turn} turn */
 const seedOptions = ({ from, seconds }) => `--from ${from} --seeds ${SEEDS_OF_A_TURN} --seconds ${seconds}`;
 
-/** Returns the names of the Rust tests that take generated inputs: only they have parameters. */
+/** Returns the names of the Rust property tests. In `proptest!`, they have parameters. A file with its own runner has no others. */
 export function propertyTests() {
-  const files = execFileSync("git", ["grep", "-l", "proptest!", "--", "*.rs"], { cwd: ROOT, encoding: "utf8" });
-  const sources = files.match(/.+/g)?.map((file) => readFileSync(join(ROOT, file), "utf8")) ?? [];
-  return sources.flatMap((text) => [...text.matchAll(/#\[test\]\s+fn (\w+)\(\s*[^\s)]/g)].map(([, name]) => name));
+  const search = ["grep", "-lE", "proptest!|TestRunner::new", "--", "*.rs"];
+  const files = execFileSync("git", search, { cwd: ROOT, encoding: "utf8" }).match(/.+/g) ?? [];
+  return files.flatMap((file) => {
+    const text = readFileSync(join(ROOT, file), "utf8");
+    const tests = [...text.matchAll(/#\[test\]\s+fn (\w+)\((\))?/g)];
+    return tests.filter(([, , isEmpty]) => !isEmpty || text.includes("TestRunner::new")).map(([, name]) => name);
+  });
 }
 
 /** Returns a judge that is a tool in `web/tools`. @param {string} name @param {string} tool @param {number} overrun @returns {Judge} */
@@ -84,7 +88,7 @@ export const JUDGES = [
   },
   {
     name: "properties",
-    overrun: 20,
+    overrun: 60,
     // A stored failure would come back in later runs of `.ci/run`.
     command: ({ from }) =>
       `PROPTEST_RNG_SEED=${from} PROPTEST_DISABLE_FAILURE_PERSISTENCE=1 ` +
@@ -92,7 +96,9 @@ export const JUDGES = [
     count: (output) => Number(/^test result: \w+\. [1-9]/m.test(output)),
     repeat: ({ from }, output) => {
       const failed = [...output.matchAll(/^test (\S+) \.\.\. FAILED/gm)].map(([, name]) => name);
-      return failed.length ? `PROPTEST_RNG_SEED=${from} cargo test --workspace -- ${failed.join(" ")}` : "";
+      return failed.length
+        ? `ROOKERY_ALL_CASES=1 PROPTEST_RNG_SEED=${from} cargo test --workspace -- ${failed.join(" ")}`
+        : "";
     },
   },
   webJudge("orders", "orders", 5),

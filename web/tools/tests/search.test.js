@@ -62,7 +62,7 @@ test("a judge that crashes has failed, and one that the end of the search cuts o
 test("the property tests are found by their parameters, and a failure names its test and its seed", () => {
   assert.ok(propertyTests().length > 60);
   const summary = after("properties", ["failed", "test a::b ... ok\ntest a::c ... FAILED"]).summary();
-  assert.match(summary, /FAILED properties: PROPTEST_RNG_SEED=7 cargo test --workspace -- a::c$/);
+  assert.match(summary, /FAILED properties: ROOKERY_ALL_CASES=1 PROPTEST_RNG_SEED=7 cargo test --workspace -- a::c$/);
 });
 
 test("wrong arguments are refused before the build", () => {
