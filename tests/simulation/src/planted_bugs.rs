@@ -72,7 +72,7 @@ fn rules() -> [PlantedBug; 0] {
 fn rules() -> [PlantedBug; 26] {
     [
         bug(Plant::Rule(Mutant::ForgetsMessages), 0, 10, "per row"),
-        bug(Plant::Rule(Mutant::LosesWatermark), 21, 60, "is stored twice"),
+        bug(Plant::Rule(Mutant::LosesWatermark), 0, 60, "is stored twice"),
         bug(Plant::Rule(Mutant::RepeatsBackwards), 0, 10, "after a later message"),
         bug(Plant::Rule(Mutant::CursorGoesBack), 0, 10, "cursor decreased"),
         bug(Plant::Rule(Mutant::StaleLeaderServes), 0, 20, "did not settle"),
@@ -90,12 +90,12 @@ fn rules() -> [PlantedBug; 26] {
         bug(Plant::Rule(Mutant::AcceptsOldCopies), 2, 100, "out of range"),
         bug(Plant::Rule(Mutant::RisesEarly), 7, 20, "UnknownLevel"),
         bug(Plant::Rule(Mutant::RulesOfProgram), 16, 40, "did not settle"),
-        bug(Plant::Rule(Mutant::ExpiresWhileOff), 0, 60, "expired too early"),
+        bug(Plant::Rule(Mutant::ExpiresWhileOff), 6, 60, "expired too early"),
         bug(Plant::Rule(Mutant::JoinsUnasked), 6, 60, "applied different entries"),
         bug(Plant::Rule(Mutant::EndsChangeEarly), 1, 40, "did not settle"),
         bug(Plant::Rule(Mutant::RemovesEarly), 2, 40, "fewer voters"),
         bug(Plant::Rule(Mutant::KeepsShardsWhenUnfit), 2, 20, "no progress during"),
         bug(Plant::Rule(Mutant::KeepsDamagedState), 4, 40, "was not repaired in time"),
-        bug(Plant::Rule(Mutant::AwaitsElectionTimeout), 2, 20, "after a kill, the chat resumed"),
+        bug(Plant::Rule(Mutant::AwaitsElectionTimeout), 3, 20, "after a kill, the chat resumed"),
     ]
 }

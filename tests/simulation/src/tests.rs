@@ -18,9 +18,11 @@ use crate::{Plant, Scenario, planted, told};
 
 const SEEDS: u64 = 60;
 /// Seeds with which a search has found a fault.
-const FAILED_SEEDS: [u64; 2] = [
+const FAILED_SEEDS: [u64; 3] = [
     // The clock of a killed node was ahead, and its dead sockets displaced the new ones.
     5_000_019, 5_000_023,
+    // A follower had missed a leader change just before the kill, and ignored the former leader.
+    5_000_220,
 ];
 
 fn number(name: &str) -> Option<u64> {

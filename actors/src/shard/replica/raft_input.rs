@@ -30,8 +30,21 @@ impl Replica {
             return;
         }
         self.renew_request(&message);
+        self.notice_former_leader(&message);
         if let Err(error) = self.raft.step(message) {
             tracing::debug!(shard = %self.shard(), %error, "Raft message rejected");
+        }
+    }
+
+    /// Ends the wait for a leader that asks for votes, and so has stepped down. The library would
+    /// ignore its request for a whole election timeout.
+    fn notice_former_leader(&mut self, message: &Message) {
+        let raft = &mut self.raft.raft;
+        if message.get_msg_type() == MessageType::MsgRequestPreVote
+            && message.from == raft.leader_id
+            && message.term > raft.term
+        {
+            raft.election_elapsed = raft.election_elapsed.max(raft.election_timeout());
         }
     }
 
