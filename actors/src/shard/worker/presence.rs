@@ -14,6 +14,7 @@ use crate::packet::{
     Answer, LeaderRequest, Packet, Presence, PresenceRequest, Requester, ShardEvent, ShardRequest,
     Typing,
 };
+use crate::router::Peer;
 use crate::shard::leader::{last_attended, presence_of, was_there_lately};
 use crate::user::presence::{Change, Observation, TooManyWatchers};
 use crate::user::rules as user;
@@ -77,12 +78,8 @@ impl WorkerCore {
         let mut dead = Vec::new();
         if !due.is_empty() {
             let peers = self.router.peers();
-            let boot = |node: NodeId| {
-                let peer = peers.get(&node).filter(|peer| peer.up)?;
-                peer.beat.as_ref().map(|beat| beat.boot)
-            };
             dead.extend(self.users.attachments_where(|session, _| {
-                due.contains(&session.node) && boot(session.node) != Some(session.boot)
+                due.contains(&session.node) && !is_reachable(&peers, session)
             }));
         }
         if self.ticks.is_multiple_of(SILENT_TICKS) {
@@ -125,7 +122,7 @@ impl WorkerCore {
         };
         // If the clock of a lost node was ahead, its dead socket looks newer and would stay.
         for (rival, generation) in self.users.opened_after(&user, device, *since) {
-            if !self.router.is_up(rival.node) {
+            if rival.node != self.router.me() && !is_reachable(&self.router.peers(), rival) {
                 self.detach_dead_session(&user, rival, generation);
             }
         }
@@ -352,6 +349,12 @@ impl WorkerCore {
         }
         self.schedule();
     }
+}
+
+/// Returns whether the process that has a session on another node is running and reachable.
+fn is_reachable(peers: &BTreeMap<NodeId, Peer>, session: SessionId) -> bool {
+    let beat = peers.get(&session.node).filter(|peer| peer.up).and_then(|peer| peer.beat.as_ref());
+    beat.is_some_and(|beat| beat.boot == session.boot)
 }
 
 #[cfg(test)]
