@@ -111,7 +111,10 @@ pub(crate) fn campaign(
     std::thread::scope(|scope| {
         (0..threads).for_each(|_| drop(scope.spawn(work)));
     });
-    let reduce = |(seed, why)| Failure { seed, why, skip: shrink(seed, Plant::Nothing) };
+    let reduce = |(seed, why)| {
+        eprintln!("seed {seed} has failed: looking for the faults that it needs");
+        Failure { seed, why, skip: shrink(seed, Plant::Nothing) }
+    };
     (summary.into_inner().unwrap(), failed.into_inner().unwrap().map(reduce))
 }
 

@@ -47,7 +47,7 @@ impl Excuses {
 impl fmt::Display for Excuses {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let used = self.0.iter().zip(NAMES).filter(|(uses, _)| **uses > 0);
-        let used: Vec<String> = used.map(|(uses, name)| format!("{uses} {name}")).collect();
+        let used: Vec<String> = used.map(|(uses, name)| format!("{name} {uses}")).collect();
         write!(f, "excused: {}", if used.is_empty() { "nothing".into() } else { used.join(", ") })
     }
 }

@@ -21,12 +21,16 @@ import { ROOT } from "../test-build.js";
  * @property {(output: string) => number} count Returns the number of seeds that a turn has judged.
  * @property {(turn: Turn, output: string) => string} [repeat] Returns the command that repeats a failed turn, if the judge
  *   prints none. The default is the whole turn.
+ * @property {RegExp} [failure] Matches the output as soon as the turn has failed, if the judge goes on after that.
  */
 
 export const SEEDS_OF_A_TURN = 100_000;
 
 /** Time for one flipped bit and its repair, in seconds. */
 const FLIP_SECONDS = 5;
+
+/** Returns the time of the faults in a chaos run. It is a part of a long turn, so that all kinds get one. @param {number} seconds */
+const chaosMinutes = (seconds) => (Math.min(seconds, Math.max(60, seconds / 4)) / 60).toFixed(1);
 
 /** Options of the chaos runs, which take turns. The loads suit a debug build on two cores. */
 const CHAOS_RUNS = [
@@ -69,13 +73,14 @@ export const JUDGES = [
     overrun: 10,
     command: (turn) => `target/debug/simulate ${seedOptions(turn)}`,
     count: numberIn(/^(\d+) seeds without a broken promise/m),
+    failure: /^seed \d+ has failed/m,
   },
   {
     name: "chaos",
     overrun: 60,
     command: ({ from, number, seconds, folder }) =>
-      `target/debug/chaos --rookery target/debug/rookery --seed ${from} --minutes ${(seconds / 60).toFixed(1)} ` +
-      `${CHAOS_RUNS[number % CHAOS_RUNS.length]} --data ${folder}/data --report ${folder}/chaos.md`,
+      `target/debug/chaos --rookery target/debug/rookery --seed ${from} --minutes ${chaosMinutes(seconds)} ` +
+      `${CHAOS_RUNS[(from + number) % CHAOS_RUNS.length]} --data ${folder}/data --report ${folder}/chaos.md`,
     count: (output) => Number(/ anomal(y|ies) in /.test(output)),
     repeat: (_, output) => /^cargo run .*/m.exec(output)?.[0].replace(/ --rookery '.*'/, "") ?? "",
   },
@@ -94,6 +99,7 @@ export const JUDGES = [
       `PROPTEST_RNG_SEED=${from} PROPTEST_DISABLE_FAILURE_PERSISTENCE=1 ` +
       `cargo test --workspace --tests --no-fail-fast -- ${propertyTests().join(" ")}`,
     count: (output) => Number(/^test result: \w+\. [1-9]/m.test(output)),
+    failure: /\.\.\. FAILED$/m,
     repeat: ({ from }, output) => {
       const failed = [...output.matchAll(/^test (\S+) \.\.\. FAILED/gm)].map(([, name]) => name);
       return failed.length

@@ -12,7 +12,7 @@ import { Schedule } from "./schedule.js";
 
 /** @import { End } from "./schedule.js" */
 
-/** Logs and data of the failed turns of the last search. */
+/** Logs and data of the failed and cut turns of the last search. */
 const RESULTS = join(TARGET, "search");
 /** Range of a drawn first seed: above those of `.ci/run`, and within 31 bits for the generators of the web judges. */
 const [FROM_MIN, FROM_MAX] = [1_000_000, 1_000_000_000];
@@ -52,6 +52,13 @@ async function runFor(line, log, seconds) {
   return { isPassed: code === 0, seconds: took, output: readFileSync(log, "utf8") };
 }
 
+/** Deletes a folder. A killed chaos run leaves its small disks mounted there. @param {string} folder */
+function remove(folder) {
+  const mounts = readFileSync("/proc/mounts", "utf8").matchAll(/^\S+ (\S+)/gm);
+  for (const [, mount] of mounts) if (mount.startsWith(`${folder}/`)) spawnSync("umount", ["-l", mount]);
+  rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+}
+
 /** @param {Schedule} schedule @param {number} seconds */
 async function search(schedule, seconds) {
   const end = performance.now() + seconds * 1_000;
@@ -67,7 +74,7 @@ async function search(schedule, seconds) {
     const failure = secondsLeft() > 0.5 ? "failed" : "cut";
     const repeats = schedule.record(judge, turn, { ...result, end: result.isPassed ? "passed" : failure });
     for (const command of repeats) console.log(`  FAILED; its log is in ${turn.folder}\n  repeat it with: ${command}`);
-    if (!repeats.length) rmSync(turn.folder, { recursive: true, force: true, maxRetries: 5 });
+    if (result.isPassed) remove(turn.folder);
   }
 }
 
@@ -83,10 +90,10 @@ if (given.isCheck) process.exit();
 Object.assign(process.env, TEST_ENVIRONMENT, { CI: "true" });
 const build = `.ci/install web && ${TEST_BUILD} && cargo build --workspace --locked --bin simulate --bin chaos`;
 if (spawnSync("bash", ["-c", build], { cwd: ROOT, stdio: "inherit" }).status !== 0) process.exit(1);
-rmSync(RESULTS, { recursive: true, force: true });
+remove(RESULTS);
 
 const schedule = new Schedule(given.judges, given.seconds, given.from);
 process.once("exit", () => console.log(`\n== search with --from ${given.from}\n${schedule.summary()}`));
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
+for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
 await search(schedule, given.seconds);
 process.exit(Number(schedule.hasFailed));

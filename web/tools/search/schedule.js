@@ -4,7 +4,7 @@ import { SEEDS_OF_A_TURN } from "./judges.js";
 
 /** @import { Judge, Turn } from "./judges.js" */
 /** End of a turn. `cut`: the time of the search was up. @typedef {"passed" | "failed" | "cut"} End */
-/** @typedef {{ judge: Judge, turns: number, seconds: number, seeds: number, repeats: string[], excuses: Map<string, number> }} Tally */
+/** @typedef {{ judge: Judge, turns: number, seconds: number, seeds: number, repeats: string[], cutLog?: string, excuses: Map<string, number> }} Tally */
 
 /** Shortest and longest time of a turn, in seconds. Between these, each judge gets about two turns. */
 const [TURN_MIN, TURN_MAX] = [5, 600];
@@ -22,9 +22,9 @@ export class Schedule {
     this.#nextSeed = from;
   }
 
-  /** Whether a judge has found a failure, or none has judged a seed. */
+  /** Whether a judge has found a failure, or has had turns without finishing a seed. */
   get hasFailed() {
-    return this.#tallies.some(({ repeats }) => repeats.length) || this.#tallies.every(({ seeds }) => !seeds);
+    return this.#tallies.some(({ repeats, turns, seeds }) => repeats.length || (turns && !seeds));
   }
 
   /**
@@ -50,7 +50,9 @@ export class Schedule {
   record(judge, turn, { end, output, seconds }) {
     const tally = /** @type {Tally} */ (this.#tallies.find((each) => each.judge === judge));
     const repeats = [...output.matchAll(/^repeat it with: (.*)/gm)].map(([, command]) => command);
-    if (end === "failed" && !repeats.length) repeats.push(judge.repeat?.(turn, output) || judge.command(turn));
+    const hasFailed = end === "failed" || judge.failure?.test(output);
+    if (end === "cut") tally.cutLog = `${turn.folder}/log`;
+    if (hasFailed && !repeats.length) repeats.push(judge.repeat?.(turn, output) || judge.command(turn));
     tally.seconds += seconds;
     tally.seeds += judge.count(output);
     tally.repeats.push(...repeats);
@@ -66,7 +68,8 @@ export class Schedule {
       return `${judge.name.padEnd(11)} ${turns ? counts : "no turn: give the search more minutes"}`;
     });
     const failures = this.#tallies.flatMap(({ judge, repeats }) => repeats.map((it) => `FAILED ${judge.name}: ${it}`));
-    return [...rows, ...failures].join("\n");
+    const cut = this.#tallies.flatMap(({ cutLog }) => (cutLog ? `the last turn was cut off: see ${cutLog}` : []));
+    return [...rows, ...cut, ...failures].join("\n");
   }
 }
 

@@ -37,6 +37,13 @@ test("each judge gets its share of the time and seeds of its own, and the last t
   }
 });
 
+test("the kinds of chaos runs take turns", () => {
+  const [schedule, kinds] = [new Schedule([judgeNamed("chaos")], 3_600 / JUDGES.length, 7), new Set()];
+  for (let turn = 0; turn < 5; turn++)
+    kinds.add(/--users.*--data/.exec(judgeNamed("chaos").command(schedule.next(600)))[0]);
+  assert.equal(kinds.size, 5);
+});
+
 test("the summary adds up seeds and excuses, and has the judge's command for each wrong seed", () => {
   const schedule = after(
     "walks",
@@ -46,6 +53,7 @@ test("the summary adds up seeds and excuses, and has the judge's command for eac
   );
   assert.deepEqual(schedule.summary().split("\n"), [
     "walks       5 seeds in 30 s, 2 failed; excused: sent before a restore 4, old tab 3",
+    "the last turn was cut off: see kept/log",
     "FAILED walks: walk 8",
     "FAILED walks: walk 9",
   ]);
@@ -56,6 +64,8 @@ test("a judge that crashes has failed, and one that the end of the search cuts o
   const passed = ["passed", "9 seeds without a broken promise\nexcused: nothing"];
   assert.match(after("simulation", ["failed", "Segmentation fault"]).summary(), /FAILED simulation: .*--from 7 /);
   assert.ok(!after("simulation", passed, ["cut", ""]).hasFailed);
+  assert.ok(after("simulation", passed, ["cut", "seed 8 has failed: looking for the faults that it needs"]).hasFailed);
+  assert.ok(after("properties", ["cut", "test result: ok. 2 passed\ntest a::c ... FAILED"]).hasFailed);
   assert.ok(after("simulation", ["cut", ""]).hasFailed, "a search without any seed shows nothing");
 });
 
