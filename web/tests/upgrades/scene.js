@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { until } from "../../client/tests/cluster.js";
 import { assertAbsent, enterPassword, installed, keeps, messages, say, talkTo } from "../support/browser.js";
 import { filesWith } from "../support/disk-search.js";
-import { eventually } from "../support/eventually.js";
+import { becomes, eventually } from "../support/eventually.js";
 
 /** @import { Page } from "playwright-core" */
 /** @import { Visit } from "../support/browser.js" */
@@ -72,7 +72,11 @@ export async function writeHistory(visit, ann, bob) {
   );
   await bob.getByRole("link", { name: /Ann.*plan\.txt/ }).click();
   await messages(bob).filter({ hasText: "An old wolpertinger" }).waitFor();
+  // A released page does not say when its history has left the closed sheet. Until then, a navigation would be cancelled.
+  const depth = () => bob.evaluate(() => history.state?.depth);
+  const depthOfChat = await depth();
   const number = await safetyNumber(bob);
+  await becomes(depth, depthOfChat);
   const [ofAnn, ofBob] = [ann.url(), bob.url()];
   await bob.goto("about:blank");
   await say(ann, "A waiting wolpertinger");
