@@ -1,11 +1,15 @@
 // Unread messages of a summary. Each stored message is judged by itself, so the count depends neither on the order of the
 // sources nor on repetitions. Only the messages that a new device lacks are a number, which pages of the history replace.
+//
+// At the end of an era, the unread messages are *carried*: listed with their old numbers. A message that the new log repeats
+// leaves that list, and is judged like a new one. A lost message stays in it until the user reads the conversation.
 
 import { clientFieldsOf } from "../model/content-parser.js";
 import { hasReceivedSeq, isBlocked, isContent } from "../model/row.js";
+import { carriedOf, hasCarriedList } from "../model/summary.js";
 
 /** @import { Row } from "../model/row.js" */
-/** @import { Summary } from "../model/summary.js" */
+/** @import { Carried, Summary } from "../model/summary.js" */
 /** @typedef {"none" | "message" | "mention"} Weight */
 
 /** Returns what a message adds to the badge while it is not read. @param {Row} row @param {string} me @param {{ blocked: readonly string[] }} data @returns {Weight} */
@@ -54,4 +58,36 @@ export function uncountPage(summary, { rows, from, to }, me) {
   summary.unread -= found.filter((row) => row.from !== me && isContent(row) && row.seq > readUpTo).length;
   summary.countedUpTo = from ? Math.min(counted, ...found.map(({ seq }) => seq - 1)) : 0;
   summary.countedBefore = from;
+}
+
+/** Carries the unread messages of an era that ends. @param {Summary} summary @param {number} era */
+export function carryUnread(summary, era) {
+  const mentions = new Set(summary.mentions);
+  const added = summary.recent.map((seq) => ({ era, seq, isMention: mentions.has(seq) }));
+  setCarried(summary, era + 1, [...carriedOf(summary), ...added]);
+}
+
+/** Changes the weight of a message, if it is carried. @param {Summary} summary @param {Pick<Row, "era" | "seq">} row @param {Weight} weight */
+export function weighCarried(summary, { era = 0, seq }, weight) {
+  const messages = carriedOf(summary);
+  const index = messages.findIndex((each) => each.era === era && each.seq === seq);
+  if (!summary.carried || index < 0) return;
+  const kept = weight === "none" ? [] : [{ era, seq, isMention: weight === "mention" }];
+  setCarried(summary, summary.carried.into, [...messages.slice(0, index), ...kept, ...messages.slice(index + 1)]);
+}
+
+/** Marks the messages of all earlier eras as read. @param {Summary} summary */
+export function markCarriedRead(summary) {
+  summary.pastUnread = undefined;
+  summary.carried &&= { ...summary.carried, messages: [] };
+}
+
+/** Whether a read position lies beyond those of all earlier eras, so that it repeats none of them. @param {Summary} summary @param {number} seq */
+export const isBeyondPastReads = (summary, seq) =>
+  hasCarriedList(summary) && Object.values(summary.past ?? {}).every((past) => seq > (past?.readUpTo ?? 0));
+
+/** @param {Summary} summary @param {number} into @param {Carried[]} messages */
+function setCarried(summary, into, messages) {
+  summary.carried = { into, messages };
+  summary.pastUnread = messages.length || undefined;
 }

@@ -18,7 +18,7 @@ import {
   timeOf,
   timeText,
 } from "../model/row.js";
-import { unreadOf } from "../model/summary.js";
+import { hasCarriedList } from "../model/summary.js";
 import { timerIn } from "../model/timer.js";
 import { confirmationOf } from "../outbox/rows.js";
 import { Deletions } from "./deletions.js";
@@ -26,7 +26,17 @@ import { addGaps, fillGaps, followHistory, gapsOf } from "./gaps.js";
 import { RowChanges, isEqual } from "./row-changes.js";
 import { compareWithTimer, takeSaved, takeState, takeTimer } from "./settings.js";
 import { purgeChange } from "./tables.js";
-import { countUnread, countedUpToOf, markRead, uncountPage, weightOf } from "./unread.js";
+import {
+  carryUnread,
+  countUnread,
+  countedUpToOf,
+  isBeyondPastReads,
+  markCarriedRead,
+  markRead,
+  uncountPage,
+  weighCarried,
+  weightOf,
+} from "./unread.js";
 
 /** @import { Conv, Events } from "../rookery.js" */
 /** @import { Deletion } from "../model/deletion.js" */
@@ -189,7 +199,7 @@ export class Update {
       summary.delivered = Math.max(summary.delivered, d.delivered);
       summary.read = Math.max(summary.read, d.read);
       addExpired(summary, expiredRanges(d.expired));
-    } else if (ev === "read") this.#read(conv, seq, n > this.#data.log.head);
+    } else if (ev === "read") this.#readEvent(conv, seq, n);
     else if (ev === "group") this.#groupChange(d, n);
     else if (ev === "erased") this.#erase(conv, mid);
     else if (ev === "expired") {
@@ -321,6 +331,7 @@ export class Update {
     const { summary } = this.#changing(incoming.conv);
     const { old, row } = this.#rows.mergeMessage(incoming);
     const hasMoved = this.#follow(old, row);
+    if (old && hasMoved && hasReceivedSeq(old, this.#me)) weighCarried(summary, old, "none");
     this.#weigh(row);
     // The purge needs the row to find the file and the encryption's copy.
     if (this.deletions.has(row)) return this.#rows.put(purgeChange(row.conv, row.mid));
@@ -402,11 +413,18 @@ export class Update {
     return [timeOf(last.mid), timeOf(deletedLast), timeText(earliest)].sort()[2];
   }
 
-  /** Judges whether a message counts while it is not read. Repeated ones count in their first era. @param {Row} row */
+  /** Judges whether a message counts while it is not read. @param {Row} row */
   #weigh(row) {
-    if (!isSameEra(row, this.#data) || row.from === this.#me || !isContent(row) || row.n === 0) return;
-    const isCounted = !this.deletions.has(row) && !this.#stored.isRepetition(row);
-    this.#conversation(row.conv).weights.set(row.seq, isCounted ? weightOf(row, this.#me, this.#data) : "none");
+    if (row.from === this.#me || !isContent(row) || row.n === 0) return;
+    const { summary, weights } = this.#conversation(row.conv);
+    const isRepeated = isSameEra(row, this.#data) && this.#stored.isRepetition(row);
+    // A tab of 0.6.0 or before moves a row to the present era, and leaves it carried.
+    if (isRepeated) weighCarried(summary, { era: this.#data.era - 1, seq: row.seq }, "none");
+    // Without a list, `pastUnread` includes the repeated messages.
+    const isCounted = !this.deletions.has(row) && !(isRepeated && !hasCarriedList(summary));
+    const weight = isCounted ? weightOf(row, this.#me, this.#data) : "none";
+    if (isSameEra(row, this.#data)) weights.set(row.seq, weight);
+    else weighCarried(summary, row, weight);
   }
 
   // Removals
@@ -469,11 +487,16 @@ export class Update {
 
   // Marks
 
+  /** Another device can have read between a restore and the start of this era. @param {Conv} conv @param {number} seq @param {number} n */
+  #readEvent(conv, seq, n) {
+    this.#read(conv, seq, n > this.#data.log.head || isBeyondPastReads(this.#conversation(conv).summary, seq));
+  }
+
   /** @param {Conv} conv @param {number} seq @param {boolean} isNew Whether the user has read in the present era, and thus all of the earlier ones. */
   #read(conv, seq, isNew) {
     const { summary } = this.#conversation(conv);
     markRead(summary, seq);
-    if (isNew) summary.pastUnread = undefined;
+    if (isNew) markCarriedRead(summary);
   }
 
   /** Returns whether a row has moved to the present era. It then keeps its marks. @param {Row | undefined} old @param {Row} row */
@@ -501,17 +524,20 @@ export class Update {
   #endEra(conv, at, stateAt) {
     const conversation = this.#conversation(conv);
     const { summary, weights } = conversation;
+    // The new log repeats the messages of the cluster's count. Of the lost ones, the list of the nodes has brought the last.
+    if (summary.unread && summary.last) this.#weigh(summary.last);
+    summary.countedUpTo = 0;
     countUnread(summary, weights);
     weights.clear();
+    carryUnread(summary, this.#data.era);
     const { readUpTo, delivered, read, expired, past, state } = summary;
     Object.assign(
       summary,
       {
         past: { ...past, [this.#data.era]: { at: Math.max(at, summary.at), readUpTo, delivered, read, expired } },
-        pastUnread: unreadOf(summary),
       },
-      { unread: 0, countedUpTo: 0, recent: [], received: 0, readUpTo: 0, delivered: 0, read: 0 },
-      { expired: undefined, unloaded: undefined },
+      { unread: 0, recent: [], received: 0, readUpTo: 0, delivered: 0, read: 0 },
+      { mentions: undefined, expired: undefined, unloaded: undefined },
       summary.roles && { roles: forgotten(summary.roles) },
       state && { state: { ...state, seq: 0 }, stateAt: summary.stateAt ?? stateAt },
     );

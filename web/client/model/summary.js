@@ -39,8 +39,11 @@
  * @property {{ by: string, seq: number, at: number }} [joined] Last addition of the user to the group.
  * @property {Roles} [roles] Of a group.
  * @property {Past} [past] Positions in earlier eras.
- * @property {number} [pastUnread] Messages that were unread at the end of their era.
+ * @property {number} [pastUnread] Number of unread messages that are still in an earlier era.
+ * @property {{ into: number, messages: Carried[] }} [carried] List of these messages, made at the start of the era `into`.
  */
+
+/** Unread message of an earlier era. @typedef {{ era: number, seq: number, isMention: boolean }} Carried */
 
 /**
  * Last positions of a conversation in each earlier era. `at`: time of its newest message or change then.
@@ -63,5 +66,14 @@ export const emptySummary = (conv) => ({
 /** Returns the number of unread messages. @param {Summary} summary */
 export const unreadOf = ({ unread, recent, pastUnread = 0 }) => unread + recent.length + pastUnread;
 
+/** Whether the present era has begun with a list of the unread messages. Releases up to 0.6.0 make none. @param {Summary} summary */
+export const hasCarriedList = ({ carried, past }) => !!carried && !past?.[carried.into];
+
+/** Returns the unread messages of earlier eras. A tab of 0.6.0 or before clears only `pastUnread`. @param {Summary} summary */
+export const carriedOf = (summary) =>
+  (summary.pastUnread && hasCarriedList(summary) && summary.carried?.messages) || [];
+
 /** Whether an unread message mentions the user. A tab of 0.4.0 changes only `recent`. @param {Summary} summary */
-export const isMentioned = ({ mentions = [], recent }) => mentions.some((seq) => recent.includes(seq));
+export const isMentioned = (summary) =>
+  summary.mentions?.some((seq) => summary.recent.includes(seq)) ||
+  carriedOf(summary).some(({ isMention }) => isMention);

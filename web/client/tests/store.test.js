@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { migrate } from "../messages/migration.js";
 import { placeOf, timeText } from "../model/row.js";
-import { emptySummary, unreadOf } from "../model/summary.js";
+import { emptySummary, isMentioned, unreadOf } from "../model/summary.js";
 import { storedMessages } from "./stored-messages.js";
 
 const conv = "g:lake";
@@ -60,4 +60,55 @@ test("the last message that 0.4.0 had only in its list is stored, and gets its e
   ]);
   await migrate(messages, data, new AbortController().signal);
   assert.deepEqual([(await messages.find(conv, last.mid)).body, messages.summary(conv).last.body], ["1", "edited"]);
+});
+
+const mention = { client: { mentions: ["ann"] } };
+
+/** Returns a store that has received some rows, with a function that begins a log of `head` entries. */
+async function beforeRestore(...rows) {
+  const stored = storedMessages();
+  const { data, messages } = stored;
+  await stored.receive(...rows);
+  const restore = (head) =>
+    messages.ingest([{ type: "era", conv, at: 0, stateAt: 0 }], {
+      more: () => [{ table: "self", key: "log", row: { era: data.era + 1, head } }],
+    });
+  const badge = () => [unreadOf(messages.summary(conv)), isMentioned(messages.summary(conv))];
+  return { ...stored, restore, badge };
+}
+
+test("repeated and lost messages count once over two restores, with their mentions", async () => {
+  const rows = [rowOf(1), rowOf(2), rowOf(3, mention), rowOf(4)];
+  const { messages, event, receive, restore, badge } = await beforeRestore(...rows);
+  await restore(2);
+  await receive(rows[0]);
+  assert.deepEqual(badge(), [4, true]);
+  await restore(2);
+  await receive(rows[0], rows[1]);
+  assert.deepEqual(badge(), [4, true]);
+  await event("erased", { conv, mid: rows[2].mid }, 3);
+  await messages.ingest([{ type: "deletion", deletion: { conv, mid: rows[3].mid } }]);
+  assert.deepEqual(badge(), [3, false]);
+});
+
+test("a lost message stays unread after a repeated read, and not after a new one", async () => {
+  const { event, receive, restore, badge } = await beforeRestore(rowOf(1));
+  await event("read", { conv, seq: 1 }, 2);
+  await receive(rowOf(3, { seq: 2 }));
+  await restore(4);
+  await receive(rowOf(1));
+  await event("read", { conv, seq: 1 }, 2);
+  await receive(rowOf(9, { n: 3, seq: 2 }));
+  assert.deepEqual(badge(), [2, false]);
+  await event("read", { conv, seq: 2 }, 4);
+  assert.deepEqual(badge(), [0, false]);
+});
+
+test("a badge that 0.6.0 has carried over a restore counts no repeated message twice", async () => {
+  const { data, messages, receive, restore, badge } = await beforeRestore(rowOf(1), rowOf(2));
+  await restore(1);
+  const { carried, ...released } = messages.summary(conv);
+  await data.commit([{ table: "talks", key: conv, row: released }]);
+  await receive(rowOf(1));
+  assert.deepEqual(badge(), [2, false]);
 });

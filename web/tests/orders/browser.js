@@ -93,6 +93,7 @@ export class Tab {
     if (browser.isOffline || browser.loses) throw new Error("no network");
     const [up, down] = [{ isSocket: true }, { isSocket: true }];
     const peer = {
+      tab: this,
       deliver: (frame) => {
         const data = JSON.stringify(frame);
         if (browser.loses) return;

@@ -53,9 +53,9 @@ class Model {
     );
   }
 
-  /** Whether the device has carried the unread messages of a conversation over a restore, as a mere number. */
-  hasCarriedBadge(conv) {
-    return this.node.messages.some((row) => row.conv === conv && row.from !== "ann" && row.n <= this.node.repeatedUpTo);
+  /** Whether a tab of 0.6.0 or before has carried the unread messages of a conversation over a restore. */
+  hasUnlistedBadge(conv) {
+    return this.node.messages.some((row) => row.conv === conv && row.from !== "ann" && row.n <= this.node.unlistedUpTo);
   }
 
   /** Whether a restore has dropped a timer that no later one replaces. */
@@ -186,14 +186,14 @@ function checkList(model, tab, conv, expect) {
     `${shown} for ${row && model.texts(row)}`,
   );
   const counted = model.node.unread(conv).filter((each) => !model.isDeleted(each));
-  const isCarried = () => model.excuse("badge carried over a restore", model.hasCarriedBadge(conv));
-  expectUnlessTouched("wrong badge", unread === counted.length || isCarried(), `${unread} for ${counted.length}`);
+  const isUnlisted = () => model.excuse("badge carried by an older tab", model.hasUnlistedBadge(conv));
+  expectUnlessTouched("wrong badge", unread === counted.length || isUnlisted(), `${unread} for ${counted.length}`);
   // A new device knows only the mentions that it has loaded, and a tab of 0.4.0 records none.
   const isMentioned = counted.some(({ mid, client }) => client?.mentions && !model.node.isErased(mid));
   const mayMiss = !mentioned && (!tab.watched.has(conv) || model.hasReleasedTabs);
   expectUnlessTouched(
     "wrong mention",
-    mentioned === isMentioned || model.excuse("unloaded mention", mayMiss) || isCarried(),
+    mentioned === isMentioned || model.excuse("unloaded mention", mayMiss) || isUnlisted(),
     `${mentioned}`,
   );
 }

@@ -40,13 +40,19 @@ const BUGS = {
     "globalThis.navigator?.locks && new Locks(name)",
     "undefined",
   ],
-  "a deleted message stays unread": ["wrong badge", "messages/update.js", "!this.deletions.has(row) && !this", "!this"],
+  "a deleted message stays unread": [
+    "wrong badge",
+    "messages/update.js",
+    "isCounted = !this.deletions.has(row) && ",
+    "isCounted = ",
+  ],
   "no message counts as unread after a restore": [
     "wrong badge",
     "messages/update.js",
     "const isCounted = ",
     "const isCounted = !this.#data.era && ",
   ],
+  "a repeated message counts in no era": ["wrong badge", "messages/update.js", "!hasCarriedList(summary)", "true"],
   "a late edit outlasts its message": ["removed text stored", "client/leader-tab.js", ' || table === "edits"', ""],
 };
 

@@ -2,6 +2,7 @@
 // answers of other devices pass through the code of the encryption, without a cipher.
 
 import { Excuses } from "../../tools/excuses.js";
+import { RELEASES } from "../upgrades/recordings.js";
 import { libraryOf, releasedLibrary } from "../walk/library.js";
 import { Browser, Tab, globalsOf } from "./browser.js";
 import { judge } from "./judge.js";
@@ -30,18 +31,21 @@ function slotOf(load, hasFiles) {
 
 /** Commits of 0.4.0 and 0.5.0. Their tabs keep no order of writing, and give wrong answers about unsent messages. */
 const WITHOUT_ORDER = ["3df33584", "8d7a04cc"];
+/** Commits of the releases up to 0.6.0. Their tabs carry unread messages over a restore as a mere number. */
+const WITHOUT_CARRIED_LIST = [...WITHOUT_ORDER, "3831a8c8"];
 
 /** Returns a library with a copy for each tab that can be open. */
 const withSlots = (load, traits) => ({ load, ...traits, slots: Array.from({ length: SLOTS }, () => slotOf(load)) });
 
 /** Returns the library of this tree, with a planted `bug` if given. */
 export const present = async (bug) =>
-  withSlots(await libraryOf(undefined, bug, ENTRY), { isPresent: true, keepsOrder: true });
+  withSlots(await libraryOf(undefined, bug, ENTRY), { isPresent: true, keepsOrder: true, listsCarried: true });
 
 /** Returns the library of a release, by default of the last one. Undefined in a clone without that commit. */
 export async function released(commit) {
   const load = await releasedLibrary(commit, ENTRY);
-  return load && withSlots(load, { isPresent: false, keepsOrder: !WITHOUT_ORDER.includes(commit) });
+  const listsCarried = !WITHOUT_CARRIED_LIST.includes(commit ?? RELEASES.at(-1).commit);
+  return load && withSlots(load, { isPresent: false, keepsOrder: !WITHOUT_ORDER.includes(commit), listsCarried });
 }
 
 class ChatTab extends Tab {
@@ -103,7 +107,9 @@ export class Order {
     this.#hasFiles = hasFiles;
   }
 
-  openTab({ load, slots, isPresent, keepsOrder } = this.#libraries[this.#opened % this.#libraries.length]) {
+  openTab(
+    { load, slots, isPresent, keepsOrder, listsCarried } = this.#libraries[this.#opened % this.#libraries.length],
+  ) {
     // The modules for files remember their chat, so their copy serves only one tab.
     const slot = this.#hasFiles
       ? slotOf(load, true)
@@ -111,6 +117,7 @@ export class Order {
     const tab = Object.assign(new ChatTab(this, ++this.#opened, slot, (text) => this.#warn(text)), {
       isPresent,
       keepsOrder,
+      listsCarried,
     });
     this.hasReleasedTabs ||= !tab.chat.messages;
     this.writer.hasOlderTabs ||= !keepsOrder;
