@@ -76,7 +76,11 @@ async function rollBack(step, writer) {
   const { world, user, device, tab, conv } = step;
   const convs = [`u:${user}`, world.group];
   let words = ROLLBACK_WORD;
-  const send = (from, to) => from.tries(() => from.chat.talk(to).send(`word~${words++}~`));
+  const send = (from, to) => {
+    const word = `word~${words++}~`;
+    world.model.begun(word);
+    return from.tries(() => from.chat.talk(to).send(word));
+  };
   await world.takeSnapshot();
   await world.clock.until(() => tab.isLive && writer.isLive);
   // A first message in a conversation uses up key packages, which return with the snapshot.
@@ -133,6 +137,7 @@ export const ACTIONS = {
       const message = tab.isOpen && !tab.isFrozen && find();
       if (!message) return `sends ${word} to ${conv}`;
       const record = (isNowhere) => device.disk.isFull || world.model.discarded.push({ device, conv, word, isNowhere });
+      world.model.withdrawn.add(word);
       start(talk.discard(message).then(record));
       return `writes ${word} to ${conv}, and deletes it`;
     },
@@ -280,7 +285,7 @@ export const ACTIONS = {
     run({ world, tab, pick }) {
       const user = choose(["cy", "bob"], pick);
       if (!tab.isLive) return;
-      world.model.removed.add(user);
+      world.model.removed(user);
       start(tab.chat.talk(world.group).remove(user));
       return `removes ${user}`;
     },
@@ -435,6 +440,7 @@ export const ACTIONS = {
       const { cluster, model, clock } = world;
       if (model.isRestored) return;
       const folder = `${world.folder}/backup`;
+      world.isUndoable = true;
       await cluster.command("backup", "--to", folder);
       // The restore undoes this message on the node, but not on a device.
       const tab = await step.device.repair();
@@ -446,6 +452,7 @@ export const ACTIONS = {
       await world.readLogs();
       model.restored();
       await cluster.restore(folder);
+      world.isUndoable = false;
       return `sends ${word} to ${conv} between a backup of the node and its restore`;
     },
   },

@@ -16,6 +16,8 @@ export class Device {
   proxy = new Proxy();
   channels = new Set();
   tabs = [];
+  /** Ids of the messages that a tab has decrypted. */
+  decrypted = new Set();
   /** Number of times that the disk has become full. */
   fillings = 0;
   isOffline = false;
@@ -95,7 +97,11 @@ export class Tab {
         world.model.sealed(sealed.body, content, device);
         return sealed;
       },
-      open: (message) => this.seal.open(message).catch(() => ({ kind: message.kind, body: "" })),
+      open: async (message) => {
+        const content = await this.seal.open(message).catch(() => ({ kind: message.kind, body: "" }));
+        if (content?.body) device.decrypted.add(message.mid);
+        return content;
+      },
     };
     this.chat = this.modules.openChat({ url: world.url, login, seal, keepOrder: true });
     this.chat.storage.subscribe((state) => {

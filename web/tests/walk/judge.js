@@ -9,6 +9,8 @@ const textOf = ({ erased, kind, body }) =>
   erased ? "(erased)" : kind === "mls" ? "(unreadable)" : (wordIn(body) ?? body);
 const lineOf = (message) => [textOf(message), ...message.reactions.map(({ emoji }) => emoji).sort()].join("+");
 const isReadable = (message) => message && !message.erased && message.kind !== "mls";
+/** Whether a device has written or decrypted a row of the log. */
+const knows = (device, { mid, content }) => content.device === device || device.decrypted.has(mid);
 
 /** Kinds of faults that are wrong at any moment. The others can be the lag of a device that still catches up. */
 const SAFETY_FAULTS = [
@@ -26,7 +28,8 @@ const SAFETY_FAULTS = [
 function causeOfRefusal({ conv, body, refusal: { message, reasonCode } }, { user, world }) {
   const isGroup = conv[0] === "g";
   const hasLostDevice = world.devices.some((each) => each.isLost && (isGroup || conv === `u:${each.user}`));
-  if (/not a member/.test(message) && isGroup && world.model.removed.has(user)) return "refusal of a non-member";
+  const wasOutside = isGroup && world.model.wasOutsideSince(user, wordIn(body));
+  if (/not a member/.test(message) && wasOutside) return "refusal of a non-member";
   if (/has keys for new messages/.test(message) && hasLostDevice) return "refusal for a lost device";
   if (reasonCode === "file_lost" && world.model.interrupted.has(wordIn(body))) return "file that was never stored";
 }
@@ -43,6 +46,8 @@ export class Judge {
   #screens = new Map();
   /** User and `mid` of each erasure that the devices have had time to carry out. */
   #dueErasures;
+  /** The same for deletions, as ids by device. A device that cannot decrypt a deletion has to wait for another device. */
+  #dueDeletions;
 
   /** Create the judge before the time that the devices get for their work, with the logs of that moment. */
   constructor(world) {
@@ -50,6 +55,8 @@ export class Judge {
     this.#model = world.model;
     const erasedFor = (user) => world.model.rowsOf(user).flatMap(({ mid, erased }) => (erased ? `${user} ${mid}` : []));
     this.#dueErasures = new Set(PEOPLE.flatMap(erasedFor));
+    const deletedFor = (device) => [device, world.model.deletedBy(device.user, (row) => knows(device, row))];
+    this.#dueDeletions = new Map(PEOPLE.flatMap((user) => world.devicesOf(user)).map(deletedFor));
   }
 
   #fault(kind, device, conv, text, isSafety = SAFETY_FAULTS.includes(kind)) {
@@ -63,6 +70,10 @@ export class Judge {
 
   #isErasureDue({ user }, mid) {
     return this.#dueErasures.has(`${user} ${mid}`);
+  }
+
+  #isDeletionDue(device, mid) {
+    return this.#dueDeletions.get(device).has(mid);
   }
 
   async run() {
@@ -136,12 +147,12 @@ export class Judge {
     const screen = this.#screens.get(device).get(conv);
     const expected = model.messagesOf(device.user, conv);
     const [deleted, { undone }] = [model.deletedBy(device.user), model];
-    const fault = (kind, text) => this.#fault(kind, device, conv, text);
+    const fault = (kind, ...details) => this.#fault(kind, device, conv, ...details);
     const isUndone = (mid) => this.#excuse("message undone by a restore", undone.has(mid));
     for (const message of screen) {
       const { mid, state, refusal } = message;
       const cause = refusal && causeOfRefusal(message, device);
-      if (deleted.has(mid)) fault("deleted message shown", textOf(message));
+      if (deleted.has(mid)) fault("deleted message shown", textOf(message), this.#isDeletionDue(device, mid));
       else if (state === "waiting") fault("never sent", textOf(message));
       else if (refusal && !this.#excuse(cause, cause)) fault("refused", refusal.message);
       else if (mid && !expected.some((row) => row.mid === mid) && !isUndone(mid)) this.#checkShared(device, message);
@@ -170,9 +181,7 @@ export class Judge {
     const fault = (kind, ...details) => this.#fault(kind, device, row.conv, ...details);
     if (row.erased)
       return message.erased || fault("erased message shown", textOf(message), this.#isErasureDue(device, row.mid));
-    // The clock of the devices is ahead of the node's.
-    if (message.erased)
-      return this.#excuse("early disappearance", row.ttl_s === 5) || fault("shown as erased", row.content.body);
+    if (message.erased) return this.#checkErased(device, row);
     const demand = (kind, part, isShown) => {
       const source = !isShown(message) && this.#sourceOf(device, row, part, isShown);
       if (source) fault(kind, `${lineOf(message)} lacks ${textOf(part.content)}, although ${source}`);
@@ -187,6 +196,17 @@ export class Judge {
     const sent = this.#model.rowsOf("ann", row.conv).concat(this.#model.rowsOf(device.user, row.conv));
     for (const { emoji } of message.reactions)
       if (!sent.some(({ content }) => content?.body === emoji)) fault("reaction that nobody got", emoji);
+  }
+
+  /** Checks a message that is erased on the screen, but not in the log. */
+  #checkErased(device, row) {
+    const model = this.#model;
+    const { conv, from, ttl_s, content } = row;
+    // The clock of the devices is ahead of the node's.
+    if (this.#excuse("early disappearance", ttl_s === 5)) return;
+    // A discarded message looks erased to its author before the node erases it. Clearing a chat discards its refused messages.
+    const isDiscarded = model.withdrawn.has(wordIn(content.body)) || model.mayBeDeleted(from, row);
+    this.#fault("shown as erased", device, conv, content.body, !(from === device.user && isDiscarded));
   }
 
   /** A message that is not in the log of a user can only be one that the admin has shared. */
@@ -242,13 +262,29 @@ export class Judge {
     const newest = model.timerOf(user, conv);
     const [shown, seconds] = [tabs[0].chat.talk(conv).timer.value ?? 0, newest?.ttl_s ?? 0];
     if (shown === seconds) return;
-    // Members of a group can miss a change, and so can a user who loses devices.
-    if (this.#excuse("missed timer", conv[0] === "g" || this.#hasLostDevice(user))) return;
-    const mayBeLost =
-      model.mayHaveLostChoice(user, conv, "timer", newest) ||
-      model.mayHaveLostChoice(conv.slice(2), `u:${user}`, "timer", newest);
+    if (this.#excuse("timer of a lost device", this.#hasLostDevice(user))) return;
+    const isGroup = conv[0] === "g";
+    const cause = isGroup && this.#causeOfMissedTimer(user, conv, newest);
+    if (this.#excuse(cause, cause)) return;
+    const mayBeLost = isGroup
+      ? PEOPLE.some((each) => model.mayHaveLostChoice(each, conv, "timer", newest))
+      : model.mayHaveLostChoice(user, conv, "timer", newest) ||
+        model.mayHaveLostChoice(conv.slice(2), `u:${user}`, "timer", newest);
     if (!this.#excuse("timer before a restore", mayBeLost))
       this.#fault("wrong timer", device, conv, `${shown} for ${seconds}`);
+  }
+
+  /** Returns the reason why a user cannot read the last change of the group's timer. `newest` is the last one in the user's log. */
+  #causeOfMissedTimer(user, conv, newest) {
+    const model = this.#model;
+    // The admin never leaves the group, and so has all changes.
+    const last = model.timerOf("ann", conv);
+    if (!last) return;
+    if (last.mid !== newest?.mid) return model.wasOutside(user, last.at, last.at) && "timer set for other members";
+    if (this.#world.devicesOf(user).some((device) => knows(device, last))) return;
+    // The sender can learn of an addition or a restore after encrypting, and no device asks for an unreadable timer.
+    if (model.wasOutside(user, 0, last.at)) return "timer encrypted for other members";
+    return model.isRestored && !last.content.isSealedAfterRestore && "timer before a restore";
   }
 
   #checkState(device) {
@@ -267,7 +303,8 @@ export class Judge {
       if (isNowhere && model.owners.has(word)) this.#fault("discarded message sent", device, conv, word);
       if (!row || row.erased || this.#excuse("lost sender", device.isLost)) continue;
       // A user who has left a group can no longer erase in it.
-      if (this.#excuse("discard by a former member", conv[0] === "g" && model.removed.has(device.user))) continue;
+      const wasOutside = conv[0] === "g" && model.wasOutsideSince(device.user, word);
+      if (this.#excuse("discard by a former member", wasOutside)) continue;
       if (!this.#excuse("discard before a restore", model.isWrittenBeforeRestore(word)))
         this.#fault("discarded message not erased", device, conv, word);
     }
@@ -303,12 +340,33 @@ export class Judge {
     const erased = new Set(model.rowsOf(device.user).flatMap(({ mid, erased }) => (erased ? mid : [])));
     const deleted = model.deletedBy(device.user);
     for (const message of shown) if (message.erased && !message.expiresAt) erased.add(message.mid);
-    for (const { place, text } of await device.disk.contents()) {
-      for (const word of new Set(text.match(WORDS))) {
-        const mid = model.owners.get(word);
-        if (erased.has(mid)) this.#fault("erased text stored", device, place, word, this.#isErasureDue(device, mid));
-        else if (deleted.has(mid)) this.#fault("deleted text stored", device, place, word);
-      }
+    const copies = await this.#copiesOn(device);
+    for (const { place, word, mid } of copies.filter((copy) => erased.has(copy.mid)))
+      this.#fault("erased text stored", device, place, word, this.#isErasureDue(device, mid));
+    await this.#reportDeleted(
+      device,
+      copies.filter(({ mid }) => deleted.has(mid) && !erased.has(mid)),
+    );
+  }
+
+  /** Returns `place`, `word` and `mid` for each word on the disk. */
+  async #copiesOn({ disk }) {
+    return (await disk.contents()).flatMap(({ place, text }) =>
+      [...new Set(text.match(WORDS))].map((word) => ({ place, word, mid: this.#model.owners.get(word) })),
+    );
+  }
+
+  /**
+   * Reports the copies of deleted messages. Other users know of no deletion, so their edits and answers can bring a text again at
+   * any time. A copy is therefore a safety fault only if it outlasts a pause, and is not in the queue of unread answers.
+   */
+  async #reportDeleted(device, copies) {
+    const due = copies.filter(({ place, mid }) => this.#isDeletionDue(device, mid) && !place.endsWith("/tasks"));
+    if (due.length) await this.#world.clock.pass(3_100, 3_100);
+    const later = due.length ? await this.#copiesOn(device) : [];
+    for (const copy of copies) {
+      const hasStayed = later.some(({ place, word }) => place === copy.place && word === copy.word);
+      this.#fault("deleted text stored", device, copy.place, copy.word, due.includes(copy) && hasStayed);
     }
   }
 

@@ -55,6 +55,20 @@ const BUGS_NEAR_EXCUSES = {
     to: "async #purgeErased(purges) { if (purges.length) await new Promise((resolve) => setTimeout(resolve, 60_000));",
     steps: stepsFrom("send", "edit", "erase"),
   },
+  "a deleted text stays on the disk for a minute": {
+    kind: "deleted text stored",
+    file: "client/messages/purger.js",
+    from: "async #purge(key, purge) {",
+    to: "async #purge(key, purge) { await new Promise((resolve) => setTimeout(resolve, 60_000));",
+    steps: stepsFrom("send", "delete"),
+  },
+  "a member ignores the timer of a group": {
+    kind: "wrong timer",
+    file: "client/messages/update.js",
+    from: "#timer(row, source) {",
+    to: "#timer(row, source) { if (row.from !== this.#me) return;",
+    steps: stepsFrom("setTimer").map((step) => ({ ...step, pick: 3 })),
+  },
 };
 
 for (const [name, { kind = name, ...bug }] of Object.entries({ ...BUGS, ...BUGS_NEAR_EXCUSES })) {

@@ -20,6 +20,12 @@ export class Model {
   #laterWords = new Set();
   /** Settings and timers that users have chosen before it: `user`, `conv` and `name`. */
   #earlierChoices = [];
+  /** Start of the step of each word. All times are real ones, like those of the node. */
+  #begunAt = new Map();
+  /** Starts of the periods outside the group: `user` and `at`. */
+  #removals = [{ user: "cy", at: 0 }];
+  /** Additions to the group: `user`, `at`, and the time `settledAt` from which no earlier refusal is on its way. */
+  #additions = [];
   /** Id of the message to which a word belongs, also as an edit. */
   owners = new Map();
   /** Deletions that users have begun: `user`, and `mid` or `conv` with `before`. A lost device can take one with it. */
@@ -28,18 +34,43 @@ export class Model {
   written = [];
   /** Messages that were deleted while they waited: `device`, `conv`, `word`, and `isNowhere` as the library has said. */
   discarded = [];
+  /** Words of the messages that a user has begun to discard. */
+  withdrawn = new Set();
   /** Words of the files whose tab has ended, or whose disk was full, while they were being stored. */
   interrupted = new Set();
   /** Readable messages that a device, or any device of a user, must keep: `holder`, `conv`, `mid`, `why` and `isAfterRestore`. */
   kept = [];
-  /** Users who have been outside the group, or whom the admin has begun to remove. */
-  removed = new Set(["cy"]);
   /** Whether the admin has turned on the history for new members. */
   isHistoryOn = false;
 
   /** A step begins, which can write this word. */
   begun(word) {
+    this.#begunAt.set(word, Date.now());
     if (this.isRestored) this.#laterWords.add(word);
+  }
+
+  /** The admin begins to remove a user from the group, or the node has done so. */
+  removed(user, at = Date.now()) {
+    this.#removals.push({ user, at });
+  }
+
+  /** The node has added a user to the group, and the devices have finished their work since. */
+  added(user, at) {
+    this.#additions.push({ user, at, settledAt: Date.now() });
+  }
+
+  /** Whether a user can have been outside the group at any time between `from` and `to`. */
+  wasOutside(user, from, to = Infinity) {
+    const endOf = (removal) =>
+      Math.min(
+        ...this.#additions.flatMap((each) => (each.user === user && each.at > removal.at ? each.settledAt : [])),
+      );
+    return this.#removals.some((removal) => removal.user === user && removal.at <= to && endOf(removal) >= from);
+  }
+
+  /** Whether a user can have been outside the group since writing a word. A message that shows no word can have any age. */
+  wasOutsideSince(user, word) {
+    return this.wasOutside(user, this.#begunAt.get(word) ?? 0);
   }
 
   /** A user changes a setting of a conversation, or its `timer`. */
@@ -48,7 +79,7 @@ export class Model {
   }
 
   sealed(body, content, device) {
-    this.#contents.set(body, { ...content, device });
+    this.#contents.set(body, { ...content, device, isSealedAfterRestore: this.isRestored });
   }
 
   accepted(body, mid) {
@@ -131,10 +162,10 @@ export class Model {
       }));
   }
 
-  /** Returns the ids of the messages whose deletion by a user has reached the node. */
-  deletedBy(user) {
+  /** Returns the ids of the messages whose deletion by a user has reached the node. `isCounted` selects among the deletions. */
+  deletedBy(user, isCounted = () => true) {
     const logs = [this.#logs.get(user), this.#lostLogs.get(user)];
-    const sent = this.rowsOf(user, `u:${user}`).filter(({ content }) => content?.kind === ".delete");
+    const sent = this.rowsOf(user, `u:${user}`).filter((row) => row.content?.kind === ".delete" && isCounted(row));
     const covered = ({ mid, conv, epoch, n }) =>
       mid ??
       (logs.find((log) => log?.epoch === epoch)?.rows ?? [])

@@ -7,7 +7,23 @@ import { WEB } from "../../bundler/bundle.js";
 import { skip } from "../../client/tests/cluster.js";
 import { stepsFrom } from "./fixed-steps.js";
 import { libraryOf } from "./library.js";
+import { Model } from "./model.js";
 import { allClients, reportOf, walk } from "./walk.js";
+
+test("a period outside the group excuses only the messages that were written before its end", (t) => {
+  t.mock.timers.enable({ apis: ["Date"], now: 10 });
+  const model = new Model();
+  const excused = (user) => ["early", "late"].filter((word) => model.wasOutsideSince(user, word));
+  model.begun("early");
+  t.mock.timers.setTime(20);
+  model.added("cy", 15);
+  t.mock.timers.setTime(30);
+  model.begun("late");
+  assert.deepEqual([excused("cy"), excused("bob")], [["early"], []]);
+  model.removed("cy", 40);
+  assert.deepEqual(excused("cy"), ["early", "late"]);
+  assert.equal(model.wasOutside("cy", 25, 35), false);
+});
 
 test("the file of an erased message leaves a device that has crashed right after its upload", { skip }, async () => {
   const steps = [3, 4, 5].flatMap((pick) =>

@@ -34,6 +34,8 @@ export class World {
   codes = {};
   /** Users whose addition to the group has no answer yet. */
   adding = new Set();
+  /** Whether a restore or a rollback can undo the present changes on the node. */
+  isUndoable = false;
   /** User and `mid` of each event `erased` that has reached a tab. */
   erasures = new Set();
   /** Excuses during the steps. Each look of the judge has its own. */
@@ -82,6 +84,14 @@ export class World {
   received({ user }, value) {
     countRefusal(this.excuses, value);
     if (value?.ev === "erased") this.erasures.add(`${user} ${value.d.mid}`);
+    if (value?.ev === "group" && value.d.conv === this.group) this.#groupChanged(value.d);
+  }
+
+  #groupChanged({ change, users, at }) {
+    if (change === "removed") for (const user of users) this.model.removed(user, at);
+    if (change !== "added" || this.isUndoable) return;
+    // A new message can share the refusal of a request that is still running.
+    void this.clock.calm().then(() => users.forEach((user) => this.model.added(user, at)));
   }
 
   log(line) {
@@ -115,6 +125,7 @@ export class World {
   /** Copies the data directory of the stopped node. */
   async takeSnapshot() {
     const { cluster } = this;
+    this.isUndoable = true;
     await cluster.down();
     await cp(join(cluster.data, "a"), join(cluster.data, "snapshot"), { recursive: true });
     await cluster.up();
@@ -129,6 +140,7 @@ export class World {
     await rm(join(cluster.data, "a"), { recursive: true });
     await rename(join(cluster.data, "snapshot"), join(cluster.data, "a"));
     await cluster.up();
+    this.isUndoable = false;
   }
 
   async killNode() {
