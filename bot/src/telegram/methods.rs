@@ -121,6 +121,9 @@ mod tests {
             table += &format!("| `{}` | {} |\n", names.join("`, `"), about.trim());
         }
         let manual = include_str!("../../../docs/reference/bots.md");
-        assert!(manual.contains(&format!("{table}\n")), "put this into docs/reference/bots.md:\n{table}");
+        assert!(
+            manual.contains(&format!("{table}\n")),
+            "put this into docs/reference/bots.md:\n{table}"
+        );
     }
 }
