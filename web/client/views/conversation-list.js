@@ -3,6 +3,7 @@
 import { live } from "../live.js";
 import { isBlocked, isSilent } from "../model/row.js";
 import { isMentioned, unreadOf } from "../model/summary.js";
+import { withdrawalKey } from "../model/withdrawal.js";
 import { callLineOf, shownCalls } from "./call-lines.js";
 import { Projector } from "./projector.js";
 
@@ -61,8 +62,11 @@ export class List {
     const { deletions } = messages;
     /** @type {Map<Conv, Row>} */
     const unsent = new Map();
-    for (const row of data.tables.outbox.values())
-      if (!isSilent(row) && !deletions.hasId(row.mid ?? "")) unsent.set(row.conv, row);
+    for (const row of data.tables.outbox.values()) {
+      // A late write of another tab can have stored a withdrawn row again.
+      const isDeleted = deletions.hasId(row.mid ?? "") || data.tables.self.has(withdrawalKey(row.cid));
+      if (!isSilent(row) && !isDeleted) unsent.set(row.conv, row);
+    }
     const allCalls = shownCalls(this.#host);
     if (!convs) {
       this.#items.clear();
