@@ -118,8 +118,8 @@ pub(super) struct Simulation {
     pub(super) sent: u64,
     pub(super) answered: BTreeMap<u64, Result<u64, Fault>>,
     pub(super) received: Vec<u64>,
-    /// First refused message of each conversation.
-    held: BTreeMap<String, String>,
+    /// Refused messages of each conversation, oldest first.
+    held: BTreeMap<String, VecDeque<String>>,
     acked: u64,
     is_attached: bool,
     is_frozen: bool,
@@ -330,19 +330,22 @@ impl Simulation {
 
     fn accept(&mut self, id: u64, letter: &Letter) {
         // Like a real node: after a temporary refusal, other messages of the conversation are
-        // refused until the client repeats the refused one.
-        let held = self.held.get(&letter.to).is_some_and(|cid| *cid != letter.cid);
+        // refused until the client has repeated all refused ones, oldest first.
+        let refused = self.held.entry(letter.to.clone()).or_default();
+        let held = refused.front().is_some_and(|cid| *cid != letter.cid);
         let dup = self.accepted.contains_key(&letter.cid);
         if !dup && (held || self.delay_messages > 0) {
             self.delay_messages = self.delay_messages.saturating_sub(1);
-            self.held.entry(letter.to.clone()).or_insert_with(|| letter.cid.clone());
+            if !refused.contains(&letter.cid) {
+                refused.push_back(letter.cid.clone());
+            }
             return self.refuse(id, &err("unavailable", true));
+        }
+        if !held {
+            refused.pop_front();
         }
         if !dup && std::mem::take(&mut self.refuse_message) {
             return self.refuse(id, &err("blocked", false));
-        }
-        if !held {
-            self.held.remove(&letter.to);
         }
         if !dup {
             let seq = self.next_seq(&format!("to {}", letter.to));
