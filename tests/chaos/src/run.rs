@@ -252,7 +252,9 @@ fn name(at: usize) -> String {
 fn people(plan: &Plan, rng: &mut SimRng) -> Vec<Person> {
     let devices = plan.users + plan.users.div_ceil(TWO_DEVICES);
     let pause = Duration::from_secs(1).mul_f64(devices as f64 / plan.rate.max(1) as f64);
-    let away: Vec<String> = (plan.users..plan.group_size).map(|at| format!("away-{at}")).collect();
+    // Only the large group has additional members.
+    let filled = if plan.group_size > USUAL_GROUP { plan.group_size } else { 0 };
+    let away: Vec<String> = (plan.users..filled).map(|at| format!("away-{at}")).collect();
     let mut new_groups = plan_groups(plan, &away, rng);
     let person = |user: String, device: &str, friends: &[String], away: bool| Person {
         token: Cluster::token(&user),
