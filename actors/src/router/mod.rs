@@ -231,12 +231,12 @@ impl Router {
 
     /// Overrides [`ExtraOptions::pushes_promptly`] after the start.
     pub fn set_prompt_push(&self, is_prompt: bool) {
-        self.0.options.write().unwrap_or_else(PoisonError::into_inner).pushes_promptly = is_prompt;
+        write(&self.0.options).pushes_promptly = is_prompt;
         self.workers().iter().for_each(|worker| worker.options_changed());
     }
 
     pub(crate) fn options(&self) -> ExtraOptions {
-        self.0.options.read().unwrap_or_else(PoisonError::into_inner).clone()
+        read(&self.0.options).clone()
     }
 
     fn tell_incarnations(&self, message: incarnation::Msg) {
