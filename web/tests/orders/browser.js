@@ -103,10 +103,13 @@ export class Tab {
         this.post(down, () => socket.readyState === 1 && ((socket.readyState = 3), socket.onclose?.({ code }))),
     };
     socket.readyState = 1;
+    // As in TCP, no frame arrives behind a lost one.
+    let hasLost = false;
     socket.send = (text) =>
       this.post(up, () => {
+        hasLost ||= browser.loses === "all";
         if (browser.isOffline) peer.end(1006);
-        else if (browser.loses !== "all") browser.node.handle(peer, JSON.parse(text));
+        else if (!hasLost) browser.node.handle(peer, JSON.parse(text));
       });
     browser.sockets.push(peer);
     socket.close = () => (socket.readyState = 3);
