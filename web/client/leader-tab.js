@@ -15,7 +15,7 @@ import { Purger } from "./messages/purger.js";
 import { canAddress } from "./model/addressees.js";
 import { attachmentOf, isSilent } from "./model/row.js";
 import { Dispatcher } from "./outbox/dispatcher.js";
-import { confirmedReports } from "./outbox/read-reports.js";
+import { confirmedReports, reportOwedReads } from "./outbox/read-reports.js";
 import { retryDeletions } from "./outbox/rows.js";
 import { isLatePress } from "./presses.js";
 import { positionOf } from "./rules/reorder.js";
@@ -442,6 +442,8 @@ export class Leader {
     this.repeatDeletions();
     this.cleanUp();
     await completeStates(chat);
+    await reportOwedReads(chat, this.#end.signal);
+    this.submit();
   }
 
   async #changeLog() {

@@ -27,11 +27,10 @@ export type Input =
   /** Copies have brought all messages in these parts of the log. */
   | { type: "covered"; conv: Conv; ranges: Range[] }
   /** Notes of the tab with the socket about messages that it has to send. */
-  | { type: "duties"; conv: Conv; duties: Pick<Summary, "owedBy" | "isStateOwed"> }
+  | { type: "duties"; conv: Conv; duties: Pick<Summary, "owedBy" | "isStateOwed" | "owedRead"> }
   /** The nodes have described a group. Without `roles`, this device can have missed its changes. */
   | { type: "roles"; conv: Conv; roles?: Summary["roles"] }
-  /** The log ends. `at`: time of the newest row. `stateAt`: time for settings that have none. */
-  | { type: "era"; conv: Conv; at: number; stateAt: number }
+  | EraEnd
   /** Derives the summary again. With `mid` or `isCut`, after a deletion that an older tab has recorded. */
   | { type: "refresh"; conv: Conv; mid?: string; isCut?: boolean };
 
@@ -57,6 +56,18 @@ export interface Listed {
   expired?: Range[];
   /** For a conversation of which this device has no events. */
   start?: Pick<Summary, "at" | "unread" | "last" | "deletedLast" | "isEstimate"> & { completeFrom?: number };
+}
+
+/** End of the log. */
+export interface EraEnd {
+  type: "era";
+  conv: Conv;
+  /** Time of the newest row. */
+  at: number;
+  /** Time for settings that have none. */
+  stateAt: number;
+  /** `seq` in the read report that no node has confirmed. */
+  unreported?: number;
 }
 
 /** Settings from a backup. */

@@ -18,7 +18,7 @@ import {
   timeOf,
   timeText,
 } from "../model/row.js";
-import { hasCarriedList } from "../model/summary.js";
+import { hasCarriedList, owedReadOf } from "../model/summary.js";
 import { timerIn } from "../model/timer.js";
 import { confirmationOf } from "../outbox/rows.js";
 import { Deletions } from "./deletions.js";
@@ -44,7 +44,7 @@ import {
 /** @import { Row } from "../model/row.js" */
 /** @import { Summary } from "../model/summary.js" */
 /** @import { Frame } from "../rules/effects.js" */
-/** @import { Input, Listed, Page } from "./inputs.js" */
+/** @import { EraEnd, Input, Listed, Page } from "./inputs.js" */
 /** @import { Lookups } from "./lookups.js" */
 /** @import { MessageReader } from "./reader.js" */
 /** @import { Storage } from "./tables.js" */
@@ -153,7 +153,7 @@ export class Update {
     else if (input.type === "covered") this.#covered(input.conv, input.ranges);
     else if (input.type === "duties") Object.assign(this.#conversation(input.conv).summary, input.duties);
     else if (input.type === "roles") this.#roles(input.conv, input.roles);
-    else if (input.type === "era") this.#endEra(input.conv, input.at, input.stateAt);
+    else if (input.type === "era") this.#endEra(input);
     else this.#refresh(input.conv, input.mid, input.isCut);
   }
 
@@ -518,10 +518,12 @@ export class Update {
     const marks = from === this.#me ? ["delivered", "read"] : ["readUpTo"];
     if (from === this.#me && includes(past?.expired, oldSeq)) addExpired(summary, [[seq - 1, seq]]);
     for (const mark of marks) if (past && oldSeq <= past[mark]) summary[mark] = Math.max(summary[mark], seq);
+    if (from !== this.#me && past?.unreported && oldSeq <= past.unreported)
+      summary.owedRead = Math.max(owedReadOf(summary), seq);
   }
 
-  /** Drops all positions of the present log, and no message. @param {Conv} conv @param {number} at @param {number} stateAt */
-  #endEra(conv, at, stateAt) {
+  /** Drops all positions of the present log, and no message. @param {EraEnd} end */
+  #endEra({ conv, at, stateAt, unreported = 0 }) {
     const conversation = this.#conversation(conv);
     const { summary, weights } = conversation;
     // The new log repeats the messages of the cluster's count. Of the lost ones, the list of the nodes has brought the last.
@@ -531,13 +533,12 @@ export class Update {
     weights.clear();
     carryUnread(summary, this.#data.era);
     const { readUpTo, delivered, read, expired, past, state } = summary;
+    const marks = { readUpTo, unreported: Math.max(unreported, owedReadOf(summary)) || undefined, delivered, read };
     Object.assign(
       summary,
-      {
-        past: { ...past, [this.#data.era]: { at: Math.max(at, summary.at), readUpTo, delivered, read, expired } },
-      },
+      { past: { ...past, [this.#data.era]: { at: Math.max(at, summary.at), ...marks, expired } } },
       { unread: 0, recent: [], received: 0, readUpTo: 0, delivered: 0, read: 0 },
-      { mentions: undefined, expired: undefined, unloaded: undefined },
+      { mentions: undefined, expired: undefined, unloaded: undefined, owedRead: undefined },
       summary.roles && { roles: forgotten(summary.roles) },
       state && { state: { ...state, seq: 0 }, stateAt: summary.stateAt ?? stateAt },
     );

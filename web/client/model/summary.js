@@ -25,6 +25,7 @@
  * @property {number[]} [mentions] `seq` of those that mention the user.
  * @property {number} received Newest `seq` from the others.
  * @property {number} readUpTo Newest `seq` that the user has read.
+ * @property {number} [owedRead] Newest repeated `seq` that an unconfirmed read report of an earlier era has covered.
  * @property {number} delivered Newest own `seq` that reached the others.
  * @property {number} read Newest own `seq` that the others have read.
  * @property {Range[]} [expired] Own `seq` that somebody has never received, whatever these two positions say.
@@ -47,8 +48,9 @@
 
 /**
  * Last positions of a conversation in each earlier era. `at`: time of its newest message or change then.
+ * `unreported`: `seq` in the read report that no node had confirmed.
  *
- * @typedef {Record<number, { at: number, readUpTo: number, delivered: number, read: number, expired?: Range[] } | undefined>} Past
+ * @typedef {Record<number, { at: number, readUpTo: number, unreported?: number, delivered: number, read: number, expired?: Range[] } | undefined>} Past
  */
 
 /** @param {Conv} conv @returns {Summary} */
@@ -65,6 +67,9 @@ export const emptySummary = (conv) => ({
 
 /** Returns the number of unread messages. @param {Summary} summary */
 export const unreadOf = ({ unread, recent, pastUnread = 0 }) => unread + recent.length + pastUnread;
+
+/** Returns `owedRead`, or 0. A tab of 0.6.0 or before keeps that field at the end of an era. @param {Summary} summary */
+export const owedReadOf = ({ owedRead = 0, readUpTo }) => Math.min(owedRead, readUpTo);
 
 /** Whether the present era has begun with a list of the unread messages. Releases up to 0.6.0 make none. @param {Summary} summary */
 export const hasCarriedList = ({ carried, past }) => !!carried && !past?.[carried.into];

@@ -1,6 +1,7 @@
 // Read reports: rows of the outbox that say up to which message the user has read. Runs in the tab with the socket.
 
-import { removalOf } from "./rows.js";
+import { owedReadOf } from "../model/summary.js";
+import { changeOf, removalOf, reportOf } from "./rows.js";
 
 /** @import { Rules } from "../rules/rules.js" */
 /** @import { OutboxRow } from "../storage/data.js" */
@@ -17,6 +18,16 @@ export function sendReport({ data, messages, requests }, wire, row, signal) {
     .ingest([{ type: "read", conv, seq }], { signal, more: () => (isDone() ? [removalOf(row)] : []) })
     .catch((error) => console.warn("rookery: cannot mark messages as read:", error));
   if (!isWithheld) wire.run((rules) => rules.read(conv, seq));
+}
+
+/** Adds the reports that a restore has left unconfirmed, with the numbers of the new log. @param {TabHost} chat @param {AbortSignal} [signal] */
+export async function reportOwedReads({ data, messages }, signal) {
+  // A report would also mark the lost messages as read.
+  const owing = messages.summaries.filter((summary) => owedReadOf(summary) && !summary.pastUnread);
+  for (const { conv } of owing) {
+    const more = () => [changeOf(reportOf(data, conv, owedReadOf(messages.summary(conv))))];
+    await messages.ingest([{ type: "duties", conv, duties: { owedRead: undefined } }], { signal, more });
+  }
 }
 
 /** Returns the changes that remove the reports which a node has confirmed. @param {TabHost} chat @param {Wire} [wire] */

@@ -98,9 +98,14 @@ export function retryDeletions(chat) {
 /** Returns the `seq` in the unsent read report of a conversation, or 0. @param {Pick<Data, "tables">} data @param {Conv} conv */
 export const unreportedRead = ({ tables }, conv) => tables.outbox.get(`read ${conv}`)?.read ?? 0;
 
-/** Adds the report that the user has read a conversation up to `seq`. @param {Host} chat @param {Conv} conv @param {number} seq @param {Change[]} [more] */
+/** Returns the report that the user has read a conversation up to `seq`. @param {Pick<Data, "tables">} data @param {Conv} conv @param {number} seq @returns {OutboxRow} */
+export function reportOf(data, conv, seq) {
+  const read = Math.max(seq, unreportedRead(data, conv));
+  return { conv, cid: `read ${conv}`, read, seq: UNSENT, at: Date.now(), from: "" };
+}
+
+/** Adds such a report. @param {Host} chat @param {Conv} conv @param {number} seq @param {Change[]} [more] */
 export function reportRead(chat, conv, seq, more = []) {
-  const read = Math.max(seq, unreportedRead(chat.data, conv));
-  const row = { conv, cid: `read ${conv}`, read, seq: UNSENT, at: Date.now(), from: "" };
+  const row = reportOf(chat.data, conv, seq);
   return store(chat, row, [...more, changeOf(row)]);
 }

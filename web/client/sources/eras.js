@@ -5,7 +5,7 @@
 // and times between eras. A repeated message moves to the new era. A lost one stays in its own.
 
 import { isSameEra, sharedBy, timeOf } from "../model/row.js";
-import { removalOf } from "../outbox/rows.js";
+import { removalOf, unreportedRead } from "../outbox/rows.js";
 import { holeChanges } from "./holes.js";
 
 /** @import { Conv, Position } from "../rookery.js" */
@@ -49,7 +49,13 @@ export async function beginEra(host, { n, epoch, head }, signal) {
     ttl_s ? { conv, mid, end: at + ttl_s * 1_000 } : [],
   );
   /** @type {Input[]} */
-  const ends = convs.map((conv, i) => ({ type: "era", conv, at: newest[i][0]?.at ?? 0, stateAt }));
+  const ends = convs.map((conv, i) => ({
+    type: "era",
+    conv,
+    at: newest[i][0]?.at ?? 0,
+    stateAt,
+    unreported: unreportedRead(data, conv),
+  }));
   const more = () => [
     ...numbered.filter(({ mid }) => !mid).map(removalOf),
     {

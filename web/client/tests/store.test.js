@@ -5,6 +5,8 @@ import { test } from "node:test";
 import { migrate } from "../messages/migration.js";
 import { placeOf, timeText } from "../model/row.js";
 import { emptySummary, isMentioned, unreadOf } from "../model/summary.js";
+import { reportOwedReads } from "../outbox/read-reports.js";
+import { unreportedRead } from "../outbox/rows.js";
 import { storedMessages } from "./stored-messages.js";
 
 const conv = "g:lake";
@@ -69,8 +71,8 @@ async function beforeRestore(...rows) {
   const stored = storedMessages();
   const { data, messages } = stored;
   await stored.receive(...rows);
-  const restore = (head) =>
-    messages.ingest([{ type: "era", conv, at: 0, stateAt: 0 }], {
+  const restore = (head, unreported) =>
+    messages.ingest([{ type: "era", conv, at: 0, stateAt: 0, unreported }], {
       more: () => [{ table: "self", key: "log", row: { era: data.era + 1, head } }],
     });
   const badge = () => [unreadOf(messages.summary(conv)), isMentioned(messages.summary(conv))];
@@ -111,4 +113,29 @@ test("a badge that 0.6.0 has carried over a restore counts no repeated message t
   await data.commit([{ table: "talks", key: conv, row: released }]);
   await receive(rowOf(1));
   assert.deepEqual(badge(), [2, false]);
+});
+
+test("an unconfirmed read outlasts two restores, and covers no message that has taken a lost number", async () => {
+  const { data, messages, receive, restore } = await beforeRestore(rowOf(1), rowOf(2), rowOf(3));
+  await messages.ingest([{ type: "read", conv, seq: 3 }]);
+  await restore(2, 3);
+  await receive(rowOf(1), rowOf(2));
+  await restore(2);
+  await receive(rowOf(1), rowOf(9, { n: 2, seq: 2 }));
+  await reportOwedReads({ data, messages });
+  assert.deepEqual([unreportedRead(data, conv), messages.summary(conv).owedRead], [1, undefined]);
+});
+
+test("after a restore, no report is sent for a cleared chat, or beside a lost unread message", async () => {
+  for (const [readUpTo, unreported] of [
+    [2, undefined],
+    [1, 1],
+  ]) {
+    const { data, messages, receive, restore } = await beforeRestore(rowOf(1), rowOf(2));
+    await messages.ingest([{ type: "read", conv, seq: readUpTo }]);
+    await restore(1, unreported);
+    await receive(rowOf(1));
+    await reportOwedReads({ data, messages });
+    assert.equal(unreportedRead(data, conv), 0);
+  }
 });
