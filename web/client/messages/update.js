@@ -59,6 +59,7 @@ import {
  * @property {number} completeFrom
  * @property {Map<number, Weight>} weights Of the messages that this update has seen, by `seq`.
  * @property {boolean} [isLastDue] Whether the last message must be derived again.
+ * @property {boolean} [isRecounted] Whether the unread messages were compared with the stored rows.
  */
 
 const NOT_FETCHED = { code: "gone", reasonCode: "not_fetched", message: "nobody fetched this message in time" };
@@ -472,6 +473,7 @@ export class Update {
     const { deletions } = this;
     const row = mid && this.#rows.find(conv, mid);
     if (row) this.#weigh(row);
+    else if (mid) this.#uncountMissing(conversation);
     if (mid) summary.isEstimate = true;
     if (summary.reaction && deletions.mayHave(summary.reaction.mid, conv)) summary.reaction = undefined;
     if (summary.last && deletions.has(summary.last)) {
@@ -483,6 +485,21 @@ export class Update {
     this.#read(conv, Math.min(cut.seq, summary.received), true);
     // The conversation with oneself also has the settings of all others.
     if (conversation.completeFrom <= cut.n + 1 && conv !== `u:${this.#me}`) conversation.completeFrom = 0;
+  }
+
+  /**
+   * Takes messages without a row out of the unread ones. In a full store, a purge removes a row before its deletion is
+   * stored, and the tab can close in between.
+   *
+   * @param {Conversation} conversation
+   */
+  #uncountMissing(conversation) {
+    // A row that was not read yet only seems to be missing.
+    if (conversation.isRecounted || !this.#lookups.isComplete) return;
+    conversation.isRecounted = true;
+    const { base, weights } = conversation;
+    const stored = new Set(this.#lookups.received(base.conv, base.recent, this.#me).map(({ seq }) => seq));
+    for (const seq of base.recent) if (!stored.has(seq) && !weights.has(seq)) weights.set(seq, "none");
   }
 
   // Marks

@@ -139,3 +139,13 @@ test("after a restore, no report is sent for a cleared chat, or beside a lost un
     assert.equal(unreportedRead(data, conv), 0);
   }
 });
+
+test("a deleted message leaves the badge even if a purge has removed its row first", async () => {
+  const rows = Array.from({ length: 300 }, (_, i) => rowOf(i + 1, i === 1 && mention));
+  const { data, messages, badge } = await beforeRestore();
+  await messages.ingest([{ type: "page", conv, rows }]);
+  await data.commit([{ ...changeOf(rows[1]), row: undefined }]);
+  assert.deepEqual(badge(), [300, true]);
+  await messages.ingest([{ type: "deletion", deletion: { conv, mid: rows[1].mid } }]);
+  assert.deepEqual(badge(), [299, false]);
+});
