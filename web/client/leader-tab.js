@@ -171,6 +171,7 @@ export class Leader {
     this.dispatcher.reloaded();
     this.#eraseRequests.run();
     this.cleanUp();
+    if (this.#chat.link.value.state === "live") this.#listCompletion.check(this.#chat.messages.conversations);
   }
 
   /** @param {(keeper: import("./file-keeper.js").FileKeeper) => void} use */

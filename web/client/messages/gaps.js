@@ -36,3 +36,15 @@ export function followHistory(summary, era, completeFrom, trimmed = 0) {
   summary.unloaded = completeFrom ? rest : [];
   if (!completeFrom) addGaps(summary, era, rest);
 }
+
+/**
+ * Follows the part of the log between an early page and the first position of a new device. Only later pages bring it.
+ *
+ * @param {Summary} summary @param {{ from: number, to: number, earlyHead?: number }} page
+ */
+export function followEarlyPages(summary, { from, to, earlyHead = Infinity }) {
+  let after = summary.uncheckedAfter ?? Infinity;
+  if (from <= after + 1) after = Math.max(after, to - 1);
+  if (to === Infinity) after = Math.min(after, earlyHead);
+  summary.uncheckedAfter = after < Infinity ? after : undefined;
+}

@@ -45,6 +45,8 @@ export interface Page {
   isCleared?: boolean;
   /** Number of the newest message that the nodes have dropped. */
   trimmed?: number;
+  /** Newest event of the log at the answer. Only for a page that was requested before the first position of the device. */
+  earlyHead?: number;
 }
 
 /** Entry of the nodes' list of conversations. */

@@ -22,7 +22,7 @@ import { hasCarriedList, owedReadOf } from "../model/summary.js";
 import { timerIn } from "../model/timer.js";
 import { confirmationOf } from "../outbox/rows.js";
 import { Deletions } from "./deletions.js";
-import { addGaps, fillGaps, followHistory, gapsOf } from "./gaps.js";
+import { addGaps, fillGaps, followEarlyPages, followHistory, gapsOf } from "./gaps.js";
 import { RowChanges, isEqual } from "./row-changes.js";
 import { compareWithTimer, takeSaved, takeState, takeTimer } from "./settings.js";
 import { purgeChange } from "./tables.js";
@@ -211,10 +211,11 @@ export class Update {
   }
 
   /** @param {Page} page */
-  #page({ conv, rows, from = Infinity, to = Infinity, isCleared, trimmed }) {
+  #page({ conv, rows, from = Infinity, to = Infinity, isCleared, trimmed, earlyHead }) {
     const conversation = this.#conversation(conv);
     if (to >= conversation.completeFrom) conversation.completeFrom = Math.min(from, conversation.completeFrom);
     followHistory(conversation.summary, this.#data.era, conversation.completeFrom, trimmed);
+    followEarlyPages(conversation.summary, { from, to, earlyHead });
     const present = rows.filter((row) => isSameEra(row, this.#data));
     uncountPage(conversation.summary, { rows: present, from, to }, this.#me);
     // Newer pages can have had edits of the cleared messages.
@@ -555,7 +556,7 @@ export class Update {
       summary,
       { past: { ...past, [this.#data.era]: { at: Math.max(at, summary.at), ...marks, expired } } },
       { unread: 0, recent: [], received: 0, readUpTo: 0, delivered: 0, read: 0 },
-      { mentions: undefined, expired: undefined, unloaded: undefined, owedRead: undefined },
+      { mentions: undefined, expired: undefined, unloaded: undefined, uncheckedAfter: undefined, owedRead: undefined },
       summary.roles && { roles: forgotten(summary.roles) },
       state && { state: { ...state, seq: 0 }, stateAt: summary.stateAt ?? stateAt },
     );

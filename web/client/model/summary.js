@@ -31,6 +31,7 @@
  * @property {Range[]} [expired] Own `seq` that somebody has never received, whatever these two positions say.
  * @property {Record<number, Range[]>} [gaps] Numbers `n` of messages that neither this device nor the nodes have, by era.
  * @property {Range[]} [unloaded] On a new device: numbers `n` of the history that it has not loaded.
+ * @property {number} [uncheckedAfter] On a new device: number `n` after which messages can be missing in spite of the floor.
  * @property {{ seq: number, muted_until?: number, pinned?: boolean, archived?: boolean, unread?: boolean, starred?: string[], timer?: Timer }} [state]
  * @property {Timer} [timer] Setting for disappearing messages.
  * @property {string} [owedBy] Set while a participant lacks the timer: the user who repeats it first.

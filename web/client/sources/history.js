@@ -33,9 +33,10 @@ export class History {
 
   /** Loads a page from the nodes, and stores it. @param {Conv} conv @param {PageRange} range @returns {Promise<Stored>} */
   async fetch(conv, range) {
-    const { messages } = this.#host;
+    const { data, messages } = this.#host;
+    const isEarly = !data.position;
     const page = await this.#host.call("GET /v1/conversations/{conv}/messages", { conv, ...range });
-    return messages === this.#host.messages ? this.store(conv, range, page) : { rows: [], more: false };
+    return messages === this.#host.messages ? this.store(conv, range, page, isEarly) : { rows: [], more: false };
   }
 
   /** Stores the first messages from a time on. @param {Conv} conv @param {number} at */
@@ -54,9 +55,10 @@ export class History {
    * Stores a page of the nodes.
    *
    * @param {Conv} conv @param {PageRange} range @param {Calls["GET /v1/conversations/{conv}/messages"]["ok"]} page
+   * @param {boolean} [isEarly] Whether the log of this device can begin later than the page ends.
    * @returns {Promise<Stored>}
    */
-  async store(conv, { before = Infinity, after }, page) {
+  async store(conv, { before = Infinity, after }, page, isEarly) {
     const { messages, user } = this.#host;
     // The conversation with oneself also has the settings of all others.
     const isCleared = after === undefined && conv !== `u:${user}` && messages.isClearedBefore(conv, page.next ?? 0);
@@ -69,6 +71,7 @@ export class History {
       ...covered,
       isCleared,
       trimmed: page.trimmed,
+      earlyHead: isEarly ? page.n : undefined,
     });
     return { rows, more, next };
   }

@@ -51,17 +51,18 @@ export class ListCompletion {
     this.#isRunning = false;
   }
 
-  /** The write of an older page asks for the next check. @param {Conv} conv @param {boolean} withEdits */
+  /** The write of a page asks for the next check. @param {Conv} conv @param {boolean} withEdits */
   async #complete(conv, withEdits) {
-    const { messages, history } = this.#host;
+    const { data, messages, history } = this.#host;
     const summary = messages.summary(conv);
-    const { last, deletedLast = "", unread, isEstimate, countedBefore = Infinity } = summary;
+    const { last, deletedLast = "", unread, isEstimate, countedBefore = Infinity, uncheckedAfter } = summary;
     const completeFrom = messages.completeFrom(conv);
     const fetchBefore = (/** @type {number} */ before) =>
       history.fetch(conv, { ...(before < Infinity && { before }), limit: PAGE_MAX });
-    const isLastSure =
-      !completeFrom || (last && (!isSameEra(last, this.#host.data) || (last.n ?? Infinity) >= completeFrom));
-    if (isEstimate && unread <= UNREAD_MAX) await fetchBefore(countedBefore);
+    const isLastSure = !completeFrom || (last && (!isSameEra(last, data) || (last.n ?? Infinity) >= completeFrom));
+    if (uncheckedAfter !== undefined && data.position)
+      await history.fetch(conv, { after: uncheckedAfter, limit: PAGE_MAX });
+    else if (isEstimate && unread <= UNREAD_MAX) await fetchBefore(countedBefore);
     else if (isLastSure) return;
     else if (deletedLast > (last?.mid ?? "")) await fetchBefore(completeFrom);
     else if (withEdits && this.#mayHaveEdit(summary)) {

@@ -2,11 +2,14 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { eventually } from "../../tests/support/eventually.js";
 import { migrate } from "../messages/migration.js";
 import { placeOf, timeText } from "../model/row.js";
 import { emptySummary, isMentioned, unreadOf } from "../model/summary.js";
 import { reportOwedReads } from "../outbox/read-reports.js";
 import { unreportedRead } from "../outbox/rows.js";
+import { History } from "../sources/history.js";
+import { ListCompletion } from "../sources/list-completion.js";
 import { storedMessages } from "./stored-messages.js";
 
 const conv = "g:lake";
@@ -148,4 +151,30 @@ test("a deleted message leaves the badge even if a purge has removed its row fir
   assert.deepEqual(badge(), [300, true]);
   await messages.ingest([{ type: "deletion", deletion: { conv, mid: rows[1].mid } }]);
   assert.deepEqual(badge(), [299, false]);
+});
+
+test("a page that a new device has requested before its first position hides no later message", async () => {
+  const { data, messages } = storedMessages();
+  const log = [];
+  const call = async (_route, { after = 0 }) => {
+    const page = { messages: log.slice(after, after + 1), more: log.length > after + 1, n: log.length };
+    // The log of the device begins while the first answer is on its way.
+    if (!log.length) log.push(rowOf(1), rowOf(2));
+    await data.commit([{ table: "self", key: "position", row: { n: 2, epoch: "e" } }]);
+    return { ...page, next: page.more ? after + 1 : undefined };
+  };
+  const host = { user: "ann", data, messages, call, unseal: (rows) => rows, requests: { find: async () => [] } };
+  const history = new History(host);
+  await history.fetch(conv, { limit: 50 });
+  const completion = new ListCompletion({ ...host, history }, new AbortController().signal);
+  await eventually(
+    () => (
+      completion.checkAll(),
+      messages.summary(conv).uncheckedAfter === undefined && messages.summary(conv).received === 2
+    ),
+  );
+  assert.deepEqual(
+    (await messages.after(conv, 9)).map(({ body }) => body),
+    ["1", "2"],
+  );
 });
