@@ -55,6 +55,11 @@ pub(crate) fn user_id(user: usize) -> UserId {
     UserId::parse(&format!("user{user:08}")).expect("letters and digits are a valid name")
 }
 
+/// Returns the number of the account with this name.
+pub(crate) fn user_number(name: &str) -> Option<usize> {
+    name.strip_prefix("user")?.parse().ok()
+}
+
 /// Returns a token of the account with this number.
 pub(crate) fn token(tokens: &Tokens, user: usize) -> anyhow::Result<String> {
     Ok(tokens.issue_by_operator(&user_id(user), Duration::from_secs(86_400))?.token)

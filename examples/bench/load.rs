@@ -4,6 +4,9 @@ use std::time::{Duration, Instant};
 
 use rand::distr::{Alphanumeric, SampleString};
 
+/// Time for which an acknowledgement waits for further deliveries, as in `rookery_client`.
+pub(crate) const ACK_WAIT: Duration = Duration::from_millis(20);
+
 /// Senders who each write to one receiver, at fixed times or as fast as the server answers.
 #[derive(Clone, Copy)]
 pub(crate) struct Load {

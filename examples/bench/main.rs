@@ -41,7 +41,7 @@ use testkit::cluster::{Preset, Program};
 
 use self::load::Load;
 use self::nodes::Nodes;
-use self::parts::{Part, overload};
+use self::parts::{Part, community, overload};
 use self::report::{Page, Section};
 
 /// Measures speed and memory use of clusters that it starts itself, and writes a report.
@@ -51,7 +51,7 @@ use self::report::{Page, Section};
 #[derive(Parser)]
 #[command(group = clap::ArgGroup::new("parts").required(true))]
 struct Arguments {
-    /// Measure all parts except accounts, backup, baseline, counts and overload.
+    /// Measure all parts except accounts, backup, baseline, community, counts, overload and scrub.
     #[arg(long, group = "parts")]
     all: bool,
     /// Measure only these parts.
@@ -77,7 +77,9 @@ struct Arguments {
     absence: Option<u32>,
     #[command(flatten)]
     overload: overload::Options,
-    /// Path of another `rookery` program, for the parts `baseline` and `counts`.
+    #[command(flatten)]
+    community: community::Options,
+    /// Path of another `rookery` program, for the parts `baseline`, `community` and `counts`.
     #[arg(long, required_if_eq("only", "baseline"))]
     baseline: Option<PathBuf>,
     /// Directory for the report and the charts. The nodes' data is also there during the run, so
@@ -127,6 +129,7 @@ pub(crate) struct Stage {
     /// Time for which a node is absent, in seconds.
     pub(crate) absence: u32,
     pub(crate) overload: overload::Options,
+    pub(crate) community: community::Options,
     /// Maximum number of open files in each process.
     pub(crate) files: u64,
 }
@@ -233,7 +236,12 @@ async fn warnings(stage: &Stage) -> anyhow::Result<Vec<String>> {
 
 fn stage(arguments: &Arguments) -> anyhow::Result<Stage> {
     let rookery = arguments.rookery.clone().map_or_else(|| build("--bin", "rookery"), Ok)?;
-    let load = arguments.load.clone().map_or_else(|| build("--example", "load"), Ok)?;
+    let load = match &arguments.load {
+        Some(load) => load.clone(),
+        // This program is the load generator of the part `community`.
+        None if arguments.only == [Part::Community] => std::env::current_exe()?,
+        None => build("--example", "load")?,
+    };
     for program in [&rookery, &load].into_iter().chain(&arguments.baseline) {
         anyhow::ensure!(program.is_file(), "{} is missing", program.display());
     }
@@ -254,6 +262,7 @@ fn stage(arguments: &Arguments) -> anyhow::Result<Stage> {
         accounts,
         absence: arguments.absence.unwrap_or(if arguments.quick { 5 } else { 120 }),
         overload: arguments.overload.clone(),
+        community: arguments.community.clone(),
         files: raise_file_limit(),
     })
 }
@@ -273,6 +282,7 @@ fn command(arguments: &Arguments) -> String {
     if arguments.only.contains(&Part::Overload) {
         command += &arguments.overload.arguments();
     }
+    command += &arguments.community.arguments();
     if arguments.quick {
         return command + " --quick";
     }

@@ -265,6 +265,19 @@ impl Nodes {
         }
     }
 
+    /// Suspends all nodes (SIGSTOP).
+    pub(crate) fn suspend(&mut self) {
+        let processes = self.nodes.iter_mut().filter_map(|node| node.process.as_mut());
+        processes.for_each(NodeProcess::suspend);
+    }
+
+    /// Resumes all suspended nodes.
+    pub(crate) fn resume(&mut self) {
+        for process in self.nodes.iter_mut().filter_map(|node| node.process.as_mut()) {
+            process.signal(Signal::CONT);
+        }
+    }
+
     /// Stops a node with SIGTERM, starts it again, and waits until the cluster is ready.
     pub(crate) async fn restart(&mut self, stage: &Stage, index: usize) -> anyhow::Result<()> {
         let mut process = self.nodes[index].process.take().context("the node is not running")?;
@@ -304,6 +317,11 @@ impl Nodes {
     /// Returns the disk space of a node's data directory.
     pub(crate) fn disk_bytes(&self, index: usize) -> u64 {
         disk_bytes(&self.data(index))
+    }
+
+    /// Returns the disk space of a node's mailboxes and groups, without the journal.
+    pub(crate) fn state_bytes(&self, index: usize) -> u64 {
+        disk_bytes(&self.data(index).join("state"))
     }
 
     /// Returns the disk space of a node's copies of files.

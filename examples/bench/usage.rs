@@ -7,6 +7,7 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use actors::clock;
 use anyhow::Context;
 use testkit::costs::processor_seconds;
 
@@ -17,6 +18,12 @@ pub(crate) const MIB: f64 = KIB * KIB;
 pub(crate) const GIB: f64 = KIB * MIB;
 /// Time after which the last acknowledgements are in a checkpoint, with default settings.
 pub(crate) const CHECKPOINTED: Duration = Duration::from_secs(10);
+/// Time in which a quiet node writes less than `QUIET_BYTES`. Half of the shards have their turn
+/// for a checkpoint in it.
+const QUIET_FOR: Duration = Duration::from_millis(2_500);
+const QUIET_BYTES: f64 = 64.0 * KIB;
+/// Maximum wait for a quiet disk. After it, the measurement continues anyway.
+const QUIET_WITHIN: Duration = Duration::from_secs(60);
 /// Prefixes of the names of the threads that write to sockets, besides the main thread.
 const SOCKET_THREADS: [&str; 3] = ["worker", "links", "media"];
 
@@ -89,6 +96,19 @@ impl Usage {
             cpu_seconds: by(self.cpu_seconds, other.cpu_seconds),
         }
     }
+}
+
+/// Waits until the checkpoints and the garbage collection of earlier traffic have ended.
+pub(crate) async fn wait_for_quiet_disk(nodes: &Nodes) -> anyhow::Result<()> {
+    let begin = clock::monotonic();
+    while begin.elapsed() < QUIET_WITHIN {
+        let before = Usage::mean(nodes).await?;
+        tokio::time::sleep(QUIET_FOR).await;
+        if Usage::mean(nodes).await?.since(before, 1.0).written() < QUIET_BYTES {
+            break;
+        }
+    }
+    Ok(())
 }
 
 fn written(task: &Path) -> anyhow::Result<f64> {

@@ -18,7 +18,7 @@ use tokio::time::timeout_at;
 
 use super::Positions;
 use super::client::{Client, Message};
-use crate::load::Load;
+use crate::load::{ACK_WAIT, Load};
 
 /// Number of pairs whose consumers are created at the same time.
 const AT_ONCE: usize = 50;
@@ -26,8 +26,6 @@ const AT_ONCE: usize = 50;
 const WARMUP: Duration = Duration::from_secs(1);
 /// Maximum wait for receipts after the measurement, as in the load example.
 const GRACE: Duration = Duration::from_secs(15);
-/// Time for which an acknowledgement waits for further deliveries, as in `rookery_client`.
-const ACK_WAIT: Duration = Duration::from_millis(20);
 
 /// User of a pair. Each body begins with a number: that of the message, or of the newest received
 /// one.

@@ -3,6 +3,7 @@
 mod accounts;
 mod aged_mailboxes;
 mod backup;
+pub(crate) mod community;
 mod comparison;
 mod connections;
 mod counts;
@@ -54,6 +55,8 @@ pub(crate) enum Part {
     Idle,
     /// Raft entries, written bytes and memory, with mailboxes that have a month of history.
     Aged,
+    /// Costs of groups and direct chats after a month of history. Not part of --all.
+    Community,
     /// A million accounts, or those of --accounts. Needs 15 GiB of disk, so --all leaves it out.
     Accounts,
     /// CPU time of an idle cluster, before and after traffic between all of 256 shards.
@@ -129,6 +132,7 @@ impl Part {
             Self::Events => "Events per message",
             Self::Idle => "Idle users",
             Self::Aged => "Aged mailboxes",
+            Self::Community => "Community",
             Self::Accounts => "Many accounts",
             Self::Shards => "Idle shards",
             Self::Lanes => "Lanes",
@@ -213,6 +217,15 @@ impl Part {
                  random bodies. Then single messages between random users, and a minute of\n\
                  silence. All figures are for one of three replicas, and from one run. Those of a\n\
                  message include its acknowledgements, its receipt, and the idle users meanwhile."
+            }
+            Self::Community => {
+                "One node with 1,000 accounts and 30 days of history, or 100 accounts and one day with\n\
+                 `--quick`. The mix is an assumption. Each account is in groups of 10, 10, 50, 50, 200\n\
+                 and 1,000, which carry 360 messages a day, and has six direct chats. 30 % are\n\
+                 absent. The others connect for 15 minutes every two hours, read, type, and send 10\n\
+                 direct messages a day. Bodies have 572 bytes, and every sixth message is a silent\n\
+                 reaction. A delivery is one message for one recipient, connected or not. Figures are\n\
+                 sums over all rounds, and include the cost of the idle node."
             }
             Self::Accounts => {
                 "Three nodes. Every tenth account has sent 25 messages and received 25. After a\n\
@@ -314,6 +327,7 @@ impl Part {
             Self::Events => kernel_events::events(stage).await,
             Self::Idle => connections::idle(stage).await,
             Self::Aged => aged_mailboxes::aged(stage).await,
+            Self::Community => community::community(stage).await,
             Self::Accounts => accounts::accounts(stage).await,
             Self::Shards => shards::shards(stage).await,
             Self::Lanes => variants::lanes(stage).await,
