@@ -81,6 +81,8 @@ pub struct Replica {
     pace: Pace,
     /// Term and role for which the election timeout was drawn, and the number of draws so far.
     drawn: ((u64, StateRole), u64),
+    /// Node whose link was lost last, and the remaining ticks in which that can start an election.
+    lost_link: Option<(NodeId, usize)>,
     state: State,
     pending: Vec<(Command, Origin)>,
     /// Whether the pending commands are proposed at the next step. Otherwise they are deferred
@@ -156,6 +158,7 @@ impl Replica {
             raft,
             pace,
             drawn: ((0, StateRole::PreCandidate), 0),
+            lost_link: None,
             state,
             pending: Vec::new(),
             released: false,

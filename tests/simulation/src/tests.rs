@@ -18,11 +18,14 @@ use crate::{Plant, Scenario, planted, told};
 
 const SEEDS: u64 = 60;
 /// Seeds with which a search has found a fault.
-const FAILED_SEEDS: [u64; 3] = [
+const FAILED_SEEDS: [u64; 4] = [
     // The clock of a killed node was ahead, and its dead sockets displaced the new ones.
-    5_000_019, 5_000_023,
+    5_000_019,
+    5_000_023,
     // A follower had missed a leader change just before the kill, and ignored the former leader.
     5_000_220,
+    // The target of a leadership transfer was killed while it asked for votes.
+    231_765_347,
 ];
 
 fn number(name: &str) -> Option<u64> {

@@ -267,18 +267,43 @@ impl Replica {
     /// to its leader starts an election within a few ticks. Links notice a dead, frozen or
     /// disconnected node sooner than Raft's election timeout, so that timeout can be long. Replicas
     /// that still hear the leader refuse their vote.
+    ///
+    /// A leader also gives up its transfer to that node, because a transfer blocks all proposals.
     pub fn link_lost(&mut self, node: NodeId, linked: impl Fn(NodeId) -> bool) {
         self.unreachable(node);
         if self.installing {
             return;
         }
-        if self.role.leads {
-            if !self.reaches_majority(linked) {
-                let term = self.raft.raft.term;
-                self.raft.raft.become_follower(term, raft::INVALID_ID);
-            }
-        } else if self.role.leader == Some(node) && !is_planted(Mutant::AwaitsElectionTimeout) {
+        if self.raft.raft.lead_transferee.is_some_and(|to| ReplicaId(to).node() == node) {
+            self.raft.raft.abort_leader_transfer();
+        }
+        if self.role.leads && !self.reaches_majority(linked) {
+            let term = self.raft.raft.term;
+            self.raft.raft.become_follower(term, raft::INVALID_ID);
+        }
+        if is_planted(Mutant::AwaitsElectionTimeout) {
+            return;
+        }
+        if self.role.leader == Some(node) {
             self.hurry(node);
+        }
+        self.lost_link = Some((node, self.pace.election_ticks));
+    }
+
+    /// Starts an election soon if a lost node has begun a term that has no leader. Must be called at
+    /// each tick.
+    ///
+    /// A leader can learn of that term only from the reply to its next heartbeat, so a lost link
+    /// counts for one election timeout. A vote for another node means that an election is running.
+    pub(super) fn hurry_after_lost_candidate(&mut self) {
+        let Some((node, ticks)) = self.lost_link.take() else { return };
+        let raft = &self.raft.raft;
+        let lacks_leader = raft.state == StateRole::Follower && raft.leader_id == raft::INVALID_ID;
+        let lacks_candidate = raft.vote == raft::INVALID_ID || ReplicaId(raft.vote).node() == node;
+        if lacks_leader && lacks_candidate && !self.is_new() {
+            self.hurry(node);
+        } else if ticks > 1 {
+            self.lost_link = Some((node, ticks - 1));
         }
     }
 

@@ -45,6 +45,7 @@ impl Replica {
             // Nobody else can lead, so this replica needs no election timeout.
             return self.raft.campaign().is_ok();
         }
+        self.hurry_after_lost_candidate();
         self.draw_timeout();
         let ticked = self.raft.tick();
         self.draw_timeout();
