@@ -140,6 +140,9 @@ pub(super) struct MissingMessage {
     /// Rights of the sender when the message arrived.
     #[serde(default)]
     rights: Rights,
+    /// Whether this user has left the group since, and so cannot know if the sender is a member.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_direct: bool,
 }
 
 impl MissingMessage {
@@ -281,6 +284,11 @@ impl Earlier {
             key != mid && !(it.kind.starts_with('.') && it.unknown.reply_to() == Some(mid))
         });
         self.erased.insert(mid.to_owned(), now);
+    }
+
+    /// Directs all later requests for the missing messages of a group to their senders.
+    pub(super) fn ask_directly(&mut self, conv: &str) {
+        self.missing.values_mut().filter(|it| it.conv == conv).for_each(|it| it.is_direct = true);
     }
 
     pub(super) fn is_erased(&self, mid: &str) -> bool {
@@ -467,6 +475,7 @@ impl Rules {
                 stays: incoming.ttl.is_none() && !self.is_unattended,
                 is_silent: incoming.kind == SILENT,
                 rights: self.roles.rights(incoming.conv, incoming.from),
+                is_direct: false,
             };
             self.earlier.missing.entry(incoming.mid.to_owned()).or_insert(missing);
         }
@@ -631,7 +640,8 @@ impl Rules {
     /// Returns the conversation in which this device asks for a message.
     fn asked_in(&self, missing: &MissingMessage) -> String {
         let MissingMessage { conv, from, .. } = missing;
-        let is_direct = *from == self.user || self.is_apart(conv, from) || self.is_writer(from);
+        let is_apart = missing.is_direct || self.is_apart(conv, from);
+        let is_direct = *from == self.user || is_apart || self.is_writer(from);
         if is_direct { format!("u:{from}") } else { conv.clone() }
     }
 

@@ -65,6 +65,7 @@ impl Rules {
             let prefix = key(conv, "");
             self.memberships.retain(|key, _| !key.starts_with(&prefix));
             self.watch.left(conv);
+            self.earlier.ask_directly(conv);
         }
         self.change_memberships(conv, users, &Membership::new(false, at, now));
     }

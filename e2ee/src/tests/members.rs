@@ -113,6 +113,24 @@ fn a_member_who_joins_before_a_message_arrives_gets_it_and_a_later_one_does_not(
 }
 
 #[test]
+fn a_returning_member_gets_a_message_whose_sender_has_left() {
+    for sender_leaves_first in [true, false] {
+        let mut group = TestGroup::new();
+        let letter = group.write(1);
+        group.change(2);
+        group.deliver(&letter);
+        for leaving in if sender_leaves_first { [1, 2] } else { [2, 1] } {
+            group.change(leaving);
+        }
+        group.change(2);
+        group.devices[2] = group.devices[2].restarted();
+        group.world.tell_chain(&mut group.devices[2], "cem");
+        group.settle();
+        assert!(group.can_read(2, &letter), "{sender_leaves_first}");
+    }
+}
+
+#[test]
 fn a_reader_without_a_recorded_chain_gets_nothing_if_another_device_can_have_declined() {
     for (has_restarted, has_phone) in [(false, true), (true, false), (true, true)] {
         let mut group = TestGroup::new();
