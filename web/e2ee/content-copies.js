@@ -1,11 +1,13 @@
 // Content copies: readable copies of encrypted messages. Each message can be decrypted once, but arrive several times.
 
+import { isEdit, isMid, messagesOf } from "../client/encryption-port.js";
 import { audienceIn, fieldsIn } from "./content-form.js";
 import { hashOf } from "./encoding.js";
 import { endOf } from "./envelope.js";
 import { KEEP_FOR } from "./streams.js";
 
-/** @import { Events, Key } from "../client/rookery.js" */
+/** @import { Conv, Events, Key } from "../client/rookery.js" */
+/** @import { ChatPort } from "../client/encryption-port.js" */
 /** @import { Fields, Recorded } from "./content-form.js" */
 /** @import { Change, Vault } from "./vault.js" */
 /** @typedef {{ kind: string, body: string } & Fields & Recorded} Content */
@@ -14,6 +16,12 @@ import { KEEP_FOR } from "./streams.js";
  * `stream` is never that of a writer, but the common one of its group. Own messages to a group have its members at that time, as `users`, and `awaitsPlace` until their event `sent`.
  *
  * @typedef {Content & { stream: string, from?: string, mid?: string, until?: number, users?: string[], awaitsPlace?: boolean }} ContentRow
+ */
+/**
+ * Entry of the table `edits`, which finds the copy of an edit by its `target`. The chat may never store a decrypted edit: the
+ * page can close before, and a restore can take the edit from the nodes. `key`: that of the copy. `until`: end of the copy.
+ *
+ * @typedef {{ conv: Conv, target: string, mid: string, key: string, until: number }} EditRow
  */
 
 /** Content of a message that only invites devices to a group. */
@@ -29,9 +37,11 @@ const OUTBOX = "outbox";
 /**
  * Returns the rows to write for a content.
  *
- * @param {string} body Encrypted body. @param {ContentRow} row @param {number} now @param {number} [expires] @returns {Promise<Change[]>}
+ * @param {string} body Encrypted body. @param {ContentRow} row @param {number} now @param {number} [expires]
+ * @param {{ conv: string, reply_to?: string }} [received] Message as a node has delivered it.
+ * @returns {Promise<Change[]>}
  */
-export async function contentRows(body, row, now, expires = Infinity) {
+export async function contentRows(body, row, now, expires = Infinity, received = undefined) {
   const key = await hashOf(body);
   const until = expires < Infinity ? expires : undefined;
   const stored = {
@@ -40,11 +50,14 @@ export async function contentRows(body, row, now, expires = Infinity) {
     ...(row.users && { awaitsPlace: true }),
     until,
   };
-  return [
-    { table: "contents", key, row: stored },
-    endRow(key, Math.min(expires, now + KEEP_FOR)),
-    ...midRows(key, row.mid),
-  ];
+  const end = Math.min(expires, now + KEEP_FOR);
+  /** @type {Change[]} */
+  const rows = [{ table: "contents", key, row: stored }, endRow(key, end), ...midRows(key, row.mid)];
+  const { mid, e } = row;
+  const target = e ? e.r : received?.reply_to;
+  if (received && mid && target && isMid(target) && isEdit(row))
+    rows.push({ table: "edits", key: [target, mid], row: { conv: received.conv, target, mid, key, until: end } });
+  return rows;
 }
 
 /** Row that deletes a content at the end of its time. @param {Key} key @param {number} until @returns {Change} */
@@ -56,19 +69,42 @@ export function endRow(key, until) {
 /** Row that finds a content by the id of its message. @param {string} key @param {string} [mid] @returns {Change[]} */
 const midRows = (key, mid) => (mid ? [{ table: "mids", key: mid, row: { key } }] : []);
 
-/** Deletes the contents of erased or deleted messages. @param {Vault} vault @param {string[]} mids */
+/** Returns the changes that delete the copy of an edit. @param {EditRow} edit @returns {Change[]} */
+const editRemoval = ({ target, mid, key }) => [
+  { table: "contents", key },
+  { table: "mids", key: mid },
+  { table: "edits", key: [target, mid] },
+];
+
+/** Deletes the contents of erased or deleted messages, and of their edits. @param {Vault} vault @param {string[]} mids */
 export function forgetContent(vault, ...mids) {
   const rowsOf = async (/** @type {string} */ mid) => {
-    /** @type {[{ key: string } | undefined, { by: string }[]]} */
-    const [found, answers] = await Promise.all([vault.get("mids", mid), vault.all("contents", mid)]);
+    /** @type {[{ key: string } | undefined, { by: string }[], EditRow[]]} */
+    const [found, answers, edits] = await Promise.all([
+      vault.get("mids", mid),
+      vault.all("contents", mid),
+      vault.all("edits", mid),
+    ]);
     const keys = [...(found ? [found.key] : []), ...answers.map(({ by }) => [mid, by])];
     return [
       ...keys.map((key) => ({ table: "contents", key })),
       { table: "mids", key: mid },
       { table: "wanted", key: mid },
+      ...edits.flatMap(editRemoval),
     ];
   };
   return vault.locked(async () => vault.write((await Promise.all(mids.map(rowsOf))).flat()));
+}
+
+/** Deletes the copies of edits that were decrypted after the deletion of their messages. @param {Vault} vault @param {ChatPort} chat */
+export async function forgetEditsOfDeleted(vault, chat) {
+  const changesOf = async (/** @type {EditRow} */ edit) => {
+    const { conv, target } = edit;
+    const messages = messagesOf(chat);
+    return messages.deletions.mayHave(target, conv) && !(await messages.find(conv, target)) ? editRemoval(edit) : [];
+  };
+  const changes = (await Promise.all((await vault.all("edits")).map(changesOf))).flat();
+  if (changes.length) await vault.locked(() => vault.write(changes));
 }
 
 /** Deletes the content of a message that is not sent. @param {Vault} vault @param {string} body Encrypted body. */

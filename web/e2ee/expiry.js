@@ -1,17 +1,18 @@
 // Expiry: deletes keys and contents whose time is over.
 
-import { forgetUnconfirmed } from "./content-copies.js";
+import { forgetEditsOfDeleted, forgetUnconfirmed } from "./content-copies.js";
 import { HOUR } from "./earlier-messages/rules.js";
 import { KEEP_FOR, senderKey } from "./streams.js";
 
 /** @import { ChatPort } from "../client/encryption-port.js" */
 /** @import { ClusterClock } from "./cluster-clock.js" */
+/** @import { EditRow } from "./content-copies.js" */
 /** @import { MembershipRow } from "./earlier-messages/memberships.js" */
 /** @import { OwnDevice } from "./own-device.js" */
 /** @import { GroupRow } from "./streams.js" */
 /** @import { Change, Vault } from "./vault.js" */
 
-/** Deletes at the start, after the device has first read its log, and every hour. */
+/** Deletes at the start, after the device has first read its log, and every hour. Looks for leftover edits after each connection. */
 export class Expiry {
   #chat;
   #device;
@@ -28,8 +29,11 @@ export class Expiry {
     this.#clock = clock;
     this.#timer = setInterval(() => this.#run(), HOUR);
     let wasLive = chat.link.value.state === "live";
+    let isLive = false;
     this.#run();
     this.#end = chat.link.subscribe(({ state }) => {
+      if (state === "live" && !isLive) void this.#forgetEdits();
+      isLive = state === "live";
       if (state !== "live" || wasLive) return;
       wasLive = true;
       this.#run();
@@ -39,6 +43,15 @@ export class Expiry {
   stop() {
     clearInterval(this.#timer);
     this.#end();
+  }
+
+  async #forgetEdits() {
+    try {
+      await this.#device.started;
+      await forgetEditsOfDeleted(this.#vault, this.#chat);
+    } catch (error) {
+      if (!this.#device.isOver) console.warn("rookery: cannot delete the edits of deleted messages:", error);
+    }
   }
 
   async #run() {
@@ -70,6 +83,8 @@ function expireContents(vault, now) {
       changes.push({ table: "contents", key }, { table: "ends", key: end });
       if (mid) changes.push({ table: "mids", key: mid });
     }
+    for (const { target, mid, until } of /** @type {EditRow[]} */ (await vault.all("edits")))
+      if (until < now) changes.push({ table: "edits", key: [target, mid] });
     // These rows have the time of this device.
     const own = Date.now();
     for (const { user, mid, at } of await vault.all("given"))

@@ -327,7 +327,13 @@ export class Inbound {
     const users = members && [...new Set(members.map(userOf))];
     const now = this.#directory.clock.now();
     const end = endOf({ ...message, at: Math.min(at, now) }, content.e);
-    const rows = await contentRows(body, { ...content, stream: commonStreamOf(stream), from, mid, users }, now, end);
+    const rows = await contentRows(
+      body,
+      { ...content, stream: commonStreamOf(stream), from, mid, users },
+      now,
+      end,
+      message,
+    );
     // Other messages would come from these without the mark.
     if (content.formerKeys) return rows;
     if (content.kind === SHARED)

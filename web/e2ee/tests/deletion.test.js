@@ -290,6 +290,32 @@ test(
   },
 );
 
+test("a deleted message leaves no copy of an edit that only the encryption has got", { skip }, async () => {
+  const [ann, bob] = await pair(true);
+  const sent = [];
+  for (const text of ["first", "second", "third"]) sent.push(await bob.talk(ann).send(text));
+  const [first, , third] = await ann.shows(bob, "first", "second", "third");
+  await ann.talk(bob).deleteForMe(first);
+  await ann.flush();
+  const archive = await cluster.backup();
+  await bob.restart();
+  await ann.restart({ isOffline: true });
+  for (const message of sent) await bob.talk(ann).edit(message, `edited ${message.body}`);
+  // A page can close between the decryption and the write of the chat. After the restore, no node repeats these edits.
+  const { messages } = await ann.chat.call("GET /v1/conversations/{conv}/messages", { conv: bob.conv });
+  for (const edit of messages.filter(({ reply_to }) => reply_to))
+    await ann.encryption.open({ ...edit, conv: bob.conv });
+  assert.equal(await ann.stores("edited first"), true);
+  await bob.stop();
+  await cluster.restore(archive);
+  await ann.restart();
+  await ann.forgets("edited first");
+  await ann.talk(bob).deleteForMe(third);
+  assert.deepEqual([await ann.stores("edited third"), await ann.stores("edited second")], [false, true]);
+  await ann.talk(bob).clear();
+  assert.equal(await ann.stores("edited"), false);
+});
+
 test("a restore brings no deleted message back, and its reused numbers delete no new one", { skip }, async () => {
   const [ann, bob] = await pair(false);
   await bob.talk(ann).send("secret");
