@@ -390,7 +390,8 @@ export const ACTIONS = {
       if (!world.codes[user] || !(await tab.scroll(world.convsOf(user)))) return "fails to prepare a backup";
       const before = world.model.kept.length;
       keep(user, "the backup has it", step, undefined, ({ expiresAt }) => !expiresAt);
-      if (await tab.tries(() => tab.seal.backUp())) return "backs up";
+      const deletions = world.model.deletionsOf(tab.device);
+      if (await tab.tries(() => tab.seal.backUp())) return world.backups.completed(user, deletions) ?? "backs up";
       world.model.kept.splice(before);
       return "fails to back up";
     },

@@ -22,6 +22,8 @@ export class Device {
   fillings = 0;
   isOffline = false;
   isLost = false;
+  /** Real time of its first start. */
+  createdAt = Date.now();
 
   constructor(world, user, load) {
     Object.assign(this, { world, user, load });

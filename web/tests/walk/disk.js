@@ -119,6 +119,12 @@ export class Disk {
     return Object.assign(transaction, { objectStore: () => store });
   }
 
+  /** Returns the values of a table, from all databases. @param {string} table */
+  valuesOf(table) {
+    const rows = [...this.#databases.values()].flatMap((database) => database.rows);
+    return rows.filter(({ key }) => key[0] === table).map(({ value }) => value);
+  }
+
   /** Returns each stored value as text, with its place. */
   async contents() {
     const found = Object.entries(this.localStorage).map(([key, text]) => ({ place: `localStorage ${key}`, text }));

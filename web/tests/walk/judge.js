@@ -76,6 +76,17 @@ export class Judge {
     return this.#dueDeletions.get(device).has(mid);
   }
 
+  /** Excuses a deleted message that the backup has brought back, because its deletions were lost with all devices of their time. */
+  #excuseReturn({ user }, mid) {
+    const { backups } = this.#world;
+    const devices = this.#world.devicesOf(user);
+    const hasSurvived = (row, deletion) =>
+      backups.hasDeletion(user, deletion) ||
+      devices.some((device) => device.createdAt <= row.content.sealedAt || knows(device, row));
+    const isBack = backups.hasHadMessage(user, mid) && !this.#model.deletedBy(user, hasSurvived).has(mid);
+    return this.#excuse("deletion missing from the backup", isBack);
+  }
+
   async run() {
     const world = this.#world;
     const devices = PEOPLE.flatMap((user) => world.devicesOf(user));
@@ -152,7 +163,8 @@ export class Judge {
     for (const message of screen) {
       const { mid, state, refusal } = message;
       const cause = refusal && causeOfRefusal(message, device);
-      if (deleted.has(mid)) fault("deleted message shown", textOf(message), this.#isDeletionDue(device, mid));
+      if (deleted.has(mid) && !this.#excuseReturn(device, mid))
+        fault("deleted message shown", textOf(message), this.#isDeletionDue(device, mid));
       else if (state === "waiting") fault("never sent", textOf(message));
       else if (refusal && !this.#excuse(cause, cause)) fault("refused", refusal.message);
       else if (mid && !expected.some((row) => row.mid === mid) && !isUndone(mid)) this.#checkShared(device, message);
@@ -345,7 +357,7 @@ export class Judge {
       this.#fault("erased text stored", device, place, word, this.#isErasureDue(device, mid));
     await this.#reportDeleted(
       device,
-      copies.filter(({ mid }) => deleted.has(mid) && !erased.has(mid)),
+      copies.filter(({ mid }) => deleted.has(mid) && !erased.has(mid) && !this.#excuseReturn(device, mid)),
     );
   }
 

@@ -32,6 +32,13 @@ const BUGS = {
 /** Ann changes something in her conversation with Bob, after a restore of the node. */
 const afterRestore = (action, pick) => stepsFrom("restore", action).map((step) => ({ ...step, conv: 2, pick }));
 
+/** Ann backs up a message, takes some actions, and recovers after the loss of her only device. */
+const beforeLoss = (...actions) =>
+  stepsFrom("send", "backUp", ...actions, "recover").map((step) => ({
+    ...step,
+    pick: Number(step.action === "recover"),
+  }));
+
 /** Bugs that an excuse would hide if it were wider than its cause. */
 const BUGS_NEAR_EXCUSES = {
   "a setting after a restore is ignored": {
@@ -61,6 +68,20 @@ const BUGS_NEAR_EXCUSES = {
     from: "async #purge(key, purge) {",
     to: "async #purge(key, purge) { await new Promise((resolve) => setTimeout(resolve, 60_000));",
     steps: stepsFrom("send", "delete"),
+  },
+  "a recovery ignores the deletions in the backup": {
+    kind: "deleted message shown",
+    file: "e2ee/backup/local-rows.js",
+    from: ["return this.#messages.deletions;", "if (deletions.length)"],
+    to: ["return { all: this.#messages.deletions.all, has: () => false };", "if (false)"],
+    steps: beforeLoss("delete", "wait"),
+  },
+  "a complete backup lacks a deletion": {
+    kind: "deleted message shown",
+    file: "e2ee/backup/local-rows.js",
+    from: "return this.#messages.deletions;",
+    to: "return { all: [], has: () => false };",
+    steps: beforeLoss("delete", "backUp"),
   },
   "a member ignores the timer of a group": {
     kind: "wrong timer",

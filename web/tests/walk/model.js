@@ -79,7 +79,7 @@ export class Model {
   }
 
   sealed(body, content, device) {
-    this.#contents.set(body, { ...content, device, isSealedAfterRestore: this.isRestored });
+    this.#contents.set(body, { ...content, device, sealedAt: Date.now(), isSealedAfterRestore: this.isRestored });
   }
 
   accepted(body, mid) {
@@ -162,16 +162,23 @@ export class Model {
       }));
   }
 
-  /** Returns the ids of the messages whose deletion by a user has reached the node. `isCounted` selects among the deletions. */
+  /** Returns the ids of the messages whose deletion by a user has reached the node. `isCounted` gets each row with each of its deletions. */
   deletedBy(user, isCounted = () => true) {
     const logs = [this.#logs.get(user), this.#lostLogs.get(user)];
-    const sent = this.rowsOf(user, `u:${user}`).filter((row) => row.content?.kind === ".delete" && isCounted(row));
+    const sent = this.rowsOf(user, `u:${user}`).filter((row) => row.content?.kind === ".delete");
+    const deletionsIn = (row) => JSON.parse(row.content.body).filter((deletion) => isCounted(row, deletion));
     const covered = ({ mid, conv, epoch, n }) =>
       mid ??
       (logs.find((log) => log?.epoch === epoch)?.rows ?? [])
         .filter((row) => row.conv === conv && row.n <= n)
         .map((row) => row.mid);
-    return new Set(sent.flatMap(({ content }) => JSON.parse(content.body)).flatMap(covered));
+    return new Set(sent.flatMap(deletionsIn).flatMap(covered));
+  }
+
+  /** Returns the deletions that a device has encrypted so far. @param {import("./device.js").Device} device */
+  deletionsOf(device) {
+    const own = [...this.#contents.values()].filter((each) => each.device === device && each.kind === ".delete");
+    return own.flatMap(({ body }) => JSON.parse(body));
   }
 
   /** Whether a user has begun to delete a message. */

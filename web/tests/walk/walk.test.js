@@ -43,6 +43,14 @@ test("a device that was closed during a rollback of the node gets all later mess
   assert.deepEqual(result.faults, [], reportOf(result));
 });
 
+test("a deletion that has not reached the backup is excused after the loss of all devices", { skip }, async () => {
+  const steps = stepsFrom("send", "backUp", "breakProxy", "delete", "recover");
+  steps.at(-1).pick = 1;
+  const result = await walk({ present: await libraryOf() }, steps);
+  assert.deepEqual(result.faults, [], reportOf(result));
+  assert.ok(result.excused["deletion missing from the backup"], reportOf(result));
+});
+
 const { released, hasTerminal } = await allClients();
 const lack = (!released && "the clone lacks the last release") || (!hasTerminal && "the example `chat` is not built");
 

@@ -8,6 +8,7 @@ import { Nodes } from "../../client/http.js";
 import { start } from "../../client/tests/cluster.js";
 import { Excuses } from "../../tools/excuses.js";
 import { eventually } from "../support/eventually.js";
+import { Backups } from "./backups.js";
 import { Clock } from "./clock.js";
 import { Device, PASSWORD } from "./device.js";
 import { Model } from "./model.js";
@@ -23,6 +24,7 @@ export const [RELEASED, RUST, SCRIPT] = ["old", "rust", "script"];
 export class World {
   clock = new Clock();
   model = new Model();
+  backups = new Backups();
   agent = new Agent({ keepAlive: true });
   subtle = createSubtle();
   devices = [];
@@ -85,6 +87,11 @@ export class World {
     countRefusal(this.excuses, value);
     if (value?.ev === "erased") this.erasures.add(`${user} ${value.d.mid}`);
     if (value?.ev === "group" && value.d.conv === this.group) this.#groupChanged(value.d);
+  }
+
+  /** Takes a request of a device that the node has accepted. @param {Device} device @param {string} route */
+  accepted({ user, disk }, route) {
+    if (route === "PUT backup") this.backups.written(user, disk.valuesOf("backup-segments"), this.isUndoable);
   }
 
   #groupChanged({ change, users, at }) {
