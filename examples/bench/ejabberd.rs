@@ -40,6 +40,8 @@ access_rules:
     allow: all
 modules:
   mod_offline: {}
+  mod_muc:
+    history_size: 0
 listen:
   - port: PORT
     ip: \"127.0.0.1\"

@@ -1,17 +1,23 @@
-//! Loads: the traffic of pairs of users, which all compared servers get alike.
+//! Loads: the traffic of pairs of users or of one group, which all compared servers get alike.
 
 use std::time::{Duration, Instant};
 
 use rand::distr::{Alphanumeric, SampleString};
 
+/// Duration of sending before the measurement, as in the load example.
+pub(crate) const WARMUP: Duration = Duration::from_secs(1);
+/// Maximum wait for late messages after the measurement, as in the load example.
+pub(crate) const GRACE: Duration = Duration::from_secs(15);
 /// Time for which an acknowledgement waits for further deliveries, as in `rookery_client`.
 pub(crate) const ACK_WAIT: Duration = Duration::from_millis(20);
 
-/// Senders who each write to one receiver, at fixed times or as fast as the server answers.
+/// Senders who each write to one receiver or group, at fixed times or in a closed loop.
 #[derive(Clone, Copy)]
 pub(crate) struct Load {
     pub(crate) name: &'static str,
     pub(crate) pairs: usize,
+    /// Number of members if one sender writes to a group, including the sender. `None` for pairs.
+    pub(crate) group: Option<usize>,
     /// Number of unanswered messages of each sender, in a closed loop.
     pub(crate) outstanding: usize,
     body_bytes: usize,
@@ -19,22 +25,55 @@ pub(crate) struct Load {
     pub(crate) rate: Option<u32>,
 }
 
+/// Kind of the compared loads.
+#[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
+pub(crate) enum Chats {
+    /// Throughput and latency of direct messages.
+    Pairs,
+    /// Throughput of one sender in groups of 10 and 100.
+    Groups,
+}
+
 impl Load {
     /// Many people, each with one short encrypted text.
-    pub(crate) const EVERYDAY: Self =
-        Self { name: "the everyday load", pairs: 400, outstanding: 1, body_bytes: 572, rate: None };
+    pub(crate) const EVERYDAY: Self = Self {
+        name: "the everyday load",
+        pairs: 400,
+        group: None,
+        outstanding: 1,
+        body_bytes: 572,
+        rate: None,
+    };
     /// Few programs, each with several clear texts.
-    pub(crate) const BURSTS: Self =
-        Self { name: "50 × 8", pairs: 50, outstanding: 8, body_bytes: 160, rate: None };
+    pub(crate) const BURSTS: Self = Self {
+        name: "50 × 8",
+        pairs: 50,
+        group: None,
+        outstanding: 8,
+        body_bytes: 160,
+        rate: None,
+    };
     pub(crate) const ALL: [Self; 2] = [Self::EVERYDAY, Self::BURSTS];
     /// Loads for other servers. Only fixed rates give comparable latencies: in a closed loop, the
     /// wait is the number of unanswered messages divided by the throughput.
-    pub(crate) const COMPARED: [Self; 4] = [
+    pub(crate) const COMPARED: [Self; 6] = [
         Self::EVERYDAY,
         Self::BURSTS,
         Self { name: "100 msg/s", pairs: 50, rate: Some(100), ..Self::EVERYDAY },
         Self { name: "500 msg/s", pairs: 50, rate: Some(500), ..Self::EVERYDAY },
+        Self { name: "a group of 10", pairs: 0, group: Some(10), outstanding: 8, ..Self::EVERYDAY },
+        Self {
+            name: "a group of 100",
+            pairs: 0,
+            group: Some(100),
+            outstanding: 8,
+            ..Self::EVERYDAY
+        },
     ];
+
+    pub(crate) fn chats(self) -> Chats {
+        if self.group.is_some() { Chats::Groups } else { Chats::Pairs }
+    }
 
     /// Returns the due time of a pair's message, counted from 1, or `None` in a closed loop. The
     /// pairs take turns, as in the load example.
@@ -47,8 +86,12 @@ impl Load {
     pub(crate) fn arguments(self, seconds: f64) -> String {
         let Self { pairs, outstanding, body_bytes, .. } = self;
         let rate = self.rate.map(|rate| format!(" --rate {rate}")).unwrap_or_default();
+        let users = match self.group {
+            Some(members) => format!("--group {members}"),
+            None => format!("--pairs {pairs}"),
+        };
         format!(
-            "--pairs {pairs} --outstanding {outstanding} --body-bytes {body_bytes} --warmup 1 \
+            "{users} --outstanding {outstanding} --body-bytes {body_bytes} --warmup 1 \
              --seconds {seconds}{rate}"
         )
     }

@@ -17,6 +17,7 @@ mod crowd;
 mod ejabberd;
 mod figures;
 mod generator;
+mod group_progress;
 mod kernel_counters;
 mod load;
 mod machine;
@@ -34,12 +35,12 @@ use std::process::ExitCode;
 
 use actors::clock;
 use anyhow::Context;
-use clap::Parser;
+use clap::{Parser, ValueEnum};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use testkit::build_directory::build;
 use testkit::cluster::{Preset, Program};
 
-use self::load::Load;
+use self::load::{Chats, Load};
 use self::nodes::Nodes;
 use self::parts::{Part, community, overload};
 use self::report::{Page, Section};
@@ -75,6 +76,9 @@ struct Arguments {
     /// with --quick 5].
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=86_400))]
     absence: Option<u32>,
+    /// Measure only these loads in the part `compare` [default: both].
+    #[arg(long, value_enum)]
+    chats: Option<Chats>,
     #[command(flatten)]
     overload: overload::Options,
     #[command(flatten)]
@@ -128,6 +132,8 @@ pub(crate) struct Stage {
     pub(crate) accounts: Vec<usize>,
     /// Time for which a node is absent, in seconds.
     pub(crate) absence: u32,
+    /// Loads of the part `compare`. `None` for all.
+    pub(crate) chats: Option<Chats>,
     pub(crate) overload: overload::Options,
     pub(crate) community: community::Options,
     /// Maximum number of open files in each process.
@@ -261,6 +267,7 @@ fn stage(arguments: &Arguments) -> anyhow::Result<Stage> {
         baseline: arguments.baseline.as_ref().map(std::path::absolute).transpose()?,
         accounts,
         absence: arguments.absence.unwrap_or(if arguments.quick { 5 } else { 120 }),
+        chats: arguments.chats,
         overload: arguments.overload.clone(),
         community: arguments.community.clone(),
         files: raise_file_limit(),
@@ -279,6 +286,8 @@ fn command(arguments: &Arguments) -> String {
     command.extend(arguments.accounts.iter().map(|count| format!(" --accounts {count}")));
     command.extend(arguments.absence.map(|seconds| format!(" --absence {seconds}")));
     command.extend(arguments.baseline.iter().map(|path| format!(" --baseline {}", path.display())));
+    let chats = arguments.chats.and_then(|chats| chats.to_possible_value());
+    command.extend(chats.map(|chats| format!(" --chats {}", chats.get_name())));
     if arguments.only.contains(&Part::Overload) {
         command += &arguments.overload.arguments();
     }

@@ -5,22 +5,30 @@
 //! Never     uses a service of the system, its configuration or its data.
 
 mod client;
+mod group;
 mod pairs;
+mod user;
 
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use anyhow::Context;
 use tempfile::TempDir;
 use testkit::cluster::ports::Block;
 
+use self::client::Client;
 use crate::Stage;
 use crate::load::Load;
 
 /// First version with `sync_interval: always`.
 const OLDEST: [u32; 2] = [2, 10];
+/// Maximum number of starts. A new cluster sometimes finds "no suitable peers" for its stream.
+const STARTS_MAX: usize = 5;
+/// Maximum time from a start to the stream, which normally takes two seconds.
+const STREAM_WITHIN: Duration = Duration::from_secs(10);
 
 /// Copies of the users' acknowledged positions. Their number decides the throughput.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,8 +59,41 @@ pub(crate) fn version(program: &Path) -> anyhow::Result<String> {
 }
 
 impl Nats {
+    /// Starts the servers, and creates their stream.
+    pub(crate) async fn start(stage: &Stage, program: &Path) -> anyhow::Result<Self> {
+        let stream = serde_json::json!({
+            "name": "chat", "subjects": ["mailbox.*"], "storage": "file", "num_replicas": 3,
+        });
+        let mut last_words = String::new();
+        for _ in 0..STARTS_MAX {
+            let nats = Self::launch(stage, program)?;
+            let created = Client::request(nats.addresses[0], "STREAM.CREATE.chat", &stream);
+            if let Ok(Ok(())) = tokio::time::timeout(STREAM_WITHIN, created).await {
+                return Ok(nats);
+            }
+            last_words = nats.last_words();
+            stage.say("NATS has not created its stream; starting new servers");
+        }
+        anyhow::bail!("NATS cannot create a stream; its last log line is `{last_words}`")
+    }
+
+    /// Returns the messages per second, and p50 and p99 of the delivery time in ms.
+    pub(crate) async fn measure(
+        &self,
+        positions: Positions,
+        load: Load,
+        seconds: f64,
+    ) -> anyhow::Result<[f64; 3]> {
+        let servers = &self.addresses;
+        let values = match load.group {
+            Some(members) => group::measure(servers, positions, load, members, seconds).await,
+            None => pairs::measure(servers, positions, load, seconds).await,
+        };
+        values.with_context(|| format!("NATS failed after the log line `{}`", self.last_words()))
+    }
+
     /// Starts the servers, and returns before they are ready.
-    pub(crate) fn start(stage: &Stage, program: &Path) -> anyhow::Result<Self> {
+    fn launch(stage: &Stage, program: &Path) -> anyhow::Result<Self> {
         let (dir, ports) = (TempDir::with_prefix_in("nats-", &stage.out)?, Block::reserve());
         let nodes: Vec<_> = ports.nodes().take(3).collect();
         let routes: Vec<_> = nodes.iter().map(|node| format!("nats://{}", node.link)).collect();
@@ -76,17 +117,9 @@ impl Nats {
         Ok(nats)
     }
 
-    /// Returns the receipts per second, and p50 and p99 of the delivery time at a fixed rate in ms.
-    pub(crate) async fn measure(
-        &self,
-        positions: Positions,
-        load: Load,
-        seconds: f64,
-    ) -> anyhow::Result<[f64; 3]> {
-        pairs::measure(&self.addresses, positions, load, seconds).await.with_context(|| {
-            let log = fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
-            format!("NATS failed after the log line `{}`", log.lines().last().unwrap_or_default())
-        })
+    fn last_words(&self) -> String {
+        let log = fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
+        log.lines().last().unwrap_or_default().to_owned()
     }
 }
 

@@ -5,6 +5,8 @@
 //! 6120 §6), resource binding, and receipts (XEP-0184). A message counts when its receipt has
 //! arrived, because the server itself sends no check mark.
 
+mod room;
+
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io::Write as _;
@@ -26,10 +28,8 @@ use tokio_tungstenite::tungstenite::http::{HeaderValue, header};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
-use crate::load::Load;
+use crate::load::{Load, WARMUP};
 
-/// Duration of sending before the measurement, as in the load example.
-const WARMUP: Duration = Duration::from_secs(1);
 /// Maximum wait for receipts after the measurement.
 const GRACE: Duration = Duration::from_secs(5);
 /// Maximum time for a login.
@@ -52,7 +52,10 @@ struct Counts {
 /// Runs the measurement, and prints the counts like the load example.
 pub(crate) fn run(port: u16, load: Load, seconds: f64) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let report = LocalSet::new().block_on(&runtime, measure(port, load, seconds))?;
+    let report = match load.group {
+        Some(members) => runtime.block_on(room::measure(port, load, members, seconds))?,
+        None => LocalSet::new().block_on(&runtime, measure(port, load, seconds))?,
+    };
     writeln!(std::io::stdout(), "{report}")?;
     Ok(())
 }

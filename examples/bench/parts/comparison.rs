@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::ejabberd::Ejabberd;
 use crate::figures::{Columns, Figure, Found, Goal, short};
 use crate::generator::{Generator, number, report};
-use crate::load::Load;
+use crate::load::{Chats, Load};
 use crate::nats::{self, Nats, Positions};
 use crate::nodes::Nodes;
 use crate::{Stage, machine};
@@ -26,8 +26,13 @@ pub(crate) async fn compare(stage: &Stage) -> anyhow::Result<Found> {
     let own = [("rookery, three nodes", 3), ("rookery, one node", 1)];
     let own = own.map(|(name, nodes)| (name.to_owned(), Server::Rookery { nodes }));
     let servers: Vec<_> = own.into_iter().chain(others).collect();
-    for load in Load::COMPARED {
+    let is_wanted = |load: &Load| stage.chats.is_none_or(|chats| chats == load.chats());
+    for load in Load::COMPARED.into_iter().filter(is_wanted) {
         in_turns(stage, &servers, load, &mut found).await?;
+    }
+    if stage.chats != Some(Chats::Pairs) {
+        let rows = servers.iter().map(|(name, server)| vec![name.clone(), server.stores().into()]);
+        found.tables.push((vec!["server", "stores of a group message"], rows.collect()));
     }
     Ok(found)
 }
@@ -69,9 +74,14 @@ fn add_latencies(all: Vec<(&(String, Server), Columns)>, load: Load, found: &mut
 }
 
 fn add_throughputs(all: Vec<(&(String, Server), Columns)>, load: Load, found: &mut Found) {
+    let head = match load.chats() {
+        Chats::Pairs => vec![load.name, "msg/s with receipts"],
+        Chats::Groups => vec![load.name, "msg/s", "to the last member p50 ms", "p99 ms"],
+    };
     let (mut rows, own) = (Vec::new(), found.figures.len());
     for ((name, server), mut columns) in all {
-        rows.push(vec![name.clone(), short(columns.medians()[0])]);
+        let cells = columns.medians().into_iter().take(head.len() - 1).map(short);
+        rows.push([name.clone()].into_iter().chain(cells).collect());
         found.figures.push(Figure::new(format!("{}, {name}", load.name), "msg/s", columns.take(0)));
         if let ([own, .., other], false) =
             (&found.figures[own..], matches!(server, Server::Rookery { .. }))
@@ -80,7 +90,7 @@ fn add_throughputs(all: Vec<(&(String, Server), Columns)>, load: Load, found: &m
             found.figures.push(Figure { goal: server.goal(load), ..own.against(other, what) });
         }
     }
-    found.tables.push((vec![load.name, "msg/s with receipts"], rows));
+    found.tables.push((head, rows));
 }
 
 /// Returns the other servers with their names, and adds a note for each missing one.
@@ -108,21 +118,41 @@ fn installed(notes: &mut Vec<String>) -> Vec<(String, Server)> {
 impl Server {
     /// Returns the goal for the throughput of three nodes, compared with this server.
     fn goal(&self, load: Load) -> Option<Goal> {
-        match (self, load.name == Load::EVERYDAY.name) {
-            (Self::Ejabberd(_), true) => Some(Goal::AtLeast(2.0)),
-            (Self::Nats(_, Positions::Volatile), true) => Some(Goal::AtLeast(1.6)),
-            (Self::Nats(_, Positions::Volatile), false) => Some(Goal::AtLeast(1.3)),
-            _ => None,
+        let least = match (self, load.group, load.name == Load::EVERYDAY.name) {
+            (Self::Ejabberd(_), Some(10), _) => 1.0,
+            (Self::Ejabberd(_), Some(100), _) => 3.0,
+            (Self::Ejabberd(_), None, true) => 2.0,
+            (Self::Nats(_, Positions::Volatile), None, true) => 1.6,
+            (Self::Nats(_, Positions::Volatile), None, false) => 1.3,
+            _ => return None,
+        };
+        Some(Goal::AtLeast(least))
+    }
+
+    /// Describes the data that the server stores for a group message.
+    fn stores(&self) -> &'static str {
+        match self {
+            Self::Rookery { .. } => {
+                "on each node's disk: the message, a copy for each member (from 32 members on, a \
+                 reference), and each member's position and receipts"
+            }
+            Self::Ejabberd(_) => "nothing: a disconnected member misses the message",
+            Self::Nats(_, Positions::Replicated) => {
+                "the message on three disks, and each member's position in the memory of three servers"
+            }
+            Self::Nats(_, Positions::Volatile) => {
+                "the message on three disks, and each member's position in the memory of one server"
+            }
         }
     }
 
-    /// Returns the receipts per second, and p50 and p99 of the delivery time at a fixed rate in ms.
+    /// Returns the messages per second, and p50 and p99 of the delivery time in ms.
     async fn measure(&self, stage: &Stage, load: Load) -> anyhow::Result<[f64; 3]> {
         match self {
             Self::Rookery { nodes } => ours(stage, *nodes, load).await,
             Self::Ejabberd(ctl) => ejabberd(stage, ctl, load).await,
             Self::Nats(program, positions) => {
-                Nats::start(stage, program)?.measure(*positions, load, stage.seconds).await
+                Nats::start(stage, program).await?.measure(*positions, load, stage.seconds).await
             }
         }
     }
@@ -135,15 +165,19 @@ async fn ejabberd(stage: &Stage, ctl: &Path, load: Load) -> anyhow::Result<[f64;
     client.args(["--all", "--xmpp", &server.port.to_string(), &index.to_string()]);
     client.args(["--seconds", &stage.seconds.to_string()]);
     let report = Generator::spawn(client)?.finish().await?;
-    Ok(three(&report))
+    Ok(three(&report, load))
 }
 
 async fn ours(stage: &Stage, count: usize, load: Load) -> anyhow::Result<[f64; 3]> {
     let nodes = Nodes::start(stage, count).await?;
-    Ok(three(&report(stage, &nodes, &load.arguments(stage.seconds)).await?))
+    Ok(three(&report(stage, &nodes, &load.arguments(stage.seconds)).await?, load))
 }
 
-fn three(report: &serde_json::Value) -> [f64; 3] {
-    ["/receipts_per_s", "/send_to_delivered_ms/p50", "/send_to_delivered_ms/p99"]
+fn three(report: &serde_json::Value, load: Load) -> [f64; 3] {
+    let (rate, latency) = match load.chats() {
+        Chats::Pairs => ("/receipts_per_s", "/send_to_delivered_ms"),
+        Chats::Groups => ("/posts_per_s", "/post_to_last_member_ms"),
+    };
+    [rate, &format!("{latency}/p50"), &format!("{latency}/p99")]
         .map(|pointer| number(report, pointer))
 }

@@ -292,7 +292,10 @@ impl Part {
                  of a consumer for each user, or one copy of the consumer in memory.\n\
                  They use plain TCP without encryption. The servers\n\
                  run in turn, each alone on the machine. Latencies are those of 50 pairs with 572\n\
-                 bytes at equal fixed rates, from the due time until the receiver has the message."
+                 bytes at equal fixed rates, from the due time until the receiver has the message.\n\
+                 In a group, one member keeps 8 messages of 572 bytes in flight, and every member must\n\
+                 receive each one. ejabberd has a room (MUC, XEP-0045) without history, and NATS a\n\
+                 consumer for each member."
             }
             Self::Media => {
                 "A file of 256 MiB, uploaded with one `PUT` and downloaded again. nginx stores one\n\
