@@ -104,7 +104,7 @@ export function reportOf(data, conv, seq) {
   return { conv, cid: `read ${conv}`, read, seq: UNSENT, at: Date.now(), from: "" };
 }
 
-/** Adds such a report. @param {Host} chat @param {Conv} conv @param {number} seq @param {Change[]} [more] */
+/** Adds a read report to the outbox. @param {Host} chat @param {Conv} conv @param {number} seq @param {Change[]} [more] */
 export function reportRead(chat, conv, seq, more = []) {
   const row = reportOf(chat.data, conv, seq);
   return store(chat, row, [...more, changeOf(row)]);
