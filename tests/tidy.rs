@@ -49,6 +49,7 @@ const SHARED: &[&str] = &[
     "rate_limit",
     "resend_timer",
     "supervision",
+    "tracked_map",
     "tracked_queue",
 ];
 

@@ -97,6 +97,11 @@
 //! Key directories keep ended chains (`features/keys/ended.rs`).
 //! Silent devices keep their push subscriptions (`features/devices/dormant.rs`).
 //!
+//! **Level 6** lets large groups send silent messages as references (`mailbox/groups.rs`).
+//! Checkpoints store memberships, undelivered group messages and the members of a group as lists
+//! (`mailbox/groups/memberships/stored_form.rs`, `mailbox/checkpoint/group_lists.rs`).
+//! They write only the changed sections of a head (`mailbox/checkpoint/sectioned_head.rs`).
+//!
 //! # Adding a level
 //!
 //! - Raise [`NEWEST`], and describe the level above. Name its features for operators in
@@ -131,7 +136,7 @@ use crate::mutant::{Mutant, is_planted};
 /// Oldest level that this program reads and follows.
 pub const OLDEST: u8 = 1;
 /// Newest level that this program knows.
-pub const NEWEST: u8 = 5;
+pub const NEWEST: u8 = 6;
 
 /// Environment variable of debug builds: newest level that the program knows. With it, a program
 /// acts like an older one in tests.

@@ -94,7 +94,7 @@
 //! | [`disk_space`] | refusal of new messages while a disk is nearly full |
 //! | `file_system` | creation and flush of directories, free space |
 //! | [`register`] | small values that all nodes share |
-//! | `lazy_box`, `tracked_queue` | containers for the parts of a mailbox |
+//! | `lazy_box`, `tracked_map`, `tracked_queue` | containers for the parts of a mailbox |
 //! | `supervision` | kinds and numbers of actors |
 //! | [`rate_limit`], `resend_timer` | the algorithms of rate limits and of resends |
 //!
@@ -145,6 +145,7 @@ pub mod session;
 pub mod shard;
 pub mod store;
 mod supervision;
+mod tracked_map;
 mod tracked_queue;
 pub mod user;
 

@@ -59,6 +59,8 @@ pub enum Mutant {
     AwaitsElectionTimeout,
     /// A damaged replica asks for a new state only if the damage blocks its log.
     KeepsDamagedState,
+    /// A checkpoint leaves out one of the undelivered messages of each group.
+    SkipsUndelivered,
 }
 
 #[cfg(debug_assertions)]

@@ -19,6 +19,10 @@ pub(crate) struct TrackedQueue<T> {
 impl<T> TrackedQueue<T> {
     pub(crate) const NEW: Self = Self { items: VecDeque::new(), written: 0 };
 
+    pub(crate) const fn items(&self) -> &VecDeque<T> {
+        &self.items
+    }
+
     pub(crate) fn push_back(&mut self, item: T) {
         self.items.push_back(item);
     }
@@ -34,6 +38,22 @@ impl<T> TrackedQueue<T> {
             self.items.shrink_to(4);
         }
         Some(item)
+    }
+
+    /// Removes the oldest items until at most `count` are left.
+    pub(crate) fn keep_newest(&mut self, count: usize) {
+        while self.items.len() > count {
+            self.pop_front();
+        }
+    }
+
+    /// Keeps the items for which `keep` returns true. After a removal, all runs are written again.
+    pub(crate) fn retain(&mut self, keep: impl FnMut(&T) -> bool) {
+        let before = self.items.len();
+        self.items.retain(keep);
+        if self.items.len() < before {
+            self.written = 0;
+        }
     }
 
     pub(crate) fn pop_back_if(&mut self, goes: impl FnOnce(&T) -> bool) -> Option<T> {

@@ -30,7 +30,7 @@ const WEEK: Duration = Duration::from_hours(7 * 24);
 const EVERY: Duration = Duration::from_secs(5);
 
 /// Features that users and operators lack below each level.
-const FEATURES: [(u8, &[&str]); 4] = [
+const FEATURES: [(u8, &[&str]); 5] = [
     (2, &["encryption", "deletion for everyone", "links of groups", "changes of the nodes"]),
     (3, &["invitations", "passkeys", "backups of users", "reports", "automatic certificates"]),
     (4, &["bots", "undoing the steps of a thief"]),
@@ -42,6 +42,7 @@ const FEATURES: [(u8, &[&str]); 4] = [
             "renewal after a rollback",
         ],
     ),
+    (6, &["cheaper reactions and absences in large groups"]),
 ];
 
 /// Level that waits.

@@ -179,10 +179,10 @@ const PARTS: &[Part] = &[
 ];
 
 impl Features {
-    /// Appends the parts to a head.
-    pub(crate) fn save(&self, head: &mut Vec<u8>) {
+    /// Returns a function for each part, which appends it to a head.
+    pub(crate) fn parts(&self) -> impl Iterator<Item = impl FnOnce(&mut Vec<u8>)> {
         let count = PARTS.iter().rposition(|part| (part.is_used)(self)).map_or(0, |last| last + 1);
-        PARTS[..count].iter().for_each(|part| (part.save)(self, head));
+        PARTS[..count].iter().map(move |part| move |head: &mut Vec<u8>| (part.save)(self, head))
     }
 
     /// Reads the parts from the end of a head. Devices and settings must be read before.

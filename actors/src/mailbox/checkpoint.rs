@@ -9,16 +9,22 @@
 //! From level 2 on, the head begins with its level (see `crate::level`). Runs have no level: their
 //! rows never change their form.
 //!
-//! Each checkpoint writes the head. Open runs are merged as the list grows (`list_writer`). Sealed
+//! Each checkpoint writes the changed chunks of the head. Open runs are merged as the list grows (`list_writer`). Sealed
 //! runs are only deleted as a whole. A sealed run of log entries changes when messages in it are
 //! erased (`erasure::purge`).
 //!
 //! Levels 1 and 2 have five lists: log, ledger, message ids, conversation index and erased messages.
 //! From level 3 on, the other data that grows with messages is in lists, too. The tenth part of the
 //! head then describes all lists, and their fields in the earlier parts are empty.
+//!
+//! From level 6 on, the data that grows with groups and their members is in lists, too
+//! (`group_lists`, `groups::memberships`). The head then has another layout (`sectioned_head`). A
+//! mailbox gets this form with its first checkpoint at that level.
 
 mod erasure_part;
 mod fuzz_target;
+mod group_lists;
+mod head_chunks;
 mod list_reader;
 mod list_writer;
 mod loader;
@@ -26,16 +32,20 @@ mod paged_lists;
 mod rows;
 mod run_copy;
 mod salvage;
+mod sectioned_head;
 
 use std::collections::BTreeMap;
 
 use erasure_part::ErasurePart;
 pub(crate) use fuzz_target::{fuzz, seeds};
-use list_writer::ListWriter;
+use head_chunks::HeadChunks;
+pub(super) use list_reader::ListReader;
+pub(super) use list_writer::ListWriter;
 pub use list_writer::set_run_rows;
 pub use loader::{Loader, account_summary, profile};
 pub use paged_lists::RowRun;
-use rows::{List, ListHead, ListRuns, RunList};
+pub(super) use rows::List;
+use rows::{ListHead, ListRuns, RunList};
 pub(crate) use run_copy::{RowSource, RunCopy, RunKey};
 pub(crate) use salvage::{Values, salvage};
 use serde::{Deserialize, Serialize};
@@ -61,9 +71,8 @@ use crate::tracked_queue::TrackedQueue;
 
 /// First level at which a checkpoint writes only the new rows of each list.
 const LISTS_LEVEL: u8 = 3;
-
-/// Size of a chunk of the head, in bytes.
-const CHUNK_BYTES: usize = 15 * 1024;
+/// First level at which memberships and the collections of a group are lists.
+const GROUP_LISTS_LEVEL: u8 = 6;
 
 /// A key and its value.
 pub type Pair = (Vec<u8>, Vec<u8>);
@@ -80,7 +89,7 @@ pub struct Changes {
 /// Index of the mailbox data in this replica's checkpoints.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CheckpointIndex {
-    chunks: u16,
+    head: HeadChunks,
     lists: ListRuns,
 }
 
@@ -88,7 +97,7 @@ impl CheckpointIndex {
     /// Returns the number of chunks of the head, or 0 before the first checkpoint.
     #[must_use]
     pub const fn chunks(&self) -> u16 {
-        self.chunks
+        self.head.count()
     }
 
     fn run_list(&self, list: List) -> RunList {
@@ -112,6 +121,27 @@ struct Head {
     open_log: Option<Number>,
     first_row: u64,
     rows: RunList,
+}
+
+impl Head {
+    fn empty(epoch: Epoch) -> Self {
+        Self {
+            epoch,
+            password: Password::default(),
+            devices: Devices::default(),
+            peers: Peers::default(),
+            delivered: Number(0),
+            settled: TimeIndex::default(),
+            arrived: TimeIndex::default(),
+            low: Number(0),
+            head: Number(0),
+            newest_at: Timestamp(0),
+            sealed: TrackedQueue::NEW,
+            open_log: None,
+            first_row: 0,
+            rows: RunList::default(),
+        }
+    }
 }
 
 /// Second part of a head: size of the undelivered entries, and the runs of the owner's own message
@@ -224,8 +254,15 @@ pub fn save(mailbox: &mut Mailbox, stored: &mut CheckpointIndex, level: u8) -> C
         let trimmed = mailbox.features.gaps.used().map_or(&mut unused, |gaps| &mut gaps.trimmed);
         writer.queue(List::Trimmed, trimmed);
     }
+    if level >= GROUP_LISTS_LEVEL {
+        mailbox.memberships.save(&mut writer, mailbox.log.head());
+        mailbox.group.iter_mut().for_each(|group| group_lists::save(group, &mut writer));
+    }
     let (lists, mut changes) = writer.finish();
-    save_head(mailbox, stored, &lists, level, &mut changes);
+    match level {
+        ..GROUP_LISTS_LEVEL => save_head(mailbox, stored, &lists, level, &mut changes),
+        _ => sectioned_head::save(mailbox, stored, &lists, level, &mut changes),
+    }
     changes
 }
 
@@ -253,6 +290,7 @@ fn save_shares(mailbox: &mut Mailbox, writer: &mut ListWriter<'_>) {
     writer.queue(List::Additions, &mut shares.additions);
 }
 
+/// Writes a head of the levels 1 to 5.
 fn save_head(
     mailbox: &Mailbox,
     stored: &mut CheckpointIndex,
@@ -283,17 +321,9 @@ fn save_head(
             codec::append(&mut bytes, &lists);
             codec::append(&mut bytes, &mailbox.features.settings.options);
         }
-        mailbox.features.save(&mut bytes);
+        mailbox.features.parts().for_each(|part| part(&mut bytes));
     }
-    let chunks = bytes.chunks(CHUNK_BYTES);
-    let count = u16::try_from(chunks.len()).unwrap_or(u16::MAX);
-    for (at, chunk) in (0..count).zip(chunks) {
-        changes.puts.push((chunk_key(&mailbox.features.owner, at), chunk.to_vec()));
-    }
-    for at in count..stored.chunks {
-        changes.deletes.push(chunk_key(&mailbox.features.owner, at));
-    }
-    stored.chunks = count;
+    stored.head.write(&mailbox.features.owner, [&bytes[..]].into_iter(), changes);
 }
 
 /// Appends the part that only the head of a group has, from level 3 on.
@@ -307,8 +337,9 @@ fn append_group_part(bytes: &mut Vec<u8>, group: &Group, level: u8) {
     }
 }
 
-fn groups(mailbox: &Mailbox) -> Groups {
-    Groups { memberships: mailbox.memberships.clone(), group: mailbox.group.clone() }
+/// Returns a value that is encoded like `Groups`.
+const fn groups(mailbox: &Mailbox) -> (&Memberships, &Option<Box<Group>>) {
+    (&mailbox.memberships, &mailbox.group)
 }
 
 /// Returns the fourth part of a head with its lists, as levels 1 and 2 store it.
@@ -361,20 +392,14 @@ fn head(mailbox: &Mailbox, stored: &CheckpointIndex) -> Head {
 /// Returns the first part of a head without its lists.
 fn bare_head(mailbox: &Mailbox) -> Head {
     Head {
-        epoch: mailbox.epoch,
         password: mailbox.features.password.clone(),
         devices: mailbox.features.devices.clone(),
-        peers: Peers::default(),
         delivered: mailbox.delivered,
-        settled: TimeIndex::default(),
-        arrived: TimeIndex::default(),
         low: mailbox.log.low(),
         head: mailbox.log.head(),
         newest_at: mailbox.log.newest_at(),
-        sealed: TrackedQueue::NEW,
-        open_log: None,
         first_row: mailbox.ledger.first(),
-        rows: RunList::default(),
+        ..Head::empty(mailbox.epoch)
     }
 }
 
@@ -437,7 +462,7 @@ fn digest_with(mailbox: &Mailbox, paged_rows: impl FnOnce(&mut Vec<u8>)) -> u64 
     blocks.for_each(|list| codec::append(&mut bytes, &list));
     let bots = mailbox.group.iter().flat_map(|group| group.bots());
     bots.for_each(|bot| codec::append(&mut bytes, &bot));
-    let senders = mailbox.group.iter().flat_map(|group| group.blocked_senders());
+    let senders = mailbox.group.iter().flat_map(|group| group.blocked_senders().iter());
     senders.for_each(|sender| codec::append(&mut bytes, &sender));
     mailbox.features.gaps.trimmed.iter().for_each(|row| codec::append(&mut bytes, row));
     if let Some(expired) = mailbox.group().map(Group::expired).filter(|it| !it.is_empty()) {

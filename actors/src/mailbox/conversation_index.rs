@@ -129,7 +129,9 @@ impl ConversationIndex {
             EntryKind::Message { from, .. } => {
                 (Some(Conversation::User(from.clone())), Part::Theirs)
             }
-            EntryKind::GroupMessage { group, .. } | EntryKind::Referred { group, .. } => {
+            EntryKind::GroupMessage { group, .. }
+            | EntryKind::Referred { group, .. }
+            | EntryKind::ReferredSilent { group, .. } => {
                 (Some(Conversation::Group(group.clone())), Part::Theirs)
             }
             EntryKind::Sent { conv, .. } => (Some(conv.clone()), Part::Own),

@@ -13,7 +13,8 @@ use crate::ids::{Cid, Conversation, GroupId, MessageId, Number, Seq, UserId};
 use crate::message::bots::LEVEL as BOTS_LEVEL;
 use crate::message::group::{Call, News};
 use crate::message::{
-    Accepted, CidUse, Entry, EntryKind, ErasureTarget, REFERENCES_MAX, Refusal, Send, privacy,
+    Accepted, CidUse, Entry, EntryKind, ErasureTarget, REFERENCES_MAX, Refusal,
+    SILENT_REFERENCES_LEVEL, Send, privacy,
 };
 use crate::packet::EnvelopeKind;
 
@@ -40,7 +41,7 @@ impl Mailbox {
         let is_writer = self.features.is_writer();
         match what {
             EntryKind::GroupMessage { from, .. } if is_writer && *from != self.features.owner => {}
-            EntryKind::Referred { .. } if is_writer => {}
+            EntryKind::Referred { .. } | EntryKind::ReferredSilent { .. } if is_writer => {}
             EntryKind::GroupMessage { group, mid, from, device, seq, at, content } => {
                 let has_no_receipt = self.withholds_receipt(from, what.is_silent(), now.level);
                 let Some(known) = self.memberships.get_mut(group) else { return };
@@ -64,7 +65,8 @@ impl Mailbox {
                     }
                 }
             }
-            EntryKind::Referred { group, seq, count } => {
+            EntryKind::Referred { group, seq, count }
+            | EntryKind::ReferredSilent { group, seq, count } => {
                 // A reference names no sender, so it can be from a stranger.
                 let has_no_receipt =
                     now.level >= privacy::LEVEL && self.features.hides_from_strangers();
@@ -74,8 +76,8 @@ impl Mailbox {
                     known.withhold_receipt(Seq(seq.0.saturating_add(u64::from(count - 1))));
                 }
                 known.receive(self.log.head().next(), seq, count);
-                let group = group.clone();
-                self.record(EntryKind::Referred { group, seq, count }, now, effects);
+                let reference = EntryKind::referring(group.clone(), seq, count, what.is_silent());
+                self.record(reference, now, effects);
             }
             EntryKind::Group { group, seq, by, news, .. } => {
                 let concerns_owner =
@@ -244,11 +246,7 @@ impl Mailbox {
         let Some(group) = &mut self.group else { return };
         let roster = group.roster();
         let is_large = group.size() >= now.large && !now.policy.history.is_zero();
-        // A reference does not tell whether its message is silent or urgent. From level 2 on,
-        // members get such messages as copies. Most of them are short.
-        let refers = is_large
-            && matches!(what, EntryKind::GroupMessage { .. })
-            && (now.level < 2 || !what.is_silent() && !what.is_urgent());
+        let refers = is_large && may_refer(&what, now.level);
         if refers {
             group.refer(Seq(self.log.head().next().0));
         }
@@ -298,6 +296,17 @@ impl Mailbox {
             effects.push(Effect::envelope(to, what));
         }
     }
+}
+
+/// Returns whether the members of a large group get a reference to this entry instead of a copy.
+fn may_refer(what: &EntryKind, level: u8) -> bool {
+    // A member's mailbox needs the content to keep an invitation, and to ring at once.
+    let needs_copy = match level {
+        ..2 => false,
+        2..SILENT_REFERENCES_LEVEL => what.is_urgent() || what.is_silent(),
+        _ => what.is_urgent() || what.is_invitation(),
+    };
+    matches!(what, EntryKind::GroupMessage { .. }) && !needs_copy
 }
 
 /// Returns sender and sequence number of a group's messages after `after`, up to `to`.

@@ -49,6 +49,8 @@ pub struct Log {
     pub(super) sealed: TrackedQueue<SealedRun>,
     /// Entries in memory: the newest ones, up to `head`.
     pub(super) warm: VecDeque<Entry>,
+    /// Sum of the weights of `warm`.
+    pub(super) warm_bytes: usize,
     /// Content to remove.
     pub(super) purge: LazyBox<PurgeSchedule>,
     /// Whether an entry in memory has lost its content since the last checkpoint.
@@ -76,7 +78,8 @@ impl Log {
         to_purge: BTreeMap<Number, Timestamp>,
     ) -> Self {
         let purge = PurgeSchedule::restore(to_purge, &warm).into();
-        Self { low, head, newest_at, sealed, warm, purge, has_erased: false }
+        let warm_bytes = warm.iter().map(Entry::weight).sum();
+        Self { low, head, newest_at, sealed, warm, warm_bytes, purge, has_erased: false }
     }
 
     /// Returns the newest entry that was dropped. All entries before it were dropped, too.
@@ -106,6 +109,7 @@ impl Log {
         if let Some(end) = entry.ends() {
             self.purge.pushed(end);
         }
+        self.warm_bytes += entry.weight();
         self.warm.push_back(entry);
     }
 
@@ -121,10 +125,11 @@ impl Log {
 
     /// Removes entries up to `n` from memory.
     fn let_go(&mut self, n: Number) {
-        while self.warm.front().is_some_and(|entry| entry.n <= n) {
-            let rest = self.warm.pop_front().and_then(|entry| entry.after(n));
-            if let Some(rest) = rest {
-                self.warm.push_front(rest);
+        while let Some(entry) = self.warm.pop_front_if(|entry| entry.n <= n) {
+            let weight = entry.weight();
+            match entry.after(n) {
+                Some(rest) => self.warm.push_front(rest),
+                None => self.warm_bytes -= weight,
             }
         }
     }
@@ -158,20 +163,27 @@ impl Log {
         self.warm.range(skip..)
     }
 
+    /// Returns the entries in memory that begin at `first` or later.
+    pub(super) fn warm_entries_from(&self, first: Number) -> impl Iterator<Item = &Entry> {
+        self.warm.range(self.warm.partition_point(|entry| entry.n < first)..)
+    }
+
     /// Removes entries from memory that are also on disk.
     pub(super) fn evict(&mut self, sealed_to: Number) {
-        self.let_go(sealed_to);
-        self.warm.shrink_to(4);
+        if self.warm_from() <= sealed_to {
+            self.let_go(sealed_to);
+            self.warm.shrink_to(4);
+        }
     }
 
     /// Returns the approximate memory size in bytes.
     #[must_use]
     pub fn weight(&self) -> usize {
-        self.warm.iter().map(Entry::weight).sum::<usize>()
-            + self.sealed.len() * size_of::<SealedRun>()
+        self.warm_bytes + self.sealed.len() * size_of::<SealedRun>()
     }
 
     pub(super) fn check(&self) {
+        assert_eq!(self.warm_bytes, self.warm.iter().map(Entry::weight).sum(), "running sum");
         let mut entries = self.warm.iter();
         if let Some(first) = entries.next() {
             assert!(first.n > self.low, "no dropped entry is in memory");

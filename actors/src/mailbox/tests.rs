@@ -23,6 +23,7 @@ mod account;
 mod branch;
 mod cids;
 mod clocks;
+mod group_lists;
 mod model;
 mod read_reports;
 mod stored_form;

@@ -14,6 +14,9 @@ use crate::ids::{
 /// wait for one shard, and this many still fit into memory.
 pub const REFERENCES_MAX: u32 = 1 << 20;
 
+/// First level at which members of a large group get references to silent messages.
+pub(crate) const SILENT_REFERENCES_LEVEL: u8 = 6;
+
 /// Numbered entry of a user's log. Clients receive it as a durable event of the protocol.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
@@ -160,6 +163,15 @@ pub enum EntryKind {
         /// Messages that a recipient never received.
         expired: SeqRanges,
     },
+    /// Like `Referred`, for silent messages (`message`). Since level 6.
+    ReferredSilent {
+        /// The group.
+        group: GroupId,
+        /// Sequence number of the first message in the group.
+        seq: Seq,
+        /// Number of messages.
+        count: u32,
+    },
 }
 
 impl EntryMark {
@@ -185,11 +197,11 @@ impl Entry {
     /// Returns the last log number that this entry covers.
     #[must_use]
     pub const fn last(&self) -> Number {
-        match &self.what {
-            EntryKind::Referred { count, .. } => {
-                Number(self.n.0.saturating_add((*count as u64).saturating_sub(1)))
+        match self.what.reference() {
+            Some((_, _, count)) => {
+                Number(self.n.0.saturating_add((count as u64).saturating_sub(1)))
             }
-            _ => self.n,
+            None => self.n,
         }
     }
 
@@ -200,7 +212,7 @@ impl Entry {
             return None;
         }
         let gone = (n.0 + 1).saturating_sub(self.n.0);
-        if let EntryKind::Referred { seq, count, .. } = &mut self.what {
+        if let Some((seq, count)) = self.what.referred_range() {
             self.n.0 += gone;
             seq.0 = seq.0.saturating_add(gone);
             *count -= u32::try_from(gone).unwrap_or(*count);
@@ -215,7 +227,7 @@ impl Entry {
             let mut one = rest.take()?;
             if one.last() > one.n {
                 rest = one.clone().after(one.n);
-                if let EntryKind::Referred { count, .. } = &mut one.what {
+                if let Some((_, count)) = one.what.referred_range() {
                     *count = 1;
                 }
             }
@@ -225,6 +237,34 @@ impl Entry {
 }
 
 impl EntryKind {
+    /// Creates a reference to `count` messages of a group, which are all silent or all not.
+    pub(crate) const fn referring(group: GroupId, seq: Seq, count: u32, is_silent: bool) -> Self {
+        match is_silent {
+            true => Self::ReferredSilent { group, seq, count },
+            false => Self::Referred { group, seq, count },
+        }
+    }
+
+    /// Returns group, first message and number of messages, if this is a reference.
+    pub(crate) const fn reference(&self) -> Option<(&GroupId, Seq, u32)> {
+        match self {
+            Self::Referred { group, seq, count } | Self::ReferredSilent { group, seq, count } => {
+                Some((group, *seq, *count))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns first message and number of messages for a change, if this is a reference.
+    pub(crate) const fn referred_range(&mut self) -> Option<(&mut Seq, &mut u32)> {
+        match self {
+            Self::Referred { seq, count, .. } | Self::ReferredSilent { seq, count, .. } => {
+                Some((seq, count))
+            }
+            _ => None,
+        }
+    }
+
     /// Returns whether both share one group message or group change in memory.
     #[must_use]
     pub fn is_shared_with(&self, other: &Self) -> bool {
@@ -273,10 +313,10 @@ impl EntryKind {
         self.content().is_some_and(|content| content.is_invitation())
     }
 
-    /// Returns whether this is a message of a silent kind. A reference does not tell its kind.
+    /// Returns whether this is a message of a silent kind, or a reference that says so.
     #[must_use]
     pub fn is_silent(&self) -> bool {
-        self.kind().is_some_and(Kind::is_silent)
+        matches!(self, Self::ReferredSilent { .. }) || self.kind().is_some_and(Kind::is_silent)
     }
 
     /// Returns the approximate memory size in bytes.
@@ -292,6 +332,7 @@ impl EntryKind {
             Self::Receipt { .. }
             | Self::Expired { .. }
             | Self::Referred { .. }
+            | Self::ReferredSilent { .. }
             | Self::Read { .. }
             | Self::Erased { .. } => FIXED,
         }

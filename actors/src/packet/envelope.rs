@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{Cid, Conversation, DeviceId, GroupId, MessageId, Seq, Timestamp, UserId};
 use crate::message::gaps::{self, SeqRanges};
 use crate::message::privacy::{self, BlockList};
-use crate::message::{Content, EntryKind, ErasureTarget, REFERENCES_MAX, bots};
+use crate::message::{
+    Content, EntryKind, ErasureTarget, REFERENCES_MAX, SILENT_REFERENCES_LEVEL, bots,
+};
 use crate::mutant::{Mutant, is_planted};
 
 /// Message from one mailbox to another, possibly in a different shard. Envelopes are numbered per
@@ -60,8 +62,7 @@ pub enum EnvelopeKind {
         seq: Seq,
     },
     /// Next entry of a group, for all members in one shard. Here `to` is the group that sends it.
-    /// An envelope with `EntryKind::Referred` counts as one envelope for each message to which it
-    /// refers.
+    /// An envelope with a reference counts as one envelope for each message to which it refers.
     Spread {
         /// The members, in alphabetical order.
         members: Arc<[UserId]>,
@@ -144,6 +145,9 @@ impl Envelope {
     /// Returns the lowest level at which a shard applies the envelope correctly.
     pub(crate) fn level(&self) -> u8 {
         match &self.what {
+            EnvelopeKind::Spread { what: EntryKind::ReferredSilent { .. }, .. } => {
+                SILENT_REFERENCES_LEVEL
+            }
             EnvelopeKind::ExpiredInGroup { .. } | EnvelopeKind::TicksWithExpired { .. } => {
                 gaps::LEVEL
             }
@@ -160,10 +164,8 @@ impl Envelope {
     #[must_use]
     pub fn count(&self) -> u64 {
         match &self.what {
-            EnvelopeKind::Spread { what: EntryKind::Referred { count, .. }, .. }
-                if !is_planted(Mutant::CountsPostsOnce) =>
-            {
-                u64::from(*count).max(1)
+            EnvelopeKind::Spread { what, .. } if !is_planted(Mutant::CountsPostsOnce) => {
+                what.reference().map_or(1, |(_, _, count)| u64::from(count).max(1))
             }
             _ => 1,
         }
@@ -176,8 +178,8 @@ impl Envelope {
         if known >= self.count() {
             return None;
         }
-        if let EnvelopeKind::Spread { what: EntryKind::Referred { seq, count, .. }, .. } =
-            &mut self.what
+        if let EnvelopeKind::Spread { what, .. } = &mut self.what
+            && let Some((seq, count)) = what.referred_range()
         {
             seq.0 = seq.0.saturating_add(known);
             *count -= u32::try_from(known).unwrap_or(0);
@@ -186,24 +188,18 @@ impl Envelope {
     }
 
     /// Merges the next envelope into this one. That is possible if both refer to consecutive
-    /// messages of one group for the same members. Returns whether it has merged them.
+    /// messages of one group for the same members, and both or neither are silent. Returns whether it
+    /// has merged them.
     fn join(&mut self, next: &Self) -> bool {
-        if let (
-            EnvelopeKind::Spread {
-                members,
-                what: EntryKind::Referred { group, seq, count },
-                cid: None,
-            },
-            EnvelopeKind::Spread {
-                members: others,
-                what: EntryKind::Referred { group: other, seq: follows, count: more },
-                cid: None,
-            },
-        ) = (&mut self.what, &next.what)
+        if let EnvelopeKind::Spread { members, what, cid: None } = &mut self.what
+            && let EnvelopeKind::Spread { members: others, what: later, cid: None } = &next.what
+            && let Some((group, follows, more)) = later.reference()
+            && what.reference().is_some_and(|(ours, ..)| ours == group)
+            && what.is_silent() == later.is_silent()
             && (Arc::ptr_eq(members, others) || *members == *others)
-            && *group == *other
+            && let Some((seq, count)) = what.referred_range()
             && seq.0.checked_add(u64::from(*count)) == Some(follows.0)
-            && let Some(all) = count.checked_add(*more).filter(|all| *all <= REFERENCES_MAX)
+            && let Some(all) = count.checked_add(more).filter(|all| *all <= REFERENCES_MAX)
         {
             *count = all;
             return true;

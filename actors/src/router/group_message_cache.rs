@@ -79,8 +79,8 @@ impl GroupMessageCache {
         }
         let cache = self.lock();
         for entry in entries {
-            if let EntryKind::Referred { group, seq, .. } = &entry.what
-                && let Some(post) = cache.find(group, *seq)
+            if let Some((group, seq, _)) = entry.what.reference()
+                && let Some(post) = cache.find(group, seq)
             {
                 entry.what = post.clone();
             }
@@ -114,7 +114,7 @@ impl GroupMessageCache {
 /// Whether an entry holds only a reference to a group message.
 #[must_use]
 pub const fn is_reference(entry: &Entry) -> bool {
-    matches!(entry.what, EntryKind::Referred { .. })
+    entry.what.reference().is_some()
 }
 
 /// Returns the ranges of messages to fetch for these references. Short gaps between two references
@@ -125,13 +125,13 @@ pub fn missing_ranges(entries: &[Entry]) -> Vec<MessageRange> {
     let mut ranges: Vec<MessageRange> = Vec::new();
     let mut newest: BTreeMap<&GroupId, usize> = BTreeMap::new();
     for entry in entries {
-        let EntryKind::Referred { group, seq, .. } = &entry.what else { continue };
+        let Some((group, seq, _)) = entry.what.reference() else { continue };
         let known = newest.get(group).and_then(|at| ranges.get_mut(*at));
         match known {
-            Some((_, _, last)) if *last < *seq && seq.0 - last.0 <= BETWEEN => *last = *seq,
+            Some((_, _, last)) if *last < seq && seq.0 - last.0 <= BETWEEN => *last = seq,
             _ => {
                 newest.insert(group, ranges.len());
-                ranges.push((group.clone(), *seq, *seq));
+                ranges.push((group.clone(), seq, seq));
             }
         }
     }

@@ -9,7 +9,7 @@ use crate::ids::{Epoch, Number, ShardId, UserId, shard_of};
 use crate::mailbox::rules::{Effect, Fanout};
 use crate::mailbox::shares;
 use crate::message::group::News;
-use crate::message::{Entry, EntryKind};
+use crate::message::{Entry, EntryKind, SILENT_REFERENCES_LEVEL};
 use crate::packet::backup::Mark;
 use crate::packet::{Cost, Envelope, EnvelopeKind};
 
@@ -71,7 +71,8 @@ impl State {
     ) {
         let place = match &what {
             EntryKind::GroupMessage { group, seq, from, .. } if refers => {
-                let referred = EntryKind::Referred { group: group.clone(), seq: *seq, count: 1 };
+                let is_silent = what.is_silent() && self.now().level >= SILENT_REFERENCES_LEVEL;
+                let referred = EntryKind::referring(group.clone(), *seq, 1, is_silent);
                 Some((referred, shard_of(from, self.shards)))
             }
             _ => None,

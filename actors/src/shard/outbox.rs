@@ -312,6 +312,19 @@ mod tests {
         assert_eq!(joined([places(u64::MAX, 1), places(0, 1)]), 2);
     }
 
+    #[test]
+    fn silent_references_merge_only_with_each_other_and_raise_the_receiver() {
+        let reference = |(seq, is_silent)| {
+            let what =
+                EntryKind::referring(GroupId::parse("club").unwrap(), Seq(seq), 1, is_silent);
+            let what = EnvelopeKind::Spread { members: Vec::new().into(), what, cid: None };
+            Envelope { to: UserId::parse("bob").unwrap(), what }
+        };
+        let all = (1..).zip([false, true, true, false]).map(reference).collect();
+        let joined = Envelope::joined(all).into_iter().map(|it| (it.count(), it.level()));
+        assert_eq!(joined.collect::<Vec<_>>(), [(1, 1), (2, 6), (1, 1)]);
+    }
+
     proptest! {
         /// Each envelope is applied once and in order, despite resends, losses and reordering.
         #[test]

@@ -109,16 +109,21 @@ fn restart(state: &mut State, disk: &mut Disk) -> State {
     let (head, changes, _) = state.checkpoint();
     changes.deletes.iter().for_each(|key| drop(disk.remove(key)));
     disk.extend(changes.puts);
-    let mut mailboxes = BTreeMap::new();
-    for user in disk.keys().filter_map(|key| checkpoint::head_of(key)) {
-        *mailboxes.entry(user).or_default() += 1;
-    }
-    let shard = state.shard();
+    let (shard, mailboxes) = (state.shard(), mailboxes(disk));
     let mut restored = State::restore(shard, SHARDS, state.applied(), &head, mailboxes).unwrap();
     restored.restore_directory(&with_prefix(disk, directory::KEY_PREFIX)).unwrap();
     restored.restore_schedule(&with_prefix(disk, SCHEDULE_PREFIX)).unwrap();
     restored.set_large(LARGE);
     restored
+}
+
+/// Returns the owner of each mailbox, with the number of chunks of its head.
+fn mailboxes(disk: &Disk) -> BTreeMap<UserId, u16> {
+    let mut mailboxes = BTreeMap::new();
+    for user in disk.keys().filter_map(|key| checkpoint::head_of(key)) {
+        *mailboxes.entry(user).or_default() += 1;
+    }
+    mailboxes
 }
 
 fn with_prefix(disk: &Disk, prefix: u8) -> Vec<checkpoint::Pair> {
@@ -223,8 +228,8 @@ fn stored_data_is_read_and_written_as_it_was() {
         new_state(0).restore_schedule(&with_prefix(&disk, SCHEDULE_PREFIX)).unwrap();
         disk.retain(|key, _| key[0] != SCHEDULE_PREFIX);
         let mut written = rewritten_directory(&disk);
-        for user in disk.keys().filter_map(|key| checkpoint::head_of(key)) {
-            let (mut mailbox, _) = read(&disk, &user, 1);
+        for (user, chunks) in mailboxes(&disk) {
+            let (mut mailbox, _) = read(&disk, &user, chunks);
             written.extend(
                 checkpoint::save(&mut mailbox, &mut CheckpointIndex::default(), level).puts,
             );

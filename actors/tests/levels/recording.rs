@@ -170,6 +170,8 @@ fn message(
     if level >= gaps::LEVEL && chance.one_in(8) {
         let invitation = Arc::make_mut(&mut content);
         (invitation.kind, invitation.body) = (Kind::parse(".mls").unwrap(), "AAAA BBBB".into());
+    } else if level >= 6 && chance.one_in(4) {
+        Arc::make_mut(&mut content).kind = Kind::parse(".reaction").unwrap();
     }
     let (from, device) = (chance.user(), chance.device());
     let send = Box::new(Send { from, device, to: to.clone(), cid, content });

@@ -239,7 +239,8 @@ impl Encoder<'_> {
             }
             // Shard leaders replace this reference by the group message. If the cluster has lost
             // that message, the client gets `expired` and can continue with the next entry.
-            EntryKind::Referred { group, seq, .. } => {
+            EntryKind::Referred { group, seq, .. }
+            | EntryKind::ReferredSilent { group, seq, .. } => {
                 let conv = &Conversation::Group(group.clone());
                 event("expired", &ExpiredMessage { conv, mid: MessageId(0), seq: seq.0 })
             }

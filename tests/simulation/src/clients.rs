@@ -338,8 +338,10 @@ impl Client {
         if env.plant == Plant::ChangesCid && env.rng.one_in(2) {
             sent_as = Cid::parse(&format!("{cid}-{}", self.connection)).unwrap();
         }
+        // Each repetition must have the same kind, so it depends only on the `cid`.
+        let is_silent = to.group().is_some() && cid.as_str().ends_with(['1', '2', '6']);
         let content = Content {
-            kind: Kind::parse("text").unwrap(),
+            kind: Kind::parse(if is_silent { ".reaction" } else { "text" }).unwrap(),
             body: cid.as_str().into(),
             reply_to: None,
             extra: Extra::None,

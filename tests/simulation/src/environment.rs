@@ -8,7 +8,7 @@ use actors::clock;
 use actors::facts::Records;
 use actors::ids::{Cid, Conversation, DeviceId, GroupId, MessageId, Number, Seq};
 use actors::ids::{ShardId, Timestamp, UserId};
-use actors::level::NEWEST;
+use actors::level::{NEWEST, OLDEST};
 use actors::mailbox::rules::LARGE_GROUP;
 use actors::map::ClusterMap;
 use actors::message::group::Call;
@@ -304,6 +304,15 @@ pub(crate) const fn begins_old(seed: u64) -> bool {
     mix(seed ^ 0x1E7E1).is_multiple_of(3)
 }
 
+/// Returns the newest level that the first programs know. Older ones are the first or the last release.
+const fn first_level(seed: u64) -> u8 {
+    match begins_old(seed) {
+        true if mix(seed ^ 0x01D).is_multiple_of(2) => OLDEST,
+        true => NEWEST - 1,
+        false => NEWEST,
+    }
+}
+
 /// Error of a node's wall clock.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Clock {
@@ -392,7 +401,7 @@ impl Environment {
             minority: None,
             defects: Defects::default(),
             off_ms: 0,
-            levels: vec![if begins_old(seed) { 1 } else { NEWEST }; nodes],
+            levels: vec![first_level(seed); nodes],
             counts: Counts::default(),
             sockets: BTreeMap::new(),
         }

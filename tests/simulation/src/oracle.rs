@@ -226,7 +226,7 @@ impl Oracle {
             EntryKind::Expired { .. } | EntryKind::ReceiptWithExpired { .. } => {
                 panic!("a message expired too early")
             }
-            EntryKind::Referred { .. } => {
+            EntryKind::Referred { .. } | EntryKind::ReferredSilent { .. } => {
                 panic!("{user} received a reference instead of a message")
             }
             EntryKind::GroupMessage { from, content, .. } => {

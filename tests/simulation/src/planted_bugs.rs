@@ -69,7 +69,7 @@ fn rules() -> [PlantedBug; 0] {
 
 /// Returns the production rules that can be broken.
 #[cfg(debug_assertions)]
-fn rules() -> [PlantedBug; 26] {
+fn rules() -> [PlantedBug; 27] {
     [
         bug(Plant::Rule(Mutant::ForgetsMessages), 0, 10, "per row"),
         bug(Plant::Rule(Mutant::LosesWatermark), 0, 60, "is stored twice"),
@@ -97,5 +97,6 @@ fn rules() -> [PlantedBug; 26] {
         bug(Plant::Rule(Mutant::KeepsShardsWhenUnfit), 2, 20, "no progress during"),
         bug(Plant::Rule(Mutant::KeepsDamagedState), 4, 40, "was not repaired in time"),
         bug(Plant::Rule(Mutant::AwaitsElectionTimeout), 3, 20, "after a kill, the chat resumed"),
+        bug(Plant::Rule(Mutant::SkipsUndelivered), 0, 100, ""),
     ]
 }

@@ -13,6 +13,7 @@ use crate::ids::{Kind, Seq, UserId};
 use crate::message::people::{AccountPart, Call, Permitted};
 use crate::message::{Limit, Refusal, privacy};
 use crate::mutant::{Mutant, is_planted};
+use crate::tracked_map::TrackedMap;
 use crate::tracked_queue::TrackedQueue;
 
 /// Number of peers from which on only messages add more. Those count as storage of their authors.
@@ -117,54 +118,27 @@ impl Peer {
 }
 
 /// Counters for each user with whom the owner has exchanged messages.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct Peers {
-    counters: BTreeMap<UserId, Peer>,
-    /// User of each stored row. A change appends a row, and the last row of a user is valid. Empty if
-    /// the next checkpoint must write all counters.
-    #[serde(skip)]
-    changed: TrackedQueue<UserId>,
+    counters: TrackedMap<UserId, Peer>,
 }
-
-impl PartialEq for Peers {
-    /// Compares the counters only, because the stored rows differ between replicas.
-    fn eq(&self, other: &Self) -> bool {
-        self.counters == other.counters
-    }
-}
-
-impl Eq for Peers {}
 
 impl Peers {
     /// Restores the counters from their stored rows.
     pub(crate) fn restore(rows: TrackedQueue<(UserId, Peer, Standing)>) -> Self {
-        let mut counters = BTreeMap::new();
-        for (user, peer, standing) in rows.iter().cloned() {
-            counters.insert(user, Peer { standing, ..peer });
-        }
-        Self { counters, changed: rows.map(|(user, ..)| user) }
+        let rows = rows.map(|(user, peer, standing)| (user, Some(Peer { standing, ..peer })));
+        Self { counters: TrackedMap::restore(rows) }
     }
 
     /// Returns the user of each row for a checkpoint, and the counters of all users.
     pub(crate) fn changes(&mut self) -> (&mut TrackedQueue<UserId>, &BTreeMap<UserId, Peer>) {
-        if self.changed.is_empty() {
-            self.changed = self.counters.keys().cloned().collect();
-        }
-        (&mut self.changed, &self.counters)
+        self.counters.rows()
     }
 
-    /// Returns the counters of a user for a change. Starts the rows anew when half are outdated.
+    /// Returns the counters of a user for a change.
     fn change(&mut self, user: &UserId) -> &mut Peer {
-        const SEARCHED_ROWS: usize = 16;
-        if self.changed.len() > 2 * self.counters.len() {
-            self.changed = TrackedQueue::NEW;
-        }
-        let has_row = self.changed.unwritten().rev().take(SEARCHED_ROWS).any(|row| row == user);
-        if !has_row && !self.changed.is_empty() {
-            self.changed.push_back(user.clone());
-        }
-        self.counters.entry(user.clone()).or_default()
+        self.counters.get_or_default(user)
     }
 
     pub(crate) fn get(&self, user: &UserId) -> Option<&Peer> {
@@ -319,6 +293,6 @@ impl Feature for Peers {
 
     fn weight(&self) -> usize {
         const PEER: usize = 112;
-        self.counters.len() * PEER + self.changed.len() * size_of::<UserId>()
+        self.counters.len() * PEER + self.counters.weight_of_changes()
     }
 }

@@ -2,14 +2,13 @@
 //!
 //! The group stores only a hash of the link's secret. A new link replaces the previous one.
 
-use std::collections::VecDeque;
-
 use serde::{Deserialize, Serialize};
 
 use super::Group;
 use crate::ids::UserId;
 use crate::message::Refusal;
 use crate::message::group::{Access, LinkHash, MEMBERS_MAX, News, Posters};
+use crate::tracked_queue::TrackedQueue;
 
 /// Maximum number of removed users that a group remembers.
 pub(super) const REMOVED_MAX: usize = MEMBERS_MAX;
@@ -19,19 +18,18 @@ pub(super) const REMOVED_MAX: usize = MEMBERS_MAX;
 pub struct AccessRules {
     /// Members who can post.
     pub(super) posters: Posters,
-    link: Option<LinkHash>,
+    pub(super) link: Option<LinkHash>,
     /// Users whom an admin has removed since the link was created, the newest last. The link does
     /// not let them in again.
-    removed: VecDeque<UserId>,
+    pub(super) removed: TrackedQueue<UserId>,
 }
 
 impl AccessRules {
     /// Records that users were removed by an admin.
     pub(super) fn removed(&mut self, users: &[UserId]) {
         if self.link.is_some() {
-            self.removed.extend(users.iter().cloned());
-            let excess = self.removed.len().saturating_sub(REMOVED_MAX);
-            self.removed.drain(..excess);
+            users.iter().for_each(|user| self.removed.push_back(user.clone()));
+            self.removed.keep_newest(REMOVED_MAX);
         }
     }
 
@@ -69,14 +67,14 @@ impl Group {
         }
         if self.access.link != link {
             self.access.link = link;
-            self.access.removed = VecDeque::new();
+            self.access.removed = TrackedQueue::NEW;
         }
         Ok(())
     }
 
     /// Ends the link, for an operator.
     pub fn end_link(&mut self) {
-        (self.access.link, self.access.removed) = (None, VecDeque::new());
+        (self.access.link, self.access.removed) = (None, TrackedQueue::NEW);
     }
 
     /// Returns the title, if users can join by this link. A link ends with the last member.

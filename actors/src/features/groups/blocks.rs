@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::{Group, SenderLookup, Watermarks};
 use crate::ids::{Seq, UserId};
 use crate::message::privacy::BlockList;
+use crate::tracked_map::TrackedMap;
 
 /// First level at which a blocked sender gets receipts.
 pub(crate) const BLOCKED_RECEIPTS_LEVEL: u8 = 4;
@@ -22,7 +23,7 @@ pub(crate) const BLOCKED_RECEIPTS_LEVEL: u8 = 4;
 pub type Blocks = BTreeMap<UserId, BlockList>;
 
 /// Blocked senders who wait for a receipt. Since level 4.
-pub(crate) type BlockedSenders = BTreeMap<UserId, OpenMessages>;
+pub(crate) type BlockedSenders = TrackedMap<UserId, OpenMessages>;
 
 /// Messages of a blocked sender that lack a receipt.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,7 +60,7 @@ impl Group {
     /// Returns the block lists, to store them.
     #[must_use]
     pub const fn blocks(&self) -> &Blocks {
-        &self.blocks
+        self.blocks.entries()
     }
 
     /// Returns the blocked senders, to store them.
@@ -70,7 +71,7 @@ impl Group {
 
     /// Restores the block lists from a checkpoint.
     pub fn restore_blocks(&mut self, blocks: Blocks) {
-        self.blocks = blocks;
+        self.blocks = blocks.into();
     }
 
     /// Restores the blocked senders from a checkpoint.
@@ -83,16 +84,17 @@ impl Group {
         let list = list.filter(|_| self.has(member));
         let is_new = self.blocks.get(member) != list.as_ref();
         match list {
-            Some(list) => self.blocks.insert(member.clone(), list),
-            None => self.blocks.remove(member),
-        };
+            Some(list) if is_new => self.blocks.insert(member.clone(), list),
+            Some(_) => {}
+            None => drop(self.blocks.remove(member)),
+        }
         is_new
     }
 
     /// Records a new message, if a member has blocked its sender.
     pub fn record_blocked_message(&mut self, from: &UserId, seq: Seq) {
         if self.is_blocked(from) {
-            self.blocked_senders.entry(from.clone()).or_default().add(seq);
+            self.blocked_senders.get_or_default(from).add(seq);
         }
     }
 
@@ -102,7 +104,7 @@ impl Group {
         let (after, to) = self.unreported();
         for (from, seq) in posts(after, to) {
             if list.contains(&from) && self.joined.get(&from).is_some_and(|joined| *joined < seq) {
-                self.blocked_senders.entry(from).or_default().add(seq);
+                self.blocked_senders.get_or_default(&from).add(seq);
             }
         }
     }

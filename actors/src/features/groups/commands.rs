@@ -1,13 +1,17 @@
 //! Group commands: check permissions and apply changes of members, roles and descriptions.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 
+use super::bots::GroupBots;
 use super::expired::ExpiredRanges;
 use super::receipts::Index;
+use super::refusals::Refusals;
 use super::{AccessRules, Group, Member, Watermarks};
 use crate::ids::{Seq, Timestamp, UserId};
 use crate::message::Refusal;
 use crate::message::group::{Call, MEMBERS_MAX, News};
+use crate::tracked_map::TrackedMap;
+use crate::tracked_queue::TrackedQueue;
 
 impl Group {
     /// Creates a group without members. The returned change adds the members.
@@ -23,30 +27,34 @@ impl Group {
         if users.len() > MEMBERS_MAX {
             return Err(Refusal::GroupFull);
         }
-        let group = Self {
-            title: title.into(),
+        let group = Self::empty(title.into(), at, meaning(by, title, members), shards);
+        Ok((group, News::Created { title: title.into(), users }))
+    }
+
+    pub(super) fn empty(title: Box<str>, created_at: Timestamp, meaning: u64, shards: u16) -> Self {
+        Self {
+            title,
             icon: None,
             status: None,
-            created_at: at,
-            meaning: meaning(by, title, members),
+            created_at,
+            meaning,
             shards,
-            members: BTreeMap::new(),
+            members: TrackedMap::default(),
             joined_total: 0,
             reported: Watermarks::default(),
-            refused: VecDeque::new(),
-            joined: BTreeMap::new(),
-            former: BTreeMap::new(),
+            refused: Refusals::default(),
+            joined: TrackedMap::default(),
+            former: TrackedMap::default(),
             referred: Seq(0),
             access: AccessRules::default(),
-            removals: VecDeque::new(),
-            blocks: BTreeMap::new(),
+            removals: TrackedQueue::NEW,
+            blocks: TrackedMap::default(),
             is_encrypted: false,
-            bots: BTreeMap::new(),
-            blocked_senders: BTreeMap::new(),
+            bots: GroupBots::new(),
+            blocked_senders: TrackedMap::default(),
             expired: ExpiredRanges::default(),
             index: Index::default(),
-        };
-        Ok((group, News::Created { title: title.into(), users }))
+        }
     }
 
     /// Answers a repeated creation request: succeeds if it equals the first one.

@@ -3,22 +3,21 @@
 //! The ledger has forgotten the senders of such messages. So each sender gets each range, with the
 //! first receipt that passes it. A member reports a range no later than the progress that passes it.
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use super::Group;
 use crate::ids::{Seq, UserId};
 use crate::message::gaps::SeqRanges;
+use crate::tracked_map::TrackedMap;
 
 /// Ranges of the members, and the progress of telling the senders.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ExpiredRanges {
-    by_member: BTreeMap<UserId, SeqRanges>,
+    pub(super) by_member: TrackedMap<UserId, SeqRanges>,
     /// Position up to which each sender has got the ranges.
-    told: BTreeMap<UserId, Seq>,
+    pub(super) told: TrackedMap<UserId, Seq>,
     /// End of the newest range. Saves the search for all later receipts.
-    newest: Seq,
+    pub(super) newest: Seq,
 }
 
 impl ExpiredRanges {
@@ -55,7 +54,7 @@ impl Group {
     /// Records messages that a member never received.
     pub(crate) fn record_expired(&mut self, by: &UserId, ranges: &SeqRanges) {
         if self.has(by) {
-            self.expired.by_member.entry(by.clone()).or_default().extend(ranges.iter());
+            self.expired.by_member.get_or_default(by).extend(ranges.iter());
             self.expired.newest = self.expired.newest.max(ranges.newest());
         }
     }

@@ -59,11 +59,11 @@ impl Group {
     /// Returns the former members.
     #[must_use]
     pub const fn former(&self) -> &FormerMembers {
-        &self.former
+        self.former.entries()
     }
 
     /// Restores the former members from a checkpoint.
     pub fn restore_former(&mut self, former: FormerMembers) {
-        self.former = former;
+        self.former = former.into();
     }
 }

@@ -28,9 +28,11 @@ mod encryption;
 mod expired;
 mod former_members;
 mod receipts;
+mod refusals;
 mod removals;
+mod stored_form;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -39,6 +41,7 @@ use self::blocks::BlockedSenders;
 use self::bots::GroupBots;
 use self::expired::ExpiredRanges;
 use self::receipts::Index;
+use self::refusals::Refusals;
 use super::change::Change;
 use crate::features::request::{propose, reply, requests};
 use crate::ids::{GroupId, Seq, ShardId, Timestamp, UserId, shard_of};
@@ -48,6 +51,8 @@ use crate::message::group::{Access, Call, Info, LinkHash, Progress};
 use crate::message::privacy::BlockList;
 use crate::message::sign_in::Refused;
 use crate::mutant::{Mutant, is_planted};
+use crate::tracked_map::TrackedMap;
+use crate::tracked_queue::TrackedQueue;
 
 pub use self::access::AccessRules;
 pub(crate) use self::blocks::BLOCKED_RECEIPTS_LEVEL;
@@ -56,10 +61,7 @@ pub use self::encryption::ENCRYPTION_LEVEL;
 pub use self::former_members::FormerMembers;
 pub use self::receipts::SenderLookup;
 pub use self::removals::Removals;
-
-/// Maximum number of refused messages that a group remembers. More than a session can have in
-/// flight.
-const REFUSED_MAX: usize = 512;
+pub(crate) use self::stored_form::Positions;
 
 requests! {
     /// Lists the groups of a user: id, title, and whether the user is an admin.
@@ -97,7 +99,7 @@ pub type Roster = Arc<[(ShardId, Arc<[UserId]>)]>;
 
 /// Member of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Member {
+pub(crate) struct Member {
     admin: bool,
     /// Order of joining: number of members that had joined before.
     joining_order: u64,
@@ -119,6 +121,8 @@ pub struct Watermarks {
 
 /// Stored group: title, members, roles and receipts. The actor that admits its messages is
 /// [`GroupActor`](crate::group::GroupActor).
+///
+/// Its encoding is the form of digests, and of heads below level 6. `stored_form` has the later one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
     title: Box<str>,
@@ -128,22 +132,20 @@ pub struct Group {
     /// Hash of the creation request. A repeated request must have the same hash.
     meaning: u64,
     shards: u16,
-    members: BTreeMap<UserId, Member>,
+    members: TrackedMap<UserId, Member>,
     /// Number of members that have ever joined.
     joined_total: u64,
     /// Position up to which all senders have got their receipts.
     reported: Watermarks,
-    /// Hashes of the newest messages refused because their sender was not a member, and inverted
-    /// hashes of those refused because only admins can post. Such a message stays refused after its
-    /// sender gets access. Otherwise a retry could overtake the sender's later messages.
-    refused: VecDeque<u128>,
+    /// Newest refused messages.
+    refused: Refusals,
     /// Entry with which each member joined. Members may read the log from there on. Stored
     /// separately from the other fields.
     #[serde(skip)]
-    joined: BTreeMap<UserId, Seq>,
+    joined: TrackedMap<UserId, Seq>,
     /// Former members. Also stored separately.
     #[serde(skip)]
-    former: FormerMembers,
+    former: TrackedMap<UserId, (Seq, Seq)>,
     /// Newest message to which members' mailboxes only refer. Also stored separately.
     #[serde(skip)]
     referred: Seq,
@@ -152,10 +154,10 @@ pub struct Group {
     access: AccessRules,
     /// Removed members. Also stored separately.
     #[serde(skip)]
-    removals: Removals,
+    removals: TrackedQueue<(UserId, Timestamp)>,
     /// Block lists of the members. Also stored separately.
     #[serde(skip)]
-    blocks: Blocks,
+    blocks: TrackedMap<UserId, BlockList>,
     /// Whether the group has had an encrypted message. Also stored separately.
     #[serde(skip)]
     is_encrypted: bool,
@@ -188,7 +190,7 @@ impl Group {
     /// Returns the entry with which each member joined.
     #[must_use]
     pub const fn joined(&self) -> &BTreeMap<UserId, Seq> {
-        &self.joined
+        self.joined.entries()
     }
 
     /// Returns the newest message to which members' mailboxes only refer.
@@ -221,7 +223,7 @@ impl Group {
     ) {
         (self.referred, self.access) = (referred, access);
         let place = |user: &UserId| (user.clone(), joined.get(user).copied().unwrap_or(head));
-        self.joined = self.members.keys().map(place).collect();
+        self.joined = self.members.keys().map(place).collect::<BTreeMap<_, _>>().into();
         self.restore_index();
     }
 
@@ -241,12 +243,11 @@ impl Group {
         for (is_admitted, hash, refusal) in
             [(is_member, post, Refusal::NotAMember), (may_post, !post, Refusal::OnlyAdminsPost)]
         {
-            if self.refused.contains(&hash) {
+            if self.refused.contains(hash) {
                 return Err(refusal);
             }
             if !is_admitted {
-                self.refused.truncate(REFUSED_MAX - 1);
-                self.refused.push_front(hash);
+                self.refused.add(hash);
                 return Err(refusal);
             }
         }
@@ -328,20 +329,21 @@ impl Group {
     pub fn weight(&self) -> usize {
         const MEMBER: usize = 320;
         let blocks: usize = self.blocks.values().map(BlockList::weight).sum();
-        self.members.len() * MEMBER + blocks + self.expired.weight()
+        let changes = self.members.weight_of_changes() + self.joined.weight_of_changes();
+        self.members.len() * MEMBER + changes + blocks + self.expired.weight()
     }
 
     /// Returns whether all counters are below `end`. Otherwise the stored data is damaged.
     #[must_use]
     pub fn is_sound(&self, end: u64) -> bool {
         let of = |m: &Member| [m.joining_order, m.at.delivered.0, m.at.read.0];
-        let mut numbers = self.members.values().flat_map(of).chain([self.joined_total]);
-        numbers.all(|number| number < end)
+        let mut numbers = self.members.values().flat_map(of);
+        self.joined_total < end && self.referred.0 < end && numbers.all(|number| number < end)
     }
 
     /// Panics if an invariant is broken. `head` is the newest entry of the group's log.
     pub fn check(&self, head: Seq) {
-        for (user, member) in &self.members {
+        for (user, member) in self.members.iter() {
             let Watermarks { delivered, read } = member.at;
             assert!(
                 read <= delivered && delivered <= head,

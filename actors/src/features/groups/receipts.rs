@@ -51,7 +51,7 @@ pub type SenderLookup<'a> = &'a dyn Fn(Seq, Seq) -> Vec<(UserId, Seq)>;
 
 impl Group {
     /// Rebuilds the indexes after the group was decoded.
-    pub(super) fn restore_index(&mut self) {
+    pub(crate) fn restore_index(&mut self) {
         let mut index = Index::default();
         for (user, member) in self.people() {
             index.enter(user, member.at);
@@ -110,7 +110,7 @@ impl Group {
         let had = Watermarks { delivered: had.delivered.max(had.read), ..had };
         let mut ranges = Vec::new();
         for kind in KINDS {
-            let mark = |mut marks: Watermarks| *(kind.of)(&mut marks);
+            let mark = |marks| kind.mark(marks);
             let mut lowest = (kind.set)(&self.index).iter();
             let (Some(slowest), second) = (lowest.next(), lowest.next()) else { continue };
             if second.is_none() && self.bots.is_empty() {
@@ -144,18 +144,17 @@ impl Group {
         let from = std::mem::replace(reported, low.max(*reported));
         if low > from {
             for (user, seq) in posts(from, low) {
-                let member = self.members.get_mut(&user);
-                if member.is_some_and(|member| *(kind.of)(&mut member.ahead) < seq) {
+                if self.members.get(&user).is_some_and(|member| kind.mark(member.ahead) < seq) {
                     senders.insert(user);
                 }
             }
         }
         if next > low
+            && self.members.get(&last).is_some_and(|member| kind.mark(member.ahead) < next)
             && let Some(member) = self.members.get_mut(&last)
         {
-            let ahead = (kind.of)(&mut member.ahead);
-            let from = std::mem::replace(ahead, next.max(*ahead)).max(low);
-            if next > from && posts(from, next).iter().any(|(user, _)| *user == last) {
+            let from = std::mem::replace((kind.of)(&mut member.ahead), next).max(low);
+            if posts(from, next).iter().any(|(user, _)| *user == last) {
                 senders.insert(last);
             }
         }
@@ -167,6 +166,12 @@ impl Group {
 struct Kind {
     of: fn(&mut Watermarks) -> &mut Seq,
     set: fn(&Index) -> &BTreeSet<(Seq, UserId)>,
+}
+
+impl Kind {
+    fn mark(self, mut marks: Watermarks) -> Seq {
+        *(self.of)(&mut marks)
+    }
 }
 
 const KINDS: [Kind; 2] = [

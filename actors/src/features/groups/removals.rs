@@ -15,12 +15,12 @@ impl Group {
     /// Returns the removals, to store them.
     #[must_use]
     pub const fn removals(&self) -> &Removals {
-        &self.removals
+        self.removals.items()
     }
 
     /// Restores the removals from a checkpoint.
     pub fn restore_removals(&mut self, removals: Removals) {
-        self.removals = removals;
+        self.removals = removals.into_iter().collect();
     }
 
     /// Records the members that a change removes, and forgets the users that it adds.
@@ -51,8 +51,7 @@ impl Group {
     }
 
     fn record_removals(&mut self, users: &[UserId], at: Timestamp) {
-        self.removals.extend(users.iter().map(|user| (user.clone(), at)));
-        let excess = self.removals.len().saturating_sub(REMOVED_MAX);
-        self.removals.drain(..excess);
+        users.iter().for_each(|user| self.removals.push_back((user.clone(), at)));
+        self.removals.keep_newest(REMOVED_MAX);
     }
 }

@@ -6,10 +6,11 @@ use serde::de::DeserializeOwned;
 
 use super::rows::{List, ListHead, ListRuns};
 use crate::codec::{self, BadBytes};
+use crate::tracked_map::TrackedMap;
 use crate::tracked_queue::TrackedQueue;
 
 /// The stored lists of one mailbox.
-pub(super) struct ListReader<'a> {
+pub(in crate::mailbox) struct ListReader<'a> {
     pub(super) stored: &'a ListRuns,
     pub(super) heads: &'a [ListHead],
     /// List, first row and value of the runs that were read, oldest first.
@@ -18,7 +19,10 @@ pub(super) struct ListReader<'a> {
 
 impl ListReader<'_> {
     /// Decodes all rows of a list, including removed ones in its oldest run.
-    pub(super) fn all<T: DeserializeOwned>(&self, list: List) -> Result<VecDeque<T>, BadBytes> {
+    pub(in crate::mailbox) fn all<T: DeserializeOwned>(
+        &self,
+        list: List,
+    ) -> Result<VecDeque<T>, BadBytes> {
         let runs = self.runs(list).map(|(_, bytes)| bytes);
         let mut rows = VecDeque::new();
         for bytes in runs.chain(self.head(list).map(|head| &head.newest)) {
@@ -43,7 +47,7 @@ impl ListReader<'_> {
     }
 
     /// Decodes a queue.
-    pub(super) fn queue<T: DeserializeOwned>(
+    pub(in crate::mailbox) fn queue<T: DeserializeOwned>(
         &self,
         list: List,
     ) -> Result<TrackedQueue<T>, BadBytes> {
@@ -51,6 +55,14 @@ impl ListReader<'_> {
         let mut queue: TrackedQueue<T> = self.rows(list, first)?.into_iter().collect();
         queue.written = self.stored.get(list).end().saturating_sub(first) as usize;
         Ok(queue)
+    }
+
+    /// Decodes a map.
+    pub(super) fn map<K: DeserializeOwned + Ord + Clone, V: DeserializeOwned>(
+        &self,
+        list: List,
+    ) -> Result<TrackedMap<K, V>, BadBytes> {
+        self.queue(list).map(TrackedMap::restore)
     }
 
     fn runs(&self, list: List) -> impl Iterator<Item = (u64, &Vec<u8>)> {

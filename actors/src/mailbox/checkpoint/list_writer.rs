@@ -18,6 +18,7 @@ use crate::codec;
 use crate::ids::{Number, UserId};
 use crate::mailbox::erasure::PurgeSchedule;
 use crate::mailbox::log::{Log, SealedRun};
+use crate::tracked_map::TrackedMap;
 
 /// Size at which a run is sealed, in bytes.
 const RUN_BYTES: usize = 16 * 1024;
@@ -41,7 +42,7 @@ pub fn set_run_rows(rows: Option<u64>) {
 }
 
 /// Writer of one checkpoint of one mailbox.
-pub(super) struct ListWriter<'a> {
+pub(in crate::mailbox) struct ListWriter<'a> {
     owner: &'a UserId,
     level: u8,
     stored: &'a mut ListRuns,
@@ -71,13 +72,13 @@ impl<'a> ListWriter<'a> {
             runs.open.drain(..).for_each(|run| self.delete(List::Log, run.first));
         }
         let newest = self.append(List::Log, &mut runs, first, |start| {
-            let entries = log.unsealed().skip_while(move |entry| entry.n.0 < start);
-            entries.map(|entry| (entry.last().0 + 1 - entry.n.0, entry))
+            log.warm_entries_from(Number(start))
+                .map(|entry| (entry.last().0 + 1 - entry.n.0, entry))
         });
         for (first, last) in std::mem::take(&mut runs.sealed) {
             log.seal(SealedRun { first: Number(first), last: Number(last) });
         }
-        log.note_open();
+        log.note_removal();
         self.record(List::Log, first, runs, newest);
     }
 
@@ -89,9 +90,29 @@ impl<'a> ListWriter<'a> {
         first: u64,
         from: impl Fn(u64) -> R,
     ) {
+        self.spans(list, first, |start| from(start).map(|row| (1, row)));
+    }
+
+    /// Like `rows`, but `from` returns each row with the count of numbers that it covers.
+    pub(in crate::mailbox) fn spans<T: Serialize, R: Iterator<Item = (u64, T)>>(
+        &mut self,
+        list: List,
+        first: u64,
+        from: impl Fn(u64) -> R,
+    ) {
         let mut runs = self.stored.take(list);
-        let newest = self.append(list, &mut runs, first, |start| from(start).map(|row| (1, row)));
+        let newest = self.append(list, &mut runs, first, from);
         self.record(list, first, runs, newest);
+    }
+
+    /// Writes a row for each changed key of a map. The row of a removed key has no value.
+    pub(super) fn map<K: Serialize + Ord + Clone, V: Serialize>(
+        &mut self,
+        list: List,
+        map: &mut TrackedMap<K, V>,
+    ) {
+        let (changed, entries) = map.rows();
+        self.queue_as(list, changed, |key| (key.clone(), entries.get(key)));
     }
 
     /// Writes a queue.
@@ -100,7 +121,7 @@ impl<'a> ListWriter<'a> {
     }
 
     /// Writes a queue, with the result of `row` for each item.
-    pub(super) fn queue_as<T, R: Serialize>(
+    pub(in crate::mailbox) fn queue_as<T, R: Serialize>(
         &mut self,
         list: List,
         queue: &mut TrackedQueue<T>,

@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::mem::take;
 
+use super::head_chunks::HeadChunks;
 use super::list_reader::ListReader;
 use super::rows::{COUNTER_END, List, ListHead, ListRuns, RunList, Runs};
 use super::{
-    CheckpointIndex, ErasurePart, Groups, Head, Index, LISTS_LEVEL, ReferencePart, Tail,
-    paged_lists, run_key,
+    CheckpointIndex, ErasurePart, GROUP_LISTS_LEVEL, Groups, Head, Index, LISTS_LEVEL,
+    ReferencePart, Tail, group_lists, paged_lists, run_key, sectioned_head,
 };
 use crate::codec::{self, BadBytes};
 use crate::directory::AccountSummary;
 use crate::features::Features;
 use crate::features::contacts::Peers;
-use crate::features::groups::AccessRules;
 use crate::features::settings::UserSettings;
 use crate::ids::{Number, Seq, UserId};
 use crate::lazy_box::LazyBox;
@@ -23,6 +23,7 @@ use crate::mailbox::cids::Cids;
 use crate::mailbox::conversation_index::ConversationIndex;
 use crate::mailbox::dedup_ledger::Ledger;
 use crate::mailbox::erasure::ErasedIds;
+use crate::mailbox::groups::Memberships;
 use crate::mailbox::log::Log;
 use crate::mailbox::rules::Mailbox;
 use crate::mailbox::shares::{Shares, UsageHistory, WaitingMessages};
@@ -32,18 +33,17 @@ use crate::message::{Entry, gaps, privacy};
 
 /// A head with all its trailing parts.
 pub(super) struct FullHead {
+    pub(super) level: u8,
     pub(super) head: Head,
     pub(super) tail: Tail,
     pub(super) groups: Groups,
     /// `None` in the formats that have no conversation index.
-    index: Option<Index>,
-    referred: ReferencePart,
-    group_access: AccessRules,
-    erased: ErasurePart,
+    pub(super) index: Option<Index>,
+    pub(super) erased: ErasurePart,
     /// `None` below level 3.
-    lists: Option<Vec<ListHead>>,
+    pub(super) lists: Option<Vec<ListHead>>,
     /// All features except the contacts.
-    features: Features,
+    pub(super) features: Features,
 }
 
 /// Decodes the part that only the head of a group has, from level 3 on. Returns the other bytes.
@@ -75,6 +75,9 @@ fn read_group_part<'a>(
 /// from before the last change then count as 0 bytes, but their number is still limited.
 pub(super) fn read_head(owner: UserId, bytes: &[u8]) -> Result<FullHead, BadBytes> {
     let Payload { level, bytes } = level::read(bytes)?;
+    if level >= GROUP_LISTS_LEVEL {
+        return sectioned_head::read(owner, level, bytes);
+    }
     let (parts, mut rest) = match level {
         ..2 => (read_level_1(bytes)?, &[][..]),
         2.. => codec::decode_start(bytes).map(|(parts, rest)| (with_index(parts), rest))?,
@@ -82,7 +85,7 @@ pub(super) fn read_head(owner: UserId, bytes: &[u8]) -> Result<FullHead, BadByte
     let (mut head, tail, mut groups, index, referred, settings) = parts;
     let mut features = Features { settings, ..Features::new(owner) };
     (features.password, features.devices) = (take(&mut head.password), take(&mut head.devices));
-    let (mut group_access, mut erased, mut lists) = Default::default();
+    let (mut group_access, mut erased, mut lists): (_, ErasurePart, _) = Default::default();
     if level >= 2 {
         ((features.access, group_access, erased), rest) = codec::decode_start(rest)?;
     }
@@ -95,7 +98,13 @@ pub(super) fn read_head(owner: UserId, bytes: &[u8]) -> Result<FullHead, BadByte
         }
     }
     features.load(rest)?;
-    Ok(FullHead { head, tail, groups, index, referred, group_access, erased, lists, features })
+    if let Some(group) = &mut groups.group {
+        let unknown = BTreeMap::new();
+        let joined = index.as_ref().map_or(&unknown, |index| &index.joined);
+        group.restore(joined, referred.upto, group_access, Seq(head.head.0));
+        group.restore_former(take(&mut erased.former));
+    }
+    Ok(FullHead { level, head, tail, groups, index, erased, lists, features })
 }
 
 /// First six parts of a head, with `I` for the conversation index.
@@ -129,9 +138,9 @@ fn read_level_1(bytes: &[u8]) -> Result<FirstParts<Option<Index>>, BadBytes> {
 
 /// Returns whether all counters of a head are below a safe limit, so that counting on cannot
 /// overflow.
-fn is_sound(FullHead { head, tail, groups, index, referred, erased, .. }: &FullHead) -> bool {
+fn is_sound(FullHead { head, tail, groups, index, erased, .. }: &FullHead) -> bool {
     let firsts = [head.first_row, tail.first_cid, erased.first];
-    let numbers = [head.low.0, head.head.0, referred.upto.0].into_iter().chain(firsts);
+    let numbers = [head.low.0, head.head.0].into_iter().chain(firsts);
     let log = head.sealed.iter().flat_map(|run| [run.first.0, run.last.0]);
     numbers.chain(log).all(|number| number < COUNTER_END)
         && groups.memberships.is_sound(COUNTER_END)
@@ -159,7 +168,7 @@ fn list_runs(whole: &FullHead) -> Result<ListRuns, BadBytes> {
 
 /// Fills the fields of a head that are stored as lists from level 3 on.
 fn read_queues(whole: &mut FullHead, reader: &ListReader<'_>) -> Result<(), BadBytes> {
-    let FullHead { head, tail, index, features, .. } = &mut *whole;
+    let FullHead { level, head, tail, groups, index, features, .. } = &mut *whole;
     head.sealed = reader.queue(List::LogRuns)?;
     head.peers = Peers::restore(reader.queue(List::Peers)?);
     head.arrived = TimeIndex(reader.queue(List::Arrived)?);
@@ -171,6 +180,10 @@ fn read_queues(whole: &mut FullHead, reader: &ListReader<'_>) -> Result<(), BadB
     }
     if let Some(gaps) = features.gaps.used() {
         gaps.trimmed = reader.queue(List::Trimmed)?;
+    }
+    if *level >= GROUP_LISTS_LEVEL {
+        groups.memberships = Memberships::read(reader)?;
+        groups.group.iter_mut().try_for_each(|group| group_lists::read(group, reader))?;
     }
     if is_sound(whole) { Ok(()) } else { Err(BadBytes::Malformed) }
 }
@@ -222,8 +235,7 @@ impl Loader {
         if !is_sound(&whole) {
             return Err(BadBytes::Malformed);
         }
-        let chunks = u16::try_from(chunks.len()).unwrap_or(u16::MAX);
-        let stored = CheckpointIndex { chunks, lists: list_runs(&whole)? };
+        let stored = CheckpointIndex { head: HeadChunks::of(chunks), lists: list_runs(&whole)? };
         Ok(Self { whole, stored, is_partial: false })
     }
 
@@ -287,28 +299,14 @@ impl Loader {
 
 impl FullHead {
     fn into_mailbox(self, reader: &ListReader<'_>) -> Result<Mailbox, BadBytes> {
-        let Self {
-            head: h,
-            tail,
-            mut groups,
-            index,
-            referred,
-            group_access,
-            erased: removed,
-            features,
-            ..
-        } = self;
-        let (conversations, joined, erased) = match index {
-            None => (ConversationIndex::from(h.head), BTreeMap::new(), false),
-            Some(Index { conversations, joined, erased, .. }) => {
+        let Self { head: h, tail, groups, index, erased: removed, features, .. } = self;
+        let (conversations, erased) = match index {
+            None => (ConversationIndex::from(h.head), false),
+            Some(Index { conversations, erased, .. }) => {
                 let rows = reader.rows(List::Conversations, conversations.first())?;
-                (ConversationIndex::restore(conversations, rows), joined, erased)
+                (ConversationIndex::restore(conversations, rows), erased)
             }
         };
-        if let Some(group) = &mut groups.group {
-            group.restore(&joined, referred.upto, group_access, Seq(h.head.0));
-            group.restore_former(removed.former);
-        }
         let rows = paged_lists::read(reader, List::Ledger, List::LedgerSummaries, h.first_row)?;
         let cids = paged_lists::read(reader, List::Cids, List::CidSummaries, tail.first_cid)?;
         let removals = reader.rows(List::Erasures, removed.first)?;

@@ -13,7 +13,7 @@ pub(super) const COUNTER_END: u64 = 1 << 60;
 /// position of the variant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[repr(u8)]
-pub(super) enum List {
+pub(in crate::mailbox) enum List {
     /// Log entries. A row can cover several numbers.
     Log = b'l',
     /// Rows of the deduplication ledger.
@@ -50,6 +50,48 @@ pub(super) enum List {
     Additions = b'g',
     /// Dropped visible messages. Since level 5.
     Trimmed = b'x',
+    /// Changes of the owner's groups and roles. This list and the following ones: since level 6.
+    Memberships = b'm',
+    /// Changes of the owner's marks in groups.
+    Marks = b'k',
+    /// Undelivered group messages. A row can cover several numbers.
+    Undelivered = b'U',
+    /// Changes of a group's members, with their roles and progress.
+    Members = b'M',
+    /// Changes of the entries with which members joined.
+    Joined = b'J',
+    /// Changes of the former members.
+    Former = b'F',
+    /// Changes of the members' block lists.
+    BlockLists = b'B',
+    /// Changes of the blocked senders who wait for a receipt.
+    BlockedSenders = b'S',
+    /// Changes of the ranges that members never received.
+    Expired = b'X',
+    /// Changes of the positions up to which senders know those ranges.
+    Told = b'T',
+    /// Removed members.
+    Removals = b'R',
+    /// Members who were removed since the link was created.
+    LinkRemovals = b'L',
+    /// Refused messages.
+    Refused = b'N',
+}
+
+impl List {
+    /// Returns whether most group messages or their receipts change the list.
+    pub(super) const fn is_busy(self) -> bool {
+        matches!(
+            self,
+            Self::Log
+                | Self::Conversations
+                | Self::Arrived
+                | Self::Settled
+                | Self::Marks
+                | Self::Undelivered
+                | Self::Members
+        )
+    }
 }
 
 /// A run that will be merged with later rows.

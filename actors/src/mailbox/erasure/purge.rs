@@ -84,16 +84,19 @@ impl Log {
     /// Removes the content of a message from memory.
     pub(in crate::mailbox) fn erase(&mut self, mid: MessageId) {
         for entry in self.warm.iter_mut().filter(|entry| entry.what.mid() == Some(mid)) {
+            self.warm_bytes -= entry.weight();
             entry.what.erase();
+            self.warm_bytes += entry.weight();
             self.has_erased = true;
         }
         self.note_removal();
     }
 
-    /// Updates the schedule after entries or their contents were removed from memory.
+    /// Updates the time at which the first message outside of the sealed runs disappears, after
+    /// entries were sealed, dropped or erased.
     pub(in crate::mailbox) fn note_removal(&mut self) {
         if self.purge.open.is_some() {
-            self.note_open();
+            self.purge.open = first_end(self.unsealed());
         }
     }
 
@@ -111,14 +114,6 @@ impl Log {
             self.purge.runs.insert(run.first, end);
         }
         self.sealed.push_back(run);
-    }
-
-    /// Updates the time at which the first message outside of the sealed runs disappears.
-    pub(in crate::mailbox) fn note_open(&mut self) {
-        let open = first_end(self.unsealed());
-        if open != self.purge.open {
-            self.purge.open = open;
-        }
     }
 }
 

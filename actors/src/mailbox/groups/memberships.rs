@@ -1,31 +1,52 @@
 //! Memberships: the groups of a user, each with the progress of its messages.
 
+mod stored_form;
+
 use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
+use stored_form::{ChangedGroups, Slot};
 
 use crate::features::contacts::Marks;
 use crate::features::groups::Watermarks;
 use crate::ids::{GroupId, Number, Seq, UserId};
+use crate::lazy_box::LazyBox;
 use crate::message::group::News;
 
 /// Groups that the owner of a mailbox is a member of.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+///
+/// Its encoding is the form of digests, and of heads below level 6. `stored_form` has the later one.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(transparent)]
-pub(in crate::mailbox) struct Memberships(BTreeMap<GroupId, Membership>);
+pub(in crate::mailbox) struct Memberships {
+    all: BTreeMap<GroupId, Membership>,
+    #[serde(skip)]
+    changed: LazyBox<ChangedGroups>,
+}
+
+impl PartialEq for Memberships {
+    /// Ignores the stored rows, because they differ between replicas.
+    fn eq(&self, other: &Self) -> bool {
+        self.all == other.all
+    }
+}
+
+impl Eq for Memberships {}
 
 impl Memberships {
     pub(in crate::mailbox) fn get(&self, group: &GroupId) -> Option<&Membership> {
-        self.0.get(group)
+        self.all.get(group)
     }
 
+    /// Returns a membership for a change of its marks or its undelivered messages.
     pub(in crate::mailbox) fn get_mut(&mut self, group: &GroupId) -> Option<&mut Membership> {
-        self.0.get_mut(group)
+        let count = self.all.len();
+        self.all.get_mut(group).inspect(|_| self.changed.moved.mark(group, count))
     }
 
     /// Returns id and title of each group, and whether the owner is an admin.
     pub(super) fn list(&self) -> Vec<(GroupId, Box<str>, bool)> {
-        self.0
+        self.all
             .iter()
             .map(|(group, known)| (group.clone(), known.title.clone(), known.admin))
             .collect()
@@ -41,25 +62,35 @@ impl Memberships {
         by: &UserId,
         news: &News,
     ) -> bool {
-        if adds_user(news, owner) {
+        let is_added = adds_user(news, owner);
+        if is_added {
             let from = Watermarks { delivered: seq, read: seq };
             let new = Membership { had: from, ..Membership::default() };
-            self.0.insert(group.clone(), new);
+            self.all.insert(group.clone(), new);
         }
-        let Some(known) = self.0.get_mut(group) else { return false };
+        let Some(known) = self.get_mut(group) else { return false };
         known.received = seq;
-        match news {
+        let is_changed = match news {
             News::Created { title, .. } => {
-                known.title = title.clone();
-                known.admin = by == owner;
+                (known.title, known.admin) = (title.clone(), by == owner);
+                true
             }
-            News::Added { title, .. } => known.title = title.clone(),
-            News::Updated { title: Some(title), .. }
-            | News::Configured { title: Some(title), .. } => known.title = title.clone(),
-            News::Role { user, admin } if user == owner => known.admin = *admin,
-            News::Removed(users) if users.contains(owner) => drop(self.0.remove(group)),
-            News::Left if by == owner => drop(self.0.remove(group)),
-            _ => {}
+            News::Added { title, .. }
+            | News::Updated { title: Some(title), .. }
+            | News::Configured { title: Some(title), .. } => {
+                std::mem::replace(&mut known.title, title.clone()) != *title
+            }
+            News::Role { user, admin } if user == owner => {
+                std::mem::replace(&mut known.admin, *admin) != *admin
+            }
+            News::Removed(users) if users.contains(owner) => self.all.remove(group).is_some(),
+            News::Left if by == owner => self.all.remove(group).is_some(),
+            _ => false,
+        };
+        if self.all.is_empty() {
+            *self = Self::default();
+        } else if is_added || is_changed {
+            self.changed.described.mark(group, self.all.len());
         }
         true
     }
@@ -71,10 +102,11 @@ impl Memberships {
         n: Number,
         mut report: impl FnMut(&GroupId, Watermarks),
     ) {
-        for (group, known) in &mut self.0 {
-            if let Some(seq) = known.take_to(n)
-                && seq > known.had.delivered
-            {
+        let count = self.all.len();
+        for (group, known) in &mut self.all {
+            let Some(seq) = known.take_to(n) else { continue };
+            self.changed.moved.mark(group, count);
+            if seq > known.had.delivered {
                 known.had.delivered = seq;
                 report(group, known.had);
             }
@@ -83,12 +115,12 @@ impl Memberships {
 
     /// Returns whether an undelivered message is at log entry `n` or before it.
     pub(in crate::mailbox) fn has_undelivered_to(&self, n: Number) -> bool {
-        self.0.values().any(|known| known.waiting.front().is_some_and(|(at, _)| *at <= n))
+        self.all.values().any(|known| known.waiting.front().is_some_and(|(at, _)| *at <= n))
     }
 
     /// Returns the number of group messages that no device has acknowledged.
     pub(in crate::mailbox) fn undelivered(&self) -> u64 {
-        self.0.values().map(Membership::waits).sum()
+        self.all.values().map(Membership::waits).sum()
     }
 
     /// Removes expired messages up to entry `n` from the undelivered ones, without a receipt.
@@ -98,11 +130,14 @@ impl Memberships {
         n: Number,
         mut report: impl FnMut(&GroupId, (Seq, Seq), Seq),
     ) {
-        for (group, known) in &mut self.0 {
+        let count = self.all.len();
+        for (group, known) in &mut self.all {
             let Some(&(_, oldest)) = known.waiting.front() else { continue };
             // Reading implies delivery, also without an acknowledgement.
             let from = oldest.max(Seq(known.had.read.0.saturating_add(1)));
-            if let Some(to) = known.take_to(n).filter(|to| *to >= from) {
+            let Some(to) = known.take_to(n) else { continue };
+            self.changed.moved.mark(group, count);
+            if to >= from {
                 report(group, (from, to), known.had.delivered);
             }
         }
@@ -110,18 +145,19 @@ impl Memberships {
 
     /// Ends all memberships, and returns their groups.
     pub(in crate::mailbox) fn leave_all(&mut self) -> impl Iterator<Item = GroupId> + use<> {
-        std::mem::take(&mut self.0).into_keys()
+        std::mem::take(self).all.into_keys()
     }
 
     /// Returns the approximate memory size in bytes.
     pub(in crate::mailbox) fn weight(&self) -> usize {
-        self.0.values().map(Membership::weight).sum()
+        let changed = self.changed.used_weight(ChangedGroups::weight);
+        self.all.values().map(Membership::weight).sum::<usize>() + changed
     }
 
     /// Returns whether all counters are below `end` and in order. Otherwise the stored data is
     /// damaged.
     pub(in crate::mailbox) fn is_sound(&self, end: u64) -> bool {
-        self.0.values().all(|known| known.is_sound(end))
+        self.all.values().all(|known| known.is_sound(end))
     }
 }
 
@@ -139,6 +175,8 @@ pub(in crate::mailbox) struct Membership {
     /// Undelivered messages of other members: pairs of log number and sequence number in the group.
     /// See `wait` for the compressed form.
     waiting: VecDeque<(Number, Seq)>,
+    #[serde(skip)]
+    slot: Slot,
 }
 
 impl Membership {

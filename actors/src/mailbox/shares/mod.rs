@@ -28,7 +28,7 @@ mod tests;
 mod usage;
 mod waiting_messages;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub use room::{Room, Size};
 use serde::Serialize;
@@ -46,6 +46,8 @@ use crate::tracked_queue::TrackedQueue;
 
 /// First level at which mailboxes count shares.
 pub const LEVEL: u8 = 3;
+/// First level at which leaving a group appends a row, instead of rewriting the additions.
+const ENDED_ADDITIONS_LEVEL: u8 = 6;
 
 /// Divisor of a limit for one stranger.
 const ONE_STRANGER: u64 = 8;
@@ -57,7 +59,8 @@ const ALL_STRANGERS: u64 = 2;
 pub(super) struct Shares {
     pub(super) waiting: WaitingMessages,
     pub(super) usage: UsageHistory,
-    /// Groups to which another user has added the owner, each with that user.
+    /// Groups to which another user has added the owner, each with that user. A row with the owner
+    /// ends the earlier rows of its group.
     pub(super) additions: TrackedQueue<(GroupId, UserId)>,
 }
 
@@ -104,7 +107,7 @@ impl Mailbox {
     /// Checks that `by` may add the owner to another group. Others can add a user to `max` groups.
     pub fn admit_membership(&self, by: &UserId, max: u64) -> Result<(), Limit> {
         let (mut of_contacts, mut by_stranger) = (0, BTreeMap::new());
-        for (_, user) in self.shares.additions.iter() {
+        for (_, user) in self.present_additions() {
             match self.stranger(user) {
                 Some(user) => *by_stranger.entry(user).or_insert(0_u64) += 1,
                 None => of_contacts += 1,
@@ -134,7 +137,9 @@ impl Mailbox {
                 let bytes = 2 * Cost::of_content(content, now.level);
                 self.charge(Usage { bytes, groups: 0 }, now);
             }
-            EntryKind::Group { group, by, news, .. } => self.count_membership(group, by, news),
+            EntryKind::Group { group, by, news, .. } => {
+                self.count_membership(group, by, news, now.level)
+            }
             _ => {}
         }
     }
@@ -154,14 +159,38 @@ impl Mailbox {
         }
     }
 
-    fn count_membership(&mut self, group: &GroupId, by: &UserId, news: &News) {
+    fn count_membership(&mut self, group: &GroupId, by: &UserId, news: &News, level: u8) {
         if !self.is_member_of(group) {
-            let others = self.shares.additions.iter().filter(|(other, _)| other != group);
-            self.shares.additions = others.cloned().collect();
+            self.end_addition(group, level);
         } else if *by != self.features.owner && super::groups::adds_user(news, &self.features.owner)
         {
             self.shares.additions.push_back((group.clone(), by.clone()));
         }
+    }
+
+    fn end_addition(&mut self, group: &GroupId, level: u8) {
+        let mut rows = self.present_additions();
+        let count = rows.len();
+        rows.retain(|(other, _)| other != group);
+        if level < ENDED_ADDITIONS_LEVEL || self.shares.additions.len() > 2 * rows.len() {
+            self.shares.additions = rows.into_iter().cloned().collect();
+        } else if rows.len() < count {
+            self.shares.additions.push_back((group.clone(), self.features.owner.clone()));
+        }
+    }
+
+    /// Returns the additions that have not ended, oldest first.
+    fn present_additions(&self) -> Vec<&(GroupId, UserId)> {
+        let (mut ended, mut rows) = (BTreeSet::new(), Vec::new());
+        for row @ (group, by) in self.shares.additions.iter().rev() {
+            if *by == self.features.owner {
+                ended.insert(group);
+            } else if !ended.contains(group) {
+                rows.push(row);
+            }
+        }
+        rows.reverse();
+        rows
     }
 
     fn stranger<'a>(&self, user: &'a UserId) -> Option<&'a UserId> {

@@ -8,16 +8,17 @@
 //! members are spread over about 50 of 64 shards. With copies, each message would be replicated and
 //! written about 50 times, on three nodes each. So from `mailbox::rules::LARGE_GROUP` members on,
 //! the message is stored in the group's own log, and members get a reference
-//! (`EntryKind::Referred`). Clients never see a reference.
+//! (`EntryKind::Referred`, or `ReferredSilent` for a silent message). Clients never see a reference.
 //!
 //! Measured on two cores with 100 members: 270,000 deliveries per second instead of 118,000. With
 //! all members offline: 4,200 messages per second instead of 1,300. The price: if no replica of the
 //! group's shard is reachable, members must wait for its messages.
 //!
-//! Members still get copies in three cases:
+//! Members still get copies in these cases:
 //!
 //! - The entry is a change of the group.
-//! - The message is silent or urgent, from level 2 on. A reference would not show that.
+//! - The message is urgent or an invitation, from level 2 on. Ringing and keeping need the content.
+//! - The message is silent, at the levels 2 to 5. Their references cannot show that.
 //! - The retention time of the history is zero.
 //!
 //! # The way of a message
@@ -293,14 +294,14 @@ fn span(messages: &[Entry]) -> Option<(Seq, Seq)> {
 /// `EntryKind::Expired`.
 fn give_up(entries: &mut [Entry], group: &GroupId, gone: Seq) {
     for entry in entries {
-        if let EntryKind::Referred { group: of, seq, .. } = &entry.what
+        if let Some((of, seq, _)) = entry.what.reference()
             && of == group
-            && *seq <= gone
+            && seq <= gone
         {
             // A group's log is kept longer than references to it. If that ever fails, readers must
             // not wait forever.
             tracing::error!(%group, seq = seq.0, "group message deleted before a member received it");
-            let (conv, seq) = (Conversation::Group(of.clone()), *seq);
+            let conv = Conversation::Group(of.clone());
             entry.what = EntryKind::Expired { conv, mid: MessageId(0), seq };
         }
     }

@@ -239,21 +239,51 @@ fn only_large_groups_keep_their_log_for_references() {
 }
 
 #[test]
-fn silent_messages_reach_the_members_of_a_large_group_as_copies() {
-    for (level, refers) in [(1, true), (2, false)] {
+fn only_invitations_and_urgent_messages_reach_the_members_of_a_large_group_as_copies() {
+    let (urgent, newest) = (Extra::None.urgent(), crate::level::NEWEST);
+    for (level, kind, body, extra, refers) in [
+        (1, ".reaction", "+", Extra::None, true),
+        (2, ".reaction", "+", Extra::None, false),
+        (5, ".reaction", "+", Extra::None, false),
+        (newest, ".reaction", "+", Extra::None, true),
+        (newest, ".mls", "AAAA", Extra::None, true),
+        (newest, ".mls", "AAAA BBBB", Extra::None, false),
+        (newest, ".mls", "AAAA", urgent.clone(), false),
+        (newest, "text", "hi", urgent, false),
+    ] {
         let now = Now { large: 2, level, ..at(1) };
         let mut group = Mailbox::new(UserId::of_group(&club()), Epoch(1));
         let (ann, bob) = (UserId::parse("ann").unwrap(), UserId::parse("bob").unwrap());
         let call = Call::Create { title: "Club".into(), members: vec![bob] };
         group.apply_group_call(&ann, &call, 4, now, &mut Vec::new()).unwrap();
-        let mut reaction = post(ann);
-        let kind = Kind::parse(".reaction").unwrap();
-        reaction.content = Content { kind, ..(*reaction.content).clone() }.into();
+        let content =
+            Content { kind: Kind::parse(kind).unwrap(), body: body.into(), reply_to: None, extra };
         let mut effects = Vec::new();
-        group.append(reaction, MessageId(1), now, &mut effects).unwrap();
+        let send = Send { content: content.into(), ..post(ann) };
+        group.append(send, MessageId(1), now, &mut effects).unwrap();
         let referred = effects.iter().any(|e| matches!(e, Effect::Spread(s) if s.refers));
-        assert_eq!(referred, refers, "level {level}");
+        assert_eq!(referred, refers, "level {level}, {kind}, {body}");
     }
+}
+
+#[test]
+fn a_silent_reference_is_delivered_but_neither_unread_nor_the_last_message() {
+    let (mut member, conv) = (Member::new(), Conversation::Group(club()));
+    member.hear(1);
+    let mut effects = Vec::new();
+    let reactions = EntryKind::ReferredSilent { group: club(), seq: Seq(3), count: 2 };
+    member.mailbox.hear(&reactions, None, at(3), &mut effects);
+    member.take(effects);
+    member.checkpoint(true);
+    assert!(member.read(2, 9).iter().map(|entry| entry.what.is_silent()).eq([true, true]));
+    assert_eq!(member.mailbox.unread(&conv), 1);
+    assert_eq!(member.mailbox.conversations(None, 9)[0].1, Some(Number(2)));
+    assert!(member.mailbox.theirs(Number(2), Number(4)).is_empty(), "no notification");
+    let (phone, mut effects) = (DeviceId::parse("phone").unwrap(), Vec::new());
+    member.mailbox.ensure_device(&phone, at(4)).unwrap();
+    member.mailbox.acknowledge(&phone, Number(4), at(4), &mut effects);
+    let had = Watermarks { delivered: Seq(4), read: Seq(1) };
+    assert_eq!(effects, [receipt(conv.owner(), &member.mailbox.features.owner, had)]);
 }
 
 #[test]

@@ -44,7 +44,8 @@ impl Waits {
         if !mailbox.blocks_anybody() || span.after >= span.last || self.0.len() >= WAITS_MAX {
             return Vec::new();
         }
-        let entries = read(mailbox, cache, span.after, span.last);
+        let mut entries = read(mailbox, cache, span.after, span.last);
+        entries.retain(|entry| !entry.what.is_silent());
         let mut ranges = missing_ranges(&entries);
         let key = (user.clone(), span.after);
         if ranges.is_empty() || now >= *self.0.entry(key).or_insert(now + FETCH_WITHIN) {
