@@ -7,7 +7,7 @@ use crate::figures::{Columns, Figure, Found, Goal, short};
 use crate::generator::{Generator, number, report};
 use crate::load::{Chats, Load};
 use crate::nats::{self, Nats, Positions};
-use crate::nodes::Nodes;
+use crate::nodes::{Nodes, Settings};
 use crate::{Stage, machine};
 
 /// Server in the comparison.
@@ -169,7 +169,12 @@ async fn ejabberd(stage: &Stage, ctl: &Path, load: Load) -> anyhow::Result<[f64;
 }
 
 async fn ours(stage: &Stage, count: usize, load: Load) -> anyhow::Result<[f64; 3]> {
-    let nodes = Nodes::start(stage, count).await?;
+    // A lone sender would otherwise measure its rate limit. The other servers have none.
+    let sections = match load.chats() {
+        Chats::Pairs => "",
+        Chats::Groups => "[limits]\nframes_per_second = 1000000\nuser_kib_per_second = 1000000",
+    };
+    let nodes = Nodes::with(stage, count, Settings { sections, ..Settings::default() }).await?;
     Ok(three(&report(stage, &nodes, &load.arguments(stage.seconds)).await?, load))
 }
 
