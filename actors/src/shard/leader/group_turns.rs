@@ -18,11 +18,11 @@ use crate::shard::replica::Replica;
 /// Bytes in transit to one shard above which group messages wait.
 const UNDER_WAY_BYTES: usize = 96 * 1024;
 
-/// Maximum number of messages released between two checks of the bytes in transit. Released
-/// messages are not in the outbox yet, so the check does not count them.
+/// Maximum number of released messages that are not in the outbox yet. The check of the bytes in
+/// transit does not count them.
 const AT_ONCE: u32 = 16;
 
-/// Interval between two checks of the bytes in transit.
+/// Time after which released messages count no longer. A refused one never reaches the outbox.
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 
 /// Maximum number of waiting messages. Further ones are refused as `Overloaded`.
@@ -99,6 +99,11 @@ impl GroupTurns {
         self.released += u32::from(may_release);
         may_release
     }
+
+    /// Counts released messages that have reached the outbox.
+    const fn enqueued(&mut self, count: u32) {
+        self.released = self.released.saturating_sub(count);
+    }
 }
 
 impl ShardLeader {
@@ -136,6 +141,18 @@ impl ShardLeader {
             self.group_turns.serve(&group);
             out.push(Output::Group(group, group::Input::Release));
         }
+    }
+
+    /// Records that messages have reached the outbox, and releases as many waiting ones.
+    pub(super) fn group_messages_enqueued(
+        &mut self,
+        replica: &Replica,
+        count: u32,
+        now: Duration,
+        out: &mut Vec<Output>,
+    ) {
+        self.group_turns.enqueued(count);
+        self.release_group_messages(replica, now, out);
     }
 
     /// Handles an output of a group's actor.
@@ -242,6 +259,8 @@ mod tests {
             assert!(turns.may_release(UNDER_WAY_BYTES - 1, now));
         }
         assert!(!turns.may_release(0, now));
+        turns.enqueued(2);
+        assert_eq!([0; 3].map(|bytes| turns.may_release(bytes, now)), [true, true, false]);
         assert!(turns.may_release(0, now + LOOK_EVERY));
     }
 }

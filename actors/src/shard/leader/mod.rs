@@ -39,7 +39,7 @@ mod search;
 mod tests;
 mod timers;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::outbox_sender::OutboxSender;
@@ -415,7 +415,7 @@ impl ShardLeader {
         out: &mut Vec<Output>,
     ) {
         let mut logged: BTreeMap<UserId, Vec<Entry>> = BTreeMap::new();
-        let mut enqueued: BTreeSet<ShardId> = BTreeSet::new();
+        let mut enqueued: BTreeMap<ShardId, u32> = BTreeMap::new();
         let mut received: BTreeMap<ShardId, u64> = BTreeMap::new();
         for event in happened {
             match event {
@@ -457,9 +457,7 @@ impl ShardLeader {
                     self.group_messages.put([&*post]);
                     out.push(Output::Show(roster, post));
                 }
-                ShardEffect::Enqueued(to) => {
-                    enqueued.insert(to);
-                }
+                ShardEffect::Enqueued(to) => *enqueued.entry(to).or_default() += 1,
                 ShardEffect::Received(from, upto) => {
                     received.insert(from, upto);
                 }
@@ -473,7 +471,11 @@ impl ShardLeader {
             self.pending_cids.applied(from, upto);
             out.push(Output::Taken(from, upto));
         }
-        for to in enqueued {
+        // Each group message has one envelope for each shard of its members.
+        if let Some(messages) = enqueued.values().max() {
+            self.group_messages_enqueued(replica, *messages, now, out);
+        }
+        for to in enqueued.into_keys() {
             let batches = self.outbox_sender.send(replica.state().outbox(), to, now);
             out.extend(batches.into_iter().map(Output::Envelopes));
         }
