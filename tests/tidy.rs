@@ -41,6 +41,7 @@ const SHARED: &[&str] = &[
     "level",
     "codec",
     "clock",
+    "hot_shard",
     "ids",
     "file_system",
     "inbox",

@@ -96,7 +96,7 @@
 //! | [`register`] | small values that all nodes share |
 //! | `lazy_box`, `tracked_map`, `tracked_queue` | containers for the parts of a mailbox |
 //! | `supervision` | kinds and numbers of actors |
-//! | [`rate_limit`], `resend_timer` | the algorithms of rate limits and of resends |
+//! | [`rate_limit`], `resend_timer`, `hot_shard` | the algorithms of rate limits, of resends, and of the exemption from batching |
 //!
 //! # Design limits
 //!
@@ -124,6 +124,7 @@ pub mod fitness;
 #[doc(hidden)]
 pub mod fuzzing;
 pub mod group;
+mod hot_shard;
 pub mod ids;
 pub mod inbox;
 pub mod incarnation;

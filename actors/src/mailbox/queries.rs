@@ -13,10 +13,14 @@ impl Mailbox {
     /// if the rows are on disk: the answer only decides how soon the acknowledgement is proposed.
     #[must_use]
     pub fn delivers(&self, n: Number) -> bool {
+        self.delivers_direct(n) || n > self.delivered && self.memberships.has_undelivered_to(n)
+    }
+
+    /// Like `delivers`, for direct messages only.
+    pub(crate) fn delivers_direct(&self, n: Number) -> bool {
         n > self.delivered
             && (!self.ledger.runs_between(self.delivered, n).is_empty()
-                || self.ledger.between(self.delivered, n).next().is_some()
-                || self.memberships.has_undelivered_to(n))
+                || self.ledger.between(self.delivered, n).next().is_some())
     }
 
     /// Returns whether a message with this sender and `cid` was stored before.

@@ -142,6 +142,18 @@ impl Envelope {
         matches!(self.what, EnvelopeKind::Spread { .. })
     }
 
+    /// Whether the envelope is a member's receipt to a group, or a group's receipt to a sender.
+    pub(crate) fn is_group_receipt(&self) -> bool {
+        match self.what {
+            EnvelopeKind::Receipt { .. } => !self.to.is_user(),
+            EnvelopeKind::RestrictedReceipt { .. }
+            | EnvelopeKind::ExpiredInGroup { .. }
+            | EnvelopeKind::Ticks { .. }
+            | EnvelopeKind::TicksWithExpired { .. } => true,
+            _ => false,
+        }
+    }
+
     /// Returns the lowest level at which a shard applies the envelope correctly.
     pub(crate) fn level(&self) -> u8 {
         match &self.what {

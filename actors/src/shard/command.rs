@@ -173,6 +173,17 @@ impl Command {
     }
 }
 
+/// Time that a command may wait on a busy node, if no caller waits for its outcome.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Urgency {
+    /// Progress in groups, and times of the last visit.
+    Relaxed,
+    /// Progress in direct chats, and all other commands.
+    Background,
+    /// Group messages on their way to members.
+    Urgent,
+}
+
 /// An effect of a command outside the replicated state, for the leader to carry out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(clippy::large_enum_variant, reason = "nearly all values are of the largest variant")]

@@ -40,6 +40,7 @@ use std::time::Duration;
 use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Message, MessageType};
 use raft::{RawNode, StateRole};
 
+use super::command::Urgency;
 use super::raft_log::{LogPosition, RaftLog};
 use super::state::{Batch, Command, State};
 use crate::codec::BadBytes;
@@ -88,9 +89,8 @@ pub struct Replica {
     /// Whether the pending commands are proposed at the next step. Otherwise they are deferred
     /// until more commands share their entry.
     released: bool,
-    /// Whether clients wait for the effects of a pending command, so that it may be deferred only
-    /// briefly.
-    is_urgent: bool,
+    /// Highest urgency of the pending commands.
+    urgency: Urgency,
     piggyback: Piggyback,
     proposals: Proposals,
     committed: VecDeque<Entry>,
@@ -162,7 +162,7 @@ impl Replica {
             state,
             pending: Vec::new(),
             released: false,
-            is_urgent: false,
+            urgency: Urgency::Relaxed,
             piggyback: Piggyback::default(),
             proposals: Proposals::default(),
             committed: VecDeque::new(),

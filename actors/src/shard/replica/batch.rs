@@ -7,7 +7,10 @@ use raft::StateRole;
 
 use super::{Origin, Outputs, Replica};
 use crate::codec;
-use crate::ids::{Timestamp, millis};
+use crate::ids::{Conversation, Timestamp, millis};
+use crate::mailbox::change::Change;
+use crate::packet::Envelope;
+use crate::shard::command::Urgency;
 use crate::shard::raft_log::LogPosition;
 use crate::shard::state::Probe;
 use crate::shard::state::{Batch, Command};
@@ -30,7 +33,7 @@ impl Replica {
             return Err(origin);
         }
         self.released |= command.is_awaited();
-        self.is_urgent |= command.is_urgent();
+        self.urgency = self.urgency.max(self.urgency_of(&command));
         self.pending.push((command, origin));
         Ok(())
     }
@@ -58,7 +61,12 @@ impl Replica {
     /// Whether deferred commands should be proposed soon.
     #[must_use]
     pub const fn is_urgent(&self) -> bool {
-        self.is_urgent && self.has_deferred()
+        matches!(self.urgency, Urgency::Urgent) && self.has_deferred()
+    }
+
+    /// Returns the highest urgency of the pending commands.
+    pub(crate) const fn urgency(&self) -> Urgency {
+        self.urgency
     }
 
     /// Ends the deferral: all pending commands are proposed at the next step.
@@ -97,7 +105,23 @@ impl Replica {
                 return;
             }
         }
-        (self.released, self.is_urgent) = (false, false);
+        (self.released, self.urgency) = (false, Urgency::Relaxed);
+    }
+
+    fn urgency_of(&self, command: &Command) -> Urgency {
+        let is_relaxed = match command {
+            _ if command.is_urgent() => return Urgency::Urgent,
+            Command::Mailbox(user, Change::Acknowledge { n, .. }) => {
+                self.state.mailbox(user).is_some_and(|mailbox| !mailbox.delivers_direct(*n))
+            }
+            Command::Mailbox(_, Change::Read { conv, .. } | Change::ReadOn { conv, .. }) => {
+                matches!(conv, Conversation::Group(_))
+            }
+            Command::Mailbox(_, Change::Attach(_) | Change::Detach { .. }) => true,
+            Command::Receive { envelopes, .. } => envelopes.iter().all(Envelope::is_group_receipt),
+            _ => false,
+        };
+        if is_relaxed { Urgency::Relaxed } else { Urgency::Background }
     }
 
     /// Returns the time since the previous batch, in whole milliseconds. A new leader counts from

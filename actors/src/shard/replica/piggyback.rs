@@ -13,6 +13,7 @@ use std::time::Duration;
 use super::{Origin, Replica};
 use crate::ids::{DeviceId, Number, ShardId, UserId};
 use crate::mailbox::change::Change;
+use crate::shard::command::Urgency;
 use crate::shard::state::Command;
 
 /// Time after which the commands get an entry of their own.
@@ -83,6 +84,7 @@ impl Replica {
     pub fn propose_piggybacked(&mut self) {
         if !self.piggyback.is_empty() {
             let commands = std::mem::take(&mut self.piggyback).into_commands();
+            self.urgency = self.urgency.max(Urgency::Background);
             self.pending.splice(0..0, commands.map(|command| (command, Origin::Shard)));
         }
     }

@@ -5,9 +5,12 @@ use std::time::Duration;
 
 use super::pacer::Pacer;
 use crate::ids::ShardId;
+use crate::shard::command::Urgency;
 
-/// Rate limit for commands whose outcome no client waits for. On a busy worker they share an entry
-/// with the next urgent command, or are proposed after this time.
+/// Rate limit for progress in groups, which many members report for each message.
+const RELAXED_RATE: Pacer = Pacer::new(Duration::from_millis(250), 6);
+/// Rate limit for other commands whose outcome no client waits for. On a busy worker they share an
+/// entry with the next urgent command, or are proposed after this time.
 const BACKGROUND_RATE: Pacer = Pacer::new(Duration::from_millis(40), 3);
 /// Rate limit for commands whose effects clients wait for, such as group messages.
 const URGENT_RATE: Pacer = Pacer::new(Duration::from_millis(8), 8);
@@ -16,16 +19,25 @@ const URGENT_RATE: Pacer = Pacer::new(Duration::from_millis(8), 8);
 #[derive(Debug)]
 pub(super) struct DeferredProposals {
     shards: BTreeSet<ShardId>,
-    /// Whether the timer for urgent commands is running.
-    has_urgent: bool,
+    /// Highest urgency for which a timer is running.
+    timed: Option<Urgency>,
+    /// End of the newest timer for relaxed commands. It also serves after other releases.
+    relaxed_due: Duration,
+    relaxed: Pacer,
     background: Pacer,
     urgent: Pacer,
 }
 
 impl Default for DeferredProposals {
     fn default() -> Self {
-        let shards = BTreeSet::new();
-        Self { shards, has_urgent: false, background: BACKGROUND_RATE, urgent: URGENT_RATE }
+        Self {
+            shards: BTreeSet::new(),
+            timed: None,
+            relaxed_due: Duration::ZERO,
+            relaxed: RELAXED_RATE,
+            background: BACKGROUND_RATE,
+            urgent: URGENT_RATE,
+        }
     }
 }
 
@@ -34,22 +46,27 @@ impl DeferredProposals {
     pub(super) fn add(
         &mut self,
         shard: ShardId,
-        is_urgent: bool,
+        urgency: Urgency,
         now: Duration,
     ) -> Option<Duration> {
-        let wait = if is_urgent && !self.has_urgent {
-            self.has_urgent = true;
-            Some(self.urgent.next(now))
-        } else {
-            self.shards.is_empty().then(|| self.background.next(now))
-        };
         self.shards.insert(shard);
-        wait
+        if self.timed >= Some(urgency) || urgency == Urgency::Relaxed && now < self.relaxed_due {
+            return None;
+        }
+        self.timed = Some(urgency);
+        Some(match urgency {
+            Urgency::Urgent => self.urgent.next(now),
+            Urgency::Background => self.background.next(now),
+            Urgency::Relaxed => {
+                self.relaxed_due = now + self.relaxed.next(now);
+                self.relaxed_due - now
+            }
+        })
     }
 
     /// Removes and returns all shards, so that they propose their commands.
     pub(super) fn release(&mut self) -> BTreeSet<ShardId> {
-        self.has_urgent = false;
+        self.timed = None;
         std::mem::take(&mut self.shards)
     }
 }
@@ -59,14 +76,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_first_command_and_the_first_urgent_one_start_a_timer() {
+    fn only_the_first_command_of_a_higher_urgency_starts_a_timer() {
         let (mut deferred, now) = (DeferredProposals::default(), Duration::from_secs(1));
         for _ in 0..2 {
-            assert!(deferred.add(ShardId(1), false, now).is_some());
-            assert!(deferred.add(ShardId(2), false, now).is_none());
-            assert!(deferred.add(ShardId(2), true, now).is_some());
-            assert!(deferred.add(ShardId(3), true, now).is_none());
+            for urgency in [Urgency::Relaxed, Urgency::Background, Urgency::Urgent] {
+                assert_eq!(deferred.add(ShardId(1), urgency, now), Some(Duration::ZERO));
+                assert_eq!(deferred.add(ShardId(2), urgency, now), None);
+                assert_eq!(deferred.add(ShardId(3), Urgency::Relaxed, now), None);
+            }
             assert_eq!(deferred.release(), BTreeSet::from([1, 2, 3].map(ShardId)));
+        }
+    }
+
+    #[test]
+    fn relaxed_commands_wait_at_most_one_period_however_often_others_are_released() {
+        let (mut deferred, mut timer) = (DeferredProposals::default(), Duration::ZERO);
+        for now in (1_000..9_000).step_by(10).map(Duration::from_millis) {
+            timer =
+                deferred.add(ShardId(1), Urgency::Relaxed, now).map_or(timer, |wait| now + wait);
+            assert!((now..=now + Duration::from_millis(250)).contains(&timer), "{now:?}");
+            deferred.release();
         }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::pacer::Pacer;
+use crate::hot_shard::HotShard;
 use crate::ids::ShardId;
 
 /// Rate limit for flushes. The burst is large enough to serve a message or two without delay.
@@ -15,6 +16,8 @@ pub(super) struct FlushSchedule {
     /// Shards that the next flush handles.
     due: BTreeSet<ShardId>,
     pacer: Pacer,
+    /// Shard whose work is exempt from the rate limit.
+    hot: HotShard,
     is_queued: bool,
     is_timed: bool,
     /// Whether a flush is running. It also sends the packets that are added meanwhile.
@@ -28,8 +31,9 @@ impl Default for FlushSchedule {
 }
 
 impl FlushSchedule {
-    const fn new(pacer: Pacer) -> Self {
-        Self { due: BTreeSet::new(), pacer, is_queued: false, is_timed: false, is_flushing: false }
+    fn new(pacer: Pacer) -> Self {
+        let (due, hot) = Default::default();
+        Self { due, pacer, hot, is_queued: false, is_timed: false, is_flushing: false }
     }
 
     /// Adds a shard to the next flush.
@@ -41,6 +45,11 @@ impl FlushSchedule {
     /// and so delay the next message.
     pub(super) fn has_work(&self, has_packets: bool) -> bool {
         !self.is_flushing && (has_packets || !self.due.is_empty())
+    }
+
+    /// Returns whether the next flush must not wait, because it has work of a hot shard.
+    pub(super) fn has_hot_work(&self) -> bool {
+        self.hot.get().is_some_and(|shard| self.due.contains(&shard))
     }
 
     /// Returns whether a flush is queued, or its timer runs.
@@ -83,6 +92,11 @@ impl FlushSchedule {
     pub(super) fn begin(&mut self) -> BTreeSet<ShardId> {
         self.is_flushing = true;
         std::mem::take(&mut self.due)
+    }
+
+    /// Counts a write of entries for each of these shards. Without any, only lets the time pass.
+    pub(super) fn count_writes(&mut self, shards: impl Iterator<Item = ShardId>, now: Duration) {
+        self.hot.record(shards, now);
     }
 
     /// Ends the running flush.

@@ -72,6 +72,7 @@ use std::time::Duration;
 
 use ractor::{ActorProcessingErr, RpcReplyPort};
 
+use super::command::Urgency;
 use super::leader::Output;
 use super::replica::{Outputs, Pace, Replica};
 use crate::fitness::TickMeter;
@@ -288,7 +289,7 @@ impl WorkerCore {
         if replica.has_steps() {
             self.flushes.mark_due(shard);
         } else if replica.has_deferred() {
-            self.defer_proposal(shard, replica.is_urgent());
+            self.defer_proposal(shard, replica.urgency());
         }
         self.schedule();
     }
@@ -300,6 +301,9 @@ impl WorkerCore {
         }
         if !self.flushes.has_work(false) {
             // Only packets wait. Most are answers, which the journal has delayed already.
+            return self.flush_at_once();
+        }
+        if self.flushes.has_hot_work() {
             return self.flush_at_once();
         }
         if self.flushes.is_scheduled() {
@@ -329,10 +333,12 @@ impl WorkerCore {
             if let Some(hosted) = self.shards.get(&shard)
                 && hosted.replica.has_deferred()
             {
-                self.defer_proposal(shard, hosted.replica.is_urgent());
+                self.defer_proposal(shard, hosted.replica.urgency());
             }
         }
         if !records.is_empty() {
+            let written = records.iter().filter(|it| !it.entries.is_empty()).map(|it| it.shard);
+            self.flushes.count_writes(written, self.now());
             self.storage.log(records, Arc::clone(&self.on_written));
         }
         for (shard, node) in self.outgoing.flush() {
@@ -351,9 +357,9 @@ impl WorkerCore {
         self.schedule();
     }
 
-    fn defer_proposal(&mut self, shard: ShardId, is_urgent: bool) {
+    fn defer_proposal(&mut self, shard: ShardId, urgency: Urgency) {
         let now = self.now();
-        if let Some(wait) = self.deferred.add(shard, is_urgent, now) {
+        if let Some(wait) = self.deferred.add(shard, urgency, now) {
             self.host.send_after(wait, || Msg::Release);
         }
     }
@@ -374,6 +380,7 @@ impl WorkerCore {
         if let Some(tick) = self.tick_meter.tick(now, clock.processor_time(), *tick) {
             self.router.record_tick(tick);
         }
+        self.flushes.count_writes(std::iter::empty(), now);
         self.campaign_for_new_shards();
         let shards: Vec<ShardId> = self.shards.keys().copied().collect();
         for shard in shards {

@@ -5,7 +5,8 @@
 //! period of the wall clock. The replicas of an entry then wait at the same time, and their answers
 //! share frames. Different clocks cost only a part of this gain.
 //!
-//! An idle journal never pauses, nor does one whose flushes are large or take a whole period.
+//! An idle journal never pauses, nor does one whose flushes are large or take a whole period. The
+//! writer also skips the pauses while a shard is hot (`crate::hot_shard`).
 
 use std::time::Duration;
 

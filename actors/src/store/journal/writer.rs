@@ -22,6 +22,7 @@ use super::{
     StoreError, Written,
 };
 use crate::disk_waits::{self, Operation};
+use crate::hot_shard::HotShard;
 use crate::ids::ShardId;
 use crate::store::error::io;
 use crate::store::start_progress::panic_text;
@@ -142,7 +143,8 @@ impl Writer {
 
     fn serve(&mut self, orders_in: &Receiver<Job>) -> Result<(), StoreError> {
         let mut batch = LogBatch::default();
-        let (mut pace, started) = (FlushPace::default(), clock::monotonic());
+        let (mut pace, mut hot) = (FlushPace::default(), HotShard::default());
+        let started = clock::monotonic();
         let running = || clock::monotonic().saturating_duration_since(started);
         while let Ok(order) = orders_in.recv() {
             let began = running();
@@ -156,11 +158,13 @@ impl Writer {
             self.write(&mut batch)?;
             let count = u32::try_from(submissions.len()).unwrap_or(u32::MAX);
             let bytes = submissions.iter().map(|(records, _)| weight(records)).sum();
+            let records = submissions.iter().flat_map(|(records, _)| records);
+            hot.record(records.filter(|it| !it.entries.is_empty()).map(|it| it.shard), began);
             self.answer(submissions);
             if !open {
                 break;
             }
-            if self.sync {
+            if self.sync && hot.get().is_none() {
                 let (ended, phase) = (running(), clock::since_multiple(PERIOD));
                 let flush = Flush { began, ended, phase, submissions: count, bytes };
                 clock::pause(pace.pause_after(flush));
