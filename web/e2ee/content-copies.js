@@ -18,7 +18,7 @@ import { KEEP_FOR } from "./streams.js";
  * @typedef {Content & { stream: string, from?: string, mid?: string, until?: number, users?: string[], awaitsPlace?: boolean }} ContentRow
  */
 /**
- * Entry of the table `edits`, which finds the copy of an edit by its `target`. The chat may never store a decrypted edit: the
+ * Entry of the table `edit-copies`, which finds the copy of an edit by its `target`. The chat may never store a decrypted edit: the
  * page can close before, and a restore can take the edit from the nodes. `key`: that of the copy. `until`: end of the copy.
  *
  * @typedef {{ conv: Conv, target: string, mid: string, key: string, until: number }} EditRow
@@ -56,7 +56,7 @@ export async function contentRows(body, row, now, expires = Infinity, received =
   const { mid, e } = row;
   const target = e ? e.r : received?.reply_to;
   if (received && mid && target && isMid(target) && isEdit(row))
-    rows.push({ table: "edits", key: [target, mid], row: { conv: received.conv, target, mid, key, until: end } });
+    rows.push({ table: "edit-copies", key: [target, mid], row: { conv: received.conv, target, mid, key, until: end } });
   return rows;
 }
 
@@ -73,7 +73,7 @@ const midRows = (key, mid) => (mid ? [{ table: "mids", key: mid, row: { key } }]
 const editRemoval = ({ target, mid, key }) => [
   { table: "contents", key },
   { table: "mids", key: mid },
-  { table: "edits", key: [target, mid] },
+  { table: "edit-copies", key: [target, mid] },
 ];
 
 /** Deletes the contents of erased or deleted messages, and of their edits. @param {Vault} vault @param {string[]} mids */
@@ -83,7 +83,7 @@ export function forgetContent(vault, ...mids) {
     const [found, answers, edits] = await Promise.all([
       vault.get("mids", mid),
       vault.all("contents", mid),
-      vault.all("edits", mid),
+      vault.all("edit-copies", mid),
     ]);
     const keys = [...(found ? [found.key] : []), ...answers.map(({ by }) => [mid, by])];
     return [
@@ -103,7 +103,7 @@ export async function forgetEditsOfDeleted(vault, chat) {
     const messages = messagesOf(chat);
     return messages.deletions.mayHave(target, conv) && !(await messages.find(conv, target)) ? editRemoval(edit) : [];
   };
-  const changes = (await Promise.all((await vault.all("edits")).map(changesOf))).flat();
+  const changes = (await Promise.all((await vault.all("edit-copies")).map(changesOf))).flat();
   if (changes.length) await vault.locked(() => vault.write(changes));
 }
 

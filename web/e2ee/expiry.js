@@ -83,8 +83,8 @@ function expireContents(vault, now) {
       changes.push({ table: "contents", key }, { table: "ends", key: end });
       if (mid) changes.push({ table: "mids", key: mid });
     }
-    for (const { target, mid, until } of /** @type {EditRow[]} */ (await vault.all("edits")))
-      if (until < now) changes.push({ table: "edits", key: [target, mid] });
+    for (const { target, mid, until } of /** @type {EditRow[]} */ (await vault.all("edit-copies")))
+      if (until < now) changes.push({ table: "edit-copies", key: [target, mid] });
     // These rows have the time of this device.
     const own = Date.now();
     for (const { user, mid, at } of await vault.all("given"))
