@@ -66,11 +66,11 @@ impl State {
     fn spread_message(
         &mut self,
         group: &UserId,
-        Fanout { roster, what, cid, refers }: Fanout,
+        Fanout { roster, what, cid, refers }: &Fanout,
         happened: &mut Vec<ShardEffect>,
     ) {
-        let place = match &what {
-            EntryKind::GroupMessage { group, seq, from, .. } if refers => {
+        let place = match what {
+            EntryKind::GroupMessage { group, seq, from, .. } if *refers => {
                 let is_silent = what.is_silent() && self.now().level >= SILENT_REFERENCES_LEVEL;
                 let referred = EntryKind::referring(group.clone(), *seq, 1, is_silent);
                 Some((referred, shard_of(from, self.shards)))
@@ -80,7 +80,7 @@ impl State {
         if self.now().level >= shares::LEVEL {
             let copies_at = place.as_ref().map(|(_, senders)| *senders);
             // The charge precedes the author's own copy, which ends the reservation.
-            let charge = charge(&what, &roster, copies_at, self.now().level).map(Effect::Enclose);
+            let charge = charge(what, roster, copies_at, self.now().level).map(Effect::Enclose);
             self.spread(group, charge.into_iter().collect(), happened);
         }
         for (to, members) in roster.iter() {
@@ -92,11 +92,11 @@ impl State {
             self.head.outbox.put(*to, Envelope { to: group.clone(), what });
             happened.push(ShardEffect::Enqueued(*to));
         }
-        if let EntryKind::GroupMessage { seq, at, .. } = &what
-            && refers
+        if let EntryKind::GroupMessage { seq, at, .. } = what
+            && *refers
         {
             let post = Entry { n: Number(seq.0), at: *at, what: what.clone() };
-            happened.push(ShardEffect::GroupMessage(roster, Box::new(post)));
+            happened.push(ShardEffect::GroupMessage(Arc::clone(roster), Box::new(post)));
         }
     }
 
@@ -117,7 +117,10 @@ impl State {
                     self.head.outbox.put(to, envelope);
                     happened.push(ShardEffect::Enqueued(to));
                 }
-                Effect::Spread(fanout) => self.spread_message(user, *fanout, happened),
+                Effect::Spread(ref fanout) => {
+                    self.spread_message(user, fanout, happened);
+                    happened.push(ShardEffect::Mailbox(user.clone(), effect));
+                }
                 effect => happened.push(ShardEffect::Mailbox(user.clone(), effect)),
             }
         }

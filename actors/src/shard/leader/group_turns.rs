@@ -23,7 +23,7 @@ const UNDER_WAY_BYTES: usize = 96 * 1024;
 const AT_ONCE: u32 = 16;
 
 /// Time after which released messages count no longer. A refused one never reaches the outbox.
-const LOOK_EVERY: Duration = Duration::from_millis(2);
+const COUNTED_FOR: Duration = Duration::from_millis(2);
 
 /// Maximum number of waiting messages. Further ones are refused as `Overloaded`.
 const WAITING_MAX: usize = 4_096;
@@ -36,7 +36,7 @@ pub(super) struct GroupTurns {
     count: usize,
     /// Group served last.
     last: Option<UserId>,
-    looked: Duration,
+    counted_since: Duration,
     released: u32,
 }
 
@@ -92,17 +92,17 @@ impl GroupTurns {
     /// Returns whether another message may be released while `under_way` bytes are in transit to
     /// the busiest shard, and counts it if so.
     fn may_release(&mut self, under_way: usize, now: Duration) -> bool {
-        if now >= self.looked + LOOK_EVERY {
-            (self.looked, self.released) = (now, 0);
+        if now >= self.counted_since + COUNTED_FOR {
+            (self.counted_since, self.released) = (now, 0);
         }
         let may_release = under_way < UNDER_WAY_BYTES && self.released < AT_ONCE;
         self.released += u32::from(may_release);
         may_release
     }
 
-    /// Counts released messages that have reached the outbox.
-    const fn enqueued(&mut self, count: u32) {
-        self.released = self.released.saturating_sub(count);
+    /// Counts an entry of a group that has reached the outbox.
+    pub(super) const fn enqueued(&mut self) {
+        self.released = self.released.saturating_sub(1);
     }
 }
 
@@ -141,18 +141,6 @@ impl ShardLeader {
             self.group_turns.serve(&group);
             out.push(Output::Group(group, group::Input::Release));
         }
-    }
-
-    /// Records that messages have reached the outbox, and releases as many waiting ones.
-    pub(super) fn group_messages_enqueued(
-        &mut self,
-        replica: &Replica,
-        count: u32,
-        now: Duration,
-        out: &mut Vec<Output>,
-    ) {
-        self.group_turns.enqueued(count);
-        self.release_group_messages(replica, now, out);
     }
 
     /// Handles an output of a group's actor.
@@ -259,8 +247,8 @@ mod tests {
             assert!(turns.may_release(UNDER_WAY_BYTES - 1, now));
         }
         assert!(!turns.may_release(0, now));
-        turns.enqueued(2);
-        assert_eq!([0; 3].map(|bytes| turns.may_release(bytes, now)), [true, true, false]);
-        assert!(turns.may_release(0, now + LOOK_EVERY));
+        turns.enqueued();
+        assert!(turns.may_release(0, now) && !turns.may_release(0, now));
+        assert!(turns.may_release(0, now + COUNTED_FOR));
     }
 }

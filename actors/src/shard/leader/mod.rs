@@ -39,7 +39,7 @@ mod search;
 mod tests;
 mod timers;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::outbox_sender::OutboxSender;
@@ -415,7 +415,7 @@ impl ShardLeader {
         out: &mut Vec<Output>,
     ) {
         let mut logged: BTreeMap<UserId, Vec<Entry>> = BTreeMap::new();
-        let mut enqueued: BTreeMap<ShardId, u32> = BTreeMap::new();
+        let mut enqueued: BTreeSet<ShardId> = BTreeSet::new();
         let mut received: BTreeMap<ShardId, u64> = BTreeMap::new();
         for event in happened {
             match event {
@@ -452,12 +452,15 @@ impl ShardLeader {
                 ShardEffect::Mailbox(user, Effect::Renewed) => {
                     out.push(Output::Connected(user, user::Input::Renewed));
                 }
-                ShardEffect::Mailbox(_, Effect::Enclose(_) | Effect::Spread(_)) => {}
+                ShardEffect::Mailbox(_, Effect::Spread(_)) => self.group_turns.enqueued(),
+                ShardEffect::Mailbox(_, Effect::Enclose(_)) => {}
                 ShardEffect::GroupMessage(roster, post) => {
                     self.group_messages.put([&*post]);
                     out.push(Output::Show(roster, post));
                 }
-                ShardEffect::Enqueued(to) => *enqueued.entry(to).or_default() += 1,
+                ShardEffect::Enqueued(to) => {
+                    enqueued.insert(to);
+                }
                 ShardEffect::Received(from, upto) => {
                     received.insert(from, upto);
                 }
@@ -471,11 +474,10 @@ impl ShardLeader {
             self.pending_cids.applied(from, upto);
             out.push(Output::Taken(from, upto));
         }
-        // Each group message has one envelope for each shard of its members.
-        if let Some(messages) = enqueued.values().max() {
-            self.group_messages_enqueued(replica, *messages, now, out);
+        if !enqueued.is_empty() {
+            self.release_group_messages(replica, now, out);
         }
-        for to in enqueued.into_keys() {
+        for to in enqueued {
             let batches = self.outbox_sender.send(replica.state().outbox(), to, now);
             out.extend(batches.into_iter().map(Output::Envelopes));
         }
