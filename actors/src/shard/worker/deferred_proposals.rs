@@ -7,8 +7,9 @@ use super::pacer::Pacer;
 use crate::ids::ShardId;
 use crate::shard::command::Urgency;
 
-/// Rate limit for progress in groups, which many members report for each message.
-const RELAXED_RATE: Pacer = Pacer::new(Duration::from_millis(250), 6);
+/// Rate limit for progress in groups, which many members report for each message. The receipts
+/// for one message need up to six permits, so the burst serves several messages without delay.
+const RELAXED_RATE: Pacer = Pacer::new(Duration::from_millis(250), 24);
 /// Rate limit for other commands whose outcome no client waits for. On a busy worker they share an
 /// entry with the next urgent command, or are proposed after this time.
 const BACKGROUND_RATE: Pacer = Pacer::new(Duration::from_millis(40), 3);
