@@ -304,7 +304,7 @@ pub(crate) const fn begins_old(seed: u64) -> bool {
     mix(seed ^ 0x1E7E1).is_multiple_of(3)
 }
 
-/// Returns the newest level that the first programs know. Older ones are the first or the last release.
+/// Returns the newest level of the first programs. Older ones are the first or the last release.
 const fn first_level(seed: u64) -> u8 {
     match begins_old(seed) {
         true if mix(seed ^ 0x01D).is_multiple_of(2) => OLDEST,
