@@ -1,7 +1,8 @@
 //! Tracked map: a map that checkpoints store as a list of its changes.
 //!
-//! Each change appends a row with the key, and the last row of a key is valid. When half of the rows
-//! are outdated, the list starts anew. So a change costs about two rows, however large the map is.
+//! Each change appends a row with the key, and the last row of a key is valid. When half of the
+//! rows are outdated, the list starts anew. So a change costs about two rows, whatever the size of
+//! the map.
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -68,6 +69,13 @@ impl<K: Ord + Clone, V> TrackedMap<K, V> {
 
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         self.entries.remove(key).inspect(|_| self.changed.mark(key, self.entries.len()))
+    }
+
+    /// Removes a key together with its earlier rows. The next checkpoint writes the whole map.
+    pub(crate) fn erase(&mut self, key: &K) {
+        if self.entries.remove(key).is_some() {
+            self.changed = ChangedKeys::NEW;
+        }
     }
 
     /// Keeps the entries for which `keep` returns true. It can change their values.

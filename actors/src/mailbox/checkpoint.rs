@@ -9,9 +9,9 @@
 //! From level 2 on, the head begins with its level (see `crate::level`). Runs have no level: their
 //! rows never change their form.
 //!
-//! Each checkpoint writes the changed chunks of the head. Open runs are merged as the list grows (`list_writer`). Sealed
-//! runs are only deleted as a whole. A sealed run of log entries changes when messages in it are
-//! erased (`erasure::purge`).
+//! Each checkpoint writes the changed chunks of the head. Open runs are merged as the list grows
+//! (`list_writer`). Sealed runs are only deleted as a whole. A sealed run of log entries changes
+//! when messages in it are erased (`erasure::purge`).
 //!
 //! Levels 1 and 2 have five lists: log, ledger, message ids, conversation index and erased messages.
 //! From level 3 on, the other data that grows with messages is in lists, too. The tenth part of the

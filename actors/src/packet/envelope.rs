@@ -200,8 +200,8 @@ impl Envelope {
     }
 
     /// Merges the next envelope into this one. That is possible if both refer to consecutive
-    /// messages of one group for the same members, and both or neither are silent. Returns whether it
-    /// has merged them.
+    /// messages of one group for the same members, and both or neither are silent. Returns whether
+    /// it has merged them.
     fn join(&mut self, next: &Self) -> bool {
         if let EnvelopeKind::Spread { members, what, cid: None } = &mut self.what
             && let EnvelopeKind::Spread { members: others, what: later, cid: None } = &next.what

@@ -258,7 +258,8 @@ impl Group {
 
     fn dismiss(&mut self, user: &UserId) {
         self.joined.remove(user);
-        self.blocks.remove(user);
+        // The block list of an erased account must leave the disk.
+        self.blocks.erase(user);
         self.blocked_senders.remove(user);
         self.expired.remove(user);
         if let Some(gone) = self.members.remove(user) {

@@ -122,7 +122,7 @@ pub struct Watermarks {
 /// Stored group: title, members, roles and receipts. The actor that admits its messages is
 /// [`GroupActor`](crate::group::GroupActor).
 ///
-/// Its encoding is the form of digests, and of heads below level 6. `stored_form` has the later one.
+/// Digests and heads below level 6 have its encoding. `stored_form` has the later form.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
     title: Box<str>,

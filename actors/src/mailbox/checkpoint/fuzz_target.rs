@@ -6,9 +6,9 @@ use crate::ids::{
 };
 use crate::mailbox::cids;
 use crate::mailbox::dedup_ledger::Row;
-use crate::mailbox::rules::{LARGE_GROUP, Mailbox, Now, Policy};
+use crate::mailbox::rules::{Effect, LARGE_GROUP, Mailbox, Now, Policy};
 use crate::message::group::Call;
-use crate::message::{Content, Extra, Send, people};
+use crate::message::{Content, EntryKind, Extra, Send, people};
 use crate::packet::EnvelopeKind;
 use crate::{codec, level};
 
@@ -71,11 +71,23 @@ pub(crate) fn seeds() -> Vec<Pair> {
         small.receive(what, now(1), &mut Vec::new());
         puts.extend(save(&mut small, &mut CheckpointIndex::default(), level::NEWEST).puts);
     }
-    if let Ok(club) = GroupId::parse("club") {
-        let mut group = Mailbox::new(UserId::of_group(&club), epoch);
-        let call = Call::Create { title: "Club".into(), members: vec![bob.clone()] };
-        let _made = group.apply_group_call(&bob, &call, 4, now(1), &mut Vec::new());
-        puts.extend(save(&mut group, &mut CheckpointIndex::default(), level::OLDEST).puts);
-    }
+    puts.extend(group_seeds(&bob, epoch, now(1)).unwrap_or_default());
     puts
+}
+
+/// Returns a group in the oldest and in the newest form, and a member with waiting messages.
+fn group_seeds(admin: &UserId, epoch: Epoch, now: Now) -> Option<Vec<Pair>> {
+    let (club, dan) = (GroupId::parse("club").ok()?, UserId::parse("dan").ok()?);
+    let (mut group, mut effects) = (Mailbox::new(UserId::of_group(&club), epoch), Vec::new());
+    let call = Call::Create { title: "Club".into(), members: vec![dan.clone()] };
+    group.apply_group_call(admin, &call, 4, now, &mut effects).ok()?;
+    let mut member = Mailbox::new(dan, epoch);
+    let Some(Effect::Spread(created)) = effects.first() else { return None };
+    let references = [2, 4, 6].map(|seq| EntryKind::referring(club.clone(), Seq(seq), 1, seq == 4));
+    for what in [&created.what].into_iter().chain(&references) {
+        member.hear(what, None, now, &mut Vec::new());
+    }
+    let forms = [(group.clone(), level::OLDEST), (group, level::NEWEST), (member, level::NEWEST)];
+    let saved = forms.map(|(mut it, level)| save(&mut it, &mut CheckpointIndex::default(), level));
+    Some(saved.into_iter().flat_map(|changes| changes.puts).collect())
 }

@@ -5,7 +5,7 @@ mod stored_form;
 use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
-use stored_form::{ChangedGroups, Slot};
+use stored_form::{ChangedGroups, ShortId};
 
 use crate::features::contacts::Marks;
 use crate::features::groups::Watermarks;
@@ -15,7 +15,7 @@ use crate::message::group::News;
 
 /// Groups that the owner of a mailbox is a member of.
 ///
-/// Its encoding is the form of digests, and of heads below level 6. `stored_form` has the later one.
+/// Digests and heads below level 6 have its encoding. `stored_form` has the later form.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(in crate::mailbox) struct Memberships {
@@ -176,7 +176,7 @@ pub(in crate::mailbox) struct Membership {
     /// See `wait` for the compressed form.
     waiting: VecDeque<(Number, Seq)>,
     #[serde(skip)]
-    slot: Slot,
+    short_id: ShortId,
 }
 
 impl Membership {

@@ -399,6 +399,20 @@ fn a_backlog_in_sealed_runs_converts_and_drains() {
 }
 
 #[test]
+fn the_block_list_of_a_former_member_leaves_the_disk() {
+    let confirm = |it: &mut Stored, at| it.confirm(member(at), Some(member(100 + at)));
+    let mut stored = after(Stored::with_members(30, NEWEST), 30, confirm);
+    let list = crate::codec::encode(&BlockList::new([&member(107)]));
+    let has_list = |stored: &mut Stored| {
+        stored.save();
+        stored.disk.values().any(|value| value.windows(list.len()).any(|bytes| bytes == list))
+    };
+    assert!(has_list(&mut stored));
+    stored.receive(EnvelopeKind::Left { by: member(7) });
+    assert!(!has_list(&mut stored));
+}
+
+#[test]
 fn groups_that_a_user_has_left_do_not_count_against_the_limit() {
     let mut stored = Stored::in_groups(8, NEWEST);
     let has_room = |stored: &Stored| stored.mailbox.admit_membership(&user("ann"), 64).is_ok();

@@ -8,7 +8,7 @@
 //! members are spread over about 50 of 64 shards. With copies, each message would be replicated and
 //! written about 50 times, on three nodes each. So from `mailbox::rules::LARGE_GROUP` members on,
 //! the message is stored in the group's own log, and members get a reference
-//! (`EntryKind::Referred`, or `ReferredSilent` for a silent message). Clients never see a reference.
+//! (`EntryKind::Referred` or `ReferredSilent`). Clients never see a reference.
 //!
 //! Measured on two cores with 100 members: 270,000 deliveries per second instead of 118,000. With
 //! all members offline: 4,200 messages per second instead of 1,300. The price: if no replica of the

@@ -290,8 +290,8 @@ impl Replica {
         self.lost_link = Some((node, self.pace.election_ticks));
     }
 
-    /// Starts an election soon if a lost node has begun a term that has no leader. Must be called at
-    /// each tick.
+    /// Starts an election soon if a term has no leader, and a lost node may be its candidate. Must
+    /// be called at each tick.
     ///
     /// A leader can learn of that term only from the reply to its next heartbeat, so a lost link
     /// counts for one election timeout. A vote for another node means that an election is running.

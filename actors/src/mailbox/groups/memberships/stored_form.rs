@@ -1,11 +1,11 @@
 //! Stored form of the memberships, from level 6 on: three lists.
 //!
 //! ```text
-//! Memberships   group | slot, title and role, or nothing after leaving     the last row is valid
-//! Marks         slot | marks | oldest undelivered pair                     the last row is valid
-//! Undelivered   slot | log number | sequence number                        numbered like the log
+//! Memberships   group | short id, title and role, or nothing after leaving   the last row is valid
+//! Marks         short id | marks | oldest undelivered pair                   the last row is valid
+//! Undelivered   short id | log number | sequence number                      numbered like the log
 //! ```
-//! A slot is a small number that stands for a membership in this replica's rows.
+//! A short id is a small number that stands for a membership in this replica's rows.
 //!
 //! Rows of `Undelivered` never change. A reader ignores those up to the oldest undelivered pair.
 //! A pair that a later one has replaced lies in step between its neighbours, so `Membership::wait`
@@ -26,10 +26,10 @@ use crate::mutant::{Mutant, is_planted};
 use crate::tracked_map::ChangedKeys;
 use crate::tracked_queue::TrackedQueue;
 
-/// Slot of a membership, from 1. It is 0 until a checkpoint assigns one. Comparison ignores it,
+/// Short id of a membership, from 1. It is 0 until a checkpoint assigns one. Comparison ignores it,
 /// because it differs between replicas.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Slot(u32);
+pub(super) struct ShortId(u32);
 
 /// Groups of the stored rows.
 #[derive(Debug, Clone, Default)]
@@ -42,14 +42,14 @@ pub(super) struct ChangedGroups {
 
 #[derive(Serialize, Deserialize)]
 struct Description {
-    slot: u32,
+    short_id: u32,
     title: Box<str>,
     admin: bool,
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
 struct MarksRow {
-    slot: u32,
+    short_id: u32,
     received: Seq,
     had: Watermarks,
     sent: Watermarks,
@@ -61,7 +61,7 @@ type UndeliveredRow = (u32, Number, Seq);
 impl Memberships {
     /// Writes the changes since the last checkpoint. `head` is the newest entry of the log.
     pub(in crate::mailbox) fn save(&mut self, writer: &mut ListWriter<'_>, head: Number) {
-        self.assign_slots();
+        self.assign_short_ids();
         let (all, mut unused) = (&self.all, ChangedGroups::default());
         let changed = if all.is_empty() { &mut unused } else { &mut *self.changed };
         writer.queue_as(List::Memberships, changed.described.rows(all), |group| {
@@ -80,8 +80,13 @@ impl Memberships {
         let mut all = BTreeMap::new();
         let described = reader.queue(List::Memberships)?.map(|(group, row): (GroupId, _)| {
             match row {
-                Some(Description { slot, title, admin }) => {
-                    let new = Membership { slot: Slot(slot), title, admin, ..Default::default() };
+                Some(Description { short_id, title, admin }) => {
+                    let new = Membership {
+                        short_id: ShortId(short_id),
+                        title,
+                        admin,
+                        ..Default::default()
+                    };
                     all.insert(group.clone(), new)
                 }
                 None => all.remove(&group),
@@ -91,10 +96,10 @@ impl Memberships {
         if all.is_empty() {
             return Ok(Self::default());
         }
-        let mut by_slot: BTreeMap<_, _> = all.iter_mut().map(|it| (it.1.slot.0, it)).collect();
-        let moved = read_marks(reader.queue(List::Marks)?, &mut by_slot);
-        for (slot, n, seq) in reader.all::<UndeliveredRow>(List::Undelivered)? {
-            let Some((_, known)) = by_slot.get_mut(&slot) else { continue };
+        let mut by_id: BTreeMap<_, _> = all.iter_mut().map(|it| (it.1.short_id.0, it)).collect();
+        let moved = read_marks(reader.queue(List::Marks)?, &mut by_id);
+        for (short_id, n, seq) in reader.all::<UndeliveredRow>(List::Undelivered)? {
+            let Some((_, known)) = by_id.get_mut(&short_id) else { continue };
             if known.waiting.front().is_some_and(|(oldest, _)| *oldest < n) {
                 known.wait(n, seq, 1);
             }
@@ -103,33 +108,39 @@ impl Memberships {
         Ok(Self { all, changed: changed.into() })
     }
 
-    fn assign_slots(&mut self) {
-        let mut highest = self.all.values().map(|known| known.slot.0).max().unwrap_or(0);
-        for known in self.all.values_mut().filter(|known| known.slot.0 == 0) {
+    fn assign_short_ids(&mut self) {
+        let mut highest = self.all.values().map(|known| known.short_id.0).max().unwrap_or(0);
+        for known in self.all.values_mut().filter(|known| known.short_id.0 == 0) {
             highest = highest.saturating_add(1);
-            known.slot = Slot(highest);
+            known.short_id = ShortId(highest);
         }
     }
 }
 
 impl Membership {
     fn description(&self) -> Description {
-        Description { slot: self.slot.0, title: self.title.clone(), admin: self.admin }
+        Description { short_id: self.short_id.0, title: self.title.clone(), admin: self.admin }
     }
 
     fn marks_row(&self) -> MarksRow {
-        let Self { slot, received, had, sent, .. } = *self;
-        MarksRow { slot: slot.0, received, had, sent, oldest: self.waiting.front().copied() }
+        let Self { short_id, received, had, sent, .. } = *self;
+        MarksRow {
+            short_id: short_id.0,
+            received,
+            had,
+            sent,
+            oldest: self.waiting.front().copied(),
+        }
     }
 }
 
-impl PartialEq for Slot {
+impl PartialEq for ShortId {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl Eq for Slot {}
+impl Eq for ShortId {}
 
 impl ChangedGroups {
     /// Returns the approximate memory size in bytes.
@@ -149,15 +160,16 @@ impl Empty for ChangedGroups {
 /// Applies the rows of marks, and returns the group of each row.
 fn read_marks(
     rows: TrackedQueue<Option<MarksRow>>,
-    by_slot: &mut BTreeMap<u32, (&GroupId, &mut Membership)>,
+    by_id: &mut BTreeMap<u32, (&GroupId, &mut Membership)>,
 ) -> TrackedQueue<GroupId> {
     // The row of an ended membership must keep its place. Any group can stand for it, because a row
     // that is written again gets the present values.
-    let Some(any) = by_slot.values().next().map(|(group, _)| *group) else {
+    let Some(any) = by_id.values().next().map(|(group, _)| *group) else {
         return TrackedQueue::NEW;
     };
     rows.map(|row| {
-        let Some((row, (group, known))) = row.and_then(|it| Some((it, by_slot.get_mut(&it.slot)?)))
+        let Some((row, (group, known))) =
+            row.and_then(|it| Some((it, by_id.get_mut(&it.short_id)?)))
         else {
             return any.clone();
         };
@@ -173,11 +185,11 @@ fn undelivered_from(
     start: u64,
 ) -> impl Iterator<Item = (u64, UndeliveredRow)> + use<> {
     let mut rows: Vec<UndeliveredRow> = Vec::new();
-    for Membership { slot, waiting, .. } in all.values() {
+    for Membership { short_id, waiting, .. } in all.values() {
         // The oldest pair is in the row of the marks.
         let skipped = if is_planted(Mutant::SkipsUndelivered) { 2 } else { 1 };
         let new = waiting.iter().skip(skipped).rev().take_while(|(n, _)| n.0 >= start);
-        rows.extend(new.map(|(n, seq)| (slot.0, *n, *seq)));
+        rows.extend(new.map(|(n, seq)| (short_id.0, *n, *seq)));
     }
     rows.sort_unstable_by_key(|(_, n, _)| *n);
     let mut end = start;
