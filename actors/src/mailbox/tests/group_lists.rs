@@ -293,6 +293,19 @@ fn a_message_for_a_member_with_a_long_backlog_costs_little_more_than_without() {
     assert!(many <= none * 3 / 2, "{none} and {many} bytes");
 }
 
+#[test]
+fn a_reaction_takes_little_more_space_in_a_mailbox_than_a_text() {
+    let [text, reaction] = [false, true].map(|is_silent| {
+        let mut stored = Stored::in_groups(1, NEWEST);
+        for seq in (2..1_002).map(Seq) {
+            let what = EntryKind::referring(group(0), seq, 1, is_silent);
+            stored.change(|mailbox, now, out| mailbox.hear(&what, None, now, out));
+        }
+        stored.save()
+    });
+    assert!(reaction <= text * 6 / 5, "{text} and {reaction} bytes");
+}
+
 /// A random command: kind, subject and number of repetitions.
 type Step = (u8, u64, u32);
 
