@@ -42,7 +42,7 @@ const FEATURES: [(u8, &[&str]); 5] = [
             "renewal after a rollback",
         ],
     ),
-    (6, &["cheaper reactions and absences in large groups"]),
+    (6, &["lower disk use for groups"]),
 ];
 
 /// Level that waits.
