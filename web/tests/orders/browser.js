@@ -4,6 +4,9 @@ import { IDBKeyRange, withChanges, within } from "../walk/disk.js";
 import { Locks } from "../walk/locks.js";
 import { Content, cryptoOf } from "./files.js";
 
+/** Pause after which the library repeats a refused write, in milliseconds. */
+const REPEAT_AFTER = 1_000;
+
 export class Browser {
   /** Sorted rows of the chat's database. */
   rows = [];
@@ -32,11 +35,18 @@ export class Tab {
   /** Set for a tab that closes at one of its next writes: `{ writes, isStored }`. */
   crash;
   channel;
+  /** Time at which the full database of the chat refused a write. Undefined once this tab has stored rows again. */
+  #refusedAt;
 
   constructor(browser) {
     this.browser = browser;
     browser.tabs.push(this);
     this.locks = browser.locks.for(this);
+  }
+
+  /** Whether a refused write waits for its retry. Later writes wait behind it, even if the database has space again. */
+  get awaitsRetry() {
+    return this.#refusedAt !== undefined && this.browser.scheduler.now <= this.#refusedAt + REPEAT_AFTER;
   }
 
   /** Plans a task of this tab. */
@@ -125,8 +135,9 @@ export class Tab {
     let [rows, waiting] = [[], []];
     const whenDone = (task) => (waiting ? waiting.push(task) : this.post({}, task));
     this.post(database, () => {
-      if (browser.isFull && changes.some(({ value }) => value !== undefined))
-        transaction.error = { name: "QuotaExceededError" };
+      const addsRows = changes.some(({ value }) => value !== undefined);
+      if (addsRows && database === browser) this.#refusedAt = browser.isFull ? browser.scheduler.now : undefined;
+      if (browser.isFull && addsRows) transaction.error = { name: "QuotaExceededError" };
       else if (changes.length) this.#write(database, changes);
       ({ rows } = database);
       this.post(this, () => {

@@ -149,8 +149,8 @@ export class Order {
     return isFull;
   }
 
-  deleting(conv, action) {
-    const deletion = { conv, wasFull: this.browser.isFull };
+  deleting(tab, conv, action) {
+    const deletion = { conv, wasFull: this.browser.isFull || tab.awaitsRetry };
     this.#deletions.add(deletion);
     return action.finally(() => this.#deletions.delete(deletion));
   }

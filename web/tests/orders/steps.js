@@ -163,7 +163,7 @@ const HERE = {
       const [message, talk] = [shownIn(tab, conv, random), tab.chat.talk(conv)];
       if (!message) return;
       const isSingle = random() < 0.7;
-      tab.tries(order.deleting(conv, isSingle ? talk.deleteForMe(message) : talk.clear()));
+      tab.tries(order.deleting(tab, conv, isSingle ? talk.deleteForMe(message) : talk.clear()));
       return `deletes ${isSingle ? message.body : `all of ${conv}`}`;
     }),
   ],
