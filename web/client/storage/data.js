@@ -193,6 +193,9 @@ export class Data {
       row: row !== undefined && table in this.tables ? [key, row] : row,
     }));
     this.unstored.add(changes);
+    // An aborted write can stay in the queue for long. An update that took its rows for stored would not write them.
+    const forget = () => this.unstored.delete(changes);
+    signal?.addEventListener("abort", forget);
     let isKept = false;
     const publish = this.#observer?.announce();
     try {
@@ -201,7 +204,8 @@ export class Data {
         this.side?.drop(changes);
       else if (!isKept) return false;
     } finally {
-      this.unstored.delete(changes);
+      signal?.removeEventListener("abort", forget);
+      forget();
     }
     publish?.(changes);
     return true;

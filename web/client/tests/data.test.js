@@ -26,6 +26,27 @@ test("an unsent message that has waited for space keeps its place after a restar
   assert.deepEqual([...data.tables.outbox.keys()], ["a", "b"]);
 });
 
+test("a load drops an aborted write that is still in the queue", async () => {
+  const store = memoryStore();
+  let makeSpace;
+  const hasSpace = new Promise((resolve) => (makeSpace = resolve));
+  let writes = 0;
+  const write = async (rows) => {
+    if (++writes === 2) throw new DOMException("full", "QuotaExceededError");
+    await hasSpace;
+    await store.write(rows);
+  };
+  const data = new Data({ read: (...given) => store.read(...given), write });
+  const draft = (key) => [{ table: "drafts", key, row: "text" }];
+  const end = new AbortController();
+  const commits = [data.commit(draft("kept")), data.commit(draft("aborted"), end.signal)];
+  end.abort();
+  await data.load();
+  assert.deepEqual([...data.tables.drafts.keys()], ["kept"]);
+  makeSpace();
+  assert.deepEqual(await Promise.all(commits), [true, false]);
+});
+
 test("reads that begin together share a transaction, unless a write lies between them", async (t) => {
   let transactions = 0;
   const tab = { mayWrite: () => true, work: (task) => (transactions++, task) };
