@@ -39,6 +39,8 @@ export class MessageList {
   #opening;
   /** Whether a failure has ended the first load. The list follows all changes nevertheless. */
   #isPartial = false;
+  /** Whether a connection has become live since the last load began. */
+  #hasReconnected = false;
   /** While the conversation is opened: `seq` of the last message that the user had read. */
   #lineAfter = Infinity;
   /** Number of messages to load before any is shown. With a part of the unread ones, `firstUnread` would be wrong. */
@@ -95,6 +97,7 @@ export class MessageList {
     const wanted = Math.max(unread + PAGE / 2, PAGE);
     this.#awaited = unread > PAGE ? unread : 0;
     this.#lineAfter = summary.readUpTo;
+    this.#hasReconnected = false;
     let isPartial = false;
     try {
       while (timeline.entries.length < wanted && (await timeline.earlier(wanted - timeline.entries.length)));
@@ -107,10 +110,13 @@ export class MessageList {
     this.#show();
     this.#lineAfter = Infinity;
     this.#isPartial = isPartial;
+    // A request that was lost with the old connection can time out after the new one is live.
+    if (this.#hasReconnected) this.resume();
   }
 
-  /** Loads the messages that a failure has left out. */
+  /** Loads the messages that a failure has left out. A running load is retried once if it fails. */
   resume() {
+    this.#hasReconnected = true;
     if (this.#isPartial && this.messages.isWatched) this.#open(false);
   }
 
