@@ -93,7 +93,9 @@ export class Sync {
     if (!spares.length) throw new SealError("backup_no_spare", "a backup needs a passkey or a recovery code");
 
     const lost = await inventory.retain(writer.segments);
-    await writer.addUnsaved(options.convs && new Set([...options.convs, ...lost]), options.coverage);
+    const convs = options.convs && new Set([...options.convs, ...lost]);
+    const { isCoverageDue: wasDue = false } = await this.#status.read();
+    const isCoverageDue = await writer.addUnsaved(convs, options.coverage, wasDue);
     await writer.compact();
     const root = await writer.finish(served, !!options.isRepair);
     const { head } = base;
@@ -102,6 +104,7 @@ export class Sync {
     const isSame = base.isIntact && key === base.key && JSON.stringify(root) === JSON.stringify(base.root);
     if (!isSame || !isForAll || options.isRepair)
       await this.#commit({ n: served.n + 1, at: directory.clock.now(), chain: own.chain, spares, key, root });
+    if (isCoverageDue !== wasDue) await this.#status.update(() => ({ isCoverageDue }));
     await records.saved();
     await inventory.retain(writer.segments);
     await this.#reader.repair(writer.segments);

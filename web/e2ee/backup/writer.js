@@ -52,11 +52,12 @@ export class Writer {
   }
 
   /**
-   * Uploads the lines that the backup lacks.
+   * Uploads the lines that the backup lacks. Returns whether a later run must write the coverage.
    *
    * @param {Iterable<Conv>} [convs] Default: all. @param {Coverage} [coverage] Of this device, when these were all changed ones.
+   * @param {boolean} [isCoverageDue] Result of the last run. A device with an open hole has no coverage to write.
    */
-  async addUnsaved(convs, coverage) {
+  async addUnsaved(convs, coverage, isCoverageDue = false) {
     const { records, rows } = this.#workspace;
     const added = await this.#append(await records.unsaved());
     for await (const lines of rows.unsaved(convs)) {
@@ -64,12 +65,14 @@ export class Writer {
       this.hasMore = added.length >= SEGMENTS_PER_HEAD;
       if (this.hasMore) break;
     }
-    // Without new lines, the last coverage is as good as this one.
-    if (coverage && !this.hasMore && (added.length || this.#buffer))
-      added.push(...(await this.#append([await records.ofCoverage(coverage)])));
+    // Without lines after it, the last coverage is as good as this one.
+    const isOutdated = isCoverageDue || !!(added.length || this.#buffer);
+    const isWritten = isOutdated && coverage && !this.hasMore;
+    if (isWritten) added.push(...(await this.#append([await records.ofCoverage(coverage)])));
     const { length } = this.#buffer;
     const count = length && countToMerge(length, this.#recent.map(this.#lengthOf));
     this.#recent = [...added, ...(await this.#rewrite(this.#recent.slice(0, count))), ...this.#recent.slice(count)];
+    return isOutdated && !isWritten;
   }
 
   /** Removes erased and deleted messages, and merges small segments. */

@@ -9,6 +9,7 @@ import { filesWith } from "../../../tests/support/disk-search.js";
 import { eventually } from "../../../tests/support/eventually.js";
 import { Backup } from "../../backup/backup.js";
 import { openRoot } from "../../backup/head.js";
+import { parseLines } from "../../backup/lines.js";
 import { Device } from "./devices.js";
 import { oldMessages, randomText } from "./history.js";
 
@@ -392,6 +393,27 @@ test("a device that has seen another chain recovers with keys that this chain la
   await laptop.encryption.checkSpares();
   await laptop.chat.talk(laptop.conv).send("note");
   await phone.sees(phone, "note");
+});
+
+test("messages that were saved during an open hole get their coverage in the next run", { skip }, async () => {
+  const bob = await withBackup();
+  const { data } = bob.chat;
+  const setHoles = (...open) => data.commit([{ table: "self", key: "holes", row: { open } }]);
+  await setHoles({ after: 0, upTo: 1, era: data.era });
+  await bob.chat.talk(bob.conv).send("after the absence");
+  await settled(bob);
+  await bob.save();
+  const saved = async () => parseLines((await bob.inspect()).text);
+  const { n } = (await saved()).find(({ body }) => body === "after the absence");
+  const isCovered = async () => (await saved()).some(({ coverage, range }) => coverage && range[1] >= n);
+  assert.equal(await isCovered(), false);
+
+  await setHoles();
+  await bob.save();
+  assert.equal(await isCovered(), true);
+  const { served } = await bob.inspect();
+  await bob.save();
+  assert.equal((await bob.inspect()).served.n, served.n, "the coverage is written once");
 });
 
 test("an overlong message does not spoil its segment", { skip }, async () => {
