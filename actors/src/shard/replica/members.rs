@@ -18,7 +18,9 @@
 //!
 //! Source: Ongaro, "Consensus: Bridging Theory and Practice", chapter 4, single-server changes.
 
-use raft::eraftpb::{ConfChange, ConfChangeType, ConfState, Entry, EntryType};
+use raft::eraftpb::{
+    ConfChange, ConfChangeType, ConfState, Entry, EntryType, Message, MessageType,
+};
 use raft::{ProgressState, StateRole};
 use serde::{Deserialize, Serialize};
 
@@ -304,6 +306,22 @@ impl Replica {
             self.hurry(node);
         } else if ticks > 1 {
             self.lost_link = Some((node, ticks - 1));
+        }
+    }
+
+    /// Repeats an election soon if it has a rival in the same term, shortly after a lost link.
+    ///
+    /// The turns of two survivors can coincide, because they notice the loss at different ticks.
+    /// Only the one with the better log repeats the election, so their votes do not split again.
+    pub(super) fn hurry_after_split_vote(&mut self, message: &Message) {
+        let raft = &self.raft.raft;
+        if message.get_msg_type() == MessageType::MsgRequestVote
+            && (raft.state, raft.term) == (StateRole::Candidate, message.term)
+            && (raft.raft_log.last_term(), self.last_index(), raft.id)
+                > (message.log_term, message.index, message.from)
+            && let Some((node, _)) = self.lost_link.take()
+        {
+            self.hurry(node);
         }
     }
 

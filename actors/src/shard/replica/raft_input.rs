@@ -31,6 +31,7 @@ impl Replica {
         }
         self.renew_request(&message);
         self.notice_former_leader(&message);
+        self.hurry_after_split_vote(&message);
         if let Err(error) = self.raft.step(message) {
             tracing::debug!(shard = %self.shard(), %error, "Raft message rejected");
         }

@@ -3,7 +3,7 @@
 mod catch_up;
 mod first_election;
 mod forced_transfer;
-mod interrupted_transfer;
+mod hurried_election;
 mod lost_state;
 
 use raft::eraftpb::{ConfState, HardState, MessageType};

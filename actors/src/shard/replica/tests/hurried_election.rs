@@ -1,4 +1,4 @@
-//! Interrupted transfer tests: the next leader is killed while it asks for votes.
+//! Hurried election tests: the leader is killed, or its successor while it asks for votes.
 
 use super::*;
 
@@ -75,6 +75,22 @@ fn a_leader_campaigns_soon_if_the_term_of_a_lost_node_deposes_it() {
 #[test]
 fn an_election_begins_soon_if_all_have_voted_for_a_lost_node() {
     assert_quick_recovery(&[Voter::Leader, Voter::Follower]);
+}
+
+#[test]
+fn survivors_that_notice_the_loss_one_tick_apart_elect_a_leader_soon() {
+    for is_reversed in [false, true] {
+        let (mut trio, killed) = Trio::led();
+        let mut survivors: Vec<NodeId> = ALL.into_iter().filter(|node| *node != killed).collect();
+        survivors.rotate_left(usize::from(is_reversed));
+        trio.silent.push(killed);
+        for node in &survivors {
+            replica(&mut trio, *node).link_lost(killed, |other| other != killed);
+            trio.tick(1);
+        }
+        trio.tick(FEW_TICKS / 2);
+        assert!(survivors.iter().any(|node| replica(&mut trio, *node).role().leads));
+    }
 }
 
 #[test]
