@@ -368,6 +368,8 @@ struct LinksInner {
     /// Connected nodes, with the generation and the status of each link.
     up: BTreeMap<NodeId, (u64, PeerStatus)>,
     sent: Vec<Sent>,
+    /// Whether a link without a queue accepts all packets.
+    is_calm: bool,
 }
 
 /// Links of a node to all others.
@@ -377,7 +379,7 @@ pub(crate) struct Links(Arc<Mutex<LinksInner>>);
 impl Links {
     pub(crate) fn new(seed: u64, plant: Plant) -> Self {
         let (rng, up, sent) = (SimRng::new(seed), BTreeMap::new(), Vec::new());
-        Self(Arc::new(Mutex::new(LinksInner { plant, rng, up, sent })))
+        Self(Arc::new(Mutex::new(LinksInner { plant, rng, up, sent, is_calm: false })))
     }
 
     fn inner(&self) -> MutexGuard<'_, LinksInner> {
@@ -401,6 +403,10 @@ impl Links {
         }
     }
 
+    pub(crate) fn set_calm(&self, is_calm: bool) {
+        self.inner().is_calm = is_calm;
+    }
+
     pub(crate) fn peers(&self) -> Vec<NodeId> {
         self.inner().up.keys().copied().collect()
     }
@@ -417,9 +423,9 @@ impl Outbound for Links {
     fn send(&self, to: NodeId, class: Class, packets: &[Packet]) -> Result<(), Refused> {
         let mut inner = self.inner();
         let (generation, status) = inner.up.get(&to).ok_or(Refused::Down)?;
-        let (generation, once_in) =
-            (*generation, if status.queue_delay.is_zero() { 100 } else { 5 });
-        if class != Class::Control && inner.rng.one_in(once_in) {
+        let (generation, has_queue) = (*generation, !status.queue_delay.is_zero());
+        let can_be_busy = class != Class::Control && (has_queue || !inner.is_calm);
+        if can_be_busy && inner.rng.one_in(if has_queue { 5 } else { 100 }) {
             return Err(Refused::NoCredit);
         }
         let mut packets = packets.to_vec();

@@ -294,6 +294,7 @@ impl Node {
     fn handle(&mut self, at: At, env: &mut Environment) {
         self.clock.micros.store(env.now, Ordering::Relaxed);
         self.clock.wall.store(env.wall(self.wall).0, Ordering::Relaxed);
+        self.links.set_calm(env.network.is_calm);
         match at {
             At::Run => self.run(env),
             At::Tick => {
