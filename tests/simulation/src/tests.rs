@@ -18,7 +18,7 @@ use crate::{Plant, Scenario, planted, told};
 
 const SEEDS: u64 = 60;
 /// Seeds with which a search has found a fault.
-const FAILED_SEEDS: [u64; 5] = [
+const FAILED_SEEDS: [u64; 6] = [
     // The clock of a killed node was ahead, and its dead sockets displaced the new ones.
     5_000_019,
     5_000_023,
@@ -28,6 +28,8 @@ const FAILED_SEEDS: [u64; 5] = [
     231_765_347,
     // Both survivors of a kill campaigned at the same tick, and split the votes.
     334_395_638,
+    // The chat resumed 2.15 s after a kill.
+    335_695_703,
 ];
 
 fn number(name: &str) -> Option<u64> {
