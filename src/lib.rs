@@ -39,6 +39,7 @@
 //! | `cipher` | encrypts backups in buckets, and audit logs between nodes |
 //! | `dns` | looks names up at the name servers of their zone |
 //! | `fair_admission` | limits the work that each account has in flight |
+//! | `log_queue` | writes the log on a thread of its own |
 //! | `object_storage` | connects to buckets |
 //! | `private_file` | replaces files that can contain secrets |
 //! | `shares` | places that each account or address holds of a common resource |
@@ -76,6 +77,8 @@ mod fair_admission;
 pub mod fuzzing;
 pub mod gateway;
 pub mod http;
+#[doc(hidden)]
+pub mod log_queue;
 pub mod media;
 pub mod node;
 #[doc(hidden)]

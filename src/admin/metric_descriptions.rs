@@ -46,6 +46,7 @@ const ALL: &[(&str, &str)] = &[
     ("rookery_link_rtt_seconds", "Round trip time to another node."),
     ("rookery_link_too_long_total", "Dropped packets that were too long. Above 0, report a bug."),
     ("rookery_link_up", "1 while the link to another node works."),
+    ("rookery_log_dropped_lines_total", "Log lines that standard error did not take in time."),
     ("rookery_mailboxes", "Mailboxes on this node."),
     ("rookery_media_bytes_total", "Bytes of files from (in) and to (out) clients."),
     ("rookery_media_damaged_total", "Damaged copies of files found on this node."),

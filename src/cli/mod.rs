@@ -46,6 +46,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Args, Parser, Subcommand};
+use rookery::log_queue;
 use tokio::runtime::Builder;
 
 use installation::config_file::or_default;
@@ -440,8 +441,18 @@ struct Token {
     json: bool,
 }
 
+/// Flushes the log of a node when dropped, which includes a panic of the main thread.
+struct LogGuard;
+
+impl Drop for LogGuard {
+    fn drop(&mut self) {
+        log_queue::flush();
+    }
+}
+
 /// Runs the command given by the arguments of the process.
 pub(crate) fn main() -> ExitCode {
+    let _log = LogGuard;
     let outcome = match Arguments::parse().command {
         Command::Dev(dev) => run_dev(dev),
         Command::Setup(options) => block_on(setup::run(*options)),
@@ -481,7 +492,8 @@ pub(crate) fn main() -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
-            failure.lines().for_each(|line| eprintln!("{line}"));
+            let text: String = failure.lines().map(|line| line + "\n").collect();
+            let _nobody_reads = log_queue::Stderr.write_all(text.as_bytes());
             ExitCode::from(failure.code)
         }
     }

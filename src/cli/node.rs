@@ -8,7 +8,7 @@ use std::process::Command;
 
 use rookery::config::Settings;
 use rookery::node::{Control, NodeError};
-use rookery::{audit, pages};
+use rookery::{audit, log_queue, pages};
 use tokio::sync::mpsc;
 
 use super::installation::{config_file, data_mark, last_error};
@@ -72,6 +72,7 @@ fn serve(config: Settings, file: &Path, name: &str, log: Log, exit_with_stdin: b
 /// Replaces the process by one that waits for the running cluster. Returns only after an error.
 fn join() -> Failure {
     tracing::info!("found a running cluster: starting again to join it");
+    log_queue::flush();
     let error = match std::env::current_exe() {
         Ok(program) => {
             Command::new(program).args(std::env::args_os().skip(1)).env(JOINS, "1").exec()

@@ -4,6 +4,7 @@
 use std::io::{IsTerminal, Read};
 use std::sync::Arc;
 
+use rookery::log_queue;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
@@ -57,7 +58,7 @@ pub(crate) fn stop_wish(
             let _ = wish.send(());
             signals.received().await;
             tracing::warn!("second stop signal: exiting without waiting for clients");
-            std::process::exit(130);
+            log_queue::exit(130);
         });
     })?;
     Ok(wished)

@@ -14,8 +14,8 @@ use actors::store::{DiskTrust, Durability, StoreError, StoreOptions};
 use actors::user::rules::Limits as UserLimits;
 
 use super::facts;
-use crate::admin;
 use crate::config::{self, Config};
+use crate::{admin, log_queue};
 
 /// Maximum number of threads that read mailboxes. Below it, their number grows with the workers.
 const READERS_MAX: usize = 32;
@@ -31,7 +31,7 @@ pub(super) fn of(
 ) -> chat::Options {
     let mut store = StoreOptions::new(Arc::new(|error: StoreError| {
         tracing::error!(%error, "disk failure: stopping the node at once");
-        std::process::exit(1);
+        log_queue::exit(1);
     }));
     store.journal.durability = match config.storage.durability {
         config::Durability::Disk => Durability::Disk,

@@ -26,7 +26,7 @@ test("dev, check, the log and the first page say that the web chat is missing", 
   try {
     await isLive(chat);
     await eventually(() => MISSING.test(output()));
-    assert.match(await readFile(join(data, "a.log"), "utf8"), MISSING);
+    await eventually(async () => MISSING.test(await readFile(join(data, "a.log"), "utf8")));
     assert.match(await (await fetch(url, { redirect: "manual" })).text(), MISSING);
     assert.match((await promisify(execFile)(program, ["check", join(data, "cluster.toml")])).stderr, MISSING);
   } finally {

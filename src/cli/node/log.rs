@@ -2,11 +2,12 @@
 //!
 //! Promises  no message text, password or token is in the log, whatever the filter says: libraries
 //!           log such data only at the levels `debug` and `trace`, which they never reach here.
-//! Fails by  losing log lines. A closed standard error does not stop the node.
+//! Fails by  losing log lines. A closed or stalled standard error does not stop the node.
 
 use std::io::IsTerminal;
 
 use rookery::config::{LogFormat, is_log_filter};
+use rookery::log_queue;
 use tracing::{Level, Metadata};
 use tracing_subscriber::filter::{EnvFilter, filter_fn};
 use tracing_subscriber::layer::SubscriberExt;
@@ -35,11 +36,13 @@ pub(crate) struct Log {
 impl Log {
     /// Starts to write the log to standard error. Fails if `RUST_LOG` is invalid.
     pub(crate) fn start(format: LogFormat) -> Result<Self, Failure> {
+        // Without the thread, lines are written directly until `check_resources` stops the node.
+        let _no_thread = log_queue::start(format);
         // Libraries with the older crate `log` keep the maximum level of this first filter.
         let (layer, filter) = reload::Layer::new(EnvFilter::new("info"));
         let lines = fmt::layer()
             .with_ansi(std::io::stderr().is_terminal())
-            .with_writer(std::io::stderr)
+            .with_writer(|| log_queue::Stderr)
             // Reporting a failed write on standard error would panic.
             .log_internal_errors(false);
         let log = tracing_subscriber::registry().with(layer).with(filter_fn(is_allowed));

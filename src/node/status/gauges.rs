@@ -15,6 +15,7 @@ use rustix::time::{ClockId, clock_gettime};
 
 use super::{View, lock};
 use crate::admin::{self, ClusterView, MetricsView, Recorder, StatusSource};
+use crate::log_queue;
 
 impl View {
     /// Updates the gauges that only this node can measure.
@@ -95,6 +96,7 @@ impl View {
         metrics::gauge!("process_start_time_seconds").set(number64(started.0));
         let version = env!("CARGO_PKG_VERSION");
         metrics::gauge!("rookery_build_info", "version" => version).set(1.0);
+        metrics::counter!("rookery_log_dropped_lines_total").absolute(log_queue::dropped());
         if let Some(open) = open_files() {
             metrics::gauge!("process_open_fds").set(number64(open));
         }

@@ -45,7 +45,7 @@ async fn a_node_whose_default_port_is_taken_runs_without_files() {
     let url = format!("{}/v1/media", cluster.first_url());
     let answer = ask(Method::GET, &url, &user, &[], Bytes::new()).await;
     assert_eq!((answer.status, &answer.body["code"]), (503, &json!("unavailable")), "{answer:?}");
-    assert!(cluster.log("a").contains("node runs without files"));
+    cluster.log_with("a", "node runs without files").await;
     cluster.kill9("a");
     let wanted = edited_copy(&cluster, &format!("node.a.media_listen = '{address}'"));
     cluster.start_node_with("a", &wanted);

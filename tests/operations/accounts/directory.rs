@@ -201,7 +201,7 @@ async fn the_directory_survives_a_lost_disk_a_restart_and_a_restore() {
         (cluster.leader_of("ann", &lost).await == lost).then_some(())
     })
     .await;
-    assert!(cluster.log(&lost).contains("checkpoint installed"));
+    cluster.log_with(&lost, "checkpoint installed").await;
     check(&cluster, &lost).await;
     cluster.kill9_all();
     cluster.start_all();

@@ -298,7 +298,7 @@ async fn wrong_codes_and_id_tokens_are_refused_logged_and_limited() {
 async fn only_chosen_people_get_an_account_and_earlier_ones_keep_theirs() {
     const WARNING: &str = "[auth.issuer.admit]";
     let company = Company::start("auth.open_registration = false").await;
-    assert!(company.cluster.log("a").contains(WARNING));
+    company.cluster.log_with("a", WARNING).await;
     assert!(company.status().await.contains(WARNING));
     assert_eq!(company.user(named("s0", "early")).await, "early");
 

@@ -1,12 +1,19 @@
-//! Logging: the log has no secrets at any level, and its filter changes while the node runs.
+//! Logging: the log has no secrets at any level, its filter changes while the node runs, and its
+//! reader cannot stop the node.
 
+use std::fs::{File, OpenOptions};
+use std::io::{Read, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::process::{Command, Stdio};
 
 use hyper::Method;
+use rookery::node::CRASH_ON_SIGNAL;
+use rustix::fs::OFlags;
+use rustix::process::{Signal, kill_process};
 use serde_json::json;
 use testkit::client::socket::Socket;
 use testkit::client::web;
-use testkit::cluster::{COOKIE, Cluster, SECRET};
+use testkit::cluster::{COOKIE, Cluster, SECRET, probe};
 use testkit::deadline::eventually;
 
 use crate::ROOKERY;
@@ -123,4 +130,83 @@ async fn a_node_works_after_the_reader_of_its_log_has_ended() {
     .await;
     drop(node.stdin.take());
     assert_eq!(node.wait().unwrap().code(), Some(0));
+}
+
+/// Pipe for the log of node `a`, which only the test reads.
+struct LogPipe(File);
+
+impl LogPipe {
+    /// Starts the node with a full pipe as its standard error.
+    fn start_node(cluster: &Cluster) -> Self {
+        let path = cluster.config_file().with_file_name("log.pipe");
+        assert!(Command::new("mkfifo").arg(&path).status().unwrap().success());
+        let flags = OFlags::NONBLOCK.bits().cast_signed();
+        let file = OpenOptions::new().read(true).write(true).custom_flags(flags).open(&path);
+        let pipe = Self(file.unwrap());
+        pipe.fill();
+        let mut shell = Command::new("sh");
+        shell.args(["-c", r#"exec "$@" 2>"$0""#]).arg(&path).arg(ROOKERY.path);
+        shell.env("RUST_LOG", "info").env(CRASH_ON_SIGNAL, "1");
+        cluster.start_node_by(shell, "a");
+        pipe
+    }
+
+    fn fill(&self) {
+        while (&self.0).write(b"\n").is_ok() {}
+    }
+
+    async fn read_until(&self, text: &str) {
+        let mut log = Vec::new();
+        eventually(&format!("the log should have `{text}`"), || {
+            let _until_empty = (&self.0).read_to_end(&mut log);
+            std::future::ready(String::from_utf8_lossy(&log).contains(text).then_some(()))
+        })
+        .await;
+    }
+}
+
+async fn metric(cluster: &Cluster, name: &str) -> f64 {
+    let page = web::get(&format!("{}/metrics", cluster.admin_url("a"))).await.unwrap();
+    probe::metric(&page.text, name).unwrap_or_default()
+}
+
+#[tokio::test]
+async fn a_stalled_reader_of_the_log_costs_counted_lines_and_stops_neither_chat_nor_exit() {
+    let cluster = Cluster::prepared(ROOKERY, 1, "[process]\nlog = 'info'");
+    let pipe = LogPipe::start_node(&cluster);
+    cluster.ready().await;
+    let (alice, bob) = (cluster.user("alice").await, cluster.user("bob").await);
+    let mut phone = Socket::login(&cluster.url("a"), &alice.token, "phone").await;
+    phone.send(&bob.conv(), "m1", BODY).await;
+
+    eventually("an actor should fail by a panic", || async {
+        kill_process(cluster.process("a"), Signal::USR1).unwrap();
+        (metric(&cluster, "rookery_actor_failures_total{kind=\"user\"}").await > 0.0).then_some(())
+    })
+    .await;
+    pipe.read_until("crash on request").await;
+
+    pipe.fill();
+    // Each reload logs this filter, so a few of them fill the queue.
+    let long = format!("'info,{}=off'", "x".repeat(200_000));
+    let text = std::fs::read_to_string(cluster.config_file()).unwrap();
+    std::fs::write(cluster.config_file(), text.replace("'info'", &long)).unwrap();
+    eventually("the node should count dropped lines", || async {
+        cluster.reload("a");
+        (metric(&cluster, "rookery_log_dropped_lines_total").await > 0.0).then_some(())
+    })
+    .await;
+    phone.send(&bob.conv(), "m2", BODY).await;
+    phone.leave().await;
+    pipe.read_until("log lines dropped").await;
+
+    pipe.fill();
+    assert_eq!(cluster.terminate("a").await.code(), Some(0));
+}
+
+#[tokio::test]
+async fn a_stalled_reader_of_the_log_does_not_block_the_exit_after_an_error() {
+    let cluster = Cluster::prepared(ROOKERY, 1, "[admin]\naudit_log = 'missing/audit.log'");
+    let _pipe = LogPipe::start_node(&cluster);
+    assert_eq!(cluster.exit("a").await.code(), Some(1));
 }

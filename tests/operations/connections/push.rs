@@ -296,8 +296,8 @@ async fn failed_notifications_are_retried_and_refused_ones_are_not() {
     service.wait_for_markers(cluster).await;
     assert_eq!([&bob, &cat, &dan].map(|user| service.of(user).len()), [4, 1, 1]);
     let leader = cluster.leader_of(&cat.name, "a").await;
-    let log = cluster.log(&leader);
-    assert!(log.contains("refused a notice") && log.contains(&cat.name), "{log}");
+    cluster.log_with(&leader, "refused a notice").await;
+    cluster.log_with(&leader, &cat.name).await;
 
     // After 410, another conversation causes no notification until dan's device connects again.
     let mut c = Socket::login(&cluster.url("b"), &cat.token, "other").await;

@@ -11,6 +11,7 @@ use scene::{ABOUT, Damage, Scene};
 use serde_json::json;
 use testkit::cluster::bit_rot::{Records, Rot};
 use testkit::cluster::commands::{answers, done, run};
+use testkit::deadline::eventually;
 
 #[tokio::test]
 async fn each_kind_of_damage_is_repaired_on_leader_and_follower() {
@@ -39,7 +40,8 @@ async fn each_kind_of_damage_is_repaired_on_leader_and_follower() {
         let before = scene.logged(node, repair);
         scene.damage(node, damage, 1).await;
         scene.heals(node).await;
-        assert!(scene.logged(node, repair) > before, "{damage:?}: {}", scene.cluster.log(node));
+        let what = format!("{damage:?}: node {node} should log `{repair}`");
+        eventually(&what, || async { (scene.logged(node, repair) > before).then_some(()) }).await;
     }
     scene.delivers_all(&scene.nodes().await[0]).await;
 
@@ -65,7 +67,9 @@ async fn damage_together_with_a_second_fault_is_repaired() {
     }
     scene.delivers_all(&nodes[0]).await;
     done(cluster, &["verify"]).await;
-    assert!(nodes.iter().all(|node| scene.logged(node, "damaged run fetched") > 0));
+    for node in &nodes {
+        cluster.log_with(node, "damaged run fetched").await;
+    }
 
     // The whole replica needs the vote of the damaged leader.
     cluster.kill9(&nodes[2]);

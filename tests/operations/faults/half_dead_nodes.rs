@@ -77,7 +77,7 @@ async fn a_node_with_a_hung_disk_hands_over_its_shards_and_gets_them_back() {
         metric_reaches(&cluster, "c", "rookery_unfit{cause=\"hung_disk\"}", 1.0).await;
         metric_reaches(&cluster, "c", "rookery_disk_wait_seconds{operation=\"flush\"}", 2.0).await;
         metric_reaches(&cluster, "c", "rookery_journal_write_p99_seconds", 2.0).await;
-        assert!(cluster.log("a").contains("node unfit: a flush of its disk hangs"));
+        cluster.log_with("a", "node unfit: a flush of its disk hangs").await;
         assert!(is_ready(&cluster, "c").await, "sessions need no disk");
         let (code, _, text) = run(&cluster, &["drain", "a"]).await;
         assert!(code != Some(0) && text.contains("repair the disk of node c first"), "{text}");
@@ -138,7 +138,7 @@ async fn an_address_for_files_that_leads_to_another_node_is_not_used() {
     cluster.names().iter().for_each(|node| cluster.start_node_with(node, &wrong));
     cluster.ready().await;
     files_go_on(&cluster, &cluster.user("alice").await).await;
-    assert!(cluster.log("a").contains("address for files leads to another node"));
+    cluster.log_with("a", "address for files leads to another node").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

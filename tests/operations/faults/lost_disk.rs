@@ -172,7 +172,7 @@ async fn a_node_with_a_damaged_journal_is_restored() {
     let mut damaged = bytes;
     damaged[end / 2] = !damaged[end / 2];
     assert_eq!(fs::read(kept).unwrap(), damaged, "the damaged journal must be kept unchanged");
-    assert!(cluster.log("b").contains("set aside"), "{}", cluster.log("b"));
+    says(&cluster, "b", "set aside").await;
     traffic.kill9(&cluster, "c").await;
     traffic.goes_on(100).await;
     traffic.finish().await;

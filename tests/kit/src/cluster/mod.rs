@@ -149,9 +149,17 @@ impl Cluster {
         self.node(name).data.clone()
     }
 
-    /// Returns the log of a node.
+    /// Returns the log of a node. The newest lines of a running node can be missing.
     pub fn log(&self, name: &str) -> String {
         fs::read_to_string(self.log_file(name)).unwrap_or_default()
+    }
+
+    /// Waits until the log of a node contains a text, and returns the log.
+    pub async fn log_with(&self, name: &str, text: &str) -> String {
+        eventually(&format!("node {name} should log `{text}`"), || async {
+            Some(self.log(name)).filter(|log| log.contains(text))
+        })
+        .await
     }
 
     fn log_file(&self, name: &str) -> PathBuf {
