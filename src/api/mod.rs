@@ -14,6 +14,7 @@ pub(crate) mod input;
 mod list_page;
 pub(crate) mod middleware;
 pub(crate) mod password_field;
+mod password_queue;
 pub(crate) mod problem;
 pub(crate) mod rate_limits;
 mod request_shares;
@@ -33,10 +34,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::accounts::{Accounts, Backend};
 use crate::audit;
-use crate::auth::{Passwords, Tokens, VerifiedToken};
+use crate::auth::{Tokens, VerifiedToken};
 use crate::config::{Config, origin_of};
 use crate::fair_admission::FairAdmission;
 use crate::http::Peer;
+use password_queue::PasswordQueue;
 use rate_limits::RateLimits;
 use request_shares::RequestShares;
 
@@ -60,7 +62,7 @@ pub(crate) type SharedApi = Arc<dyn Deref<Target = Api> + Send + Sync>;
 pub struct Api {
     pub(crate) accounts: Accounts,
     pub(crate) tokens: Arc<Tokens>,
-    pub(crate) passwords: Passwords,
+    pub(crate) passwords: PasswordQueue,
     pub(crate) rate_limits: RateLimits,
     pub(crate) admission: Arc<FairAdmission>,
     /// Whether users can log in with a password.
@@ -81,17 +83,18 @@ impl Api {
         let mut cors_origins = config.http.origins(&config.nodes);
         let chats = config.nodes.iter().filter(|_| config.http.chat);
         cors_origins.extend(chats.map(|node| origin_of(&auth.page_url(node))));
+        let requests_max = limits.http_requests_in_flight_max as usize;
         Self {
             accounts: Accounts::new(backend, limits.http_timeout),
             tokens,
-            passwords: Passwords::new(config.logins_parallel()),
+            passwords: PasswordQueue::new(config.logins_parallel(), requests_max),
             rate_limits: RateLimits::new(limits),
             login: auth.login,
             cors_origins,
             nodes: None,
             body_max: limits.frame_bytes_max as usize,
-            permits: Arc::new(Semaphore::new(limits.http_requests_in_flight_max as usize)),
-            shares: RequestShares::new(limits.http_requests_in_flight_max as usize),
+            permits: Arc::new(Semaphore::new(requests_max)),
+            shares: RequestShares::new(requests_max),
             backup_files: OnceLock::new(),
             admission: Arc::default(),
         }

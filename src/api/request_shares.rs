@@ -19,13 +19,15 @@ use crate::http::remote_address;
 use crate::shares::{Place, Shares, hold_until_sent};
 
 /// Minimum share of an account, in requests.
-const SHARE_MIN: usize = 4;
+pub(super) const SHARE_MIN: usize = 4;
 /// Size from which an answer counts until it is sent, in bytes.
 const LARGE_ANSWER: u64 = 32 << 10;
 
 tokio::task_local! {
     /// Place of the present request, once its handler has authenticated the caller.
     static ACCOUNT_PLACE: RefCell<Option<Place<UserId>>>;
+    /// Address that the present request counts for.
+    static ADDRESS: Option<IpAddr>;
 }
 
 /// Requests in progress on one node.
@@ -50,6 +52,11 @@ impl RequestShares {
     }
 }
 
+/// Returns the client address of the present request. `None` for loopback, and in the admin API.
+pub(super) fn client_address() -> Option<IpAddr> {
+    ADDRESS.try_with(|address| *address).ok().flatten()
+}
+
 /// Middleware: holds the places of a request.
 pub(crate) async fn within_shares(
     State(api): State<SharedApi>,
@@ -60,8 +67,10 @@ pub(crate) async fn within_shares(
         let place = api.shares.addresses.take(address);
         place.ok_or_else(|| too_many("from this address", "address_requests"))
     };
-    let of_address = peer_of(&request).and_then(remote_address).map(take).transpose()?;
+    let address = peer_of(&request).and_then(remote_address);
+    let of_address = address.map(take).transpose()?;
     let handler = async { (next.run(request).await, ACCOUNT_PLACE.with(RefCell::take)) };
+    let handler = ADDRESS.scope(address, handler);
     let (response, of_account) = ACCOUNT_PLACE.scope(RefCell::default(), handler).await;
     // Streams have limits of their own.
     if response.body().size_hint().exact().is_none_or(|size| size < LARGE_ANSWER) {

@@ -76,6 +76,11 @@ impl Passwords {
         }
     }
 
+    /// Returns the maximum number of running and waiting jobs.
+    pub(crate) const fn jobs_max(&self) -> usize {
+        self.inside_max
+    }
+
     /// Returns the hash to store, a PHC string with a random salt.
     pub async fn hash(&self, password: String) -> Result<Box<str>, PasswordRefused> {
         self.work(move || hash(normalised(&password).as_bytes())).await

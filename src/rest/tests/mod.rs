@@ -8,6 +8,7 @@ mod messages;
 mod middleware;
 mod operators;
 mod pagination;
+mod password_queue;
 mod passwords;
 mod people;
 mod presence;
