@@ -30,7 +30,7 @@ use super::file_threads::{Dispatcher, FileServiceSlot};
 use super::handshake::{self, CertificateSource};
 use super::http2;
 use super::idle_timeout::{ClientStream, HeadTimer};
-use super::proxies::TrustedProxies;
+use super::proxies::{TrustedProxies, limited_address};
 use super::proxy_protocol::{self, Preamble};
 
 /// Length of the kernel's accept queue, in connections: enough for a storm of reconnects.
@@ -317,7 +317,7 @@ async fn connection(
             let Some(router) = unencrypted else { return refuse(stream).await };
             return http1.serve(stream, Handler { router, ..handler }, leave).await;
         }
-        let mut stream = handshake::accept(&*tls, stream).await?;
+        let mut stream = handshake::accept(&*tls, stream, limited_address(peer)).await?;
         if let Some(relay) = relay.filter(|_| stream.get_ref().1.alpn_protocol().is_none())
             && timeout(patience, stream.fill_buf()).await??.first() == Some(&STUN_FIRST_BYTE)
         {

@@ -326,7 +326,8 @@ mod tests {
         let (near, far) = tokio::io::duplex(16 << 10);
         let name = ServerName::try_from("localhost").unwrap();
         let connector = TlsConnector::from(Arc::new(settings));
-        let (server, client) = tokio::join!(accept(tls, near), connector.connect(name, far));
+        let from = [127, 0, 0, 1].into();
+        let (server, client) = tokio::join!(accept(tls, near, from), connector.connect(name, far));
         Ok((server?, client?))
     }
 
