@@ -63,11 +63,13 @@ pub(super) struct Files {
     pub(super) source: Source,
     origin: String,
     cached: Mutex<BTreeMap<String, Arc<File>>>,
+    /// Held while a file without a cached version is loaded.
+    loading: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Files {
     pub(super) fn new(source: Source, origin: String) -> Arc<Self> {
-        Arc::new(Self { source, origin, cached: Mutex::default() })
+        Arc::new(Self { source, origin, cached: Mutex::default(), loading: Arc::default() })
     }
 
     /// Returns the file with this path, such as `chat/index.html`.
@@ -77,8 +79,17 @@ impl Files {
         if cached.is_some() && self.source.directory.is_none() {
             return cached;
         }
+        // After a start, simultaneous requests would each compress the same file.
+        let turn = match cached {
+            Some(_) => None,
+            None => Some(Arc::clone(&self.loading).lock_owned().await),
+        };
         let (files, path) = (Arc::clone(self), path.to_owned());
-        tokio::task::spawn_blocking(move || files.load(path, cached)).await.ok().flatten()
+        let load = move || {
+            let (_turn, cached) = (turn, files.cached().get(&path).cloned());
+            files.load(path, cached)
+        };
+        tokio::task::spawn_blocking(load).await.ok().flatten()
     }
 
     fn load(&self, path: String, cached: Option<Arc<File>>) -> Option<Arc<File>> {

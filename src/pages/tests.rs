@@ -283,3 +283,14 @@ async fn the_admin_listener_serves_the_operators_page() {
     let own = operator_router(Some(dir.path().to_owned()));
     assert_eq!(ask(&own, "/", &[]).await.body, b"mine");
 }
+
+#[tokio::test]
+async fn simultaneous_first_requests_compress_a_file_once() {
+    const PATH: &str = "client/rookery.js";
+    let text: String = (0..150_000_u64).map(|number| (number * number).to_string()).collect();
+    let embedded = vec![(PATH, text.leak().as_bytes())].leak();
+    let files = files::Files::new(Source { embedded, ..with_chat(None) }, String::new());
+    let all = futures_util::future::join_all((0..16).map(|_| files.get(PATH))).await;
+    let all: Vec<_> = all.into_iter().map(Option::unwrap).collect();
+    assert!(all.iter().all(|file| Arc::ptr_eq(file, &all[0])));
+}
