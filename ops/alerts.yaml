@@ -179,6 +179,13 @@ groups:
         annotations:
           summary: "the mailboxes of {{ $labels.instance }} take {{ $value | humanizePercentage }} of their memory budget"
 
+      - alert: PushDelayed
+        expr: rookery_push_oldest_seconds > 60
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "a notification on {{ $labels.instance }} has waited {{ $value | humanizeDuration }} for {{ $labels.service }}"
+
       - alert: ActorsFail
         expr: increase(rookery_actor_failures_total[1h]) > 0
         labels: {severity: ticket}

@@ -35,7 +35,7 @@ services:
     sysctls: *low-ports
     # Only IPv4: Docker's proxy for IPv6 would hide the addresses of the clients.
     ports: ["0.0.0.0:80:80", "0.0.0.0:443:443", "0.0.0.0:3478:3478", "0.0.0.0:3478:3478/udp"]
-    ulimits: {nofile: 25024}
+    ulimits: {nofile: 27328}
     # More than process.drain_timeout_s
     stop_grace_period: 60s
     restart: unless-stopped

@@ -67,6 +67,7 @@ const ALL: &[(&str, &str)] = &[
     ("rookery_messages_delivered_total", "Messages written to client sockets."),
     ("rookery_messages_refused_total", "Messages of clients refused with an error code."),
     ("rookery_outbox_bytes", "Size of the messages between shards that wait."),
+    ("rookery_push_oldest_seconds", "Age of the oldest notification for a push service."),
     ("rookery_push_total", "Notifications passed to the push service of the operator."),
     ("rookery_push_waiting", "Notifications that wait for the push service of the operator."),
     ("rookery_relay_allocations", "Addresses that the relay for calls holds for devices."),

@@ -1,4 +1,5 @@
-//! HTTP clients: the one place that builds them, for nodes and for commands.
+//! HTTP clients: the one place that builds them, for nodes and for commands. Only `push` has a
+//! connection pool of its own.
 //!
 //! All clients speak HTTP/1.1 and follow no redirects. Callers set the timeouts of their requests.
 
@@ -56,6 +57,12 @@ pub(crate) fn for_url<B: Body<Data: Send> + Send>(
     let settings = settings_for(url, machine_settings())?;
     let connector = HttpsConnectorBuilder::new().with_tls_config(settings);
     Ok(builder(keep_alive).build(connector.https_or_http().enable_http1().build()))
+}
+
+/// Adds TLS to a connector for `https://` addresses, with the CA certificates of this machine.
+pub(crate) fn with_tls<C>(connector: C) -> io::Result<HttpsConnector<C>> {
+    let builder = HttpsConnectorBuilder::new().with_tls_config(machine_settings()?);
+    Ok(builder.https_or_http().enable_http1().wrap_connector(connector))
 }
 
 fn settings_for(url: &str, machine: io::Result<ClientConfig>) -> io::Result<ClientConfig> {

@@ -8,7 +8,9 @@ use actors::packet::EndSubscription;
 use actors::router::Router;
 use actors::shard::leader::Notice;
 use actors::shard::worker;
+use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::oneshot;
 
 use super::{NodeError, other};
 use crate::config::Config;
@@ -16,6 +18,11 @@ use crate::push::{self, EndedSubscription, Notifier, WebPush, WebSettings};
 
 /// Time to remove a subscription. The next notification reports it again.
 const REMOVED_WITHIN: Duration = Duration::from_secs(10);
+/// Maximum number of ended subscriptions that wait for their removal. Older ones are skipped.
+const ENDED_MAX: usize = 10_000;
+/// Nice value of the thread `push` (`setpriority`). On a busy core, it gets a third of the time of a
+/// shard worker, which is enough for calls.
+const NICE: i32 = 5;
 
 /// Senders of push notifications.
 pub(super) struct Senders {
@@ -24,11 +31,19 @@ pub(super) struct Senders {
     /// Sender to browsers.
     pub(super) web: Option<Arc<WebPush>>,
     ended: Option<UnboundedReceiver<EndedSubscription>>,
+    /// Stops the thread `push` when dropped.
+    _stop: oneshot::Sender<()>,
 }
 
 impl Senders {
     /// Starts the senders that the configuration enables.
     pub(super) fn start(config: &Config) -> Result<Self, NodeError> {
+        let (stop, stopped) = oneshot::channel();
+        if config.push.url.is_none() && !config.notifies_browsers() {
+            return Ok(Self { push: None, web: None, ended: None, _stop: stop });
+        }
+        let thread = start_thread(stopped)?;
+        let _entered = thread.enter();
         let service = operator(config)?;
         let (web, ended) = browsers(config).unzip();
         let browsers = web.clone().map(push::start_web);
@@ -41,7 +56,7 @@ impl Senders {
         };
         let refused = || crate::traffic_metrics::limit_reached("urgent_notifications");
         let push = tell.map(|tell| worker::Push { after: config.push.after, tell, refused });
-        Ok(Self { push, web, ended })
+        Ok(Self { push, web, ended, _stop: stop })
     }
 
     /// Removes the subscriptions that their push services do not know. Never returns while the
@@ -52,6 +67,9 @@ impl Senders {
     ) {
         let Some(mut ended) = ended else { return };
         while let Some((user, subscription)) = ended.recv().await {
+            if ended.len() > ENDED_MAX {
+                continue;
+            }
             let question = EndSubscription { subscription };
             if let Err(error) = router.request(&user, question, REMOVED_WITHIN).await {
                 tracing::warn!(%user, %error, "push subscription not removed");
@@ -63,6 +81,32 @@ impl Senders {
     pub(super) const fn take_ended(&mut self) -> Option<UnboundedReceiver<EndedSubscription>> {
         self.ended.take()
     }
+}
+
+/// Starts the thread that encrypts and sends all notifications, so that they delay neither Raft nor
+/// the heartbeats of the main thread.
+fn start_thread(stopped: oneshot::Receiver<()>) -> Result<Handle, NodeError> {
+    let failed = |resource: &str, error| {
+        other(format!("no thread for push notifications: {error}; raise the limit of {resource}"))
+    };
+    let (hand_over, handed_over) = std::sync::mpsc::channel::<Runtime>();
+    // The thread starts first, because this one must not drop a runtime.
+    let spawned = std::thread::Builder::new().name("push".into()).spawn(move || {
+        let Ok(runtime) = handed_over.recv() else { return };
+        // Other systems would lower the priority of the whole process.
+        if cfg!(target_os = "linux") {
+            // Without the lower priority, the senders still work.
+            let _ = rustix::process::nice(NICE);
+        }
+        let _dropped = runtime.block_on(stopped);
+        runtime.shutdown_background();
+    });
+    spawned.map_err(|error| failed("threads", error))?;
+    let runtime = Builder::new_current_thread().thread_name("push-dns").enable_all().build();
+    let runtime = runtime.map_err(|error| failed("open files", error))?;
+    let handle = runtime.handle().clone();
+    hand_over.send(runtime).map_err(other)?;
+    Ok(handle)
 }
 
 /// Starts the client of the operator's push service.

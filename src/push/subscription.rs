@@ -8,8 +8,8 @@ use base64::alphabet::URL_SAFE;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use hyper::Uri;
 use serde::Deserialize;
-use web_push_native::Auth;
-use web_push_native::p256::PublicKey;
+use web_push_native::p256::elliptic_curve::sec1::ToEncodedPoint;
+use web_push_native::p256::{EncodedPoint, PublicKey};
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &URL_SAFE,
@@ -42,8 +42,9 @@ struct Keys {
 /// Address and keys of a browser.
 pub(super) struct Subscription {
     pub(super) endpoint: Uri,
-    pub(super) public: PublicKey,
-    pub(super) auth: Auth,
+    /// Public key, as an uncompressed point.
+    pub(super) public: EncodedPoint,
+    pub(super) auth: [u8; 16],
 }
 
 impl Subscription {
@@ -59,7 +60,13 @@ impl Subscription {
         if !hosts.iter().any(|host| is_at(&endpoint, host)) {
             return Err(BadSubscription::Host(endpoint.host().unwrap_or_default().to_owned()));
         }
-        Ok(Self { endpoint, public, auth: auth.into() })
+        Ok(Self { endpoint, public: public.to_encoded_point(false), auth })
+    }
+
+    /// Returns the index of the first host that permits a subscription, without checking its keys.
+    pub(super) fn host_of(text: &str, hosts: &[String]) -> Option<usize> {
+        let endpoint: Uri = serde_json::from_str::<Text>(text).ok()?.endpoint.parse().ok()?;
+        hosts.iter().position(|host| is_at(&endpoint, host))
     }
 }
 

@@ -1,5 +1,9 @@
 //! Tests of push notifications: queue, retries and the format of requests.
 
+mod connections;
+mod priorities;
+mod simulation;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -9,9 +13,10 @@ use http_body_util::BodyExt;
 use hyper::HeaderMap;
 use proptest::prelude::*;
 
+use super::pool::retry_after;
 use super::rules::{Decision, NextStep, Queue, Reply};
 use super::signature::{id, key, sign};
-use super::webhook::{Service, retry_after};
+use super::webhook::Service;
 use super::{Settings, start};
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -45,8 +50,8 @@ fn secs(secs: u64) -> Duration {
 #[track_caller]
 fn sent(queue: &mut Queue, now: Duration) -> (u64, Notice) {
     match queue.next(now) {
-        NextStep::Send(ticket, notice) => (ticket, *notice),
-        NextStep::Wait(wait) => panic!("no notice to send; next step after {wait:?}"),
+        NextStep::Send { ticket, notice, .. } => (ticket, *notice),
+        other => panic!("no notice to send: {other:?}"),
     }
 }
 
@@ -245,13 +250,13 @@ fn a_newer_notice_replaces_the_waiting_one() {
 fn waiting_and_parallel_notices_are_limited() {
     let mut queue = Queue::default();
     for n in 1..=10_000 {
-        assert_eq!(queue.take(notice("ann", &format!("u{n}"), n), secs(0)), None);
+        assert_eq!(queue.take(notice(&format!("u{n}"), &format!("f{n}"), n), secs(0)), None);
     }
     assert_eq!(queue.take(notice("bob", "ann", 1), secs(0)), Some("dropped"));
     queue.check();
-    let flying: Vec<(u64, Notice)> = (0..16).map(|_| sent(&mut queue, secs(0))).collect();
-    assert_eq!(flying[0].1, notice("ann", "u2", 2), "the oldest was dropped");
-    assert_eq!(queue.next(secs(0)), NextStep::Wait(None));
+    let flying: Vec<(u64, Notice)> = (0..256 + 32).map(|_| sent(&mut queue, secs(0))).collect();
+    assert_eq!(flying[0].1, notice("u2", "f2", 2), "the oldest was dropped");
+    assert_eq!(queue.next(secs(0)), NextStep::Wait(Some(HOUR)));
     then(&mut queue, flying[3].0, Reply::Status(200, None), secs(0));
     sent(&mut queue, secs(0));
 }
@@ -270,7 +275,7 @@ fn the_notices_of_one_sender_do_not_displace_those_of_others() {
         queue.answered(ticket, Reply::Status(200, None), secs(0), 0);
         notice.sender.as_str() == "ann"
     });
-    assert_eq!(turns_of_ann.collect::<Vec<_>>(), [0, 257]);
+    assert_eq!(turns_of_ann.collect::<Vec<_>>(), [0, 2]);
 }
 
 /// One step of a random test.
@@ -281,12 +286,23 @@ enum Step {
     Pass(u16),
 }
 
+/// Returns the notice to send now, after dropping the expired ones.
+fn next_request(queue: &mut Queue, now: Duration) -> Option<(u64, Box<Notice>)> {
+    loop {
+        match queue.next(now) {
+            NextStep::Send { ticket, notice, .. } => return Some((ticket, notice)),
+            NextStep::GiveUp(_) => {}
+            NextStep::Wait(_) => return None,
+        }
+    }
+}
+
 fn steps() -> impl Strategy<Value = Vec<Step>> {
     let statuses = prop::sample::select(vec![0, 200, 400, 408, 410, 429, 500, 503]);
     let step = prop_oneof![
-        (0..6u8, 0..3u8).prop_map(|(user, from)| Step::Take(user, from)),
-        (any::<u8>(), statuses).prop_map(|(which, status)| Step::Reply(which, status)),
-        (0..600u16).prop_map(Step::Pass),
+        3 => (0..2u8, 0..12u8).prop_map(|(user, from)| Step::Take(user, from)),
+        2 => (any::<u8>(), statuses).prop_map(|(which, status)| Step::Reply(which, status)),
+        1 => (0..600u16).prop_map(Step::Pass),
     ];
     prop::collection::vec(step, 0..200)
 }
@@ -326,12 +342,12 @@ proptest! {
                 }
             }
             queue.check();
-            while let NextStep::Send(ticket, notice) = queue.next(now) {
+            while let Some((ticket, notice)) = next_request(&mut queue, now) {
                 prop_assert!(!over.contains(&notice.n), "{:?} was over", notice);
                 prop_assert!(not_before.get(&notice.n).is_none_or(|at| *at <= now));
                 flying.insert(ticket, *notice);
             }
-            prop_assert!(flying.len() <= 16);
+            prop_assert!(flying.len() <= 2 * 8);
         }
         let mut rounds = 0;
         while !flying.is_empty() || queue.waiting() > 0 {
@@ -341,7 +357,7 @@ proptest! {
                 queue.answered(ticket, Reply::Nothing, now, 1 << 30);
             }
             now += secs(300);
-            while let NextStep::Send(ticket, notice) = queue.next(now) {
+            while let Some((ticket, notice)) = next_request(&mut queue, now) {
                 flying.insert(ticket, *notice);
             }
         }

@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,30 +15,40 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue, USER_AGENT};
+use hyper::header::{
+    AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE, HeaderName, HeaderValue, USER_AGENT,
+};
 use hyper::{Request, Uri};
+use hyper_rustls::HttpsConnector;
+use hyper_util::client::legacy::connect::HttpConnector;
 use tokio::sync::mpsc;
-use web_push_native::WebPushBuilder;
 
-use super::rules::Reply;
+use super::encryption::encrypt;
+use super::pool::Pool;
+use super::resolver::Resolver;
+use super::rules::{IN_FLIGHT_MAX, Reply};
 use super::subscription::{BadSubscription, Subscription};
 use super::vapid::VapidKey;
-use super::webhook::{AGENT, KEEP_ALIVE, body, exchange};
-use crate::http::client::{self, HttpsClient};
+use super::webhook::{AGENT, body};
+use crate::http::client;
 
 /// Time for which a push service keeps a notice for a browser that is not running.
 const KEPT: Duration = Duration::from_secs(7 * 86_400);
 /// The same for a call: the time that a caller waits.
 pub(super) const RING_LIFE: Duration = Duration::from_secs(45);
-/// Result for a subscription to which no request can be sent.
-const UNUSABLE: Reply = Reply::Status(403, None);
+/// Status and result for a subscription to which no request can be sent.
+pub(super) const FORBIDDEN: u16 = 403;
+const UNUSABLE: Reply = Reply::Status(FORBIDDEN, None);
 
+const TTL: HeaderName = HeaderName::from_static("ttl");
 const URGENCY: HeaderName = HeaderName::from_static("urgency");
 const TOPIC: HeaderName = HeaderName::from_static("topic");
 
 /// Push services that do not throttle pushes with a topic. Google passes 20 such pushes to a device,
 /// and then one in three minutes.
 const TAKE_TOPICS: [&str; 2] = ["updates.push.services.mozilla.com", "web.push.apple.com"];
+
+type Connector = HttpsConnector<HttpConnector<Resolver>>;
 
 /// Settings of Web Push.
 #[derive(Debug, Clone)]
@@ -93,9 +104,10 @@ struct Push<'a> {
 }
 
 impl<'a> Push<'a> {
-    fn of(notice: &'a Notice) -> Option<Self> {
+    /// `left` is the time until the notice expires. The push service must not keep a ring longer.
+    fn of(notice: &'a Notice, left: Duration) -> Option<Self> {
         let (replaces, kept) = match notice.signal {
-            Some(_) => (None, RING_LIFE),
+            Some(_) => (None, left),
             None => (Some(&notice.conv), KEPT),
         };
         let subscription = notice.subscription.as_deref()?;
@@ -107,7 +119,9 @@ impl<'a> Push<'a> {
 pub struct WebPush {
     settings: WebSettings,
     keys: Vec<VapidKey>,
-    client: HttpsClient<Full<Bytes>>,
+    connector: Connector,
+    /// Connections to each of the hosts in `settings`.
+    pools: Vec<Pool<Connector>>,
     ended: mpsc::UnboundedSender<EndedSubscription>,
 }
 
@@ -122,9 +136,14 @@ impl WebPush {
         let keys: Option<Vec<_>> =
             settings.secrets.iter().map(|secret| VapidKey::derive(secret)).collect();
         let keys = keys.filter(|keys| !keys.is_empty()).ok_or(NoWebPush::Key)?;
-        let client = client::https(KEEP_ALIVE)?;
+        let mut seen = BTreeSet::new();
+        let hosts = settings.hosts.iter().filter(|host| seen.insert(*host)).cloned().collect();
+        let settings = WebSettings { hosts, ..settings };
+        let connector = client::with_tls(Resolver::connector())?;
+        let pool = |_| Pool::new(connector.clone(), IN_FLIGHT_MAX);
+        let pools = settings.hosts.iter().map(pool).collect();
         let (ended, receiver) = mpsc::unbounded_channel();
-        Ok((Arc::new(Self { settings, keys, client, ended }), receiver))
+        Ok((Arc::new(Self { settings, keys, connector, pools, ended }), receiver))
     }
 
     /// Returns the public key with which browsers subscribe (`applicationServerKey`).
@@ -136,6 +155,16 @@ impl WebPush {
     /// Checks the subscription of a browser.
     pub fn check(&self, subscription: &str) -> Result<(), BadSubscription> {
         Subscription::parse(subscription, &self.settings.hosts).map(drop)
+    }
+
+    /// Returns the permitted push services, without duplicates.
+    pub(super) fn hosts(&self) -> &[String] {
+        &self.settings.hosts
+    }
+
+    /// Returns the index in `hosts` of the push service for a notice.
+    pub(super) fn service_of(&self, notice: &Notice) -> Option<usize> {
+        Subscription::host_of(notice.subscription.as_deref()?, self.hosts())
     }
 
     /// Returns whether a notice is for a browser. Browsers punish a push that shows nothing, so they
@@ -158,7 +187,9 @@ impl WebPush {
         self.check(subscription)?;
         let body = serde_json::json!({"user": user.as_str(), "kind": "test"}).to_string().into();
         let push = Push { user, subscription, replaces: None, kept: RING_LIFE, body };
-        Ok(match self.send(&push).await {
+        // A test has no slot in a queue, so it must not take a connection of one.
+        let pool = Pool::new(self.connector.clone(), 1);
+        Ok(match self.send(&pool, &push).await {
             Reply::Status(200..=299, _) => TestResult::Accepted,
             Reply::Status(410, _) => TestResult::Ended,
             Reply::Status(..) => TestResult::Refused,
@@ -166,17 +197,17 @@ impl WebPush {
         })
     }
 
-    /// Sends a notice and waits for the response until the timeout.
-    pub(super) async fn post(&self, notice: &Notice) -> Reply {
-        let Some(push) = Push::of(notice) else { return UNUSABLE };
-        self.send(&push).await
+    /// Sends a notice that expires in `left`, and waits for the response until the timeout.
+    pub(super) async fn post(&self, service: usize, notice: &Notice, left: Duration) -> Reply {
+        let Some(push) = Push::of(notice, left) else { return UNUSABLE };
+        self.send(&self.pools[service], &push).await
     }
 
-    async fn send(&self, push: &Push<'_>) -> Reply {
+    async fn send(&self, pool: &Pool<Connector>, push: &Push<'_>) -> Reply {
         let mut answer = UNUSABLE;
         for key in &self.keys {
             let Some(request) = self.request(push, key) else { return answer };
-            answer = exchange(&self.client, request, self.settings.timeout).await;
+            answer = pool.exchange(request, self.settings.timeout).await;
             // The browser may have subscribed with the next key.
             if !matches!(answer, Reply::Status(400 | 401 | 403, _)) {
                 break;
@@ -196,15 +227,18 @@ impl WebPush {
             Subscription::parse(push.subscription, &self.settings.hosts).ok()?;
         let authorization = self.authorization(&endpoint, key)?;
         let topic = topic(&endpoint, &auth, push);
-        let builder = WebPushBuilder::new(endpoint, public, auth).with_valid_duration(push.kept);
-        let mut request = builder.build(push.body.clone()).ok()?;
+        let body = encrypt(&push.body, public.as_bytes(), &auth)?;
+        let mut request = Request::post(endpoint).body(Full::new(body.into())).ok()?;
         let headers = request.headers_mut();
+        headers.insert(TTL, push.kept.as_millis().div_ceil(1_000).to_string().try_into().ok()?);
+        headers.insert(CONTENT_ENCODING, HeaderValue::from_static("aes128gcm"));
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
         headers.insert(AUTHORIZATION, authorization);
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.extend(topic.map(|topic| (TOPIC, topic)));
         // A dozing phone gets pushes of a lower urgency many minutes late.
         headers.insert(URGENCY, HeaderValue::from_static("high"));
-        Some(request.map(|body| Full::new(body.into())))
+        Some(request)
     }
 
     fn authorization(&self, endpoint: &Uri, key: &VapidKey) -> Option<HeaderValue> {

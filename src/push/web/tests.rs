@@ -20,7 +20,7 @@ use tokio::net::TcpListener;
 use web_push_native::p256::SecretKey;
 use web_push_native::p256::elliptic_curve::sec1::ToEncodedPoint;
 
-use super::Push;
+use super::{Push, RING_LIFE};
 use crate::push::rules::Reply;
 use crate::push::tests::notice;
 use crate::push::vapid::VapidKey;
@@ -93,15 +93,30 @@ async fn subscriptions_are_at_permitted_push_services() {
     }
 }
 
+#[test]
+fn each_entry_of_the_hosts_is_one_service() {
+    let hosts = ["push.example.org", "push.example.org", "*.example.net"];
+    let (web, _ended) = WebPush::new(settings(&hosts)).unwrap();
+    assert_eq!(web.hosts(), &hosts[1..]);
+    let services =
+        ["push.example.org", "a.example.net", "b.example.net", "example.com"].map(|host| {
+            let subscription = Some(subscription(&format!("https://{host}/b0b")).into());
+            web.service_of(&Notice { subscription, ..notice("bob", "ann", 5) })
+        });
+    assert_eq!(services, [Some(0), Some(1), Some(1), None]);
+}
+
 #[tokio::test]
 async fn a_request_is_encrypted_and_signed() {
     let (web, _ended) = WebPush::new(settings(&["push.example.org"])).unwrap();
     let mut one = notice("bob", "ann", 5);
     one.subscription = Some(subscription("https://push.example.org/v1/b0b").into());
-    let request_for = |notice| web.request(&Push::of(&notice).unwrap(), &web.keys[0]).unwrap();
+    let left = Duration::from_millis(11_500);
+    let request_for =
+        |notice| web.request(&Push::of(&notice, left).unwrap(), &web.keys[0]).unwrap();
     let ring = request_for(Notice { signal: Some(1), ..one.clone() });
     let request = request_for(one);
-    assert_eq!(ring.headers()["ttl"], "45");
+    assert_eq!(ring.headers()["ttl"], "12");
     assert_eq!(request.uri(), "https://push.example.org/v1/b0b");
     let header = |name: &str| request.headers()[name].to_str().unwrap().to_owned();
     assert_eq!((header("ttl"), header("content-encoding")), ("604800".into(), "aes128gcm".into()));
@@ -133,7 +148,7 @@ async fn only_messages_have_a_topic_and_only_at_services_that_do_not_throttle_it
         let (web, _ended) = WebPush::new(settings(&[host])).unwrap();
         let subscription = Some(subscription(&format!("https://{host}/b0b")).into());
         let notice = Notice { subscription, signal, ..notice("bob", from, 5) };
-        let request = web.request(&Push::of(&notice).unwrap(), &web.keys[0]).unwrap();
+        let request = web.request(&Push::of(&notice, RING_LIFE).unwrap(), &web.keys[0]).unwrap();
         request.headers().get("topic").cloned()
     };
     for host in ["fcm.googleapis.com", "wns2-par02p.notify.windows.com", "push.example.org"] {
@@ -209,7 +224,7 @@ async fn older_keys_work_and_ended_subscriptions_are_reported() {
         let (web, mut ended) = WebPush::new(settings).unwrap();
         let mut one = notice("bob", "ann", 5);
         one.subscription = Some(subscription(&format!("{address}/b0b")).into());
-        assert_eq!(web.post(&one).await, answer);
+        assert_eq!(web.post(0, &one, RING_LIFE).await, answer);
         assert_eq!(*keys.lock().unwrap(), [web.key().to_owned(), known.clone()]);
         let reported = ended.try_recv().ok();
         assert_eq!(reported, (status == 404).then(|| (one.user, one.subscription.unwrap())));

@@ -13,12 +13,13 @@ const ALERTS: &str = include_str!("../../../ops/alerts.yaml");
 const DASHBOARD: &str = include_str!("../../../ops/dashboard.json");
 const HANDBOOK: &str = include_str!("../../../docs/reference/monitoring.md");
 
-/// Metrics that appear only with `[tls]`, or after a backup.
-const OPTIONAL: [&str; 4] = [
+/// Metrics that appear only with `[tls]`, with push notifications, or after a backup.
+const OPTIONAL: [&str; 5] = [
     "rookery_certificate_wrong_names",
     "rookery_certificate_end_seconds",
     "rookery_certificate_life_seconds",
     "rookery_backup_age_seconds",
+    "rookery_push_oldest_seconds",
 ];
 
 /// Returns the names of metrics in a text.

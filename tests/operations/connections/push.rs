@@ -210,7 +210,9 @@ async fn an_offline_device_gets_one_notification_per_conversation() {
 
     let metrics = async |node: &str| {
         let page = web::get(&format!("{}/metrics", cluster.admin_url(node))).await.unwrap().text;
-        page.lines().any(|line| line.starts_with("rookery_push_total{result=\"done\"} "))
+        let has = |series: &str| page.lines().any(|line| line.starts_with(series));
+        has("rookery_push_total{result=\"done\"} ")
+            && has("rookery_push_oldest_seconds{service=\"push.url\"} ")
     };
     let leader = cluster.leader_of(&bob.name, "a").await;
     assert!(metrics(&leader).await);
