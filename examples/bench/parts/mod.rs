@@ -18,6 +18,7 @@ mod machine_limits;
 mod media;
 mod messages;
 pub(crate) mod overload;
+mod push;
 mod scrub;
 mod shards;
 mod thread_shares;
@@ -73,6 +74,8 @@ pub(crate) enum Part {
     Distance,
     /// Search for people among 100,000 accounts.
     Directory,
+    /// Push notifications per second, and the push of a call behind a backlog.
+    Push,
     /// Loss of a node under load.
     Failover,
     /// Time until all clients go on, after a machine or a link has become half dead.
@@ -93,7 +96,7 @@ pub(crate) enum Part {
 
 impl Part {
     /// Parts of `--all`, in the order of measurement.
-    pub(crate) const ALL: [Self; 20] = [
+    pub(crate) const ALL: [Self; 21] = [
         Self::Throughput,
         Self::Latency,
         Self::Offline,
@@ -108,6 +111,7 @@ impl Part {
         Self::Greed,
         Self::Distance,
         Self::Directory,
+        Self::Push,
         Self::Failover,
         Self::HalfDead,
         Self::Restart,
@@ -141,6 +145,7 @@ impl Part {
             Self::Greed => "A greedy account",
             Self::Distance => "Distance",
             Self::Directory => "Directory",
+            Self::Push => "Push notifications",
             Self::Failover => "Loss of a node",
             Self::HalfDead => "Half-dead machines",
             Self::Restart => "Rolling restart",
@@ -265,6 +270,12 @@ impl Part {
                  over HTTP, for pages of 50 people. *Beside searches*: another client repeats\n\
                  the worst case without a pause."
             }
+            Self::Push => {
+                "One node, and two mock push services for browsers, without TLS. One answers after\n\
+                 0.1 s, and the other never. Each gets 4,000 pushes, from one message to each of\n\
+                 twenty groups of 200. A call to a user of the working service follows each burst.\n\
+                 Its time counts from the caller's request until the service has the push."
+            }
             Self::Failover => {
                 "`kill -9` of the node that leads the most shards, while 50 pairs send at a\n\
                  fixed rate to three nodes. Each figure is the longest time that a sender\n\
@@ -339,6 +350,7 @@ impl Part {
             Self::Greed => greed::greed(stage).await,
             Self::Distance => distance::distance(stage).await,
             Self::Directory => directory::directory(stage).await,
+            Self::Push => push::push(stage).await,
             Self::Failover => failures::failover(stage).await,
             Self::HalfDead => half_dead::half_dead(stage).await,
             Self::Restart => failures::restart(stage).await,

@@ -17,6 +17,8 @@ where
     F: Future<Output = Response<Full<Bytes>>> + Send + 'static,
 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    // The default backlog would drop some of the connections that a node opens at once.
+    rustix::net::listen(&listener, 1_024).unwrap();
     let address = listener.local_addr().unwrap();
     std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
