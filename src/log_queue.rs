@@ -34,9 +34,7 @@ const DROPPED: &str = "log lines dropped: standard error was not read in time";
 
 static QUEUE: OnceLock<Arc<Queue>> = OnceLock::new();
 
-/// Standard error, through the queue if it has started. Each write must consist of whole lines.
-#[derive(Debug)]
-pub struct Stderr;
+struct Stderr;
 
 #[derive(Default)]
 struct Queue {
@@ -70,6 +68,13 @@ pub fn start(format: LogFormat) -> io::Result<()> {
     let queue = QUEUE.get_or_init(|| queue);
     std::panic::set_hook(Box::new(|panic| queue.report_panic(describe(panic).as_bytes())));
     Ok(())
+}
+
+/// Returns standard error, through the queue if it has started. Each write must consist of whole
+/// lines.
+#[must_use]
+pub fn stderr() -> impl Write {
+    Stderr
 }
 
 /// Waits until the lines are written, for at most two seconds. Call before the process ends.

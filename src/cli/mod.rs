@@ -493,7 +493,7 @@ pub(crate) fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
             let text: String = failure.lines().map(|line| line + "\n").collect();
-            let _nobody_reads = log_queue::Stderr.write_all(text.as_bytes());
+            let _nobody_reads = log_queue::stderr().write_all(text.as_bytes());
             ExitCode::from(failure.code)
         }
     }

@@ -42,7 +42,7 @@ impl Log {
         let (layer, filter) = reload::Layer::new(EnvFilter::new("info"));
         let lines = fmt::layer()
             .with_ansi(std::io::stderr().is_terminal())
-            .with_writer(|| log_queue::Stderr)
+            .with_writer(log_queue::stderr)
             // Reporting a failed write on standard error would panic.
             .log_internal_errors(false);
         let log = tracing_subscriber::registry().with(layer).with(filter_fn(is_allowed));
