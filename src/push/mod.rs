@@ -13,7 +13,6 @@
 //! operator's service gets plain `http`: a proxy on this machine can forward the requests by `https`.
 
 mod dispatcher;
-mod encryption;
 mod pool;
 mod resolver;
 mod rules;

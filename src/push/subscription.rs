@@ -8,8 +8,8 @@ use base64::alphabet::URL_SAFE;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use hyper::Uri;
 use serde::Deserialize;
-use web_push_native::p256::elliptic_curve::sec1::ToEncodedPoint;
-use web_push_native::p256::{EncodedPoint, PublicKey};
+use web_push_native::Auth;
+use web_push_native::p256::PublicKey;
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &URL_SAFE,
@@ -42,9 +42,8 @@ struct Keys {
 /// Address and keys of a browser.
 pub(super) struct Subscription {
     pub(super) endpoint: Uri,
-    /// Public key, as an uncompressed point.
-    pub(super) public: EncodedPoint,
-    pub(super) auth: [u8; 16],
+    pub(super) public: PublicKey,
+    pub(super) auth: Auth,
 }
 
 impl Subscription {
@@ -60,7 +59,7 @@ impl Subscription {
         if !hosts.iter().any(|host| is_at(&endpoint, host)) {
             return Err(BadSubscription::Host(endpoint.host().unwrap_or_default().to_owned()));
         }
-        Ok(Self { endpoint, public: public.to_encoded_point(false), auth })
+        Ok(Self { endpoint, public, auth: auth.into() })
     }
 
     /// Returns the index of the first host that permits a subscription, without checking its keys.

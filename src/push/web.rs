@@ -15,15 +15,13 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::header::{
-    AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE, HeaderName, HeaderValue, USER_AGENT,
-};
+use hyper::header::{AUTHORIZATION, HeaderName, HeaderValue, USER_AGENT};
 use hyper::{Request, Uri};
 use hyper_rustls::HttpsConnector;
 use hyper_util::client::legacy::connect::HttpConnector;
 use tokio::sync::mpsc;
+use web_push_native::WebPushBuilder;
 
-use super::encryption::encrypt;
 use super::pool::Pool;
 use super::resolver::Resolver;
 use super::rules::{IN_FLIGHT_MAX, Reply};
@@ -40,7 +38,6 @@ pub(super) const RING_LIFE: Duration = Duration::from_secs(45);
 pub(super) const FORBIDDEN: u16 = 403;
 const UNUSABLE: Reply = Reply::Status(FORBIDDEN, None);
 
-const TTL: HeaderName = HeaderName::from_static("ttl");
 const URGENCY: HeaderName = HeaderName::from_static("urgency");
 const TOPIC: HeaderName = HeaderName::from_static("topic");
 
@@ -227,18 +224,18 @@ impl WebPush {
             Subscription::parse(push.subscription, &self.settings.hosts).ok()?;
         let authorization = self.authorization(&endpoint, key)?;
         let topic = topic(&endpoint, &auth, push);
-        let body = encrypt(&push.body, public.as_bytes(), &auth)?;
-        let mut request = Request::post(endpoint).body(Full::new(body.into())).ok()?;
+        // The header has whole seconds, and a push with 0 would not be kept at all.
+        let kept =
+            Duration::from_secs(push.kept.as_secs() + u64::from(push.kept.subsec_nanos() > 0));
+        let builder = WebPushBuilder::new(endpoint, public, auth).with_valid_duration(kept);
+        let mut request = builder.build(push.body.clone()).ok()?;
         let headers = request.headers_mut();
-        headers.insert(TTL, push.kept.as_millis().div_ceil(1_000).to_string().try_into().ok()?);
-        headers.insert(CONTENT_ENCODING, HeaderValue::from_static("aes128gcm"));
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
         headers.insert(AUTHORIZATION, authorization);
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.extend(topic.map(|topic| (TOPIC, topic)));
         // A dozing phone gets pushes of a lower urgency many minutes late.
         headers.insert(URGENCY, HeaderValue::from_static("high"));
-        Some(request)
+        Some(request.map(|body| Full::new(body.into())))
     }
 
     fn authorization(&self, endpoint: &Uri, key: &VapidKey) -> Option<HeaderValue> {
