@@ -88,7 +88,12 @@ impl Actor for Worker {
     ) -> Result<(), ActorProcessingErr> {
         state.handle_outputs()?;
         let checks_leaders = matches!(message, Msg::Tick | Msg::LinkLost(_));
+        let begins_batch = matches!(message, Msg::RequestsDue);
         state.core.handle(message)?;
+        if begins_batch && state.core.requests.is_batch_full() {
+            // Links and timers share this thread, and must run before the next batch.
+            tokio::task::yield_now().await;
+        }
         if checks_leaders {
             state.ticker.set(if state.core.reaches_leaders() { Phase::Common } else { Phase::Own });
         }

@@ -4,7 +4,7 @@ use super::backup::Backups;
 use super::outputs::keep;
 use super::repair::poison;
 use super::transfer::IncomingTransfer;
-use super::{WorkerCore, checkpoint};
+use super::{Msg, WorkerCore, checkpoint};
 use crate::ids::{NodeId, ShardId};
 use crate::map;
 use crate::packet::{Answer, LeaderRequest, Packet, Question, Requester, ShardEvent, ShardRequest};
@@ -15,6 +15,30 @@ use crate::store::{LogStart, Record};
 use crate::user::presence::Watchers;
 
 impl WorkerCore {
+    /// Handles the request of a session, at once or with a later batch.
+    pub(super) fn request(&mut self, request: LeaderRequest) {
+        if let Some(request) = self.requests.admit(request) {
+            self.ask(request);
+            self.end_full_batch();
+        }
+    }
+
+    /// Begins a batch with the requests that have waited.
+    pub(super) fn next_requests(&mut self) {
+        self.requests.begin_batch();
+        while let Some(request) = self.requests.take() {
+            self.ask(request);
+        }
+        self.end_full_batch();
+    }
+
+    /// Queues the next batch behind all waiting messages.
+    fn end_full_batch(&self) {
+        if self.requests.is_batch_full() {
+            self.host.send(Msg::RequestsDue);
+        }
+    }
+
     /// Passes the request of a session to the leader of its shard.
     pub(super) fn ask(&mut self, ask: LeaderRequest) {
         let (shard, now, wall) = (ask.shard, self.now(), self.wall());
@@ -81,7 +105,7 @@ impl WorkerCore {
         for packet in packets {
             match packet {
                 Packet::Raft(shard, bytes) => self.raft(from, shard, &bytes),
-                Packet::LeaderRequest(ask) => self.ask(ask),
+                Packet::LeaderRequest(ask) => self.request(ask),
                 Packet::Envelopes { from, to, first, envelopes } => {
                     let Some(hosted) = self.shards.get_mut(&to) else { continue };
                     let mut out = Vec::new();

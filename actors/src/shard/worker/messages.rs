@@ -135,6 +135,8 @@ pub enum Msg {
     Compare(ShardId, RpcReplyPort<()>),
     /// The options of the router have changed.
     OptionsChanged,
+    /// Handles the next batch of the sessions' requests.
+    RequestsDue,
 }
 
 impl ractor::Message for Msg {}

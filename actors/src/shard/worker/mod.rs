@@ -4,6 +4,7 @@
 //!           modulo the number of workers. Each shard has a replica here, so that it can move to
 //!           this node. The replica is empty until then.
 //! Promises  queued work is handled in batches, each with one journal write and one send per peer.
+//!           Raft's ticks and messages wait for at most one batch of the sessions' requests.
 //! Never     blocks. Disks and links have threads of their own.
 //! Fails by  stopping the process. State since the last checkpoint is only in memory, and only a
 //!           start reads journal and checkpoints back. Meanwhile the other nodes elect leaders, and
@@ -15,7 +16,7 @@
 //! | part | modules |
 //! |---|---|
 //! | from a request to its answer | `inputs`, `hosted_shard`, `outputs`, `outgoing_packets` |
-//! | batches | `flush_schedule`, `deferred_proposals`, `pacer` |
+//! | batches | `request_queue`, `flush_schedule`, `deferred_proposals`, `pacer` |
 //! | child actors | `child_actors`, `mailbox_actors`, `connected_users` |
 //! | disk | `recovery`, `checkpoint`, `disk_reads`, `run_cache`, `purge`, `backup`, `directory` |
 //! | replicas | `replica_placement`, `leader_balance`, `transfer`, `repair`, `levels` |
@@ -60,6 +61,7 @@ mod purge;
 mod recovery;
 mod repair;
 mod replica_placement;
+mod request_queue;
 pub(crate) mod run_cache;
 mod signals;
 #[cfg(test)]
@@ -88,6 +90,7 @@ use flush_schedule::FlushSchedule;
 use mailbox_actors::MailboxActors;
 use outgoing_packets::OutgoingPackets;
 use presence::{DeferredEvents, LostNodes};
+use request_queue::RequestQueue;
 use run_cache::RunCache;
 use signals::RecentSignals;
 use transfer::{CatchUp, TransferQueue};
@@ -123,6 +126,7 @@ pub struct WorkerCore {
     /// Shards that a poison entry has stopped.
     stopped: Vec<HostedShard>,
     damage: DamageLog,
+    requests: RequestQueue,
     flushes: FlushSchedule,
     deferred: DeferredProposals,
     outgoing: OutgoingPackets,
@@ -177,6 +181,7 @@ impl WorkerCore {
             router,
             settings,
             shards: BTreeMap::new(),
+            requests: RequestQueue::default(),
             flushes: FlushSchedule::default(),
             deferred: DeferredProposals::default(),
             memory: MemoryBudget::new(memory_budget),
@@ -201,7 +206,8 @@ impl WorkerCore {
     /// Handles one message. Fails if the worker cannot continue.
     pub fn handle(&mut self, message: Msg) -> Result<(), ActorProcessingErr> {
         match message {
-            Msg::Ask(ask) => self.ask(*ask),
+            Msg::Ask(ask) => self.request(*ask),
+            Msg::RequestsDue => self.next_requests(),
             Msg::Packets(from, packets) => self.packets(from, packets),
             Msg::Written(tickets) => self.written(&tickets),
             Msg::Stored(stored) => self.stored(&stored),
@@ -439,6 +445,7 @@ impl WorkerCore {
 
     fn link_lost(&mut self, node: NodeId) {
         self.end_transfers_to(node);
+        self.requests.drop_from(node);
         self.lost_nodes.lost(node, self.now());
         for (shard, hosted) in &mut self.shards {
             hosted.replica.link_lost(node, |other| self.router.is_up(other));
