@@ -42,6 +42,7 @@
 //! | `log_queue` | writes the log on a thread of its own |
 //! | `object_storage` | connects to buckets |
 //! | `private_file` | replaces files that can contain secrets |
+//! | `run_queue` | limits how many connections are ready to run on one thread |
 //! | `shares` | places that each account or address holds of a common resource |
 //! | `traffic_metrics` | metrics of messages |
 //! | `fuzzing` | entry points for the fuzz targets in `fuzz/` |
@@ -93,6 +94,7 @@ mod protocol;
 pub mod push;
 pub mod relay;
 pub mod rest;
+mod run_queue;
 mod shares;
 mod traffic_metrics;
 

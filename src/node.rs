@@ -31,6 +31,7 @@ use actors::node::{self as chat, Health};
 use actors::router::Router;
 use actors::{ActorKind, Running, clock, session};
 use axum::Router as Routes;
+use axum::middleware::from_fn_with_state;
 use ractor::{Actor, ActorProcessingErr, ActorRef, SupervisionEvent};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
@@ -300,6 +301,7 @@ fn client_routes(
     services: Routes,
 ) -> Routes {
     let ready = Arc::clone(view);
+    let turns = from_fn_with_state(Arc::clone(&env), gateway::await_turn);
     let media_url = own.media.as_ref().map_or(&own.url, |media| &media.url);
     let routes = rest::router(
         Arc::clone(rest),
@@ -312,7 +314,8 @@ fn client_routes(
             document: gateway::asyncapi().to_string().into(),
         },
         rest::Services { routes: services, openapi: documents::client_api_with(media_url) },
-    );
+    )
+    .layer(turns);
     if config.http.chat {
         let pages = pages::router(pages_settings(config, own, router, view));
         routes.merge(pages).merge(node_directory::routes(config, own, view))

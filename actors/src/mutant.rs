@@ -61,6 +61,8 @@ pub enum Mutant {
     KeepsDamagedState,
     /// A checkpoint leaves out one of the undelivered messages of each group.
     SkipsUndelivered,
+    /// A session without a leader tries again at each tick.
+    PollsForLeader,
 }
 
 #[cfg(debug_assertions)]

@@ -82,6 +82,7 @@ const ALL: &[(&str, &str)] = &[
     ("rookery_sends_without_place", "Messages that wait for a free place."),
     ("rookery_sessions", "Open client sockets."),
     ("rookery_sessions_crashed_total", "Client sockets that ended by an error in the program."),
+    ("rookery_sessions_waiting", "Client sockets whose work waits until the node has time for it."),
     ("rookery_shards_at_risk", "Shards that stop if one more node fails."),
     ("rookery_shards_led", "Shards that this node leads."),
     ("rookery_shards_without_leader", "Shards whose users cannot send or receive messages."),

@@ -7,7 +7,7 @@ use actors::session::message_order::{Cause, Mark, SendError};
 
 use super::in_flight::weight_of;
 use super::rules::{Connection, TICK};
-use super::wire::{Code, Error, Request};
+use super::wire::{Code, Error, PresenceRequest, Request};
 use super::{Limits, Now};
 
 impl SendError for Error {
@@ -99,10 +99,16 @@ impl Connection {
             ));
         }
         // `ack`, `ping` and `read` are answered at once, so the limit does not apply to them.
-        // Without acknowledgements, the client would get no further events.
-        let is_done_at_once =
-            matches!(request, Request::Ack(_) | Request::Ping(_) | Request::Read(_));
-        if self.in_flight.len() >= limits.requests_max && !is_done_at_once {
+        // Without acknowledgements, the client would get no further events. The session has its own
+        // limit for `watch`.
+        let is_exempt = matches!(
+            request,
+            Request::Ack(_)
+                | Request::Ping(_)
+                | Request::Read(_)
+                | Request::Presence(PresenceRequest::Watch(..))
+        );
+        if self.in_flight.len() >= limits.requests_max && !is_exempt {
             return Err(Error::too_fast(
                 "too many requests wait for a reply; try again later",
                 TICK,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::Wake;
 use std::time::{Duration, Instant};
 
 use actors::clock;
@@ -17,6 +18,7 @@ use super::load_limit::LoadLimit;
 use super::read_throttle::Traffic;
 use super::shared_rates::{Cost, SharedRates};
 use super::wire::{Error, Request};
+use super::work_queue::{KINDS, WorkQueue};
 
 /// Interval between two checks of all connections.
 const SWEEP: Duration = Duration::from_millis(200);
@@ -78,6 +80,8 @@ pub struct ConnectionRegistry {
     nodes: Mutex<Arc<[Arc<str>]>>,
     /// Messages in flight of all connections.
     pub(super) load_limit: Arc<LoadLimit>,
+    /// Deferred work of all connections.
+    pub(super) work_queue: Arc<WorkQueue>,
     crashed: AtomicU64,
     sockets: Mutex<BTreeMap<SessionId, Arc<Pulse>>>,
     /// Time before which no timer of a connection expires, in milliseconds since `started`.
@@ -121,6 +125,12 @@ impl Pulse {
     /// Waits for the next check.
     pub(super) async fn check_due(&self) {
         self.notify.notified().await;
+    }
+}
+
+impl Wake for Pulse {
+    fn wake(self: Arc<Self>) {
+        self.notify.notify_one();
     }
 }
 
@@ -235,6 +245,7 @@ impl ConnectionRegistry {
             draining: AtomicBool::new(false),
             nodes: Mutex::new(Arc::new([])),
             load_limit: Arc::default(),
+            work_queue: Arc::default(),
             crashed: AtomicU64::new(0),
             sockets: Mutex::default(),
             first_due_ms: Arc::default(),
@@ -391,6 +402,10 @@ impl ConnectionRegistry {
         metrics::gauge!("rookery_sends_in_flight").set(number(figures.in_flight));
         metrics::gauge!("rookery_sends_without_place").set(number(figures.without_slot));
         metrics::counter!("rookery_sends_turned_away_total").absolute(figures.turned_away);
+        for (work, label) in KINDS {
+            let waiting = number(self.work_queue.waiting(work));
+            metrics::gauge!("rookery_sessions_waiting", "work" => label).set(waiting);
+        }
     }
 }
 

@@ -1,26 +1,62 @@
 //! WebSocket handshake: upgrades an HTTP request to a WebSocket, or refuses it.
 
+use std::future::poll_fn;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
+use actors::session::Work;
 use axum::body::Body;
-use axum::extract::Request;
+use axum::extract::{Request, State};
 use axum::http::header::{
     CONNECTION, CONTENT_TYPE, RETRY_AFTER, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY,
     SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE,
 };
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
+use axum::middleware::Next;
 use axum::response::Response;
 use hyper_util::rt::TokioIo;
+use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
 use super::wire::Code;
+use super::work_queue::Place;
 use super::{ConnectionRefused, Format, GatewayEnv, serve, thread_affinity};
 use crate::audit;
 
 /// Length of a `Sec-WebSocket-Key`: 16 bytes in base64.
 const KEY_CHARACTERS: usize = 24;
+/// Maximum wait of a handshake for its turn. The Rust client gives up after 5 s.
+const TURN_WITHIN: Duration = Duration::from_secs(4);
+
+/// Request extension: the handshake has waited in vain, and must be refused.
+#[derive(Clone)]
+struct MissedTurn;
+
+/// Middleware that lets a handshake wait behind the logins of the sockets that the node has.
+///
+/// A prompt refusal would cost as much as the handshake, and the client would soon repeat it.
+pub(crate) async fn await_turn(
+    State(env): State<Arc<GatewayEnv>>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    if request.uri().path() == "/v1/socket" {
+        let mut place = None;
+        let turn = poll_fn(|context| {
+            let new = || Place::new(&env.registry.work_queue, context.waker().clone());
+            match place.get_or_insert_with(new).request(Work::Handshake, env.now().running) {
+                true => Poll::Ready(()),
+                false => Poll::Pending,
+            }
+        });
+        if timeout(TURN_WITHIN, turn).await.is_err() {
+            request.extensions_mut().insert(MissedTurn);
+        }
+    }
+    next.run(request).await
+}
 
 /// Answers `GET /v1/socket`: with status 101 and a task for the WebSocket, or with an error. `from`
 /// is the address of the client.
@@ -29,6 +65,9 @@ pub fn upgrade(env: &Arc<GatewayEnv>, from: Option<IpAddr>, mut request: Request
         Ok(checked) => checked,
         Err(refused) => return refused.response(),
     };
+    if request.extensions().get::<MissedTurn>().is_some() {
+        return busy(ConnectionRefused::TooFast(TURN_WITHIN), env.limits.retry_after);
+    }
     let slot = match env.registry.take_slot(&env.limits, from, env.now().running) {
         Ok(slot) => slot,
         Err(refused) => return busy(refused, env.limits.retry_after),

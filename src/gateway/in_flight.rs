@@ -45,6 +45,7 @@ pub(super) struct PendingRequest {
     decode: Option<Decode>,
     /// Place in the window of the account.
     ticket: Option<Ticket>,
+    is_watch: bool,
 }
 
 /// Requests of one connection that wait for a reply.
@@ -52,6 +53,8 @@ pub(super) struct PendingRequest {
 pub(super) struct InFlight {
     newest: u32,
     waiting: Vec<PendingRequest>,
+    /// Number of `watch` requests among them.
+    watches: usize,
     /// Whether a reply or a first request came since the last call of `take_progress`.
     has_progress: bool,
     /// Share of this connection in the node's limit for messages in flight.
@@ -65,11 +68,12 @@ impl InFlight {
     /// Creates an empty table. `share` is the connection's part of the node's limit for messages in
     /// flight.
     pub(super) fn sharing(share: Share) -> Self {
-        Self { newest: 0, waiting: Vec::new(), has_progress: false, share }
+        Self { newest: 0, waiting: Vec::new(), watches: 0, has_progress: false, share }
     }
 
+    /// Returns the number of requests that count for the limits of connection and account.
     pub(super) fn len(&self) -> usize {
-        self.waiting.len()
+        self.waiting.len() - self.watches
     }
 
     /// Returns whether the wait for the next reply has begun anew since the last call.
@@ -91,7 +95,7 @@ impl InFlight {
     ) -> RequestRef {
         self.newest = self.newest.wrapping_add(1) & (u32::MAX >> 1);
         let request = RequestRef(self.newest);
-        self.has_progress |= self.waiting.is_empty();
+        self.has_progress |= self.len() == 0;
         self.waiting.push(PendingRequest {
             request,
             id,
@@ -99,14 +103,26 @@ impl InFlight {
             named,
             decode: None,
             ticket: None,
+            is_watch: false,
         });
+        request
+    }
+
+    /// Adds a `watch` request. It can wait for minutes, so it takes no room from other requests.
+    pub(super) fn start_watch(&mut self, id: Option<Box<str>>, decode: Decode) -> RequestRef {
+        let had_progress = self.has_progress;
+        let request = self.start(id, None, RequestSubject::Nothing);
+        if let Some(watch) = self.waiting.last_mut() {
+            (watch.decode, watch.is_watch) = (Some(decode), true);
+        }
+        (self.watches, self.has_progress) = (self.watches + 1, had_progress);
         request
     }
 
     /// Returns the place for the ticket of the newest request, if it waits and has none.
     pub(super) fn unpaid(&mut self) -> Option<&mut Option<Ticket>> {
         let newest = self.waiting.last_mut().filter(|waiting| waiting.request.0 == self.newest)?;
-        newest.ticket.is_none().then_some(&mut newest.ticket)
+        (newest.ticket.is_none() && !newest.is_watch).then_some(&mut newest.ticket)
     }
 
     /// Replaces the name that the error message of a request refers to.
@@ -139,10 +155,12 @@ impl InFlight {
                 named: RequestSubject::Nothing,
                 decode: None,
                 ticket: None,
+                is_watch: false,
             };
         };
         let waiting = self.waiting.swap_remove(index);
-        self.has_progress = true;
+        self.watches -= usize::from(waiting.is_watch);
+        self.has_progress |= !waiting.is_watch;
         if self.waiting.is_empty() && self.waiting.capacity() > Self::KEPT {
             self.waiting = Vec::new();
         }

@@ -45,6 +45,7 @@ mod spare_list;
 mod tests;
 mod thread_affinity;
 mod wire;
+mod work_queue;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -64,6 +65,7 @@ pub use crate::protocol::group_links::GroupLinks;
 use crate::push::WebPush;
 pub use asyncapi::asyncapi;
 pub use connection_registry::{ConnectionRefused, ConnectionRegistry, Msg, Sessions};
+pub(crate) use handshake::await_turn;
 pub use handshake::upgrade;
 pub use socket::serve;
 pub(crate) use wire::fuzz;
@@ -240,6 +242,11 @@ pub trait Backend: Send + Sync {
     fn watch(&self, session: SessionId, shard: ShardId);
     /// Stops reporting leader changes of a shard to a connection.
     fn unwatch(&self, session: SessionId, shard: ShardId);
+    /// Returns whether the users of a shard should try another node while its leader is out of
+    /// reach. Otherwise their connections wait for one.
+    fn is_cut_off(&self, _shard: Option<ShardId>) -> bool {
+        true
+    }
 }
 
 impl Backend for Router {
@@ -293,5 +300,9 @@ impl Backend for Router {
 
     fn unwatch(&self, session: SessionId, shard: ShardId) {
         self.unwatch(session, shard);
+    }
+
+    fn is_cut_off(&self, shard: Option<ShardId>) -> bool {
+        self.is_cut_off(shard)
     }
 }

@@ -29,9 +29,8 @@ impl Connection {
                         Error::new(Code::TooLarge, too_many.to_string()).limit("watched_users");
                     return actions.push(refuse(id, error));
                 }
-                let request = self.in_flight.start(id, None, RequestSubject::Nothing);
                 // The session answers like a leader, with the presence of all these users.
-                self.in_flight.set_decode(request, GetPresence::decode);
+                let request = self.in_flight.start_watch(id, GetPresence::decode);
                 if with_profiles {
                     self.session.follow_profiles();
                 }

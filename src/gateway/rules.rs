@@ -17,12 +17,13 @@ use super::people::Lookup;
 use super::wire::{
     Body, Code, Draft, Error, Frame, Outgoing, PongStatus, Request, ShutdownNotice, TypingStatus,
 };
+use super::work_queue::Place;
 use super::{Limits, Now, VerifiedToken};
 
 /// Longest interval of a client whose own frames are enough signs of life for the leader.
 const SIGNS_BY_CLIENT: Duration = Duration::from_secs(30);
 
-/// Interval at which a waiting session checks its timeouts.
+/// Minimum interval at which a waiting session checks its timeouts.
 pub(super) const TICK: Duration = Duration::from_millis(200);
 /// Additional time for a client to leave a node that shuts down, after the announced time.
 const DRAIN_GRACE: Duration = Duration::from_secs(1);
@@ -59,6 +60,8 @@ pub(super) struct Connection {
     pub(super) session: Session,
     pub(super) stage: Stage,
     pub(super) in_flight: InFlight,
+    /// Place of the session's deferred work in the node's queue.
+    place: Place,
     pub(super) bucket: Bucket,
     pub(super) creations: Bucket,
     pub(super) typings: Bucket,
@@ -80,11 +83,18 @@ pub(super) struct Connection {
 
 impl Connection {
     /// Creates a connection after `hello` was sent.
-    pub(super) fn new(session: Session, share: Share, limits: &Limits, now: Now) -> Self {
+    pub(super) fn new(
+        session: Session,
+        share: Share,
+        place: Place,
+        limits: &Limits,
+        now: Now,
+    ) -> Self {
         Self {
             session,
             stage: Stage::Greeted { until: now.running + limits.auth_deadline, since: now.wall },
             in_flight: InFlight::sharing(share),
+            place,
             bucket: Bucket::default(),
             creations: Bucket::default(),
             typings: Bucket::default(),
@@ -193,6 +203,7 @@ impl Connection {
                 self.answer(RequestRef(request), told.map(Body::Told), now, actions);
             }
             Inbound::Nodes(urls) => actions.push(Action::Tell(Outgoing::Nodes(urls))),
+            Inbound::MajorityLost => self.session.set_cut_off(true, now.running),
             Inbound::Drain { .. } if self.drained.is_some() => {}
             Inbound::Drain { wait_ms, elsewhere: url } => {
                 let wait = Duration::from_millis(wait_ms) + DRAIN_GRACE;
@@ -208,6 +219,9 @@ impl Connection {
     pub(super) fn leader_failed(&mut self, shard: ShardId, now: Now, actions: &mut Vec<Action>) {
         let mut out = Vec::new();
         self.session.leader_failed(shard, now.running, &mut out);
+        if !self.session.is_working() && self.place.expiry().is_some() {
+            self.place.leave();
+        }
         self.carry(out, now, actions);
     }
 
@@ -220,10 +234,11 @@ impl Connection {
             Stage::Open => self.heartbeat.due(),
         };
         // Other events do not postpone the check: a busy connection would otherwise never check.
-        let next = self.tick.unwrap_or(now.running + TICK);
-        self.tick = self.session.needs_tick().then_some(next);
+        let earliest = self.tick.unwrap_or(Duration::MAX).min(now.running + TICK);
+        self.tick = self.session.next_tick().map(|at| at.max(earliest));
         let sign = self.sign_due().map(|at| at.max(now.running + TICK));
-        let ends = [self.token_ends, self.drained, self.tick, self.order.due(), sign];
+        let ends =
+            [self.token_ends, self.drained, self.tick, self.order.due(), sign, self.place.expiry()];
         ends.into_iter().flatten().fold(quiet, Duration::min)
     }
 
@@ -262,12 +277,12 @@ impl Connection {
         if over(self.order.due()) {
             self.forget_old(now);
         }
+        let mut out = Vec::new();
         if over(self.tick) {
             self.tick = None;
-            let mut out = Vec::new();
             self.session.tick(now.running, &mut out);
-            self.carry(out, now, actions);
         }
+        self.carry(out, now, actions);
     }
 
     /// Ends the session, and returns the remaining actions.
@@ -377,8 +392,27 @@ impl Connection {
         self.session.send(request, send, now.running, out);
     }
 
-    /// Converts outputs of the session into actions.
-    pub(super) fn carry(&mut self, outputs: Vec<Output>, now: Now, actions: &mut Vec<Action>) {
+    /// Begins the deferred work of the session as far as the node admits it.
+    fn admit_work(&mut self, now: Duration, out: &mut Vec<Output>) {
+        loop {
+            let is_over = |expiry| now >= expiry || !self.session.is_working();
+            if self.place.expiry().is_some_and(is_over) {
+                self.place.finish(now);
+            }
+            match self.session.deferred_work() {
+                Some(work) if self.place.request(work, now) => self.session.begin(now, out),
+                None if self.place.expiry().is_none() => return self.place.leave(),
+                _ => return,
+            }
+            if !self.session.is_working() {
+                self.place.leave();
+            }
+        }
+    }
+
+    /// Converts outputs of the session into actions, and continues its deferred work.
+    pub(super) fn carry(&mut self, mut outputs: Vec<Output>, now: Now, actions: &mut Vec<Action>) {
+        self.admit_work(now.running, &mut outputs);
         for output in outputs {
             match output {
                 Output::LeaderRequest(request) => actions.push(Action::LeaderRequest(request)),

@@ -30,7 +30,8 @@ use super::shrinking_stream::ShrinkingStream;
 use super::spare_list::SpareList;
 use super::thread_affinity::ShardReport;
 use super::wire::{Encoder, Format, Greeting, Outgoing, Request, decode};
-use super::{GatewayEnv, VerifiedToken, audit_events};
+use super::work_queue::Place;
+use super::{GatewayEnv, Now, VerifiedToken, audit_events};
 use crate::fair_admission::{Cost, STALL, Window};
 use crate::traffic_metrics;
 
@@ -112,8 +113,9 @@ impl ConnectionGuard {
         let id = env.backend.open_session(sender);
         let session = Session::new(id, env.backend.shards(), Arc::clone(&env.limits.session));
         let share = Share::of(&env.registry.load_limit);
-        let connection = Connection::new(session, share, &env.limits, env.now());
         let pulse = env.registry.enter(id);
+        let place = Place::new(&env.registry.work_queue, Arc::clone(&pulse).into());
+        let connection = Connection::new(session.deferring(), share, place, &env.limits, env.now());
         let throttle = ReadThrottle::new();
         Self {
             env,
@@ -305,7 +307,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
             Event::Inbound(Some(inbound)) => guard.connection.inbound(*inbound, now, actions),
             // The router has stopped: the node shuts down.
             Event::Inbound(None) => return Err(End::Said(CloseReason::GoAway)),
-            Event::Nudge => guard.connection.sweep(now, actions),
+            Event::Nudge => guard.sweep(now, actions),
             Event::Frame(None) => return Err(End::Gone),
             Event::Frame(Some(Err(error))) => return Err(end_of(&error)),
             Event::Frame(Some(Ok(message))) => match (message, self.format) {
@@ -444,6 +446,15 @@ struct TurnOutput {
 }
 
 impl ConnectionGuard {
+    /// Checks the timeouts of the connection. Those of a waiting session depend on the links.
+    fn sweep(&mut self, now: Now, actions: &mut Vec<Action>) {
+        let session = &mut self.connection.session;
+        if session.next_tick().is_some_and(|at| at <= now.running) {
+            session.set_cut_off(self.env.backend.is_cut_off(session.shard()), now.running);
+        }
+        self.connection.sweep(now, actions);
+    }
+
     /// Sends a request to a shard leader. Returns the shard if no leader can be reached.
     fn ask_leader(&self, request: LeaderRequest) -> Option<ShardId> {
         let shard = request.shard;

@@ -7,30 +7,33 @@ mod model;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::task::Waker;
 use std::time::Duration;
 
 use actors::clock;
 use actors::ids::{BootId, DeviceId, NodeId, SessionId, Timestamp, UserId};
 use actors::message::Refusal;
 use actors::message::access::Grant;
-use actors::packet::{DetachReason, PresenceRequest, ShardEvent, ShardRequest};
+use actors::packet::{DetachReason, PresenceRequest, Question, ShardEvent, ShardRequest};
 use actors::router::Inbound;
 use actors::session::message_order::REFUSED_MAX;
-use actors::session::{self, Session};
+use actors::session::{self, RequestRef, Session, Work};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
 use futures_util::{SinkExt, StreamExt};
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
+use tower::Service;
 
 use super::handshake::{NotUpgraded, check};
 use super::load_limit::Share;
 use super::rules::{Connection, TICK};
 use super::wire::{Frame, Login, Request};
+use super::work_queue::Place;
 use super::{
-    ConnectionRefused, ConnectionRegistry, Format, Limits, Now, Sessions, VerifiedToken, serve,
-    upgrade,
+    ConnectionRefused, ConnectionRegistry, Format, Limits, Now, Sessions, VerifiedToken,
+    await_turn, serve, upgrade,
 };
 use crate::auth::TokenSource;
 use model::{PATIENCE, node};
@@ -410,6 +413,50 @@ async fn a_replaced_or_removed_device_is_closed() {
 }
 
 #[tokio::test]
+async fn waiting_watches_are_not_refused_and_hold_up_no_message() {
+    const WATCHES: usize = 12;
+    let node = node(|limits| {
+        limits.requests_max = 2;
+        let (leader_wait, answer) = (Duration::MAX / 8, Duration::from_millis(100));
+        limits.session = Arc::new(session::Limits { leader_wait, answer, ..Default::default() });
+    });
+    let mut client = node.open().await;
+    node.model.silent.store(true, Ordering::Relaxed);
+    for number in 0..WATCHES {
+        client.ask(&format!("w{number}"), "watch", json!({"users": [format!("u{number}")]})).await;
+    }
+    client.ask("m", "send", message("c1")).await;
+    node.until(|node| node.model.heard(|ask| matches!(ask, ShardRequest::Question { .. }))).await;
+    node.model.silent.store(false, Ordering::Relaxed);
+    for _ in 0..=WATCHES {
+        let reply = client.hear().await;
+        assert!(reply.get("ok").is_some(), "{reply}");
+    }
+}
+
+#[tokio::test]
+async fn a_handshake_waits_behind_logins_and_is_then_refused() {
+    let env = node(|_| ()).env;
+    let login = |_| {
+        let mut place = Place::new(&env.registry.work_queue, Waker::noop().clone());
+        place.request(Work::Login, Duration::ZERO);
+        place
+    };
+    let logins: Vec<Place> = (0..100).map(login).collect();
+    let upgraded = Arc::clone(&env);
+    let routes = axum::Router::new()
+        .fallback(async move |request| upgrade(&upgraded, None, request))
+        .layer(axum::middleware::from_fn_with_state(Arc::clone(&env), await_turn));
+    let status = async || {
+        let request = "ws://node/v1/socket".into_client_request().unwrap();
+        routes.clone().call(request.map(|()| axum::body::Body::empty())).await.unwrap().status()
+    };
+    assert_eq!(status().await, 503);
+    let (status, ()) = tokio::join!(status(), async { drop(logins) });
+    assert_eq!(status, 101);
+}
+
+#[tokio::test]
 async fn without_a_leader_the_client_is_sent_away() {
     let node = node(|limits| {
         let first_attach = Duration::from_millis(50);
@@ -673,7 +720,8 @@ fn a_busy_session_still_checks_its_timeouts() {
     let limits = Limits::default();
     let id = SessionId { node: NodeId(1), boot: BootId(1), count: 1 };
     let session = Session::new(id, 4, Arc::clone(&limits.session));
-    let mut connection = Connection::new(session, Share::of(&Arc::default()), &limits, at(0));
+    let mut connection =
+        Connection::new(session, Share::of(&Arc::default()), Place::alone(), &limits, at(0));
     let (token, device) = ("t".into(), DeviceId::parse("d").unwrap());
     let login = Login { token, device, resume: None, heartbeat_ms: None, attended: None };
     let request = Request::Auth(Box::new(login));
@@ -691,6 +739,8 @@ fn a_busy_session_still_checks_its_timeouts() {
     let mut actions = Vec::new();
     let frame = Frame { id: None, auth: true, request: Ok(request) };
     connection.frame(frame, &limits, at(0), admit, &mut actions);
+    assert_eq!(connection.due(at(0)), limits.session.answer, "a waiting login does not poll");
+    connection.session.question(RequestRef(1), Question::Devices, Duration::ZERO, &mut Vec::new());
     let due = connection.due(at(0));
     assert_eq!(due, TICK, "the shard leader has not answered yet");
     for ms in (10..200).step_by(10) {

@@ -3,12 +3,15 @@
 //! Any worker can accept a connection. After the move, deliveries and acknowledgements cross no
 //! thread on the node that leads the shard. The shards also spread the connections evenly over the
 //! workers. The socket follows its task with the next read (`http/idle_timeout.rs`).
+//! In the run queue of its new thread, the task ranks before connections that have not logged in.
 
 use std::sync::Arc;
 
 use actors::ids::ShardId;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
+
+use crate::run_queue::{self, Queued, Rank};
 
 /// Channel by which a connection names the shard of its user. `None` if the task does not move.
 pub(super) type ShardReport = Option<oneshot::Sender<ShardId>>;
@@ -18,18 +21,18 @@ pub(super) fn spawn<F>(workers: &Arc<[Handle]>, connection: impl FnOnce(ShardRep
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    if workers.len() < 2 {
-        tokio::spawn(connection(None));
-        return;
-    }
     let (report, shard) = oneshot::channel();
     let (mut connection, workers) = (Box::pin(connection(Some(report))), Arc::clone(workers));
-    tokio::spawn(async move {
+    run_queue::spawn(Rank::New, async move {
         let shard = tokio::select! {
-            Ok(shard) = shard => shard,
+            // In this order, the task moves in the turn of its login.
+            biased;
             () = &mut connection => return,
+            Ok(shard) = shard => shard,
         };
-        workers[usize::from(shard.0) % workers.len()].spawn(connection);
+        let worker = workers.get(usize::from(shard.0) % workers.len().max(1));
+        let worker = worker.cloned().unwrap_or_else(Handle::current);
+        worker.spawn(Queued::new(Rank::LoggedIn, connection));
     });
 }
 

@@ -32,6 +32,7 @@ use super::http2;
 use super::idle_timeout::{ClientStream, HeadTimer};
 use super::proxies::{TrustedProxies, limited_address};
 use super::proxy_protocol::{self, Preamble};
+use crate::run_queue::{self, Rank};
 
 /// Length of the kernel's accept queue, in connections: enough for a storm of reconnects.
 const BACKLOG: i32 = 4_096;
@@ -247,7 +248,7 @@ fn admit(
     let connection = connection(client, router.clone(), settings.clone(), stage.clone());
     let connection = dispatcher.run(Box::pin(connection));
     let alive = alive.clone();
-    tokio::spawn(async move {
+    run_queue::spawn(Rank::New, async move {
         connection.await;
         drop(alive);
     });

@@ -21,6 +21,7 @@ use crate::http::{
     TrustedProxies,
 };
 use crate::rest::{self};
+use crate::run_queue::{Queued, Rank};
 
 /// Maximum number of connections to the admin listener.
 const OPERATORS_MAX: u32 = 64;
@@ -134,7 +135,7 @@ impl Listeners {
         for worker in workers {
             let (listener, routes) = (listener.try_clone()?, clients.clone());
             let server = http::serve(listener, routes, settings.clone(), listening.clone());
-            servers.push(worker.spawn(server));
+            servers.push(worker.spawn(Queued::new(Rank::New, Box::pin(server))));
         }
         let (listener, operators) = self.operator;
         if let Some((listener, routes)) = self.redirect {

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use super::{Router, read, write};
+use super::{Inbound, Router, read, write};
 use crate::cluster::Class;
+use crate::fitness::LinkFault;
 use crate::ids::{NodeId, ShardId, Timestamp};
+use crate::map;
 use crate::packet::{Beat, Packet, ShardHealth};
 
 /// Last known status of another node.
@@ -67,10 +69,31 @@ impl Router {
         node == self.0.me || read(&self.0.peers).get(&node).is_some_and(|peer| peer.up)
     }
 
+    /// Returns whether this node has links to a majority of the nodes, including itself.
+    #[must_use]
+    pub fn reaches_majority(&self) -> bool {
+        map::is_majority(&self.map().quorums(), |node| self.is_up(node))
+    }
+
+    /// Returns whether another node can serve a shard's users although this one cannot: this node
+    /// reaches no majority, or only its own link to the leader is cut.
+    #[must_use]
+    pub fn is_cut_off(&self, shard: Option<ShardId>) -> bool {
+        let is_cut = |(_, leader): (u64, NodeId)| {
+            let fault = self.fitness().get(&self.0.me)?.bad_links.get(&leader).copied();
+            fault.filter(|fault| *fault == LinkFault::Cut && !self.is_up(leader))
+        };
+        !self.reaches_majority() || shard.and_then(|it| self.leader(it)).and_then(is_cut).is_some()
+    }
+
     /// Handles the admission of a node, or the loss of the link to an admitted one.
     pub(super) fn link(&self, node: NodeId, up: bool) {
+        let had_majority = self.reaches_majority();
         if let Some(peer) = write(&self.0.peers).get_mut(&node) {
             peer.up = up;
+        }
+        if had_majority && !self.reaches_majority() {
+            self.tell_sessions(&Inbound::MajorityLost);
         }
         if !up {
             write(&self.0.clocks).lost(node);

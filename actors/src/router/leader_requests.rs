@@ -28,7 +28,8 @@ const COPIED_WITHIN: Duration = Duration::from_secs(1);
 const NOT_COPIED_WAIT: Duration = Duration::from_millis(1);
 /// Maximum number of concurrent lookups for one list of users.
 const LOOKED_UP_AT_ONCE: usize = 64;
-/// Time before a retry when the shard has no reachable leader.
+/// Time before the first retry when the shard has no reachable leader. Each further one is four
+/// times as long, because the news of a leader ends the wait.
 const NO_LEADER_WAIT: Duration = Duration::from_millis(50);
 
 impl Router {
@@ -271,11 +272,16 @@ impl Router {
         let patience = if is_repeatable(&ask) { REPEAT_AFTER } else { within };
         let is_message = matches!(ask, ShardRequest::Send { .. });
         let (mut next, mut unanswered) = (clock::monotonic(), 0);
+        let mut pauses = (0..).map(|failures| NO_LEADER_WAIT * 4_u32.pow(failures.min(3)));
+        let mut await_leader = || {
+            self.watch(session.id, shard);
+            pauses.next().unwrap_or(NO_LEADER_WAIT)
+        };
         loop {
             let request =
                 LeaderRequest { shard, user: user.clone(), session: session.id, ask: ask.clone() };
-            let is_sent = self.ask_leader(request).is_ok();
-            let wait = if is_sent { patience * (1 + unanswered) } else { NO_LEADER_WAIT };
+            let mut is_sent = self.ask_leader(request).is_ok();
+            let wait = if is_sent { patience * (1 + unanswered) } else { await_leader() };
             unanswered += u32::from(is_sent && is_message);
             next = (next + wait).min(deadline);
             while let Ok(inbound) = timeout_at(next.into(), arrivals.recv()).await {
@@ -283,8 +289,12 @@ impl Router {
                 let Some(inbound) = inbound else { return Err(Refusal::Unavailable) };
                 let answer = match *inbound {
                     Inbound::Tell(ShardEvent::NotLeader { .. }) => {
-                        next = next.min(clock::monotonic() + NO_LEADER_WAIT);
-                        unanswered = 0;
+                        next = next.min(clock::monotonic() + await_leader());
+                        (unanswered, is_sent) = (0, false);
+                        None
+                    }
+                    Inbound::LeaderChanged(_) if !is_sent => {
+                        next = next.min(clock::monotonic());
                         None
                     }
                     Inbound::Tell(tell) => answered(tell),
@@ -295,6 +305,7 @@ impl Router {
                     | Inbound::Erased { .. }
                     | Inbound::Signalled { .. }
                     | Inbound::Nodes(_)
+                    | Inbound::MajorityLost
                     | Inbound::Drain { .. } => None,
                 };
                 if let Some(answer) = answer {

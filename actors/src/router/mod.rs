@@ -344,8 +344,12 @@ impl Router {
 
     /// Tells the clients of all sessions the addresses of the nodes.
     pub fn announce_nodes(&self, urls: &Arc<[Arc<str>]>) {
+        self.tell_sessions(&Inbound::Nodes(Arc::clone(urls)));
+    }
+
+    fn tell_sessions(&self, inbound: &Inbound) {
         for session in read(&self.0.sessions).values() {
-            session.inbox.send(Box::new(Inbound::Nodes(Arc::clone(urls))));
+            session.inbox.send(Box::new(inbound.clone()));
         }
     }
 

@@ -59,4 +59,6 @@ pub enum Inbound {
         /// Address of another node for clients, if one is known to accept them.
         elsewhere: Option<Arc<str>>,
     },
+    /// The node has lost its links to a majority of the nodes.
+    MajorityLost,
 }

@@ -3,7 +3,8 @@
 //! Owns      volatile state only: entries sent and acknowledged, requests in flight, subscriptions.
 //! Promises  entries reach the client once and in order. Each request is answered once. Of two
 //!           messages to one recipient, the later never overtakes the earlier, even when leaders,
-//!           links or nodes fail.
+//!           links or nodes fail. Without a leader, the session waits for the news of one, and
+//!           ends only if its node is cut off.
 //! Never     reads a clock, draws a random number, or uses a socket: the gateway and the simulation
 //!           drive it.
 //! Fails by  ending with its socket. The client reconnects with `resume` and repeats unanswered
@@ -28,6 +29,7 @@ pub use rules::{Identity, Session};
 use crate::ids::{Conversation, Number, ShardId, UserId};
 use crate::message::people::AccountPart;
 use crate::message::{Accepted, Entry, Position, Refusal};
+use crate::mutant::{Mutant, is_planted};
 use crate::packet::{Answer, DetachReason, LeaderRequest, Presence, Signal};
 
 /// Client request, identified by a number from the gateway: unique within the session and below 2³¹
@@ -35,18 +37,37 @@ use crate::packet::{Answer, DetachReason, LeaderRequest, Presence, Signal};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestRef(pub u32);
 
+/// Work that can wait while a node is busy, the most urgent first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Work {
+    /// Attachment of a connected client to a new leader.
+    Reattachment,
+    /// Next page of a client's backlog.
+    CatchUp,
+    /// First attachment of a client, with the first page of its backlog.
+    Login,
+    /// Handshake of a new socket, which has no session yet.
+    Handshake,
+    /// Presence events, new subscriptions, and those that a new leader lacks.
+    Watches,
+}
+
+/// Maximum time between two attempts while no news of a leader arrives.
+const RETRY_MAX: Duration = Duration::from_secs(10);
+
 /// Time-outs and size limits of a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     /// Maximum duration of the first attachment. Afterwards the client is told `unavailable`.
     pub first_attach: Duration,
-    /// Maximum wait for a reachable leader, or for the answer to a question. Sends and later
-    /// attachments wait three times as long for a leader that is only slow.
+    /// Maximum wait for the answer to a question, and of a send for a reachable leader. Sends wait
+    /// three times as long for a leader that is only slow. On a node that is cut off, the same
+    /// times limit later attachments and watches.
     pub leader_wait: Duration,
     /// Time without an answer after which the session first repeats a request.
     pub answer: Duration,
-    /// Delay before the session tries again after a leader refused a request or could not be
-    /// reached.
+    /// First delay before the session tries again after a leader refused a request or could not be
+    /// reached. For attachments and watches, each further one is four times as long.
     pub retry: Duration,
     /// Minimum interval between reports of client activity to the leader.
     pub alive: Duration,
@@ -92,6 +113,15 @@ impl Limits {
     fn resend_timeout(&self) -> RangeInclusive<Duration> {
         self.answer..=self.leader_wait * 2
     }
+}
+
+/// Returns the pause before the next attempt, after this number of failed retries. The news of a
+/// leader ends it, so the retry is only a safety net.
+fn backoff(first: Duration, retries: u8) -> Duration {
+    if is_planted(Mutant::PollsForLeader) {
+        return first;
+    }
+    first.saturating_mul(4_u32.saturating_pow(retries.into())).min(RETRY_MAX)
 }
 
 /// Effects of the session rules, to be carried out in this order.

@@ -2,18 +2,21 @@
 
 mod attachment;
 mod attention;
+mod deferral;
 mod pending_requests;
 mod presence;
+mod reach;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use deferral::Deferral;
 use pending_requests::PendingRequests;
 pub(super) use presence::PresenceWatches;
 
 use super::cids;
 use super::streams::{Context, Streams};
-use super::{AckedTooFar, Limits, Output, RequestRef};
+use super::{AckedTooFar, Limits, Output, RequestRef, Work};
 use crate::ids::{DeviceId, Epoch, Number, SessionId, ShardId, Timestamp, UserId, shard_of};
 use crate::message::access::{Grant, LoginId};
 use crate::message::{Entry, EntryKind, Position, Resume, Resumed, Send};
@@ -31,7 +34,8 @@ pub struct Session {
     stage: Stage,
     caught_up: CaughtUp,
     identity: Option<Identity>,
-    start: Start,
+    /// Position that the client has asked for, until the first attachment.
+    start: Option<Box<Start>>,
     since: Timestamp,
     /// Epoch of the log that the client was told; `None` before the first attachment.
     epoch: Option<Epoch>,
@@ -42,6 +46,11 @@ pub struct Session {
     asked: Duration,
     /// Whether that request has reached a leader, as far as the session knows.
     has_leader: bool,
+    /// Number of failed attempts to attach since the last success or news of a leader.
+    retries: u8,
+    /// Time since which the node is cut off from the user's mailbox.
+    cut_off_since: Option<Duration>,
+    deferral: Deferral,
     /// Time of the last report of client activity to the leader.
     alive: Option<Duration>,
     pending: Option<Box<PendingRequests>>,
@@ -85,7 +94,7 @@ enum Stage {
     WaitingForLeader {
         /// Start of the wait.
         since: Duration,
-        /// Time of the next attempt.
+        /// Time of the next attempt. `Duration::MAX` while the attachment is deferred.
         retry: Duration,
     },
     /// Attached: the leader pushes entries.
@@ -116,7 +125,7 @@ impl Session {
             stage: Stage::New,
             caught_up: CaughtUp::No,
             identity: None,
-            start: Start::Device,
+            start: None,
             since: Timestamp(0),
             epoch: None,
             sent: Number(0),
@@ -124,6 +133,9 @@ impl Session {
             head: Number(0),
             asked: Duration::ZERO,
             has_leader: false,
+            retries: 0,
+            cut_off_since: Some(Duration::ZERO),
+            deferral: Deferral::default(),
             alive: None,
             pending: None,
             streams: None,
@@ -170,7 +182,7 @@ impl Session {
         }
         self.own_shard = shard_of(&identity.user, self.shards);
         self.identity = Some(identity);
-        self.start = start;
+        self.start = Some(Box::new(start));
         self.since = since;
         out.push(Output::Watch(self.own_shard));
         self.stage = Stage::WaitingForLeader { since: now, retry: now };
@@ -187,6 +199,12 @@ impl Session {
     #[must_use]
     pub fn device(&self) -> Option<&DeviceId> {
         self.identity.as_ref().map(|identity| &identity.device)
+    }
+
+    /// Returns the shard of the user's mailbox, or `None` before authentication.
+    #[must_use]
+    pub fn shard(&self) -> Option<ShardId> {
+        self.identity.as_ref().map(|_| self.own_shard)
     }
 
     /// Returns the login of the session's token, or `None` before authentication.
@@ -222,10 +240,24 @@ impl Session {
     /// Returns whether the session needs `tick` calls. Idle sessions do not.
     #[must_use]
     pub fn needs_tick(&self) -> bool {
-        let asks = || self.pending.is_some() || self.watching.as_ref().is_some_and(|w| w.asks());
-        matches!(self.stage, Stage::WaitingForLeader { .. })
-            || (self.stage == Stage::Attached && asks())
-            || self.has_messages_in_flight()
+        self.next_tick().is_some()
+    }
+
+    /// Returns the time from which `tick` has something to do. It is in the past while messages or
+    /// questions wait for their answers.
+    #[must_use]
+    pub fn next_tick(&self) -> Option<Duration> {
+        let attachment = match self.stage {
+            Stage::WaitingForLeader { since, retry } => {
+                Some(self.attachment_deadline(since).map_or(retry, |end| end.min(retry)))
+            }
+            Stage::Attached => None,
+            Stage::New | Stage::DeviceRefused | Stage::Over => return None,
+        };
+        if self.pending.is_some() || self.streams.as_ref().is_some_and(|it| !it.is_empty()) {
+            return Some(Duration::ZERO);
+        }
+        attachment.into_iter().chain(self.next_watch_tick()).min().filter(|at| *at < Duration::MAX)
     }
 
     /// Returns whether an attached session waits for the reply to a message.
@@ -242,7 +274,13 @@ impl Session {
         }
         if n > self.acked {
             self.acked = n;
-            self.acknowledge(out);
+            // During the backlog, an acknowledgement requests the next page.
+            let is_backlog = self.stage == Stage::Attached && self.caught_up == CaughtUp::No;
+            if is_backlog && self.deferral.is_on {
+                self.deferral.waiting = Some(Work::CatchUp);
+            } else {
+                self.acknowledge(out);
+            }
         }
         Ok(())
     }
@@ -338,6 +376,7 @@ impl Session {
     /// Handles a new leader of a shard, or a restored connection to its leader.
     pub fn leader_changed(&mut self, shard: ShardId, now: Duration, out: &mut Vec<Output>) {
         if shard == self.own_shard {
+            self.retries = 0;
             self.park(now, now);
             if matches!(self.stage, Stage::WaitingForLeader { .. }) {
                 self.attach(now, out);
@@ -350,22 +389,17 @@ impl Session {
 
     /// Handles a failed `Output::LeaderRequest`: the request to this shard could not be sent.
     pub fn leader_failed(&mut self, shard: ShardId, now: Duration, out: &mut Vec<Output>) {
-        let retry = now + self.limits.retry;
         if shard == self.own_shard {
-            self.park(retry, now);
+            self.pause_attachment(self.limits.retry, now);
         }
-        self.ask_again_at(shard, retry, now, out);
+        self.ask_again_at(shard, self.limits.retry, now, out);
     }
 
     /// Repeats requests that may be lost, and gives up those that have waited too long. Must be
-    /// called about every 200 ms while `needs_tick` returns true.
+    /// called about every 200 ms from the time of `next_tick`.
     pub fn tick(&mut self, now: Duration, out: &mut Vec<Output>) {
         if let Stage::WaitingForLeader { since, retry } = self.stage {
-            let limits = &self.limits;
-            let first = self.epoch.is_none();
-            let patience =
-                if first { limits.first_attach } else { limits.patience(self.has_leader) };
-            if now.saturating_sub(since) >= patience {
+            if self.attachment_deadline(since).is_some_and(|end| now >= end) {
                 self.stage = Stage::Over;
                 out.push(Output::Unavailable);
             } else if now >= retry {
@@ -386,6 +420,9 @@ impl Session {
     /// Ends the session after its socket was closed.
     pub fn close(&mut self, out: &mut Vec<Output>) {
         self.unwatch_all(out);
+        if self.deferral.waiting == Some(Work::CatchUp) {
+            self.acknowledge(out);
+        }
         if self.streams.as_mut().is_some_and(|streams| streams.cids().owes_lease()) {
             self.return_lease(out);
         }
@@ -427,6 +464,7 @@ impl Session {
         if self.stage != Stage::Attached || generation != self.generation {
             return;
         }
+        self.page_arrived();
         let mut gap = false;
         entries.retain(|entry| {
             let next = entry.n == self.sent.next();
@@ -463,6 +501,7 @@ impl Session {
         let current = self.stage == Stage::Attached && generation == self.generation;
         if current && self.caught_up == CaughtUp::No {
             self.caught_up = CaughtUp::Told;
+            self.page_arrived();
             self.head = self.head.max(head);
             out.push(Output::CaughtUp { head });
         }
@@ -489,11 +528,16 @@ impl Session {
     fn with_streams(&mut self, now: Duration, act: impl FnOnce(&mut Streams, Context<'_>)) {
         let Some(streams) = &mut self.streams else { return };
         let is_alone = !self.others || streams.cids().has_lease(self.generation, now);
-        // A detached session cannot ask the mailbox about ids. The user's messages are then sent
-        // without that question, as far as the known ids allow.
-        let knows_all = is_alone && self.head <= self.sent;
+        // A detached session cannot ask the mailbox about ids and storage. For the time of a usual
+        // election, its messages are sent without that question, as far as the known ids allow.
+        let knows_all_cids = match self.stage {
+            Stage::Attached => is_alone && self.head <= self.sent,
+            Stage::WaitingForLeader { since, .. } => {
+                now < since + self.limits.patience(self.has_leader)
+            }
+            Stage::New | Stage::DeviceRefused | Stage::Over => true,
+        };
         let is_attached = self.stage == Stage::Attached;
-        let knows_all_cids = !is_attached || knows_all;
         let (session, own_shard, shards) = (self.id, self.own_shard, self.shards);
         let (limits, watching) = (&*self.limits, self.watching.as_deref());
         let context = Context {

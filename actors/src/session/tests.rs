@@ -2,6 +2,7 @@
 
 mod model;
 mod reservations;
+mod waiting;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -19,6 +19,7 @@ use super::super::action::Action;
 use super::super::load_limit::{LoadLimit, Share};
 use super::super::rules::Connection;
 use super::super::wire::{Body, Code, Error, Format, Outgoing, decode};
+use super::super::work_queue::Place;
 use super::super::{Limits, Now, Tokens};
 use super::model::{SessionsSupervisor, answers};
 
@@ -49,7 +50,7 @@ impl World {
         let open = |_| {
             let id = SessionId { node: NodeId(1), boot: BootId(1), count: 1 };
             let session = Session::new(id, 4, Arc::clone(&limits.session));
-            Connection::new(session, Share::of(&load_limit), &limits, at(0))
+            Connection::new(session, Share::of(&load_limit), Place::alone(), &limits, at(0))
         };
         let connections = (0..sockets).map(open).collect();
         let (request, refusal) = (VecDeque::new(), None);

@@ -20,6 +20,7 @@ use crate::gateway::close_reason::{CloseReason, NotAdmitted};
 use crate::gateway::load_limit::Share;
 use crate::gateway::rules::Connection;
 use crate::gateway::wire::{Body, Code, Outgoing, decode};
+use crate::gateway::work_queue::Place;
 use crate::gateway::{Format, Limits, Now, TokenRefused, VerifiedToken};
 
 fn at(ms: u64) -> Now {
@@ -40,7 +41,8 @@ impl Bench {
         let limits = Limits::default();
         let id = SessionId { node: NodeId(1), boot: BootId(1), count: 1 };
         let session = Session::new(id, 4, Arc::clone(&limits.session));
-        let connection = Connection::new(session, Share::of(&Arc::default()), &limits, at(0));
+        let connection =
+            Connection::new(session, Share::of(&Arc::default()), Place::alone(), &limits, at(0));
         Self { connection, limits, access: Access::default() }
     }
 

@@ -280,6 +280,12 @@ impl Client {
         self.held.clear();
     }
 
+    /// Sends requests without a timeout to the leaders of the user and of all friends.
+    pub(crate) fn need_leaders(&mut self, env: &mut Environment) {
+        self.say(Up::Typing(Conversation::User(self.user.clone())), env);
+        self.watch(env);
+    }
+
     /// Subscribes to the presence of the known users.
     fn watch(&mut self, env: &mut Environment) {
         if !self.friends.is_empty() {
@@ -393,6 +399,7 @@ impl Client {
                 Ok(other) => panic!("unexpected reply to watch: {other:?}"),
                 Err(refusal) => {
                     assert!(refusal.retry(), "watch: {refusal}");
+                    env.refused_watches += 1;
                     self.watch(env);
                 }
             },

@@ -31,6 +31,8 @@ pub(crate) enum Defect {
     FlappingLink(usize, usize),
     /// All commits take seconds, nodes refuse messages, and the send queues of clients stall.
     Overload,
+    /// All links work, but no Raft message arrives.
+    LostRaftMessages,
 }
 
 /// Present defects, by number.

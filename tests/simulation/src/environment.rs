@@ -78,6 +78,15 @@ impl Plant {
         matches!(self, Self::Nothing | Self::OmitsPredecessor)
     }
 
+    /// Returns whether a run may have a long time without leaders.
+    pub(crate) fn loses_leaders(self) -> bool {
+        #[cfg(debug_assertions)]
+        if self == Self::Rule(Mutant::PollsForLeader) {
+            return true;
+        }
+        self == Self::Nothing
+    }
+
     /// Returns whether a run may end with unreadable values.
     pub(crate) fn has_rot(self) -> bool {
         #[cfg(debug_assertions)]
@@ -111,6 +120,8 @@ pub(crate) enum At {
     Tick,
     Beat,
     SessionTick(u64),
+    /// The session with this number may begin its deferred work.
+    Admit(u64),
     Timer(Timer),
     /// Sender and Raft message.
     Raft(usize, Packet),
@@ -347,6 +358,10 @@ pub(crate) struct Environment {
     pub(crate) has_product_timers: bool,
     /// Whether clients leave a silent node and reconnect as quickly as the client libraries.
     pub(crate) has_prompt_clients: bool,
+    /// Number of timer calls of all sessions, and of their requests to leaders.
+    pub(crate) session_work: u64,
+    /// Number of refused `watch` requests.
+    pub(crate) refused_watches: u64,
     /// Whether values have become unreadable.
     pub(crate) has_rot: bool,
     /// Whether the nodes compare their replicas.
@@ -393,6 +408,8 @@ impl Environment {
             has_released_host: false,
             has_product_timers: false,
             has_prompt_clients: false,
+            session_work: 0,
+            refused_watches: 0,
             has_rot: false,
             has_probes: false,
             shards,

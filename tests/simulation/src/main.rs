@@ -17,6 +17,7 @@ mod faults;
 mod fitness;
 mod group_model;
 mod host;
+mod leaderless;
 mod network;
 mod node;
 mod operator;

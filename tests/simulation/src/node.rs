@@ -32,6 +32,7 @@ use actors::shard::worker::{self, Host, Msg, Push, Settings, WorkerCore};
 use actors::store;
 use actors::user::{self, rules as user_rules};
 
+use super::defects::Defect;
 use super::disk::{Drive, cold_users};
 use super::environment::{At, Clock, DiskAge, Environment, Event, Plant};
 use super::fitness::Vitals;
@@ -303,6 +304,7 @@ impl Node {
             }
             At::Beat => self.beat(env),
             At::SessionTick(count) => self.frame(count, Frame::Tick),
+            At::Admit(count) => self.frame(count, Frame::Admit),
             At::Timer(timer) => self.actors.timer(timer),
             At::Packets(from, _, packets) => self.packets(from, packets, env),
             At::Raft(from, packet) => self.router.packets(node_id(from), vec![packet]),
@@ -430,6 +432,9 @@ impl Node {
         let queue = if class == Class::Control { 0 } else { env.defects.queue(self.index, to) };
         let overload = if class == Class::Control { 0 } else { env.defects.replication_delay() };
         let is_calm = env.network.is_calm;
+        if env.defects.has(Defect::LostRaftMessages) {
+            packets.retain(|packet| !matches!(packet, Packet::Raft(..)));
+        }
         for packet in packets.extract_if(.., |it| !is_calm && matches!(it, Packet::Raft(..))) {
             if env.rng.between(0, 1000) < env.network.loss_in_1000 {
                 continue;

@@ -69,7 +69,7 @@ fn rules() -> [PlantedBug; 0] {
 
 /// Returns the production rules that can be broken.
 #[cfg(debug_assertions)]
-fn rules() -> [PlantedBug; 27] {
+fn rules() -> [PlantedBug; 28] {
     [
         bug(Plant::Rule(Mutant::ForgetsMessages), 0, 10, "per row"),
         bug(Plant::Rule(Mutant::LosesWatermark), 0, 60, "is stored twice"),
@@ -98,5 +98,6 @@ fn rules() -> [PlantedBug; 27] {
         bug(Plant::Rule(Mutant::KeepsDamagedState), 1, 40, "was not repaired in time"),
         bug(Plant::Rule(Mutant::AwaitsElectionTimeout), 0, 20, "after a kill, the chat resumed"),
         bug(Plant::Rule(Mutant::SkipsUndelivered), 3, 60, "did not settle"),
+        bug(Plant::Rule(Mutant::PollsForLeader), 2, 20, "each waiting session has worked"),
     ]
 }

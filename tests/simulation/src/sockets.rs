@@ -19,6 +19,10 @@ use super::node::Node;
 
 /// Interval of the checks of a session, in microseconds.
 const SESSION_TICK: u64 = 200_000;
+/// Longest wait of deferred work on a busy node, in microseconds.
+const ADMITTED_WITHIN: u64 = 500_000;
+/// Number of admissions from which one finds the node busy.
+const BUSY_ONCE_IN: u64 = 8;
 
 /// Client connection.
 pub(crate) struct Socket {
@@ -34,6 +38,8 @@ pub(crate) struct Socket {
     asked: BTreeMap<RequestRef, Mark>,
     /// No ping extends its holds, as if each pong overtook the client's send queue.
     order: Order<Refused>,
+    /// Whether an `At::Admit` is scheduled.
+    awaits_admission: bool,
 }
 
 /// Refusal of a message. Simulated clients choose their own time for the next attempt.
@@ -57,17 +63,29 @@ impl SendError for Refused {
 pub(crate) enum Frame {
     Client(Up),
     Tick,
+    /// The node has time for the deferred work of the session.
+    Admit,
 }
 
 impl Node {
     pub(crate) fn accept(&mut self, client: usize, connection: u64, env: &mut Environment) -> u64 {
         let (sender, events) = inbox();
         let id = self.router.open_session(sender);
-        let session = Session::new(id, env.shards, Arc::clone(&self.limits));
+        let session = Session::new(id, env.shards, Arc::clone(&self.limits)).deferring();
         let (frames, asked, order) = (VecDeque::new(), BTreeMap::new(), Order::default());
-        let counted = 0;
-        let socket =
-            Socket { session, id, frames, events, counted, client, connection, asked, order };
+        let (counted, awaits_admission) = (0, false);
+        let socket = Socket {
+            session,
+            id,
+            frames,
+            events,
+            counted,
+            client,
+            connection,
+            asked,
+            order,
+            awaits_admission,
+        };
         self.sockets.insert(id.count, socket);
         let tick = At::SessionTick(id.count);
         env.after(SESSION_TICK, Event::Node(self.index, self.boot, tick));
@@ -96,6 +114,7 @@ impl Node {
                 session.tell(tell, now, out);
             }
             Inbound::LeaderChanged(shard) => session.leader_changed(shard, now, out),
+            Inbound::MajorityLost => session.set_cut_off(true, now),
             other => panic!("unexpected event: {other:?}"),
         });
     }
@@ -109,11 +128,16 @@ impl Node {
             Some(Frame::Tick) => {
                 let tick = At::SessionTick(count);
                 env.after(SESSION_TICK, Event::Node(self.index, self.boot, tick));
-                return self.session(count, env, |session, out| {
-                    if session.needs_tick() {
-                        session.tick(now, out);
-                    }
-                });
+                if socket.session.next_tick().is_none_or(|at| now < at) {
+                    return;
+                }
+                env.session_work += 1;
+                socket.session.set_cut_off(self.router.is_cut_off(socket.session.shard()), now);
+                return self.session(count, env, |session, out| session.tick(now, out));
+            }
+            Some(Frame::Admit) => {
+                socket.awaits_admission = false;
+                return self.session(count, env, |session, out| session.begin(now, out));
             }
             None => return,
         };
@@ -160,6 +184,7 @@ impl Node {
             match output {
                 Told::LeaderRequest(request) => {
                     let shard = request.shard;
+                    env.session_work += 1;
                     if self.router.ask_leader(request).is_err() {
                         let mut more = Vec::new();
                         socket.session.leader_failed(shard, now, &mut more);
@@ -176,6 +201,13 @@ impl Node {
                     env.socket(socket.client, false, frame);
                 }
             }
+        }
+        if socket.session.deferred_work().is_some()
+            && !std::mem::replace(&mut socket.awaits_admission, true)
+        {
+            let is_busy = !env.network.is_calm && env.rng.one_in(BUSY_ONCE_IN);
+            let wait = env.rng.between(1, if is_busy { ADMITTED_WITHIN } else { 100 });
+            env.after(wait, Event::Node(self.index, self.boot, At::Admit(count)));
         }
     }
 }

@@ -120,6 +120,10 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         world.overload();
         world.settle();
     }
+    if scenario.plant.loses_leaders() && scenario.seed % 3 == 2 {
+        world.lose_leaders();
+        world.settle();
+    }
     if scenario.has_absent_replica {
         world.rot_behind_absent_replica();
         world.settle();

@@ -4,11 +4,19 @@
 //! leader of the watched user's shard. The session also remembers the presence that the client was
 //! told. The client therefore hears only of changes, however often leaders repeat themselves.
 //!
+//! A `watch` request waits as long as its leaders are busy or missing, because clients do not
+//! repeat a refused one. Only a node that is cut off refuses it. Events wait on a busy node, too, so
+//! a user who leaves and returns meanwhile causes none.
+//!
 //! A user who hides their presence from everyone is shown nobody else's. The session stores the
 //! presence that leaders report, but does not pass it on.
 
+mod unanswered;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+use unanswered::Unanswered;
 
 use super::{Identity, Session};
 use crate::ids::{Conversation, ShardId, UserId, shard_of};
@@ -16,13 +24,17 @@ use crate::message::Refusal;
 use crate::packet::{Answer, LeaderRequest, Presence, PresenceRequest, ShardRequest};
 use crate::session::{Output, RequestRef, TooManyWatches};
 
+/// Maximum number of subscriptions that one `Session::begin` sends.
+const WATCHES_AT_ONCE: usize = 16;
+
 /// Presence subscriptions and unanswered `watch` requests of one session.
 #[derive(Debug, Default)]
 pub(in crate::session) struct PresenceWatches {
     users: BTreeMap<UserId, Watch>,
-    /// Users without a reply from their leader, with the time of the next repetition.
-    asked: BTreeMap<UserId, Duration>,
+    asked: Unanswered,
     requests: Vec<Request>,
+    /// Users with a deferred event, each with the presence that the client knows.
+    changed: BTreeMap<UserId, Presence>,
 }
 
 #[derive(Debug)]
@@ -52,6 +64,16 @@ impl PresenceWatches {
     /// Returns whether replies from leaders are missing.
     pub(in crate::session) fn asks(&self) -> bool {
         !self.asked.is_empty() || !self.requests.is_empty()
+    }
+
+    /// Returns whether subscriptions or events wait for `Session::begin`.
+    pub(super) fn has_deferred(&self) -> bool {
+        self.asked.has_deferred() || !self.changed.is_empty()
+    }
+
+    /// Returns whether subscriptions are on their way to leaders.
+    pub(super) fn has_sent(&self) -> bool {
+        self.asked.has_sent()
     }
 
     /// Returns whether users of this shard are watched.
@@ -89,9 +111,11 @@ impl Session {
         now: Duration,
         out: &mut Vec<Output>,
     ) {
-        let (asks_max, lasts, shards) = (self.limits.asks_max, self.limits.watch, self.shards);
+        // Clients send one request for each user, and may renew some before the first reply.
+        let requests_max = self.limits.watched_max + self.limits.asks_max;
+        let (lasts, shards) = (self.limits.watch, self.shards);
         let watching = self.watching.get_or_insert_default();
-        if watching.requests.len() >= asks_max {
+        if watching.requests.len() >= requests_max {
             let answer = Err(Refusal::Overloaded);
             return out.push(Output::Answered { request, answer });
         }
@@ -107,9 +131,9 @@ impl Session {
         }
         let shards: BTreeSet<ShardId> = new.iter().map(|user| shard_of(user, shards)).collect();
         out.extend(shards.into_iter().map(Output::Watch));
-        let all: Vec<UserId> = open.iter().cloned().collect();
+        open.iter().for_each(|user| watching.asked.defer(user));
         watching.requests.push(Request { request, users, open, since: now });
-        self.ask_of_presence(&all, now, out);
+        self.request_undeferred(now, out);
         self.answer_watches(out);
     }
 
@@ -141,10 +165,15 @@ impl Session {
         let mut shards = BTreeSet::new();
         for user in users {
             let Some(watching) = &mut self.watching else { return };
+            let is_deferred = watching.asked.is_deferred(user);
             watching.asked.remove(user);
+            watching.changed.remove(user);
             let Some(gone) = watching.users.remove(user) else { continue };
             shards.insert(gone.shard);
-            self.request(user, gone.shard, PresenceRequest::Unwatch, out);
+            // A leader that has the subscription after all ends it at its first report.
+            if !is_deferred || gone.reported.is_some() {
+                self.request(user, gone.shard, PresenceRequest::Unwatch, out);
+            }
         }
         for shard in shards {
             let watched = self.watching.as_ref().is_some_and(|w| w.has_shard(shard));
@@ -195,27 +224,40 @@ impl Session {
         now: Duration,
         out: &mut Vec<Output>,
     ) {
-        let blind = self.is_blind_to(&user);
         let watched = self.watching.as_mut().and_then(|watching| watching.users.get_mut(&user));
         let Some(watched) = watched.filter(|watched| watched.until > now) else {
             return self.unwatch_unknown(&user, told.is_ok(), out);
         };
-        match told {
-            Ok(presence) => {
-                let before = watched.reported.replace(presence);
-                let news = before.is_some_and(|before| is_news(before, presence));
-                if news && watched.answered && !blind {
-                    out.push(Output::Presence(user.clone(), presence));
-                }
-            }
+        let before = match told {
+            Ok(presence) => watched.reported.replace(presence).filter(|_| watched.answered),
             Err(refusal) => return self.refuse_watches(&user, refusal, out),
-        }
+        };
         let Some(watching) = &mut self.watching else { return };
-        watching.asked.remove(&user);
+        if let (Some(before), Ok(presence)) = (before, told)
+            && is_news(before, presence)
+        {
+            watching.changed.entry(user.clone()).or_insert(before);
+        }
+        watching.asked.reported(&user);
         for request in &mut watching.requests {
             request.open.remove(&user);
         }
+        if !self.deferral.is_on {
+            self.report_changes(out);
+        }
         self.answer_watches(out);
+    }
+
+    /// Tells the client of the changes that have not been undone.
+    fn report_changes(&mut self, out: &mut Vec<Output>) {
+        let changed = self.watching.as_mut().map(|watching| std::mem::take(&mut watching.changed));
+        for (user, before) in changed.unwrap_or_default() {
+            let watched = self.watching.as_ref().and_then(|watching| watching.users.get(&user));
+            let news = watched.and_then(|it| it.reported).filter(|now| is_news(before, *now));
+            if let Some(presence) = news.filter(|_| !self.is_blind_to(&user)) {
+                out.push(Output::Presence(user, presence));
+            }
+        }
     }
 
     /// Handles the profile tag of a user, reported by the leader of their shard.
@@ -268,9 +310,11 @@ impl Session {
     /// Handles a change of the user's own visibility: the presence of others disappears or comes
     /// back.
     pub(super) fn hide(&mut self, hides: bool, now: Duration, out: &mut Vec<Output>) {
-        if std::mem::replace(&mut self.hides, hides) == hides {
+        if self.hides == hides {
             return;
         }
+        self.report_changes(out);
+        self.hides = hides;
         let me = self.user();
         for (user, watched) in self.watching.iter().flat_map(|watching| &watching.users) {
             let reported =
@@ -298,6 +342,7 @@ impl Session {
             let answer = Ok(Answer::Presence(rows));
             out.push(Output::Answered { request: done.request, answer });
             for user in &done.users {
+                watching.changed.remove(user);
                 // A user without a reply was watched again in the meantime. The newer request will
                 // report their presence.
                 if let Some(watched) = watching.users.get_mut(user) {
@@ -309,51 +354,64 @@ impl Session {
 
     /// Repeats the subscriptions to users of a shard with a new leader, which does not know them.
     pub(super) fn watch_again(&mut self, shard: ShardId, now: Duration, out: &mut Vec<Output>) {
-        let Some(watching) = &self.watching else { return };
-        let here = watching.users.iter().filter(|(_, w)| w.shard == shard && w.until > now);
-        let users: Vec<UserId> = here.map(|(user, _)| user.clone()).collect();
-        self.ask_of_presence(&users, now, out);
-    }
-
-    fn ask_of_presence(&mut self, users: &[UserId], now: Duration, out: &mut Vec<Output>) {
-        let Some(by) = self.user().cloned() else { return };
-        let again = now + self.limits.answer;
-        for user in users {
-            let Some(watching) = &mut self.watching else { return };
-            let Some(watched) = watching.users.get(user) else { continue };
-            watching.asked.insert(user.clone(), again);
-            let knows = watched.reported.map(|told| told.online);
-            let shard = watched.shard;
-            self.request(user, shard, PresenceRequest::Watch { by: by.clone(), knows }, out);
-        }
-    }
-
-    /// Schedules the repetition of unanswered subscriptions at `at`, after the shard's leader was
-    /// lost.
-    pub(super) fn ask_of_presence_at(&mut self, shard: ShardId, at: Duration) {
         let Some(watching) = &mut self.watching else { return };
-        for (user, again) in &mut watching.asked {
-            if watching.users.get(user).is_some_and(|watched| watched.shard == shard) {
-                *again = at.min(*again);
-            }
+        let here = watching.users.iter().filter(|(_, w)| w.shard == shard && w.until > now);
+        watching.asked.leader_changed(here.map(|(user, _)| user));
+        self.request_undeferred(now, out);
+    }
+
+    /// Sends all due subscriptions, unless the session defers its work.
+    fn request_undeferred(&mut self, now: Duration, out: &mut Vec<Output>) {
+        while !self.deferral.is_on && self.watching.as_ref().is_some_and(|it| it.has_deferred()) {
+            self.continue_watches(now, out);
         }
+    }
+
+    /// Sends the deferred events, and the next deferred subscriptions.
+    pub(super) fn continue_watches(&mut self, now: Duration, out: &mut Vec<Output>) {
+        self.report_changes(out);
+        let by = self.user().cloned();
+        let Some(watching) = &mut self.watching else { return };
+        for user in watching.asked.send(WATCHES_AT_ONCE, self.limits.answer, now) {
+            let watched = self.watching.as_ref().and_then(|watching| watching.users.get(&user));
+            let (Some(watched), Some(by)) = (watched, by.clone()) else { continue };
+            let knows = watched.reported.map(|told| told.online);
+            self.request(&user, watched.shard, PresenceRequest::Watch { by, knows }, out);
+        }
+    }
+
+    /// Lets the subscriptions that were sent to this shard wait for the news of its leader.
+    pub(super) fn pause_watches(&mut self, shard: ShardId, first: Duration, now: Duration) {
+        let Some(PresenceWatches { users, asked, .. }) = self.watching.as_deref_mut() else {
+            return;
+        };
+        asked.pause(|user| users.get(user).is_some_and(|it| it.shard == shard), first, now);
+    }
+
+    /// Returns the time from which `tick_watching` has something to do.
+    pub(super) fn next_watch_tick(&self) -> Option<Duration> {
+        let watching = self.watching.as_ref()?;
+        let oldest = watching.requests.first();
+        let refusal = oldest.and_then(|it| self.deadline(it.since, self.limits.leader_wait));
+        refusal.into_iter().chain(watching.asked.next_retry()).min()
     }
 
     pub(super) fn tick_watching(&mut self, now: Duration, out: &mut Vec<Output>) {
-        let leader_wait = self.limits.leader_wait;
+        let Some(watching) = &self.watching else { return };
+        let end = |request: &Request| self.deadline(request.since, self.limits.leader_wait);
+        let is_late = |request: &&Request| end(request).is_some_and(|end| now >= end);
+        let late = watching.requests.iter().take_while(is_late).count();
         let Some(watching) = &mut self.watching else { return };
-        let late = |request: &mut Request| now.saturating_sub(request.since) >= leader_wait;
-        for late in watching.requests.extract_if(.., late).collect::<Vec<Request>>() {
+        for late in watching.requests.drain(..late).collect::<Vec<Request>>() {
             let request = late.request;
             self.drop_request(late, out);
             out.push(Output::Answered { request, answer: Err(Refusal::Unavailable) });
         }
-        let Some(watching) = &self.watching else { return };
+        let Some(watching) = &mut self.watching else { return };
+        watching.asked.tick(now);
         let ended = watching.ended(now);
-        let due = watching.asked.iter().filter(|(user, at)| **at <= now && !ended.contains(user));
-        let due: Vec<UserId> = due.map(|(user, _)| user.clone()).collect();
         self.unwatch(&ended, out);
-        self.ask_of_presence(&due, now, out);
+        self.request_undeferred(now, out);
     }
 
     fn request(
@@ -372,9 +430,9 @@ impl Session {
         let Some(watching) = &self.watching else { return };
         // Invariant: unanswered subscriptions belong to watched users, and requests wait only for
         // unanswered subscriptions.
-        assert!(watching.asked.keys().all(|user| watching.users.contains_key(user)));
+        assert!(watching.asked.users().all(|user| watching.users.contains_key(user)));
         for request in &watching.requests {
-            assert!(request.open.iter().all(|user| watching.asked.contains_key(user)));
+            assert!(request.open.iter().all(|user| watching.asked.contains(user)));
         }
         assert!(watching.users.len() <= self.limits.watched_max);
     }

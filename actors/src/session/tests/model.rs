@@ -82,6 +82,9 @@ impl World {
             misused: BTreeSet::new(),
             over: false,
         };
+        if seed.is_multiple_of(2) {
+            world.session = world.session.deferring();
+        }
         let now = at(world.now);
         world.act(|session, out| {
             session.authenticate(alice(), None, Timestamp(1), now, out);
@@ -265,7 +268,10 @@ impl World {
             let (_, tell) = self.to_session.remove(index).unwrap();
             self.act(|session, out| session.tell(tell, now, out));
         }
-        if self.now.is_multiple_of(250) && self.session.needs_tick() {
+        if self.now.is_multiple_of(37) {
+            self.act(|session, out| session.begin(now, out));
+        }
+        if self.now.is_multiple_of(250) && self.session.next_tick().is_some_and(|at| at <= now) {
             self.act(|session, out| session.tick(now, out));
         }
         if self.now.is_multiple_of(20)

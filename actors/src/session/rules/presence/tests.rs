@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use proptest::prelude::{Strategy, any, prop, prop_oneof};
+use proptest::prelude::{Just, Strategy, any, prop, prop_oneof};
 use proptest::{prop_assert, prop_assert_eq, proptest};
 
 use super::*;
@@ -129,6 +129,20 @@ fn a_client_gets_only_changes() {
     assert_eq!(bench.told("bob", there(false, 9), 40), []);
     let later = Output::Presence(user("bob"), there(false, 11));
     assert_eq!(bench.told("bob", there(false, 11), 50), [later]);
+}
+
+#[test]
+fn a_user_who_returns_before_the_deferred_event_causes_none() {
+    let mut bench = Bench::new(10);
+    bench.watch(1, &["bob", "cat"], 0);
+    bench.told("bob", there(true, 5), 10);
+    bench.told("cat", there(true, 5), 10);
+    bench.session.deferral.is_on = true;
+    for (name, online) in [("bob", false), ("cat", false), ("bob", true)] {
+        assert_eq!(bench.told(name, there(online, 6), 20), []);
+    }
+    bench.session.begin(at(30), &mut bench.out);
+    assert_eq!(bench.took(), [Output::Presence(user("cat"), there(false, 6))]);
 }
 
 #[test]
@@ -286,6 +300,8 @@ enum Step {
     Moved(usize),
     Pass(u64),
     Hide(bool),
+    /// The node admits the deferred work.
+    Admit,
 }
 
 const NAMES: [&str; 3] = ["bob", "cat", "dan"];
@@ -298,6 +314,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         (0..3_usize).prop_map(Step::Moved),
         (1..2_000_u64).prop_map(Step::Pass),
         any::<bool>().prop_map(Step::Hide),
+        Just(Step::Admit),
     ];
     prop::collection::vec(step, 1..60)
 }
@@ -395,6 +412,7 @@ impl LossyLeader {
                 self.bench.session.watch_again(shard, now, &mut self.bench.out);
             }
             Step::Hide(hides) => self.bench.session.hide(hides, now, &mut self.bench.out),
+            Step::Admit => self.bench.session.continue_watches(now, &mut self.bench.out),
             Step::Pass(ms) => {
                 self.now += ms;
                 self.bench.session.tick_watching(at(self.now), &mut self.bench.out);
@@ -409,6 +427,7 @@ proptest! {
     fn every_request_gets_one_reply_and_the_client_the_final_presence(
         steps in steps(),
         lossy in 2..6_usize,
+        defers in any::<bool>(),
     ) {
         let mut play = LossyLeader {
             bench: Bench::new(3),
@@ -420,7 +439,8 @@ proptest! {
             said: 0,
             lossy,
         };
-        let calm = (0..8).map(|_| Step::Pass(1_500));
+        play.bench.session.deferral.is_on = defers;
+        let calm = (0..8).flat_map(|_| [Step::Admit, Step::Pass(1_500), Step::Admit]);
         for (number, step) in (1..).zip(steps.into_iter().chain(calm)) {
             play.step(number, step);
         }
