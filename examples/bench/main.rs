@@ -52,7 +52,7 @@ use self::report::{Page, Section};
 #[derive(Parser)]
 #[command(group = clap::ArgGroup::new("parts").required(true))]
 struct Arguments {
-    /// Measure all parts except accounts, backup, baseline, community, counts, overload and scrub.
+    /// Measure all parts except accounts, backup, baseline, community, counts, crowd, overload and scrub.
     #[arg(long, group = "parts")]
     all: bool,
     /// Measure only these parts.

@@ -7,6 +7,7 @@ pub(crate) mod community;
 mod comparison;
 mod connections;
 mod counts;
+mod crowded_failover;
 mod directory;
 mod distance;
 mod failures;
@@ -78,6 +79,8 @@ pub(crate) enum Part {
     Push,
     /// Loss of a node under load.
     Failover,
+    /// Loss of a node beside 15,000 sockets on starved nodes. Not part of --all.
+    Crowd,
     /// Time until all clients go on, after a machine or a link has become half dead.
     HalfDead,
     /// Restart of all nodes in turn, at full load.
@@ -141,6 +144,7 @@ impl Part {
             Self::Shards => "Idle shards",
             Self::Lanes => "Lanes",
             Self::Baseline => "Comparison with another version",
+            Self::Crowd => "Failover beside a crowd",
             Self::Storm => "Logins and reconnect storm",
             Self::Greed => "A greedy account",
             Self::Distance => "Distance",
@@ -249,6 +253,11 @@ impl Part {
                  time is that of all three nodes. The two variants run in turns, each time as a new\n\
                  cluster."
             }
+            Self::Crowd => {
+                "Each client watches ten others. Two nodes get 8 % of a core each, and the third is\n\
+                 killed. When all clients are back, every twentieth leaves. The watches work when\n\
+                 each of them shows the true presence."
+            }
             Self::Storm => {
                 "*Logins*: 128 users at a time connect, authenticate with an existing token,\n\
                  resume and catch up. *Storm*: all users are disconnected at once and reconnect\n\
@@ -346,6 +355,7 @@ impl Part {
             Self::Shards => shards::shards(stage).await,
             Self::Lanes => variants::lanes(stage).await,
             Self::Baseline => variants::baseline(stage).await,
+            Self::Crowd => crowded_failover::crowded_failover(stage).await,
             Self::Storm => failures::storm(stage).await,
             Self::Greed => greed::greed(stage).await,
             Self::Distance => distance::distance(stage).await,

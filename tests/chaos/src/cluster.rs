@@ -169,7 +169,8 @@ impl Cluster {
 
     /// Returns the mean Raft term of the shards, or `None` while a shard has no leader.
     pub(crate) async fn mean_term(&self) -> Option<f64> {
-        let view = get(self.addresses(self.members()[0]).admin, "/admin/cluster").await?;
+        let running = self.members().into_iter().find(|index| self.process(*index).is_some())?;
+        let view = get(self.addresses(running).admin, "/admin/cluster").await?;
         let shards = view["shards"].as_array()?;
         let terms = shards.iter().map(|shard| shard["term"].as_f64().filter(|term| *term > 0.0));
         Some(terms.sum::<Option<f64>>()? / shards.len() as f64)

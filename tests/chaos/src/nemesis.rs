@@ -4,6 +4,7 @@
 
 mod backup;
 mod bit_rot;
+mod crowd;
 mod faults;
 mod greed;
 mod maintenance;
@@ -122,7 +123,7 @@ impl Nemesis {
                 self.small_disk.is_some() && members.contains(&cluster.last_original())
             }
             Fault::FewThreads => self.limits_threads,
-            Fault::Greed | Fault::Overload | Fault::Rot => cluster.is_upgraded(),
+            Fault::Greed | Fault::Overload | Fault::Crowd | Fault::Rot => cluster.is_upgraded(),
             Fault::Upgrade => !cluster.is_upgraded(),
             Fault::Join | Fault::Replace => cluster.is_upgraded() && !cluster.spares().is_empty(),
             Fault::Leave => cluster.is_upgraded() && members.len() > COPIES,
@@ -250,6 +251,7 @@ impl Nemesis {
             Fault::Drain => self.drain(cluster, index, span).await,
             Fault::Greed => self.greed(cluster, 2 * span).await,
             Fault::Overload => self.overload(cluster).await,
+            Fault::Crowd => self.crowd(cluster, index).await,
             Fault::Upgrade => upgrade(cluster).await,
             Fault::Restore => self.restore(cluster).await,
             Fault::Backup => self.backup(cluster, index, span).await,

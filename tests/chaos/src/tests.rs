@@ -1,4 +1,4 @@
-//! Short chaos runs: with many faults, with an overload, with a backup, and with encryption.
+//! Short chaos runs: with many faults, with an overload, with a crowd, with a backup, and with encryption.
 //!
 //! They test the `rookery` in the build directory, which `cargo long-tests` builds first.
 
@@ -42,7 +42,9 @@ fn plan(name: &str) -> (TempDir, Plan) {
         volume_min: Volume { messages: 5_000, posts: 1_000, changes: 50 },
         faults: FAULTS
             .into_iter()
-            .filter(|fault| !fault.is_long() && !matches!(fault, Fault::Overload | Fault::Rot))
+            .filter(|fault| {
+                !fault.is_long() && !matches!(fault, Fault::Overload | Fault::Crowd | Fault::Rot)
+            })
             .collect(),
         encrypted: false,
     };
@@ -83,6 +85,15 @@ async fn an_overloaded_cluster_keeps_the_order_and_wastes_little_work() {
     let (dir, plan) = plan("an_overloaded");
     let (lasts, faults) = (Duration::from_secs(1), vec![Fault::Overload]);
     let plan = Plan { users: 6, rate: 10, group_size: 4, lasts, faults_min: 1, faults, ..plan };
+    let (faults, _) = clean(dir, Plan { volume_min: Volume::default(), ..plan }).await;
+    assert_eq!(faults, 1);
+}
+
+#[tokio::test]
+async fn a_crowd_on_starved_nodes_recovers_from_the_death_of_one() {
+    let (dir, plan) = plan("a_crowd");
+    let (lasts, faults) = (Duration::from_secs(1), vec![Fault::Crowd]);
+    let plan = Plan { users: 6, rate: 5, group_size: 4, lasts, faults_min: 1, faults, ..plan };
     let (faults, _) = clean(dir, Plan { volume_min: Volume::default(), ..plan }).await;
     assert_eq!(faults, 1);
 }

@@ -35,6 +35,8 @@ pub(crate) enum Fault {
     Starved,
     /// Starves all nodes while senders offer more than the cluster can take.
     Overload,
+    /// Kills a node while thousands of sockets watch presence on the starved other ones.
+    Crowd,
     /// Fills the disk of a node.
     FullDisk,
     /// Kills a node and damages its journal before the restart.
@@ -80,7 +82,7 @@ pub(crate) enum Fault {
 }
 
 /// All kinds of fault.
-pub(crate) const FAULTS: [Fault; 37] = [
+pub(crate) const FAULTS: [Fault; 38] = [
     Fault::KillOne,
     Fault::CutOff,
     Fault::Freeze,
@@ -111,6 +113,7 @@ pub(crate) const FAULTS: [Fault; 37] = [
     Fault::SlowFlushes,
     Fault::Starved,
     Fault::Overload,
+    Fault::Crowd,
     Fault::Rot,
     Fault::Upgrade,
     Fault::Join,
@@ -143,6 +146,7 @@ impl Fault {
             Self::SlowFlushes => "slow_flushes",
             Self::Starved => "starved",
             Self::Overload => "overload",
+            Self::Crowd => "crowd",
             Self::FullDisk => "full_disk",
             Self::Corrupt => "corrupt",
             Self::Rot => "rot",

@@ -130,9 +130,14 @@ impl Work {
 }
 
 /// Measures the mean share of a core that the nodes use.
-async fn cpu_share(nodes: &[Pid]) -> f64 {
-    let of = |node: &Pid| processor_seconds(node.as_raw_pid().cast_unsigned()).unwrap_or_default();
-    let before: f64 = nodes.iter().map(of).sum();
+pub(super) async fn cpu_share(nodes: &[Pid]) -> f64 {
+    let before = cpu_seconds(nodes);
     sleep(IDLE).await;
-    (nodes.iter().map(of).sum::<f64>() - before) / IDLE.as_secs_f64() / nodes.len() as f64
+    (cpu_seconds(nodes) - before) / IDLE.as_secs_f64()
+}
+
+/// Returns the mean CPU time of the nodes so far.
+pub(super) fn cpu_seconds(nodes: &[Pid]) -> f64 {
+    let of = |node: &Pid| processor_seconds(node.as_raw_pid().cast_unsigned()).unwrap_or_default();
+    nodes.iter().map(of).sum::<f64>() / nodes.len() as f64
 }

@@ -1,5 +1,5 @@
-//! Test clients: plain sockets and HTTP requests, independent of the project's client library, and
-//! mocks of the servers that a node calls.
+//! Test clients: plain sockets and HTTP requests, independent of the project's client library, a
+//! crowd that uses the library, and mocks of the servers that a node calls.
 
 pub mod authenticator;
 pub mod backup_owner;
@@ -14,4 +14,5 @@ pub mod schema_check;
 pub mod signer;
 pub mod socket;
 pub mod traffic;
+pub mod watchers;
 pub mod web;
