@@ -61,7 +61,10 @@ pub(super) fn start(target: Target) -> Notifier {
 
 impl Dispatcher {
     fn new(target: Arc<Target>) -> Self {
-        let oldest = |name: &str| metrics::gauge!("rookery_push_oldest_seconds", "service" => name.to_owned());
+        let oldest = |name: &str| {
+            let service = name.to_owned();
+            metrics::gauge!("rookery_push_oldest_seconds", "service" => service)
+        };
         let (queues, waiting) = match &*target {
             Target::Operator(service) => {
                 let queue = Queue::with_slow_start(service.timeout);
@@ -169,6 +172,9 @@ impl Target {
         match then {
             Decision::Refuse(status) => {
                 tracing::warn!(status, %user, %device, "push service refused a notice: notice dropped");
+            }
+            Decision::GiveUp if notice.signal.is_some() => {
+                tracing::info!(%user, %device, "ring has ended: notice dropped");
             }
             Decision::GiveUp => {
                 tracing::warn!(%user, %device, "push service unavailable for too long: notice dropped");

@@ -1,8 +1,8 @@
 //! Circuit breaker: pauses the messages to a push service that fails for many accounts.
 //!
 //! An account can make the requests to its own subscriptions fail, and a sender can get its
-//! recipients throttled. So the breaker counts accounts instead of requests, also before each further
-//! pause.
+//! recipients throttled. So the breaker counts accounts instead of requests. Each pause needs a new
+//! series of failures.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

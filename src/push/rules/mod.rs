@@ -256,11 +256,14 @@ impl Queue {
     }
 
     /// Returns the oldest ticket of the sender that exceeds its share most, or else of the longest
-    /// class.
+    /// class. Calls count only if they are that class.
     fn most_dispensable(&self) -> Option<u64> {
-        let surplus = self.backlogs.iter().filter_map(Backlog::surplus).max();
-        let longest = || self.backlogs.iter().max_by_key(|backlog| backlog.len())?.oldest();
-        surplus.map(|(_, ticket)| ticket).or_else(longest)
+        let backlog = |class: &Class| &self.backlogs[class.index()];
+        let longest = Class::ALL.into_iter().max_by_key(|class| backlog(class).len())?;
+        let classes =
+            Class::ALL.iter().filter(|class| **class != Class::Call || **class == longest);
+        let surplus = classes.filter_map(|class| backlog(class).surplus()).max();
+        surplus.map(|(_, ticket)| ticket).or_else(|| backlog(&longest).oldest())
     }
 
     /// Lets a short-lived ring expire if this is the notice of its caller's line about the call. In a

@@ -17,11 +17,11 @@ pub(in crate::push) const IN_FLIGHT_MAX: usize = SHARED + RESERVED[0] + RESERVED
 const SHARED: usize = 256;
 /// Number of shared slots with which a slow start begins.
 const SHARED_MIN: usize = 16;
-/// Number of reserved slots of each class.
+/// Number of reserved slots of each class. A slow start scales them with its window.
 const RESERVED: [usize; 3] = [64, 32, 32];
-/// Maximum number of reserved slots of one sender in a class. A call to a large group thus leaves
-/// slots for other calls.
-const SENDER_MAX: usize = 8;
+/// Maximum number of reserved slots of one sender in each class. A call to a large group thus leaves
+/// slots for other calls, and so do the calls of an account with all its 20 bots.
+const SENDER_MAX: [usize; 3] = [3, 8, 8];
 /// Maximum number of slots of one recipient in a class. An account chooses the addresses of its
 /// subscriptions, and can make each request to them hang.
 const RECIPIENT_MAX: usize = 8;
@@ -73,12 +73,16 @@ impl Slots {
     pub(super) const fn is_free(&self, slot: Slot, class: Class) -> bool {
         match slot {
             Slot::Shared => self.shared < self.window,
-            Slot::Reserved => self.classes[class.index()].reserved < RESERVED[class.index()],
+            Slot::Reserved => {
+                self.classes[class.index()].reserved
+                    < RESERVED[class.index()] * self.window / SHARED
+            }
         }
     }
 
     pub(super) fn admits_sender(&self, slot: Slot, class: Class, sender: &UserId) -> bool {
-        slot == Slot::Shared || self.classes[class.index()].senders.of(sender) < SENDER_MAX
+        let at = class.index();
+        slot == Slot::Shared || self.classes[at].senders.of(sender) < SENDER_MAX[at]
     }
 
     pub(super) fn admits_recipient(&self, class: Class, recipient: &UserId) -> bool {

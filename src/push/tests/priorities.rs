@@ -113,7 +113,7 @@ fn the_operators_service_gets_more_requests_only_while_it_keeps_up() {
         }
         count
     };
-    assert_eq!([2, 1, 1, 1, 1, 2, 2].map(&mut round), [24, 24, 48, 96, 192, 264, 24]);
+    assert_eq!([2, 1, 1, 1, 1, 2, 2].map(&mut round), [18, 18, 38, 80, 160, 264, 20]);
 }
 
 #[test]
