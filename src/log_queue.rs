@@ -53,6 +53,8 @@ struct State {
     writing_since: Option<Instant>,
     /// Number of dropped lines since the start.
     dropped: u64,
+    /// Whether the process exits.
+    is_closed: bool,
 }
 
 /// Starts the writer, and sends the messages of panics through the queue. Call once.
@@ -84,8 +86,10 @@ pub fn flush() {
     }
 }
 
-/// Ends the process after [`flush`].
+/// Ends the process after [`flush`]. Later lines of other threads are dropped, so that they cannot
+/// displace the reason for the exit.
 pub fn exit(code: i32) -> ! {
+    QUEUE.get().into_iter().for_each(|queue| queue.state().is_closed = true);
     flush();
     std::process::exit(code)
 }
@@ -115,6 +119,9 @@ impl Queue {
     fn push(&self, line: &[u8]) {
         let line = line.to_vec();
         let mut state = self.state();
+        if state.is_closed {
+            return;
+        }
         state.bytes += line.len();
         state.lines.push_back(line);
         state.truncate(WAITING_MAX);
@@ -151,12 +158,16 @@ impl Queue {
         self.wait_until_written(within);
     }
 
-    /// Does not wait for a reader that has already stalled.
+    /// Does not wait for a reader that has already stalled or fallen behind.
     fn report_panic(&self, message: &[u8]) {
-        let since = self.state().writing_since;
+        let state = self.state();
+        let (since, is_behind) = (state.writing_since, state.bytes > LAST_BYTES);
+        drop(state);
         let stalled = since.map(|since| clock::monotonic().saturating_duration_since(since));
         self.push(message);
-        self.wait_until_written(PANIC_WITHIN.saturating_sub(stalled.unwrap_or_default()));
+        if !is_behind {
+            self.wait_until_written(PANIC_WITHIN.saturating_sub(stalled.unwrap_or_default()));
+        }
     }
 
     fn wait_until_written(&self, within: Duration) {
