@@ -172,6 +172,7 @@ impl<'a> Socket<'a> {
                 | Inbound::Erased { .. }
                 | Inbound::Signalled { .. }
                 | Inbound::Nodes(_)
+                | Inbound::MajorityLost
                 | Inbound::Drain { .. } => {}
             }
         }

@@ -247,6 +247,10 @@ pub trait Backend: Send + Sync {
     fn is_cut_off(&self, _shard: Option<ShardId>) -> bool {
         true
     }
+    /// Returns whether the link to a shard's leader is up. A request then fails only if it is full.
+    fn reaches_leader(&self, _shard: ShardId) -> bool {
+        true
+    }
 }
 
 impl Backend for Router {
@@ -304,5 +308,9 @@ impl Backend for Router {
 
     fn is_cut_off(&self, shard: Option<ShardId>) -> bool {
         self.is_cut_off(shard)
+    }
+
+    fn reaches_leader(&self, shard: ShardId) -> bool {
+        self.reaches_leader(shard)
     }
 }

@@ -61,7 +61,7 @@ pub(super) struct Connection {
     pub(super) stage: Stage,
     pub(super) in_flight: InFlight,
     /// Place of the session's deferred work in the node's queue.
-    place: Place,
+    pub(super) place: Place,
     pub(super) bucket: Bucket,
     pub(super) creations: Bucket,
     pub(super) typings: Bucket,
@@ -215,10 +215,20 @@ impl Connection {
         self.carry(out, now, actions);
     }
 
-    /// Handles the failure of an `Action::LeaderRequest` for this shard.
-    pub(super) fn leader_failed(&mut self, shard: ShardId, now: Now, actions: &mut Vec<Action>) {
+    /// Handles the failure of an `Action::LeaderRequest` for this shard. `is_linked` tells whether
+    /// the link to its leader is up.
+    pub(super) fn leader_failed(
+        &mut self,
+        shard: ShardId,
+        is_linked: bool,
+        now: Now,
+        actions: &mut Vec<Action>,
+    ) {
         let mut out = Vec::new();
-        self.session.leader_failed(shard, now.running, &mut out);
+        match is_linked {
+            true => self.session.link_full(shard, now.running, &mut out),
+            false => self.session.leader_failed(shard, now.running, &mut out),
+        }
         if !self.session.is_working() && self.place.expiry().is_some() {
             self.place.leave();
         }

@@ -380,7 +380,8 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
                 guard.connection.subscription_checked(request, subscription, key, now, &mut queue);
             }
             for shard in failed {
-                guard.connection.leader_failed(shard, now, &mut queue);
+                let is_linked = guard.env.backend.reaches_leader(shard);
+                guard.connection.leader_failed(shard, is_linked, now, &mut queue);
             }
         }
         ACTIONS.with(|spare| spare.keep(queue));
@@ -401,7 +402,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
     }
 
     async fn write(&mut self, outgoings: &TurnOutput) -> Result<(), End> {
-        let session = self.guard.connection.session();
+        let session = &self.guard.connection.session;
         let encoder = Encoder { format: self.format, device: session.device() };
         let (ws, format, holds) = (&mut self.ws, self.format, self.holds_frames);
         let messages = outgoings.said.iter().filter(|outgoing| outgoing.is_message()).count();
@@ -417,7 +418,10 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Socket<Io> {
         // Nearly all writes end at once, and need no timer.
         let written = match write.as_mut().now_or_never() {
             Some(written) => Ok(written),
-            None => timeout(self.guard.env.limits.flush, write).await,
+            None => {
+                self.guard.connection.place.step_aside();
+                timeout(self.guard.env.limits.flush, write).await
+            }
         };
         match written {
             Ok(Ok(())) => {
@@ -490,6 +494,7 @@ impl ConnectionGuard {
             Err(why) => return self.connection.bad_frame(BadFrame::Unparsable(why), actions),
         };
         if let Ok(Request::Auth(login)) = &frame.request {
+            self.connection.place.step_aside();
             // Without an answer in time, the token is refused.
             let prepared = self.env.tokens.prepare(&login.token);
             let _late = timeout(self.env.limits.auth_deadline, prepared).await;

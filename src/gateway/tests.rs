@@ -435,6 +435,22 @@ async fn waiting_watches_are_not_refused_and_hold_up_no_message() {
 }
 
 #[tokio::test]
+async fn clients_that_do_not_read_hold_up_no_login() {
+    let node = node(|limits| (limits.flush, limits.sockets_per_user_max) = (PATIENCE * 2, 100));
+    let mut stalled = Vec::new();
+    for _ in 0..64 {
+        stalled.push(node.open().await);
+    }
+    node.model.silent.store(true, Ordering::Relaxed);
+    for client in &mut stalled {
+        client.ask("w", "watch", json!({"users": ["bob"]})).await;
+    }
+    node.model.push(4..=20, &"x".repeat(30_000));
+    node.model.silent.store(false, Ordering::Relaxed);
+    node.open().await;
+}
+
+#[tokio::test]
 async fn a_handshake_waits_behind_logins_and_is_then_refused() {
     let env = node(|_| ()).env;
     let login = |_| {

@@ -4,8 +4,8 @@
 //! Promises  admitted work takes about `TARGET` at most, so messages and Raft wait behind little
 //!           of it. More urgent work goes first, and none starves.
 //! Never     refuses work: a connection leaves the queue by its own timeout.
-//! Fails by  nothing: a dropped connection returns its place, and a silent leader holds one only
-//!           for `PERMIT_LIFE`.
+//! Fails by  nothing: a dropped or blocked connection returns its place, and a silent leader holds
+//!           one only for `PERMIT_LIFE`.
 //!
 //! The window follows the rule of TCP's slow start. It doubles with each round of prompt work,
 //! halves after late work, and starts small again after a pause.
@@ -29,6 +29,8 @@ const WINDOW_MAX: usize = 2_048;
 const OUTDATED_AFTER: Duration = Duration::from_secs(1);
 /// Number of permits from which one goes to the longest wait, whatever its urgency.
 const OLDEST_EVERY: u64 = 8;
+/// Maximum number of permits of handshakes. Their tasks have a low rank, and so keep them for long.
+const HANDSHAKES_MAX: usize = 32;
 /// All kinds of work, the most urgent first, with their labels in metrics.
 pub(super) const KINDS: [(Work, &str); 5] = [
     (Work::Reattachment, "reattachment"),
@@ -49,6 +51,8 @@ struct Queue {
     last_number: u64,
     /// Number of permits in use.
     working: usize,
+    /// Number of these that waiting handshakes have got and not yet used.
+    handshakes: usize,
     /// Size of the window above `WINDOW_MIN`.
     growth: usize,
     /// Number of permits that waiting sessions have got.
@@ -104,6 +108,7 @@ impl Place {
                 if queue.waiting[work as usize].contains_key(&number) {
                     return false;
                 }
+                queue.handshakes -= usize::from(work == Work::Handshake);
                 true
             }
             State::Waiting(earlier, number) => {
@@ -133,6 +138,15 @@ impl Place {
         }
     }
 
+    /// Gives up place and permit before the connection blocks, for example on a client that does
+    /// not read. Afterwards the connection is woken, and requests its work again.
+    pub(super) fn step_aside(&mut self) {
+        if !matches!(self.state, State::Idle) {
+            self.leave();
+            self.waker.wake_by_ref();
+        }
+    }
+
     /// Leaves the queue, or returns the permit of work that says nothing about the load.
     pub(super) fn leave(&mut self) {
         let state = std::mem::replace(&mut self.state, State::Idle);
@@ -140,10 +154,11 @@ impl Place {
             return;
         }
         let mut queue = self.of.lock();
-        if let State::Waiting(work, number) = state
-            && queue.waiting[work as usize].remove(&number).is_some()
-        {
-            return;
+        if let State::Waiting(work, number) = state {
+            if queue.waiting[work as usize].remove(&number).is_some() {
+                return;
+            }
+            queue.handshakes -= usize::from(work == Work::Handshake);
         }
         queue.working -= 1;
         let admitted: Vec<Waker> = std::iter::from_fn(|| queue.grant()).collect();
@@ -163,11 +178,9 @@ impl Queue {
         self.waiting.iter().any(|waiters| !waiters.is_empty())
     }
 
+    /// Takes a permit if the window has room. Only handshakes can be waiting then.
     fn take_free_permit(&mut self, now: Duration) -> bool {
-        if self.has_waiters() {
-            return false;
-        }
-        if now >= self.wanted_at + OUTDATED_AFTER {
+        if !self.has_waiters() && now >= self.wanted_at + OUTDATED_AFTER {
             self.growth = 0;
         }
         let is_free = self.working < WINDOW_MIN + self.growth;
@@ -202,13 +215,15 @@ impl Queue {
             return None;
         }
         let oldest = |(work, _)| Some((*self.waiting[work as usize].keys().next()?, work));
-        let mut kinds = KINDS.into_iter().filter_map(oldest);
+        let has_room = |(work, _): &_| *work != Work::Handshake || self.handshakes < HANDSHAKES_MAX;
+        let mut kinds = KINDS.into_iter().filter(has_room).filter_map(oldest);
         let is_turn_of_oldest = (self.granted + 1).is_multiple_of(OLDEST_EVERY);
         let (_, work) = if is_turn_of_oldest { kinds.min() } else { kinds.next() }?;
         let waiting = &mut self.waiting[work as usize];
         // The client of an old handshake has given up, or has dialled another node meanwhile.
         let (_, waker) =
             if work == Work::Handshake { waiting.pop_last() } else { waiting.pop_first() }?;
+        self.handshakes += usize::from(work == Work::Handshake);
         self.granted += 1;
         self.working += 1;
         Some(waker)

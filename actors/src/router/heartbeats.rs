@@ -69,6 +69,12 @@ impl Router {
         node == self.0.me || read(&self.0.peers).get(&node).is_some_and(|peer| peer.up)
     }
 
+    /// Returns whether the last known leader of a shard is on a node whose link is up.
+    #[must_use]
+    pub fn reaches_leader(&self, shard: ShardId) -> bool {
+        self.leader(shard).is_some_and(|(_, leader)| self.is_up(leader))
+    }
+
     /// Returns whether this node has links to a majority of the nodes, including itself.
     #[must_use]
     pub fn reaches_majority(&self) -> bool {

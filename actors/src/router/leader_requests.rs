@@ -281,7 +281,12 @@ impl Router {
             let request =
                 LeaderRequest { shard, user: user.clone(), session: session.id, ask: ask.clone() };
             let mut is_sent = self.ask_leader(request).is_ok();
-            let wait = if is_sent { patience * (1 + unanswered) } else { await_leader() };
+            let wait = match is_sent {
+                true => patience * (1 + unanswered),
+                // The link is full, and no news will follow.
+                false if self.reaches_leader(shard) => NO_LEADER_WAIT,
+                false => await_leader(),
+            };
             unanswered += u32::from(is_sent && is_message);
             next = (next + wait).min(deadline);
             while let Ok(inbound) = timeout_at(next.into(), arrivals.recv()).await {

@@ -254,7 +254,10 @@ impl Session {
             Stage::Attached => None,
             Stage::New | Stage::DeviceRefused | Stage::Over => return None,
         };
-        if self.pending.is_some() || self.streams.as_ref().is_some_and(|it| !it.is_empty()) {
+        let asks = |pending: &PendingRequests| attachment.is_none() || pending.asks();
+        if self.pending.as_deref().is_some_and(asks)
+            || self.streams.as_ref().is_some_and(|it| !it.is_empty())
+        {
             return Some(Duration::ZERO);
         }
         attachment.into_iter().chain(self.next_watch_tick()).min().filter(|at| *at < Duration::MAX)
@@ -285,9 +288,13 @@ impl Session {
         Ok(())
     }
 
-    /// Returns the time from which `alive` reports again.
+    /// Returns the time from which `alive` reports again. `Duration::MAX` while the session waits
+    /// for a leader.
     #[must_use]
     pub fn alive_due(&self) -> Duration {
+        if matches!(self.stage, Stage::WaitingForLeader { .. }) {
+            return Duration::MAX;
+        }
         self.alive.map_or(Duration::ZERO, |told| told.saturating_add(self.limits.alive))
     }
 
@@ -393,6 +400,16 @@ impl Session {
             self.pause_attachment(self.limits.retry, now);
         }
         self.ask_again_at(shard, self.limits.retry, now, out);
+    }
+
+    /// Like `leader_failed`, for a leader whose link is up but full. No news will follow, so the
+    /// session tries again soon.
+    pub fn link_full(&mut self, shard: ShardId, now: Duration, out: &mut Vec<Output>) {
+        if shard == self.own_shard {
+            self.retries = 0;
+        }
+        self.reset_watch_backoff();
+        self.leader_failed(shard, now, out);
     }
 
     /// Repeats requests that may be lost, and gives up those that have waited too long. Must be

@@ -1,8 +1,8 @@
 //! Session tests: single calls of the rules, and a randomised model with failing leaders and links.
 
+mod leaderless;
 mod model;
 mod reservations;
-mod waiting;
 
 use std::sync::Arc;
 use std::time::Duration;

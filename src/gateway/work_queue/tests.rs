@@ -77,6 +77,18 @@ fn the_newest_handshake_goes_first() {
 }
 
 #[test]
+fn slow_handshakes_leave_permits_for_other_work() {
+    let queue = Arc::default();
+    let working = places(&queue, Work::Login, WINDOW_MIN, 0);
+    let handshakes = places(&queue, Work::Handshake, 100, 0);
+    drop(working);
+    assert_eq!(queue.waiting(Work::Handshake), 100 - HANDSHAKES_MAX);
+    assert!(Place::new(&queue, Waker::noop().clone()).request(Work::Reattachment, at(1)));
+    drop(handshakes);
+    assert_eq!(queue.lock().handshakes, 0);
+}
+
+#[test]
 fn a_connection_keeps_one_place_when_its_work_changes() {
     let queue = Arc::default();
     let mut working = places(&queue, Work::Watches, WINDOW_MIN, 0);

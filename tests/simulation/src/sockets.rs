@@ -187,7 +187,10 @@ impl Node {
                     env.session_work += 1;
                     if self.router.ask_leader(request).is_err() {
                         let mut more = Vec::new();
-                        socket.session.leader_failed(shard, now, &mut more);
+                        match self.router.reaches_leader(shard) {
+                            true => socket.session.link_full(shard, now, &mut more),
+                            false => socket.session.leader_failed(shard, now, &mut more),
+                        }
                         out.extend(more);
                     }
                 }

@@ -46,11 +46,13 @@ struct Pull {
 }
 
 impl PendingRequests {
+    /// Returns whether requests wait for an answer. Read reports have none.
+    pub(super) fn asks(&self) -> bool {
+        !(self.questions.is_empty() && self.group_questions.is_empty() && self.pulls.is_empty())
+    }
+
     fn is_empty(&self) -> bool {
-        self.questions.is_empty()
-            && self.group_questions.is_empty()
-            && self.pulls.is_empty()
-            && self.reads.is_empty()
+        !self.asks() && self.reads.is_empty()
     }
 }
 
@@ -191,7 +193,8 @@ impl Session {
         let Some(mut pending) = self.pending.take() else {
             return;
         };
-        for (conv, (seq, _)) in &pending.reads {
+        for (conv, (seq, since)) in &mut pending.reads {
+            *since = now;
             self.ask(ShardRequest::Read { conv: conv.clone(), seq: *seq }, out);
         }
         for (request, (question, _)) in &pending.questions {
@@ -285,7 +288,8 @@ impl Session {
         };
         let (leader_wait, answer) = (self.limits.leader_wait, self.limits.answer);
         let late = |since: Duration| now.saturating_sub(since) >= leader_wait;
-        pending.reads.retain(|_, (_, since)| !late(*since));
+        // The client does not repeat a read report, so it must outlast any wait for a leader.
+        pending.reads.retain(|_, (_, since)| self.stage != Stage::Attached || !late(*since));
         pending.questions.retain(|request, (_, since)| {
             if late(*since) {
                 let answer = Err(Refusal::Unavailable);

@@ -310,21 +310,21 @@ impl Session {
     /// Handles a change of the user's own visibility: the presence of others disappears or comes
     /// back.
     pub(super) fn hide(&mut self, hides: bool, now: Duration, out: &mut Vec<Output>) {
-        if self.hides == hides {
+        if std::mem::replace(&mut self.hides, hides) == hides {
             return;
         }
-        self.report_changes(out);
-        self.hides = hides;
-        let me = self.user();
+        let changed = self.watching.as_mut().map(|watching| std::mem::take(&mut watching.changed));
+        let changed = changed.unwrap_or_default();
         for (user, watched) in self.watching.iter().flat_map(|watching| &watching.users) {
-            let reported =
-                watched.reported.filter(|reported| is_news(Presence::default(), *reported));
-            let Some(reported) = reported.filter(|_| watched.answered && watched.until > now)
-            else {
-                continue;
+            let reported = watched.reported.filter(|_| watched.answered && watched.until > now);
+            let Some(reported) = reported else { continue };
+            let earlier = changed.get(user).copied().unwrap_or(reported);
+            let (known, shown) = match hides {
+                _ if self.user() == Some(user) => (earlier, reported),
+                true => (earlier, Presence::default()),
+                false => (Presence::default(), reported),
             };
-            if Some(user) != me {
-                let shown = if hides { Presence::default() } else { reported };
+            if is_news(known, shown) {
                 out.push(Output::Presence(user.clone(), shown));
             }
         }
@@ -386,6 +386,11 @@ impl Session {
             return;
         };
         asked.pause(|user| users.get(user).is_some_and(|it| it.shard == shard), first, now);
+    }
+
+    /// Lets the next pause of subscriptions be the first one.
+    pub(super) fn reset_watch_backoff(&mut self) {
+        self.watching.iter_mut().for_each(|watching| watching.asked.reset_backoff());
     }
 
     /// Returns the time from which `tick_watching` has something to do.

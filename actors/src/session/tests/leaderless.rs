@@ -1,4 +1,4 @@
-//! Waiting tests: a session without a leader costs little, and deferred work begins in its turn.
+//! Leaderless tests: a session without a leader costs little, and deferred work begins in its turn.
 
 use super::*;
 use crate::ids::ShardId;
@@ -67,6 +67,32 @@ fn after_a_long_wait_no_message_skips_the_checks_of_its_own_mailbox() {
     assert_eq!(positions(&out), []);
     assert_eq!(did(|out| session.tick(at(12_900), out)), []);
     assert_eq!(refused(&did(|out| session.tick(at(13_000), out))), [(1, Refusal::Unavailable)]);
+}
+
+#[test]
+fn a_read_report_outlasts_the_wait_for_a_leader() {
+    let (mut session, conv) = (leaderless(), Conversation::User(user("bob")));
+    did(|out| session.read(conv.clone(), Seq(7), at(100), out).unwrap());
+    assert_eq!(wait(&mut session, 20_000).0.len(), 4);
+    assert_eq!(session.alive_due(), Duration::MAX);
+    let out = did(|out| session.leader_changed(own_shard(), at(20_000), out));
+    let attached =
+        ShardEvent::Attached { generation: starts(&out)[0].0, position: Ok(position(10, 10)) };
+    let read = ShardRequest::Read { conv, seq: Seq(7) };
+    let out = did(|out| session.tell(attached, at(20_001), out));
+    assert!(
+        out.iter().any(|it| matches!(it, Output::LeaderRequest(it) if it.ask == read)),
+        "{out:?}"
+    );
+}
+
+#[test]
+fn behind_a_full_link_the_pauses_stay_short() {
+    let mut session = leaderless();
+    wait(&mut session, 4_199);
+    did(|out| session.tick(at(4_200), out));
+    did(|out| session.link_full(own_shard(), at(4_200), out));
+    assert_eq!(session.next_tick(), Some(at(4_400)));
 }
 
 #[test]

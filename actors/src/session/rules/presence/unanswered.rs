@@ -60,6 +60,10 @@ impl Unanswered {
         }
     }
 
+    pub(super) const fn reset_backoff(&mut self) {
+        self.retries = 0;
+    }
+
     /// Marks up to `most` deferred subscriptions as sent, and returns their users. `answer` is the
     /// first timeout.
     pub(super) fn send(&mut self, most: usize, answer: Duration, now: Duration) -> Vec<UserId> {
