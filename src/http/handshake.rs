@@ -160,12 +160,12 @@ mod tests {
     #[tokio::test]
     async fn a_burst_of_handshakes_delays_neither_other_tasks_nor_other_addresses() {
         let (recorder, mut tasks) = (Recorder::default(), JoinSet::new());
-        for (host, address, count) in [("burst.test", 1, 200), ("single.test", 2, 1)] {
-            for hello in vec![client_hello(host); count] {
-                let (source, stream) = (recorder.clone(), join(io::Cursor::new(hello), empty()));
-                let from = IpAddr::from([192, 0, 2, address]);
-                tasks.spawn(async move { accept(&source, stream, from).await.is_ok() });
-            }
+        let mut clients = vec![(client_hello("burst.test"), 1); 200];
+        clients.push((client_hello("single.test"), 2));
+        for (hello, address) in clients {
+            let (source, stream) = (recorder.clone(), join(io::Cursor::new(hello), empty()));
+            let from = IpAddr::from([192, 0, 2, address]);
+            tasks.spawn(async move { accept(&source, stream, from).await.is_ok() });
         }
         let computed = Arc::clone(&recorder.0);
         let before_task = tokio::spawn(async move { computed.lock().unwrap().len() });
