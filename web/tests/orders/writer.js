@@ -54,10 +54,15 @@ export class Writer {
     return rows.map((row) => chat.talk(row.conv).project(row));
   }
 
+  /** Returns those that a user can act on. A deleted one that another tab has sent again shows no text. */
+  #choicesIn(tab) {
+    return this.unsentIn(tab).filter(({ erased }) => !erased);
+  }
+
   /** Deletes a message that is unsent, or that was so when the user saw it. Returns its word. */
   discard(tab, choose) {
     const { chat } = tab;
-    const unsent = this.unsentIn(tab);
+    const unsent = this.#choicesIn(tab);
     const message = choose([...unsent, ...unsent, ...this.#shown.slice(-1)]);
     if (!message) return;
     const record = this.#written.get(wordIn(message.body));
@@ -73,7 +78,7 @@ export class Writer {
   /** Sends a refused message again, in one tab only. Returns its word. */
   again(tab, choose) {
     const isNew = ({ state, body }) => state === "refused" && !this.#retried.has(wordIn(body));
-    const message = choose(this.unsentIn(tab).filter(isNew));
+    const message = choose(this.#choicesIn(tab).filter(isNew));
     if (!message) return;
     this.#retried.add(wordIn(message.body));
     this.#written.get(wordIn(message.body)).wasRefused = true;
