@@ -372,7 +372,7 @@ impl Session {
         self.report_changes(out);
         let by = self.user().cloned();
         let Some(watching) = &mut self.watching else { return };
-        for user in watching.asked.send(WATCHES_AT_ONCE, self.limits.answer, now) {
+        for user in watching.asked.send(WATCHES_AT_ONCE, now) {
             let watched = self.watching.as_ref().and_then(|watching| watching.users.get(&user));
             let (Some(watched), Some(by)) = (watched, by.clone()) else { continue };
             let knows = watched.reported.map(|told| told.online);
@@ -398,7 +398,7 @@ impl Session {
         let watching = self.watching.as_ref()?;
         let oldest = watching.requests.first();
         let refusal = oldest.and_then(|it| self.deadline(it.since, self.limits.leader_wait));
-        refusal.into_iter().chain(watching.asked.next_retry()).min()
+        refusal.into_iter().chain(watching.asked.next_retry(self.limits.answer)).min()
     }
 
     pub(super) fn tick_watching(&mut self, now: Duration, out: &mut Vec<Output>) {
@@ -413,7 +413,7 @@ impl Session {
             out.push(Output::Answered { request, answer: Err(Refusal::Unavailable) });
         }
         let Some(watching) = &mut self.watching else { return };
-        watching.asked.tick(now);
+        watching.asked.tick(self.limits.answer, now);
         let ended = watching.ended(now);
         self.unwatch(&ended, out);
         self.request_undeferred(now, out);

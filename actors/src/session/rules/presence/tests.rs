@@ -6,9 +6,9 @@ use proptest::prelude::{Just, Strategy, any, prop, prop_oneof};
 use proptest::{prop_assert, prop_assert_eq, proptest};
 
 use super::*;
-use crate::ids::{BootId, DeviceId, NodeId, SessionId, Timestamp};
+use crate::ids::{BootId, DeviceId, NodeId, SessionId, Timestamp, millis};
 use crate::message::access::Grant;
-use crate::session::Limits;
+use crate::session::{Limits, RETRY_MAX};
 
 const SHARDS: u16 = 4;
 
@@ -440,7 +440,7 @@ proptest! {
             lossy,
         };
         play.bench.session.deferral.is_on = defers;
-        let calm = (0..8).flat_map(|_| [Step::Admit, Step::Pass(1_500), Step::Admit]);
+        let calm = (0..8).flat_map(|_| [Step::Admit, Step::Pass(millis(RETRY_MAX)), Step::Admit]);
         for (number, step) in (1..).zip(steps.into_iter().chain(calm)) {
             play.step(number, step);
         }

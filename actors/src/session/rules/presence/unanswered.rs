@@ -12,8 +12,8 @@ pub(super) struct Unanswered {
     deferred: BTreeSet<UserId>,
     sent: BTreeSet<UserId>,
     paused: BTreeSet<UserId>,
-    /// Time at which the sent ones count as lost.
-    lost_at: Duration,
+    /// Time of the oldest sent one.
+    sent_at: Duration,
     /// Time at which the paused ones are tried again without news.
     resume_at: Duration,
     /// Number of retries since the last answer, or the last news of a leader.
@@ -64,11 +64,10 @@ impl Unanswered {
         self.retries = 0;
     }
 
-    /// Marks up to `most` deferred subscriptions as sent, and returns their users. `answer` is the
-    /// first timeout.
-    pub(super) fn send(&mut self, most: usize, answer: Duration, now: Duration) -> Vec<UserId> {
+    /// Marks up to `most` deferred subscriptions as sent, and returns their users.
+    pub(super) fn send(&mut self, most: usize, now: Duration) -> Vec<UserId> {
         if self.sent.is_empty() {
-            self.lost_at = now + backoff(answer, self.retries);
+            self.sent_at = now;
         }
         let users: Vec<UserId> =
             std::iter::from_fn(|| self.deferred.pop_first()).take(most).collect();
@@ -109,22 +108,28 @@ impl Unanswered {
         }
     }
 
-    /// Returns the time from which `tick` defers subscriptions.
-    pub(super) fn next_retry(&self) -> Option<Duration> {
-        let timers = [(&self.sent, self.lost_at), (&self.paused, self.resume_at)];
+    /// Returns the time from which `tick` defers subscriptions. `answer` is the first timeout.
+    pub(super) fn next_retry(&self, answer: Duration) -> Option<Duration> {
+        let timers = [(&self.sent, self.lost_at(answer)), (&self.paused, self.resume_at)];
         timers.into_iter().filter(|(users, _)| !users.is_empty()).map(|(_, at)| at).min()
     }
 
     /// Defers the subscriptions whose retry is due.
-    pub(super) fn tick(&mut self, now: Duration) {
-        if self.next_retry().is_none_or(|at| now < at) {
+    pub(super) fn tick(&mut self, answer: Duration, now: Duration) {
+        if self.next_retry(answer).is_none_or(|at| now < at) {
             return;
         }
+        let lost_at = self.lost_at(answer);
         self.retries = self.retries.saturating_add(1);
-        for (users, at) in [(&mut self.sent, self.lost_at), (&mut self.paused, self.resume_at)] {
+        for (users, at) in [(&mut self.sent, lost_at), (&mut self.paused, self.resume_at)] {
             if now >= at {
                 self.deferred.append(users);
             }
         }
+    }
+
+    /// Returns the time at which the sent ones count as lost. An answer to one of them shortens it.
+    fn lost_at(&self, answer: Duration) -> Duration {
+        self.sent_at + backoff(answer, self.retries)
     }
 }
