@@ -222,9 +222,8 @@ export class Dispatcher {
     this.#reviewChanged();
     const wire = this.#wire;
     if (!wire || this.#awaitedReads) return;
-    const unstored = new Set(
-      [...this.#data.unstored].flat().flatMap(({ table, key }) => (table === "outbox" ? key : [])),
-    );
+    const writes = [...this.#data.unstored].flat().filter(({ table }) => table === "outbox");
+    const unstored = new Set(writes.map(({ key }) => key));
     /** Conversations with an earlier message that has not been sent, and those with an earlier file. @type {Set<Conv>[]} */
     const [behindMessage, behindFile] = [new Set(), new Set()];
     const awaited = [];
@@ -237,7 +236,8 @@ export class Dispatcher {
       const [{ conv }, stage] = [row, stageOf(row)];
       const isStored = !unstored.has(cid);
       if (stage === "report") {
-        if (isStored) this.#report(wire, row);
+        // Another tab can store a newer report while this one removes the confirmed one.
+        if (!writes.some((write) => write.row && write.key === cid)) this.#report(wire, row);
       } else if (this.#steps.isObsolete(row)) this.#drop(row);
       else if (row.at < Date.now() - UNSENT_MAX) void this.#move(cid, { is: "refused", fault: TOO_OLD });
       else if (stage === "uploading") {
