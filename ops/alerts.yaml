@@ -111,10 +111,16 @@ groups:
           summary: "the disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free space"
 
       - alert: DiskRefusesMessages
-        expr: rookery_disk_full > 0
+        expr: rookery_disk_full > 0 unless rookery_disk_refusing_shards == 0
         labels: {severity: page}
         annotations:
           summary: "the cluster refuses new messages, because the disk of {{ $labels.instance }} is nearly full"
+
+      - alert: DiskStopsReplicas
+        expr: (rookery_disk_full > 0 and rookery_disk_refusing_shards == 0) or rookery_disk_waiting_shards > 0
+        labels: {severity: page}
+        annotations:
+          summary: "the replicas on {{ $labels.instance }} wait for disk space, so no other node may fail"
 
       - alert: DiskSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(rookery_journal_write_seconds_bucket[10m]))) > 0.1

@@ -3,8 +3,9 @@
 //! 1. **Every reader reports** to the node's durable record (`store/damage_log.rs`). The scrub
 //!    reads all values, so that damage is found before a second copy fails (`node/scrub.rs`).
 //! 2. **The shard worker repairs** (`shard/worker/repair.rs`). It fetches a sealed run from a peer,
-//!    and replaces the shard's state after other damage. Without a good copy the shard continues,
-//!    until a log entry needs the damaged value.
+//!    and replaces the shard's state after other damage. If no replica is whole, or the disk has no
+//!    room, it replaces single mailboxes. Without a good copy the shard continues, until a log entry
+//!    needs the damaged value.
 //! 3. **The node publishes** a [`Report`] among its facts (`node/damage_watch.rs`). Peers learn from
 //!    it which replicas are whole, and the status names the remedy.
 //! 4. **An operator accepts a loss** offline, by a restore (`archive/lost_values.rs`).

@@ -2,20 +2,27 @@
 //!
 //! 1. Each node compares its free space with a reserve (`src/node/disk_watch.rs`).
 //! 2. It reports changes to the linked nodes as a fact (`router/disk_reports.rs`).
-//! 3. Shard leaders refuse messages that such a node would store (`ShardLeader::send`).
+//! 3. Its replicas pause as far as their shards can spare them (`shard/worker/pause.rs`).
+//! 4. Shard leaders refuse messages that any other replica of it would store (`ShardLeader::send`).
 //!
 //! The reserve serves acknowledgements, logins, erasures, expiry, alerts and accepted messages.
 //! Replicas apply each command whatever their disks hold, so they still agree.
 
-use std::collections::BTreeMap;
+mod room;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{Conversation, NodeId, UserId, shard_of};
+use crate::ids::{Conversation, NodeId, ShardId, UserId, shard_of};
 use crate::map::ClusterMap;
 use crate::message::{Limit, Refusal, Send};
 
+pub(crate) use room::{Floor, Room};
+
+/// Minimum number of replicas with which a shard can spare one.
+const REPLICAS_TO_PAUSE: usize = 3;
 /// Size of the alerts, or silent messages to itself, that an account may send in one shortage, in bytes.
 const OWN_BYTES_MAX: u64 = 2 << 20;
 
@@ -31,9 +38,18 @@ pub enum DiskSpace {
     Critical,
 }
 
-/// Reachable nodes with too little space, and the map that has their shards.
+/// Node with too little space.
+#[derive(Debug, Clone)]
+pub(crate) struct ShortDisk {
+    pub(crate) node: NodeId,
+    pub(crate) space: DiskSpace,
+    /// Shards that it still stores new entries for. `None` for all its shards.
+    pub(crate) on_reserve: Option<Arc<BTreeSet<ShardId>>>,
+}
+
+/// Reachable nodes that store new entries with too little space, and the map that has their shards.
 pub(crate) struct ShortDisks {
-    pub(crate) nodes: Vec<(NodeId, DiskSpace)>,
+    pub(crate) nodes: Vec<ShortDisk>,
     pub(crate) map: Arc<ClusterMap>,
     /// Account that tells the operator about the shortage.
     pub(crate) alert_sender: Option<UserId>,
@@ -52,7 +68,7 @@ impl DiskSpace {
     /// reserve, so that the state does not change with each checkpoint.
     #[must_use]
     pub fn after(self, free: u64, reserve: u64) -> Self {
-        let margin = if self == Self::Enough { 0 } else { reserve / 16 };
+        let margin = if self == Self::Enough { 0 } else { margin(reserve) };
         if free < reserve / 2 {
             Self::Critical
         } else if free < reserve + margin {
@@ -68,6 +84,28 @@ impl DiskSpace {
     }
 }
 
+/// Returns the space above the reserve at which a shortage ends, in bytes.
+const fn margin(reserve: u64) -> u64 {
+    reserve / 16
+}
+
+impl ShortDisk {
+    /// Counts all its replicas at once if the cluster has too few for a pause.
+    pub(crate) fn within(self, map: &ClusterMap) -> Self {
+        let can_pause = usize::from(map.replicas()) >= REPLICAS_TO_PAUSE;
+        Self { on_reserve: self.on_reserve.filter(|_| can_pause), ..self }
+    }
+
+    /// Returns whether it stores no new entries at all.
+    pub(crate) fn is_paused(&self) -> bool {
+        self.on_reserve.as_ref().is_some_and(|shards| shards.is_empty())
+    }
+
+    pub(crate) fn stores(&self, map: &ClusterMap, shard: ShardId) -> bool {
+        map.keeps(self.node, shard) && self.on_reserve.as_ref().is_none_or(|it| it.contains(&shard))
+    }
+}
+
 impl Shortage {
     /// Takes the present state of the disks.
     pub(crate) fn update(&mut self, disks: Option<ShortDisks>) {
@@ -80,7 +118,7 @@ impl Shortage {
     /// Returns whether new accounts and changes of groups must wait. Any node can store their data.
     pub(crate) fn is_critical(&self) -> bool {
         let mut nodes = self.disks.iter().flat_map(|disks| &disks.nodes);
-        nodes.any(|(_, space)| *space == DiskSpace::Critical)
+        nodes.any(|disk| disk.space == DiskSpace::Critical)
     }
 
     /// Returns whether a new message may be stored, and counts its `bytes` if they use the reserve.
@@ -90,7 +128,7 @@ impl Shortage {
             return false;
         }
         let shard = shard_of(&send.from, disks.map.shards());
-        if !disks.nodes.iter().any(|(node, _)| disks.map.keeps(*node, shard)) {
+        if !disks.nodes.iter().any(|disk| disk.stores(&disks.map, shard)) {
             return true;
         }
         let used = self.own_bytes.entry(send.from.clone()).or_default();
@@ -115,9 +153,9 @@ impl ShortDisks {
         }
         let to = send.to.owner();
         let shards = [&to, &send.from].map(|owner| shard_of(owner, self.map.shards()));
-        self.nodes.iter().any(|(node, space)| {
-            let stores = shards.iter().any(|shard| self.map.keeps(*node, *shard));
-            match space {
+        self.nodes.iter().any(|disk| {
+            let stores = shards.iter().any(|shard| disk.stores(&self.map, *shard));
+            match disk.space {
                 DiskSpace::Enough => false,
                 DiskSpace::Low => stores && !(to == send.from && send.content.kind.is_silent()),
                 DiskSpace::Critical => stores || matches!(send.to, Conversation::Group(_)),
@@ -156,12 +194,26 @@ mod tests {
             let (device, cid) = (DeviceId::parse("phone").unwrap(), Cid::parse("c").unwrap());
             let send = Send { from: from.clone(), device, to, cid, content: Arc::new(content) };
             let disks = |space| ShortDisks {
-                nodes: vec![(NodeId(1), space)],
+                nodes: vec![ShortDisk { node: NodeId(1), space, on_reserve: None }],
                 map: map.clone(),
                 alert_sender: Some(short[1].clone()),
             };
             assert_eq!([Low, Critical].map(|it| disks(it).refuse(&send)), refused, "{send:?}");
         }
+    }
+
+    #[test]
+    fn only_a_cluster_with_three_replicas_has_paused_ones() {
+        let stores = |replicas, on_reserve: Option<&[ShardId]>| {
+            let map =
+                ClusterMap::first(vec![Contact::default(); usize::from(replicas)], 2, replicas);
+            let on_reserve = on_reserve.map(|shards| Arc::new(shards.iter().copied().collect()));
+            let disk = ShortDisk { node: NodeId(1), space: Low, on_reserve }.within(&map);
+            [0, 1].map(|shard| disk.stores(&map, ShardId(shard)))
+        };
+        assert_eq!(stores(3, Some(&[ShardId(1)])), [false, true]);
+        assert_eq!(stores(3, None), [true, true], "an older release");
+        assert_eq!(stores(2, Some(&[])), [true, true]);
     }
 
     #[test]

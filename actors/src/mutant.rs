@@ -63,6 +63,10 @@ pub enum Mutant {
     SkipsUndelivered,
     /// A session without a leader tries again at each tick.
     PollsForLeader,
+    /// A replica on a nearly full disk stays paused although a majority needs it.
+    StaysPaused,
+    /// A replica sends its copy of a mailbox whatever log index the other replica has.
+    MixesIndexes,
 }
 
 #[cfg(debug_assertions)]

@@ -3,7 +3,9 @@
 use super::view::{
     ClusterView, MissingView, NodeState, NodeView, Part, ProblemView, ReplicaView, ShardView,
 };
-use super::{backup_schedule, certificates, damage, first_start, missing_files, unfit_nodes};
+use super::{
+    backup_schedule, certificates, damage, first_start, full_disks, missing_files, unfit_nodes,
+};
 
 /// Returns the reasons why a cluster is incomplete, the most severe first.
 #[must_use]
@@ -12,8 +14,7 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
         |it: &&ProblemView| !damage::is_damage(it) && it.subject != first_start::SUBJECT;
     let settings = view.problems.iter().filter(is_setting).map(different_setting);
     if let Some(waiting) = first_start::missing(view) {
-        let disks = view.nodes.iter().filter(|node| has_full_disk(node)).map(full_disk);
-        return [waiting].into_iter().chain(disks).chain(settings).collect();
+        return [waiting].into_iter().chain(full_disks::missing(view)).chain(settings).collect();
     }
     let mut all = Vec::new();
     let mut add = |part, nodes: &[&str], text, action| {
@@ -53,7 +54,7 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
     all.sort_by_key(|missing| missing.part != Part::Leaders);
     let after_leaders = all.iter().take_while(|missing| missing.part == Part::Leaders).count();
     all.splice(after_leaders..after_leaders, unfit_nodes::missing(view));
-    all.extend(view.nodes.iter().filter(|node| has_full_disk(node)).map(full_disk));
+    all.extend(full_disks::missing(view));
     all.extend(view.files.iter().flat_map(|files| missing_files::missing(view, files)));
     all.extend(settings);
     all.extend(view.nodes.iter().filter_map(wrong_certificate));
@@ -142,18 +143,6 @@ pub(super) fn end_drain(node: &str) -> String {
     format!("restart node {node}, or end its drain with `rookery drain {node} --undo`")
 }
 
-pub(super) fn has_full_disk(node: &NodeView) -> bool {
-    node.metric("rookery_disk_full").is_some_and(|is_full| is_full > 0.0)
-}
-
-fn full_disk(node: &NodeView) -> MissingView {
-    let text =
-        format!("the disk of node {} is nearly full: its shards refuse new messages", node.name);
-    let action = "free more disk space than `storage.free_min_mib`; see \"A nearly full disk\" in \
-                  docs/operate/repair.md";
-    MissingView::new(Part::Settings, &[&node.name], text, action.to_owned())
-}
-
 fn wrong_certificate(node: &NodeView) -> Option<MissingView> {
     node.metric("rookery_certificate_wrong_names").filter(|names| *names > 0.0)?;
     let text = format!(
@@ -204,8 +193,8 @@ pub fn joining(view: &ClusterView) -> (usize, Vec<&str>) {
 /// other replicas always counts.
 #[must_use]
 pub fn at_risk(view: &ClusterView) -> usize {
-    let hung = view.nodes.iter().filter(|node| unfit_nodes::has_hung_disk(node));
-    let down: Vec<&str> = hung.map(|node| node.name.as_str()).chain(down(view)).collect();
+    let idle = view.nodes.iter().filter(|node| stores_nothing(node));
+    let down: Vec<&str> = idle.map(|node| node.name.as_str()).chain(down(view)).collect();
     let is_at_risk = |shard: &&ShardView| {
         let votes =
             |replica: &&ReplicaView| !replica.joining && !down.contains(&replica.node.as_str());
@@ -216,12 +205,17 @@ pub fn at_risk(view: &ClusterView) -> usize {
     view.shards.iter().filter(is_at_risk).count()
 }
 
+/// Returns whether a running node confirms no entries, because its disk hangs or is nearly full.
+fn stores_nothing(node: &NodeView) -> bool {
+    unfit_nodes::has_hung_disk(node) || full_disks::is_paused(node)
+}
+
 /// Number of log entries up to which a replica takes over within moments.
 const BEHIND_MAX: u64 = 1_000;
 
 /// Returns the shards that would lose their majority if a node stopped. Draining nodes count as
 /// stopped, because they soon will be. Replicas that are damaged, far behind their leader, on a hung
-/// disk or behind a cut link do not count.
+/// or full disk, or behind a cut link do not count.
 #[must_use]
 pub fn lost_without(view: &ClusterView, node: &str) -> Vec<u16> {
     lost_without_all(view, &[node])
@@ -231,7 +225,7 @@ pub fn lost_without(view: &ClusterView, node: &str) -> Vec<u16> {
 pub(super) fn lost_without_all(view: &ClusterView, stopped: &[&str]) -> Vec<u16> {
     let stays = |name: &str| {
         let works = |node: &NodeView| {
-            (node.state == NodeState::Up || node.cut_off) && !unfit_nodes::has_hung_disk(node)
+            (node.state == NodeState::Up || node.cut_off) && !stores_nothing(node)
         };
         !stopped.contains(&name) && view.nodes.iter().any(|node| node.name == name && works(node))
     };
@@ -265,12 +259,15 @@ pub fn needed(view: &ClusterView, node: &str) -> Option<(String, String)> {
     let is_drained = |other: &&NodeView| {
         other.name != node && other.state == NodeState::Draining && other.unfit.is_none()
     };
+    let is_full = |other: &&NodeView| other.name != node && full_disks::waits_for_space(other);
     let remedy = if let Some(drained) = view.nodes.iter().find(is_drained) {
         end_drain(&drained.name)
     } else if let Some(down) = stopped(view).into_iter().find(|other| *other != node) {
         format!("start node {down} first")
     } else if let Some(repair) = unfit_nodes::repair_before_stop(view, node) {
         repair
+    } else if let Some(full) = view.nodes.iter().find(is_full) {
+        format!("free some disk space on node {} first", full.name)
     } else if view.problems.iter().any(|it| it.node != node && damage::is_damage(it)) {
         "wait for the repair of the damage that `rookery status` names".to_owned()
     } else if view.shards.iter().any(has_few) {

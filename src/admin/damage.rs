@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use actors::damage::{Finding, Report};
 use actors::ids::{NodeId, ShardId};
 use actors::map::ClusterMap;
+use actors::router::Router;
 
 use super::view::{ClusterView, MissingView, Part, ProblemView, ShardView};
 
@@ -19,8 +20,8 @@ const DIVERGENCE: &str = "divergence";
 const MANUAL: &str = "see \"Damaged state\" in docs/operate/repair.md";
 
 /// Returns the findings of all reachable nodes. Each text ends with the remedy.
-pub(crate) fn problems(map: &ClusterMap, reports: &BTreeMap<NodeId, Report>) -> Vec<ProblemView> {
-    let mut all = Vec::new();
+pub(crate) fn problems(router: &Router) -> Vec<ProblemView> {
+    let (map, reports, mut all) = (&*router.map(), &router.damage(), Vec::new());
     for (id, report) in reports {
         let node = map.name(*id);
         let mut add = |subject, text| {
@@ -45,7 +46,9 @@ pub(crate) fn problems(map: &ClusterMap, reports: &BTreeMap<NodeId, Report>) -> 
             add(DIVERGENCE.to_owned(), text);
         }
         for (shard, finding) in &report.shards {
-            let text = describe(finding, &node, *shard, &remedy(map, reports, *id, *shard));
+            let is_stuck = is_stuck(router, reports, *shard);
+            let text =
+                describe(finding, &node, *shard, &remedy(map, reports, *id, *shard, is_stuck));
             add(subject(shard.0), text);
         }
     }
@@ -91,6 +94,16 @@ pub fn is_stopped_by_damage(view: &ClusterView, shard: &ShardView) -> bool {
     shard.leader.is_none() && damaged.count() * 2 > shard.replicas.len()
 }
 
+/// Returns whether no damaged replica of a shard has found a good copy for some time.
+pub(super) fn is_stuck(
+    router: &Router,
+    reports: &BTreeMap<NodeId, Report>,
+    shard: ShardId,
+) -> bool {
+    let mut damaged = reports.iter().filter(|(_, report)| report.shards.contains_key(&shard));
+    damaged.all(|(node, _)| router.is_unrepaired(*node, shard))
+}
+
 fn subject(shard: u16) -> String {
     format!("{SUBJECT}shard {shard}")
 }
@@ -113,12 +126,18 @@ fn remedy(
     reports: &BTreeMap<NodeId, Report>,
     of: NodeId,
     shard: ShardId,
+    is_stuck: bool,
 ) -> String {
     let others = || map.voters(shard).iter().filter(|node| **node != of);
-    if others().any(|node| reports.get(node).is_some_and(|report| report.is_whole(shard))) {
+    let has_whole = others().any(|node| reports.get(node).is_some_and(|it| it.is_whole(shard)));
+    if has_whole && !is_stuck {
         "wait for the automatic repair, and check the disk".to_owned()
     } else if let Some(silent) = others().find(|node| !reports.contains_key(node)) {
         format!("make sure that node {} runs, which may have a good copy", map.name(*silent))
+    } else if is_stuck && others().next().is_some() {
+        format!(
+            "no current replica can read it, so restore a backup or the readable data; {MANUAL}"
+        )
     } else {
         format!("no replica is whole, so keep your backups and {MANUAL}")
     }

@@ -21,8 +21,11 @@ const ALL: &[(&str, &str)] = &[
     ("rookery_damaged_replicas", "Replicas on this node with damage that is not repaired yet."),
     ("rookery_disk_free_bytes", "Free space on the disk of the data directory."),
     ("rookery_disk_full", "1 while this disk is too full for new messages."),
+    ("rookery_disk_refusing_shards", "Shards that refuse messages because this disk is too full."),
     ("rookery_disk_size_bytes", "Size of the disk of the data directory."),
     ("rookery_disk_wait_seconds", "Age of the oldest unfinished disk operation of each kind."),
+    ("rookery_disk_waiting_bytes", "Expected size of the shards that wait for room on this disk."),
+    ("rookery_disk_waiting_shards", "Shards that this node cannot fetch for lack of disk space."),
     ("rookery_diverged_replicas", "Replicas on this node that differ from another replica."),
     ("rookery_draining", "1 while the node is drained or stops."),
     (

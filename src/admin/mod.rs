@@ -20,6 +20,7 @@ mod departure;
 mod drain;
 pub(crate) mod explain;
 pub(crate) mod first_start;
+mod full_disks;
 pub(crate) mod groups;
 mod guard;
 mod heartbeat;

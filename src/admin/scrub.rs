@@ -98,7 +98,7 @@ async fn show(State(router): State<Router>) -> Json<ScrubView> {
         shards: router.shards(),
         nodes: nodes.collect(),
         silent: silent.map(|node| map.name(*node)).collect(),
-        damage: damage::problems(&map, &reports),
+        damage: damage::problems(&router),
         repairing: findings.any(|(shard, finding)| {
             let running = map.voters(*shard).iter().filter(|node| router.is_up(**node));
             running.count() > 1 && !matches!(finding, Finding::Poisoned(_))

@@ -14,7 +14,8 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-use super::cluster_problems::{has_full_disk, leaderless, lost_without_all};
+use super::cluster_problems::{leaderless, lost_without_all};
+use super::full_disks::refuses_messages;
 use super::json_register::JsonRegister;
 use super::settled_view::settled;
 use super::unfit_nodes::has_hung_disk;
@@ -88,7 +89,7 @@ fn judge(view: &ClusterView) -> Verdict {
     let hung: Vec<&str> = hung.map(|node| node.name.as_str()).collect();
     if leaderless(view) > 0 {
         Err("shards have no leader; see `rookery status`")
-    } else if view.nodes.iter().any(has_full_disk) {
+    } else if view.nodes.iter().any(refuses_messages) {
         Err("a disk is nearly full; see `rookery status`")
     } else if !lost_without_all(view, &hung).is_empty() {
         Err("a disk does not answer; see `rookery status`")

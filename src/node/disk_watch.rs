@@ -1,6 +1,7 @@
-//! Disk watch: measures the free space of the data directory, for [`actors::disk_space`].
+//! Disk watch: measures the free and the used space of the data directory, for
+//! [`actors::disk_space`].
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use actors::clock;
@@ -11,6 +12,8 @@ use crate::config::Storage;
 
 /// Time between two measurements. Messages must not fill the reserve in this time.
 const EVERY: Duration = Duration::from_millis(200);
+/// Time between two measurements of the checkpoints, which read the size of each file.
+const CHECKPOINTS_EVERY: Duration = Duration::from_secs(5);
 
 /// Measures at once, and returns the task that repeats the measurement.
 pub(super) fn start(
@@ -20,30 +23,50 @@ pub(super) fn start(
 ) -> impl Future<Output = ()> + use<> {
     let (reserve, data, router) = (storage.reserve(data), data.to_owned(), router.clone());
     let mut space = measure(DiskSpace::Enough, reserve, &data, &router);
-    async move {
+    let checkpoints = measure_checkpoints(data.clone(), router.clone());
+    let free = async move {
         loop {
             tokio::time::sleep(clock::until_multiple(EVERY)).await;
             space = measure(space, reserve, &data, &router);
         }
+    };
+    async move {
+        tokio::join!(checkpoints, free);
+    }
+}
+
+/// Reports the size of the checkpoints, from which other nodes estimate the room for a transfer.
+async fn measure_checkpoints(data: PathBuf, router: Router) {
+    loop {
+        let data = data.clone();
+        let measured = tokio::task::spawn_blocking(move || actors::store::checkpoint_bytes(&data));
+        if let Ok(Ok(bytes)) = measured.await {
+            // Whole MiB keep the fact from changing with each checkpoint.
+            router.set_checkpoint_bytes(bytes >> 20 << 20);
+        }
+        tokio::time::sleep(clock::until_multiple(CHECKPOINTS_EVERY)).await;
     }
 }
 
 fn measure(before: DiskSpace, reserve: u64, data: &Path, router: &Router) -> DiskSpace {
     let free = actors::store::free_bytes(data);
     let space = free.map_or(before, |free| before.after(free, reserve));
-    metrics::gauge!("rookery_disk_full").set(f64::from(space != DiskSpace::Enough));
-    if space == before {
-        return space;
+    if let Some(free) = free {
+        router.set_free_bytes(free, reserve);
     }
-    router.set_disk_space(space);
-    if space == DiskSpace::Enough {
+    if space != before {
+        router.set_disk_space(space);
+    }
+    if space == DiskSpace::Enough && before != DiskSpace::Enough {
         tracing::info!("disk has space for messages again");
-    } else if before == DiskSpace::Enough {
+    } else if space != DiskSpace::Enough && before == DiskSpace::Enough {
         let free_min_mib = reserve >> 20;
-        tracing::warn!(
-            free_min_mib,
-            "disk almost full: shards of this node accept no new messages"
-        );
+        tracing::warn!(free_min_mib, "disk almost full: this node stores no new messages");
     }
+    let awaited = router.awaited_room(router.me());
+    metrics::gauge!("rookery_disk_refusing_shards").set(router.shards_on_reserve() as f64);
+    metrics::gauge!("rookery_disk_full").set(f64::from(space != DiskSpace::Enough));
+    metrics::gauge!("rookery_disk_waiting_shards").set(awaited.len() as f64);
+    metrics::gauge!("rookery_disk_waiting_bytes").set(awaited.values().sum::<u64>() as f64);
     space
 }

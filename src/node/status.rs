@@ -170,7 +170,10 @@ impl View {
     /// Evaluates the readiness of the node. `own` is in the order of the shards. Returns whether the
     /// node has been ready once.
     fn observe_readiness(&self, own: &[ShardStatus]) -> bool {
-        let health = self.health();
+        let (health, awaited) = (self.health(), self.router.awaited_room(self.me));
+        // Users must not wait for a replica that waits for the operator.
+        let lacks_space =
+            |shard| !self.router.has_disk_space(self.me) || awaited.contains_key(&shard);
         let seen = |(shard, nodes): (&ShardId, &Vec<NodeId>)| {
             let is_led = self.router.serving_leader(*shard).is_some();
             let reachable = nodes.iter().filter(|node| self.router.is_up(**node)).count();
@@ -182,6 +185,7 @@ impl View {
                 is_led,
                 is_cut_off: lost_link && reachable * 2 > nodes.len(),
                 is_current: !nodes.contains(&self.me)
+                    || lacks_space(*shard)
                     || status.is_ok_and(|at| self.is_current(&own[at], health.get(shard))),
             }
         };
@@ -307,7 +311,7 @@ impl View {
             separates: problem.separates,
             text: problem.text,
         };
-        let damage = admin::damage_problems(&self.router.map(), &self.router.damage());
+        let damage = admin::damage_problems(&self.router);
         let problems = self.router.problems().into_iter().map(view);
         let awaited = self.router.awaited().into_iter().map(|node| self.name(node));
         let first_start = awaited.map(admin::first_start::problem);

@@ -11,7 +11,7 @@ pub mod rules;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::marker::PhantomData;
 use std::net::IpAddr;
 
@@ -23,7 +23,7 @@ use crate::codec;
 use crate::damage;
 use crate::disk_space::DiskSpace;
 use crate::fitness::Reports;
-use crate::ids::{NodeId, Timestamp};
+use crate::ids::{NodeId, ShardId, Timestamp};
 use crate::map::{ClusterMap, Contact, Moves};
 
 pub use log_positions::{Record, Records};
@@ -105,6 +105,15 @@ pub const ADDRESSES: Field<(Option<IpAddr>, Option<IpAddr>)> = Field::new(36);
 pub const DAMAGE: Field<damage::Report> = Field::new(37);
 /// Requests that an operator has made at this node since its start.
 pub const SCRUB_REQUESTS: Field<damage::Requests> = Field::new(38);
+/// Replicas that write to the reserve of a nearly full disk. Missing if the program never pauses a
+/// replica, so that all of them do.
+pub const ON_RESERVE: Field<BTreeSet<ShardId>> = Field::new(39);
+/// Replicas that lack the disk space for a checkpoint, with its expected size in bytes.
+pub const AWAITED_ROOM: Field<BTreeMap<ShardId, u64>> = Field::new(40);
+/// Approximate size of all checkpoints on disk, in bytes.
+pub const CHECKPOINT_BYTES: Field<u64> = Field::new(41);
+/// Damaged replicas that have found no good copy for some time.
+pub const UNREPAIRED: Field<BTreeSet<ShardId>> = Field::new(42);
 
 /// Metrics by name and labels, with the time at which they were read.
 pub type Metrics = (Timestamp, Vec<(String, f64)>);
@@ -124,6 +133,14 @@ impl<T> Field<T> {
         Self { number, value: PhantomData }
     }
 }
+
+impl<T> Clone for Field<T> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<T> Copy for Field<T> {}
 
 /// Facts about one node. An update contains only the changed fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -28,13 +28,14 @@ mod head_chunks;
 mod list_reader;
 mod list_writer;
 mod loader;
+mod mailbox_copy;
 mod paged_lists;
 mod rows;
 mod run_copy;
 mod salvage;
 mod sectioned_head;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use erasure_part::ErasurePart;
 pub(crate) use fuzz_target::{fuzz, seeds};
@@ -43,9 +44,10 @@ pub(super) use list_reader::ListReader;
 pub(super) use list_writer::ListWriter;
 pub use list_writer::set_run_rows;
 pub use loader::{Loader, account_summary, profile};
+pub(crate) use mailbox_copy::{MailboxCopy, key_prefix};
 pub use paged_lists::RowRun;
 pub(super) use rows::List;
-use rows::{ListHead, ListRuns, RunList};
+use rows::{ListHead, ListRuns, RunList, Runs};
 pub(crate) use run_copy::{RowSource, RunCopy, RunKey};
 pub(crate) use salvage::{Values, salvage};
 use serde::{Deserialize, Serialize};
@@ -98,6 +100,23 @@ impl CheckpointIndex {
     #[must_use]
     pub const fn chunks(&self) -> u16 {
         self.head.count()
+    }
+
+    /// Makes the next checkpoint write the head and all runs whose rows are in memory again. Returns
+    /// the keys of these runs, which that checkpoint must delete.
+    pub(crate) fn forget_loaded(&mut self, owner: &UserId) -> Vec<Vec<u8>> {
+        self.head.forget_content();
+        let lists: BTreeSet<List> = self.lists.all().map(|(list, _)| list).collect();
+        let mut keys = Vec::new();
+        for list in lists {
+            let mut runs = self.lists.take(list);
+            if matches!(list, List::Ledger | List::Cids) {
+                let sealed = std::mem::take(&mut runs.sealed);
+                self.lists.set(list, Runs { sealed, open: Vec::new() });
+            }
+            keys.extend(runs.firsts().map(|first| run_key(owner, list, first)));
+        }
+        keys
     }
 
     fn run_list(&self, list: List) -> RunList {

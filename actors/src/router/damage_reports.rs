@@ -23,6 +23,12 @@ impl Router {
         nodes.filter_map(|node| Some((*node, self.fact_of(*node, facts::DAMAGE)?))).collect()
     }
 
+    /// Returns whether a node has found no good copy for its damaged replica of a shard.
+    #[must_use]
+    pub fn is_unrepaired(&self, node: NodeId, shard: ShardId) -> bool {
+        self.fact_of(node, facts::UNREPAIRED).is_some_and(|shards| shards.contains(&shard))
+    }
+
     /// Returns the node from which backups read a shard that damage has stopped on all its nodes.
     pub(super) fn stalled_replica(&self, shard: ShardId) -> Option<NodeId> {
         let (map, mut stalled) = (self.map(), None);

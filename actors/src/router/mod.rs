@@ -54,7 +54,7 @@ use self::node_admission::Admission;
 use self::peers::PeerAccess;
 use crate::clock::Clock;
 use crate::cluster::{Class, Inbound as LinksInbound, Outbound, Refused};
-use crate::disk_space::DiskSpace;
+use crate::disk_space::{Room, ShortDisk};
 use crate::ids::{BootId, NodeId, SessionId, ShardId, Timestamp, UserId, shard_of};
 use crate::inbox;
 use crate::incarnation;
@@ -109,6 +109,8 @@ struct RouterState {
     admission: Mutex<Admission>,
     /// Held while a node is admitted or dismissed, so that all parts see these events in one order.
     admitting: Mutex<()>,
+    /// Held while a fact that several threads change is updated and sent.
+    updating: Mutex<()>,
     /// Index up to which this node has confirmed entries of each shard on its disk.
     confirmed: Vec<AtomicU64>,
     sessions: RwLock<HashMap<u64, LocalSession>>,
@@ -117,7 +119,9 @@ struct RouterState {
     draining: AtomicBool,
     fitness: Fitness,
     /// Nodes with too little disk space.
-    short_disks: RwLock<BTreeMap<NodeId, DiskSpace>>,
+    short_disks: RwLock<BTreeMap<NodeId, ShortDisk>>,
+    /// Space for checkpoints from other nodes.
+    room: RwLock<Room>,
     /// Account that sends the alerts of the cluster.
     alert_sender: RwLock<Option<UserId>>,
     /// Users whose devices have reported a rollback, until the node takes them.
@@ -189,6 +193,7 @@ impl Router {
             membership: Membership::new(ClusterMap::first(contacts, shards, u16::MAX)),
             admission: Mutex::default(),
             admitting: Mutex::default(),
+            updating: Mutex::default(),
             confirmed: (0..shards).map(|_| AtomicU64::new(0)).collect(),
             sessions: RwLock::default(),
             next_session: AtomicU64::new(1),
@@ -196,6 +201,7 @@ impl Router {
             draining: AtomicBool::new(false),
             fitness: Fitness::new(me),
             short_disks: RwLock::default(),
+            room: RwLock::default(),
             alert_sender: RwLock::default(),
             rollback_reports: RwLock::default(),
             health: RwLock::default(),

@@ -9,11 +9,12 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{Router, read};
@@ -144,7 +145,8 @@ impl Router {
         own.settings = own
             .settings
             .with(facts::OLDEST_LEVEL, &level::OLDEST)
-            .with(facts::NEWEST_LEVEL, &newest);
+            .with(facts::NEWEST_LEVEL, &newest)
+            .with(facts::ON_RESERVE, &BTreeSet::new());
         self.admission().own = own;
     }
 
@@ -212,9 +214,8 @@ impl Router {
         let mut admission = self.admission();
         let known = admission.peers.entry(from).or_default().facts.get_or_insert_default();
         known.update(newer);
-        let space = known.get(facts::DISK_SPACE).unwrap_or_default();
         drop(admission);
-        self.record_disk_space(from, space);
+        self.record_disk_space(from);
         if has_settings || !self.is_admitted(from) {
             self.review(from);
         }
@@ -323,6 +324,20 @@ impl Router {
     pub fn add_facts(&self, news: &Facts) {
         self.admission().own.settings.update(news.clone());
         self.tell_facts(news);
+    }
+
+    /// Changes one fact about this node, and sends it if it differs. Any thread may call this.
+    pub(crate) fn update_fact<T>(&self, field: Field<T>, change: impl FnOnce(&mut T))
+    where
+        T: Clone + Default + PartialEq + Serialize + DeserializeOwned,
+    {
+        let _in_order = self.0.updating.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = self.fact_of(self.me(), field).unwrap_or_default();
+        let mut value = before.clone();
+        change(&mut value);
+        if value != before {
+            self.add_facts(&Facts::default().with(field, &value));
+        }
     }
 
     /// Sends changed facts to all linked nodes.

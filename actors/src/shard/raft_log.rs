@@ -180,7 +180,7 @@ impl RaftLog {
         self.bytes
     }
 
-    fn at(&self, index: u64) -> Option<&Entry> {
+    pub(super) fn at(&self, index: u64) -> Option<&Entry> {
         let skip = index.checked_sub(self.first())?;
         self.entries.get(usize::try_from(skip).ok()?)
     }

@@ -12,6 +12,7 @@ mod probes;
 mod purge;
 mod queries;
 mod redistribution;
+mod rewrite;
 mod row_runs;
 mod schedule;
 #[cfg(test)]
@@ -70,6 +71,8 @@ pub struct State {
     /// Only for searches: its order differs between replicas.
     warm: HashMap<UserId, Box<WarmMailbox>>,
     dirty: BTreeSet<UserId>,
+    /// Keys that the next checkpoint deletes, unless it writes them again.
+    obsolete: Vec<Vec<u8>>,
     directory: Index,
     /// Users without an entry in the directory. Their mailboxes are only on disk.
     unindexed: BTreeSet<UserId>,
@@ -96,6 +99,7 @@ impl State {
             slots: BTreeMap::new(),
             warm: HashMap::new(),
             dirty: BTreeSet::new(),
+            obsolete: Vec::new(),
             directory: Index::default(),
             unindexed: BTreeSet::new(),
             schedule: Schedule::default(),
@@ -389,7 +393,7 @@ impl State {
     /// Returns the data for a checkpoint at the applied index: the head, the changed keys, and the
     /// changed mailboxes with the last entry that is in a sealed run of their logs.
     pub fn checkpoint(&mut self) -> (Vec<u8>, Changes, Vec<(UserId, Number)>) {
-        let mut all = Changes::default();
+        let mut all = Changes { puts: Vec::new(), deletes: std::mem::take(&mut self.obsolete) };
         let mut saved = Vec::new();
         for user in std::mem::take(&mut self.dirty) {
             let Some(warm) = self.warm.get_mut(&user) else {

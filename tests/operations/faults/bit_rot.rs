@@ -9,8 +9,10 @@ use std::fs;
 
 use scene::{ABOUT, Damage, Scene};
 use serde_json::json;
+use testkit::client::socket::Socket;
 use testkit::cluster::bit_rot::{Records, Rot};
 use testkit::cluster::commands::{answers, done, run};
+use testkit::cluster::unique;
 use testkit::deadline::eventually;
 
 #[tokio::test]
@@ -85,6 +87,28 @@ async fn damage_together_with_a_second_fault_is_repaired() {
     cluster.start_node(&nodes[2]);
     cluster.ready().await;
     scene.delivers_all(leader).await;
+}
+
+#[tokio::test]
+async fn damage_in_different_mailboxes_heals_although_the_intact_replica_was_away() {
+    let scene = Scene::with(3, false).await;
+    let (cluster, nodes) = (&scene.cluster, scene.nodes().await);
+    cluster.terminate(&nodes[2]).await;
+    // After a restart, a leader keeps at most 1 MiB of entries for other nodes.
+    let mut socket = Socket::login(&cluster.url(&nodes[0]), &scene.carol.token, "phone").await;
+    for _ in 0..40 {
+        socket.send(&scene.carol.conv(), &unique("c"), &"x".repeat(32_000)).await;
+    }
+    socket.leave().await;
+    for (node, damage) in nodes.iter().zip([Damage::Head, Damage::Cids]) {
+        cluster.terminate(node).await;
+        scene.damage(node, damage, 0).await;
+    }
+    cluster.start_all();
+    scene.heals(&nodes[2]).await;
+    let fetches = nodes.iter().map(|node| scene.logged(node, "damaged mailbox fetched"));
+    assert!(fetches.sum::<usize>() > 0, "the absent replica should be too far behind to help");
+    scene.delivers_all(&nodes[2]).await;
 }
 
 #[tokio::test]

@@ -1,5 +1,5 @@
 //! Promise: a nearly full disk refuses new messages and files, while everything else goes on.
-//! Before that, it refuses the files of the largest accounts.
+//! Before that, it refuses the files of the largest accounts. One full disk of three refuses nothing.
 
 use bytes::Bytes;
 use hyper::Method;
@@ -8,6 +8,7 @@ use testkit::client::files::{File, MIB, ask, download, upload};
 use testkit::client::key_directory::publish;
 use testkit::client::socket::Socket;
 use testkit::client::web::{self, PASSWORD};
+use testkit::cluster::commands::answers;
 use testkit::cluster::config_edit::edited_copy;
 use testkit::cluster::disks::SmallDisk;
 use testkit::cluster::{Cluster, User, unique};
@@ -84,12 +85,20 @@ async fn a_nearly_full_disk_stops_only_new_messages_and_files() {
 }
 
 #[tokio::test]
-async fn a_full_follower_stops_new_messages_until_it_is_stopped() {
+async fn one_full_disk_of_three_stops_messages_only_while_a_majority_needs_it() {
     let cluster = Cluster::start(ROOKERY, 3).await;
-    let ann = cluster.user_led_by("ann", "a").await;
+    let (ann, bob) = (cluster.user_led_by("ann", "c").await, cluster.user("bob").await);
     cluster.kill9("c");
     cluster.start_node_with("c", &edited_copy(&cluster, "storage.free_min_mib = 1073741824"));
     cluster.node_ready("c").await;
+    answers(&cluster, "status", 1, "Erasure and expiry wait on that disk").await;
+    answers(&cluster, "status --safe-to-stop a", 1, "free some disk space on node c").await;
+    let mut socket = Socket::login(&cluster.url("c"), &ann.token, "phone").await;
+    socket.send(&bob.conv(), "first", "beside a full disk").await;
+    socket.leave().await;
+
+    cluster.kill9("b");
+    answers(&cluster, "status", 1, "its shards refuse new messages").await;
     notes_meet(Some("disk_space"), &cluster, &ann).await;
     let mut socket = Socket::login(&cluster.first_url(), &ann.token, "phone").await;
     let refused =
@@ -104,13 +113,16 @@ async fn a_full_follower_stops_new_messages_until_it_is_stopped() {
     })
     .await;
     assert_eq!(enter("login", &ann.name).await.status, 200);
-    eventually("the status should name the node", || async {
-        let (code, text) = cluster.run(&["status"]);
-        (code == Some(1) && text.contains("the disk of node c is nearly full")).then_some(())
-    })
-    .await;
-    cluster.kill9("c");
+
+    cluster.start_node("b");
+    answers(&cluster, "status", 1, "Erasure and expiry wait on that disk").await;
     notes_meet(None, &cluster, &ann).await;
+    cluster.kill9("c");
+    cluster.start_node("c");
+    answers(&cluster, "status", 0, "").await;
+    cluster.kill9("a");
+    let mut reader = Socket::login(&cluster.url("c"), &bob.token, "phone").await;
+    assert_eq!(reader.event("message").await["d"]["body"], "beside a full disk");
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use actors::ids::{Cid, Conversation, DeviceId, Epoch, Kind, Number, UserId};
 use actors::message::group::Call;
-use actors::message::{Accepted, Content, Entry, EntryKind, Extra, Refusal, Resume, Send};
+use actors::message::{Accepted, Content, Entry, EntryKind, Extra, Limit, Refusal, Resume, Send};
 use actors::packet::Answer;
 use actors::session::{Output, RequestRef};
 
@@ -449,6 +449,7 @@ impl Client {
             Err(refusal) => {
                 assert!(refusal.retry(), "{cid}: {refusal}");
                 env.counts.refused += u64::from(env.cut_off(self.node.0).is_some());
+                env.counts.lacked_space += u64::from(refusal == Refusal::Limit(Limit::DiskSpace));
                 self.held.insert(to);
             }
         }

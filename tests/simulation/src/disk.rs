@@ -34,7 +34,7 @@ enum Operation {
     ReadLog(ShardId, Range<u64>, EntriesRead),
     Write(Vec<Checkpoint>, Stored),
     Load(ShardId, Vec<Vec<u8>>, Reply<Vec<Option<Vec<u8>>>>),
-    Export(ShardId, Option<Vec<u8>>, usize, Reply<Chunk>),
+    Export(ShardId, Option<Vec<u8>>, usize, Unreadable, Reply<Chunk>),
     ImportBegin(ShardId, Reply<()>),
     ImportChunk(ShardId, Pairs, Reply<()>),
     ImportDelete(ShardId, Vec<Vec<u8>>),
@@ -42,6 +42,13 @@ enum Operation {
     ImportAbort(ShardId),
     Discard(ShardId, Reply<()>),
     Repair(ShardId, Vec<u8>, Vec<u8>),
+}
+
+/// Effect of an unreadable value on an export.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Unreadable {
+    Fails,
+    IsEmpty,
 }
 
 impl Operation {
@@ -224,12 +231,26 @@ impl Drive {
         self.disk().lose();
     }
 
-    /// Makes a random value of a shard unreadable.
-    pub(crate) fn rot(&self, shard: ShardId, rng: &mut SimRng) {
+    /// Makes a random value of a shard unreadable, among those that `is_exposed` accepts by the
+    /// owner of their mailbox.
+    pub(crate) fn rot(
+        &self,
+        shard: ShardId,
+        is_exposed: impl Fn(Option<&str>) -> bool,
+        rng: &mut SimRng,
+    ) {
         self.disk().harmed.insert(shard);
         if let Some(Image { pairs, rotten, .. }) = self.disk().images.get_mut(&shard) {
-            rotten.extend(pairs.keys().nth(rng.below(pairs.len().max(1))).cloned());
+            let keys: Vec<_> = pairs.keys().filter(|key| is_exposed(owner_of(key))).collect();
+            rotten.extend(keys.get(rng.below(keys.len().max(1))).map(|key| (*key).clone()));
         }
+    }
+
+    /// Returns the owners of a shard's mailboxes with an unreadable value.
+    pub(crate) fn rotten_mailboxes(&self, shard: ShardId) -> BTreeSet<String> {
+        let disk = self.disk();
+        let keys = disk.images.get(&shard).into_iter().flat_map(|image| &image.rotten);
+        keys.filter_map(|key| owner_of(key)).map(str::to_owned).collect()
     }
 
     /// Finds all unreadable values.
@@ -365,7 +386,11 @@ impl Storage for Drive {
         bytes_max: usize,
         reply: Reply<Chunk>,
     ) {
-        self.begin(Operation::Export(shard, after, bytes_max, reply));
+        self.begin(Operation::Export(shard, after, bytes_max, Unreadable::Fails, reply));
+    }
+
+    fn salvage(&self, shard: ShardId, after: Option<Vec<u8>>, bytes: usize, reply: Reply<Chunk>) {
+        self.begin(Operation::Export(shard, after, bytes, Unreadable::IsEmpty, reply));
     }
 
     fn image(&self, shard: ShardId) -> Option<ShardImage> {
@@ -463,8 +488,8 @@ impl Disk {
                 let values = self.load(shard, &keys);
                 Box::new(move || reply(values))
             }
-            Operation::Export(shard, after, bytes_max, reply) => {
-                let chunk = self.export(shard, after, bytes_max.min(self.chunk_bytes));
+            Operation::Export(shard, after, bytes_max, unreadable, reply) => {
+                let chunk = self.export(shard, after, bytes_max.min(self.chunk_bytes), unreadable);
                 Box::new(move || reply(chunk))
             }
             Operation::ImportBegin(shard, reply) => {
@@ -517,7 +542,9 @@ impl Disk {
         let before = self.images.remove(&shard).unwrap_or_default();
         assert!(before.head.at.index <= at.index, "the checkpoint is older than the previous one");
         let Image { head: before, mut pairs, mut rotten } = before;
+        let count = rotten.len();
         rotten.retain(|key| !deletes.contains(key) && puts.iter().all(|(put, _)| put != key));
+        self.counts.rewritten += if before.at == at { (count - rotten.len()) as u64 } else { 0 };
         let generation = before.generation;
         self.replaced = Some((shard, before));
         for key in &deletes {
@@ -548,6 +575,7 @@ impl Disk {
         shard: ShardId,
         after: Option<Vec<u8>>,
         bytes_max: usize,
+        unreadable: Unreadable,
     ) -> Result<Chunk, StoreError> {
         let image = self.images.get(&shard).ok_or(StoreError::Replaced { shard })?;
         let mut chunk = Chunk { at: image.head.at, ..Chunk::default() };
@@ -560,8 +588,11 @@ impl Disk {
             if bytes > bytes_max && !chunk.pairs.is_empty() {
                 return Ok(chunk);
             }
-            self.verify(shard, key)?;
-            chunk.pairs.push((key.clone(), value.clone()));
+            let value = match self.verify(shard, key) {
+                Err(_) if unreadable == Unreadable::IsEmpty => Vec::new(),
+                verified => verified.map(|()| value.clone())?,
+            };
+            chunk.pairs.push((key.clone(), value));
         }
         chunk.last = Last::Yes;
         Ok(chunk)
@@ -691,6 +722,12 @@ impl Disk {
             log.first_members = Some(first_members);
         }
     }
+}
+
+/// Returns the owner of the mailbox to which a key belongs.
+fn owner_of(key: &[u8]) -> Option<&str> {
+    let name = key.strip_prefix(&[checkpoint::PREFIX])?.split(|byte| *byte == 0).next()?;
+    str::from_utf8(name).ok()
 }
 
 /// Returns the users with a mailbox that is only on disk, with the number of chunks of each head.

@@ -95,6 +95,24 @@ impl Plant {
         }
         self == Self::Nothing
     }
+
+    /// Returns whether a run may end with damage on all replicas of a shard but an absent one.
+    pub(crate) fn has_absent_replica(self) -> bool {
+        #[cfg(debug_assertions)]
+        if self == Self::Rule(Mutant::MixesIndexes) {
+            return true;
+        }
+        self == Self::Nothing
+    }
+
+    /// Returns whether a run may have a node with a full disk.
+    pub(crate) fn fills_disk(self) -> bool {
+        #[cfg(debug_assertions)]
+        if self == Self::Rule(Mutant::StaysPaused) {
+            return true;
+        }
+        self == Self::Nothing
+    }
 }
 
 /// Frame from a client.
@@ -244,6 +262,10 @@ pub(crate) struct Counts {
     pub(crate) confirmed_late: u64,
     /// Unreadable runs that were fetched from another replica.
     pub(crate) repaired_runs: u64,
+    /// Unreadable values that a checkpoint has replaced without a new log entry.
+    pub(crate) rewritten: u64,
+    /// Messages that were refused because a majority needed a full disk.
+    pub(crate) lacked_space: u64,
 }
 
 impl Counts {
@@ -277,6 +299,8 @@ impl Counts {
         self.outlasted += other.outlasted;
         self.confirmed_late += other.confirmed_late;
         self.repaired_runs += other.repaired_runs;
+        self.rewritten += other.rewritten;
+        self.lacked_space += other.lacked_space;
     }
 
     /// Returns whether all counters are above 0.
@@ -304,6 +328,8 @@ impl Counts {
             self.outlasted,
             self.confirmed_late,
             self.repaired_runs,
+            self.rewritten,
+            self.lacked_space,
         ];
         let all = all.iter().chain(&of_clients).chain(&of_users).chain(&of_operators);
         all.chain(&of_defects).all(|count| *count > 0)
@@ -362,8 +388,8 @@ pub(crate) struct Environment {
     pub(crate) session_work: u64,
     /// Number of refused `watch` requests.
     pub(crate) refused_watches: u64,
-    /// Whether values have become unreadable.
-    pub(crate) has_rot: bool,
+    /// Whether the nodes tell each other which replicas are damaged, and which work.
+    pub(crate) reports_damage: bool,
     /// Whether the nodes compare their replicas.
     pub(crate) has_probes: bool,
     pub(crate) shards: u16,
@@ -410,7 +436,7 @@ impl Environment {
             has_prompt_clients: false,
             session_work: 0,
             refused_watches: 0,
-            has_rot: false,
+            reports_damage: false,
             has_probes: false,
             shards,
             connections: 0,

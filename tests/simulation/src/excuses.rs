@@ -5,7 +5,7 @@ use std::fmt;
 /// Reason for waiving a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Excuse {
-    /// A shard keeps its damage, because its only intact replica is too far behind. Counts runs.
+    /// A shard keeps its damage, because no current replica can read the data. Counts runs.
     ToleratedDamage,
     /// The cluster settles late, because shards were still moving. Counts runs.
     SlowMove,

@@ -15,6 +15,7 @@ mod environment;
 mod excuses;
 mod faults;
 mod fitness;
+mod full_disk;
 mod group_model;
 mod host;
 mod leaderless;

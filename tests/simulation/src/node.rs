@@ -490,7 +490,7 @@ impl Node {
         let Some(message) = self.actors.next_message() else { return };
         let sends = planted_sends(&message, env);
         env.counts.row_reads += u64::from(matches!(message, Msg::RowsRead(..)));
-        if env.has_rot && matches!(message, Msg::Tick) {
+        if env.reports_damage && matches!(message, Msg::Tick) {
             self.watch_damage(env);
         }
         self.worker.handle(message).expect("no disk fails");

@@ -69,7 +69,7 @@ fn rules() -> [PlantedBug; 0] {
 
 /// Returns the production rules that can be broken.
 #[cfg(debug_assertions)]
-fn rules() -> [PlantedBug; 28] {
+fn rules() -> [PlantedBug; 30] {
     [
         bug(Plant::Rule(Mutant::ForgetsMessages), 0, 10, "per row"),
         bug(Plant::Rule(Mutant::LosesWatermark), 11, 60, "is stored twice"),
@@ -99,5 +99,7 @@ fn rules() -> [PlantedBug; 28] {
         bug(Plant::Rule(Mutant::AwaitsElectionTimeout), 1, 20, "after a kill, the chat resumed"),
         bug(Plant::Rule(Mutant::SkipsUndelivered), 3, 60, "did not settle"),
         bug(Plant::Rule(Mutant::PollsForLeader), 2, 20, "each waiting session has worked"),
+        bug(Plant::Rule(Mutant::StaysPaused), 0, 40, "has not rejoined"),
+        bug(Plant::Rule(Mutant::MixesIndexes), 11, 200, "cursor decreased"),
     ]
 }

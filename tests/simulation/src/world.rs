@@ -76,7 +76,8 @@ pub(crate) struct Scenario {
     pub(crate) told: bool,
     /// Whether the workers run on a `ReleasedHost`.
     pub(crate) has_released_host: bool,
-    /// Whether the run ends with damage on all replicas of a shard but an absent one.
+    /// Whether the run ends with damage to the same mailboxes on all replicas of a shard but an
+    /// absent one.
     pub(crate) has_absent_replica: bool,
 }
 
@@ -124,8 +125,13 @@ pub(crate) fn run(scenario: &Scenario) -> Report {
         world.lose_leaders();
         world.settle();
     }
-    if scenario.has_absent_replica {
-        world.rot_behind_absent_replica();
+    if scenario.plant.fills_disk() && scenario.seed.is_multiple_of(4) {
+        world.run_out_of_space();
+        world.settle();
+    }
+    if scenario.has_absent_replica || scenario.plant.has_absent_replica() && scenario.seed % 6 == 5
+    {
+        world.rot_behind_absent_replica(scenario.has_absent_replica);
         world.settle();
     } else if scenario.plant.has_rot() && scenario.seed % 3 == 1 {
         world.rot();

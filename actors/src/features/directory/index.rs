@@ -123,6 +123,11 @@ impl Index {
         !self.changed.is_empty()
     }
 
+    /// Makes the next checkpoint write all blocks.
+    pub(crate) fn mark_all(&mut self) {
+        self.changed.extend(self.blocks.keys().cloned());
+    }
+
     /// Returns the keys and values of the changed blocks, for a checkpoint.
     pub fn save(&mut self) -> Vec<(Vec<u8>, Vec<u8>)> {
         let changed = std::mem::take(&mut self.changed);

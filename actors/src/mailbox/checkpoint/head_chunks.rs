@@ -34,6 +34,11 @@ impl HeadChunks {
         self.count
     }
 
+    /// Makes the next write include all chunks.
+    pub(super) fn forget_content(&mut self) {
+        self.hashes = Box::default();
+    }
+
     /// Writes a head. Each of its sections begins a chunk.
     pub(super) fn write<'a>(
         &mut self,

@@ -1,6 +1,7 @@
 //! Read-ahead: while one committed entry waits for the disk, starts the reads of the next ones.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::RangeInclusive;
 
 use raft::eraftpb::Entry;
 
@@ -62,6 +63,19 @@ impl Replica {
         };
         let cold = self.state.missing(&batch).into_iter().map(|(user, _)| (user, Vec::new()));
         cold.chain(self.state.missing_runs(&batch)).collect()
+    }
+
+    /// Returns whether all entries with these indexes are committed and in memory, and none of them
+    /// names the mailbox.
+    pub(crate) fn leaves(&self, owner: &UserId, mut indexes: RangeInclusive<u64>) -> bool {
+        let leaves = |index| {
+            let entry = self.log().at(index).filter(|_| index <= self.committed());
+            let Some(Ok(batch)) = entry.map(decode_batch) else { return false };
+            let mut is_named = false;
+            batch.iter().for_each(|it| it.for_each_owner(|user| is_named |= user == owner));
+            !is_named
+        };
+        indexes.all(leaves)
     }
 
     /// Evicts mailboxes like [`State::evict`], except those of the entry that waits for the disk.

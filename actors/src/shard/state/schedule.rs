@@ -186,6 +186,11 @@ impl Schedule {
         }
     }
 
+    /// Makes the next checkpoint write all rows.
+    pub(super) const fn mark_all(&mut self) {
+        self.is_outdated = true;
+    }
+
     /// Returns whether a checkpoint of this level has rows to write.
     pub(super) fn is_dirty(&self, level: u8) -> bool {
         level >= LEVEL && (self.is_outdated || !self.changed.is_empty())

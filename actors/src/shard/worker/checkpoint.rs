@@ -87,7 +87,7 @@ impl WorkerCore {
     /// Truncates the logs of these shards and frees memory, after their checkpoints have reached
     /// the disk.
     pub(super) fn stored(&mut self, stored: &[(ShardId, u64)]) {
-        let mut records = Vec::new();
+        let (mut records, mut replaced) = (Vec::new(), Vec::new());
         for (shard, index) in stored {
             let Some(hosted) = self.shards.get_mut(shard) else { continue };
             let Some(RunningCheckpoint { at, members, saved }) = hosted.checkpoints.take_running()
@@ -101,6 +101,11 @@ impl WorkerCore {
             }
             hosted.checkpoints.confirm(*index);
             hosted.replica.state_mut().checkpointed(&saved);
+            if let Some((owner, chunks)) = hosted.repairs.mailboxes.take_written() {
+                tracing::info!(%shard, user = %owner, "damaged mailbox fetched from another replica");
+                hosted.replica.state_mut().mailbox_replaced(&owner, chunks);
+                replaced.push((*shard, owner, chunks));
+            }
             hosted.replica.keep_log_after(hosted.backups.need_after());
             let retains = members.voters.len() + members.learners.len() > 1;
             let start = hosted.replica.checkpointed(at, members);
@@ -108,6 +113,7 @@ impl WorkerCore {
             records.push(Record { shard: *shard, compact, retains, ..Record::default() });
         }
         self.storage.log(records, Arc::new(|_| ()));
+        replaced.into_iter().for_each(|(shard, owner, chunks)| self.load(shard, &owner, chunks));
         self.continue_transfers_after(stored);
     }
 
@@ -161,8 +167,9 @@ fn begin_checkpoint(hosted: &mut HostedShard) -> Option<Checkpoint> {
     let busy = hosted.checkpoints.is_running()
         || hosted.transfers.values().any(OutgoingTransfer::pauses_checkpoints)
         || hosted.backups.pin_checkpoint()
-        || hosted.replica.is_installing()
-        || hosted.replica.lacks_state();
+        || hosted.repairs.mailboxes.pin_checkpoint()
+        || !hosted.has_state()
+        || hosted.replica.lacks_state() && !hosted.checkpoints.is_forced();
     if busy || !hosted.checkpoints.is_needed(state) {
         return None;
     }
@@ -170,7 +177,9 @@ fn begin_checkpoint(hosted: &mut HostedShard) -> Option<Checkpoint> {
     let replicas = Replicas { voters: members.voters.clone(), learners: members.learners.clone() };
     let (head, mut changes, saved) = hosted.replica.state_mut().checkpoint();
     let (head, more) = head::split(head);
-    changes.puts.extend(more);
+    let fetched = hosted.repairs.mailboxes.take_changes();
+    changes.puts.extend(more.into_iter().chain(fetched.puts));
+    changes.deletes.extend(fetched.deletes);
     hosted.checkpoints.begin(RunningCheckpoint { at: LogPosition { index, term }, members, saved });
     let checkpoint = Checkpoint {
         shard: hosted.shard(),

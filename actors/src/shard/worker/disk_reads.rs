@@ -27,6 +27,8 @@ pub(super) type RowRunBytes = (RowRun, Vec<u8>);
 #[derive(Debug, Default)]
 pub(super) struct DiskReads {
     mailboxes: HashSet<UserId>,
+    /// Mailboxes among these whose read can see a mix of their old keys and a fetched copy.
+    discarded: HashSet<UserId>,
     profiles: usize,
     has_backfill: bool,
 }
@@ -62,20 +64,27 @@ impl DiskReads {
         self.mailboxes.insert(user.clone())
     }
 
-    fn end_mailbox(&mut self, user: &UserId) {
+    /// Makes the running read of a mailbox count as outdated, if there is one.
+    pub(super) fn discard_running(&mut self, user: &UserId) {
+        self.discarded.extend(self.mailboxes.get(user).cloned());
+    }
+
+    /// Ends the read of a mailbox. Returns whether its result may be used.
+    fn end_mailbox(&mut self, user: &UserId) -> bool {
         self.mailboxes.remove(user);
+        self.discarded.is_empty() || !self.discarded.remove(user)
     }
 }
 
 impl WorkerCore {
     /// Starts loading a mailbox that is only on disk.
     pub(super) fn load(&mut self, shard: ShardId, user: &UserId, chunks: u16) {
-        if !self.reads.begin_mailbox(user) {
+        let Some(hosted) = self.shards.get(&shard) else { return };
+        if hosted.repairs.mailboxes.replaces(user) || !self.reads.begin_mailbox(user) {
             return;
         }
         let (worker, storage) = (Arc::clone(&self.host), Arc::clone(&self.storage));
-        let user = user.clone();
-        let Some(version) = self.shards.get(&shard).map(HostedShard::version) else { return };
+        let (user, version) = (user.clone(), hosted.version());
         let keys = checkpoint::head_keys(&user, chunks);
         let reply = Box::new(move |head| load_rest(worker, &*storage, version, user, head));
         self.storage.load(shard, keys, reply);
@@ -139,14 +148,15 @@ impl WorkerCore {
         user: &UserId,
         insert: impl FnOnce(&mut State) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
-        self.reads.end_mailbox(user);
+        let is_usable = self.reads.end_mailbox(user);
         let shard = version.shard;
         let Some(hosted) = self.shards.get_mut(&shard) else { return Ok(()) };
         // During the installation of a checkpoint, the disk is ahead of the state.
         let is_current = hosted.version() == version && !hosted.replica.is_installing();
-        if is_current || is_planted(Mutant::WarmsLate) {
+        if is_usable && (is_current || is_planted(Mutant::WarmsLate)) {
             match insert(hosted.replica.state_mut()) {
-                Ok(()) | Err(StoreError::Replaced { .. }) => {}
+                Ok(()) => hosted.repairs.mailboxes.loaded(user),
+                Err(StoreError::Replaced { .. }) => {}
                 Err(error) => {
                     hosted.leader.fetch_lost(user);
                     let _resent_by_sessions = hosted.leader.warmed(user);

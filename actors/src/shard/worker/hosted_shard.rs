@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use super::ShardStatus;
 use super::backup::Backups;
 use super::checkpoint::CheckpointProgress;
+use super::pause::Pause;
 use super::repair::Repairs;
-use super::transfer::{IncomingTransfer, OutgoingTransfer};
+use super::transfer::{IncomingTransfer, OutgoingTransfer, TransferRoom};
 use crate::ids::{NodeId, ShardId};
 use crate::shard::leader::ShardLeader;
 use crate::shard::replica::{Replica, Role};
@@ -21,6 +22,8 @@ pub struct HostedShard {
     pub(super) checkpoints: CheckpointProgress,
     pub(super) transfers: BTreeMap<NodeId, OutgoingTransfer>,
     pub(super) arrival: Option<IncomingTransfer>,
+    pub(super) room: TransferRoom,
+    pub(super) pause: Pause,
     pub(super) backups: Backups,
     pub(super) repairs: Repairs,
     /// Presence subscriptions for the shard's users. They last as long as this node's leadership.
@@ -53,6 +56,8 @@ impl HostedShard {
             leader,
             transfers: BTreeMap::new(),
             arrival: None,
+            room: TransferRoom::default(),
+            pause: Pause::default(),
             backups: Backups::default(),
             repairs: Repairs::default(),
             watchers: Watchers::default(),
@@ -73,10 +78,21 @@ impl HostedShard {
         StateVersion { shard: self.shard(), replacements: self.replacements }
     }
 
+    /// Returns whether the state in memory and its checkpoint belong together, even if a repair has
+    /// suspended the replica.
+    pub(super) const fn has_state(&self) -> bool {
+        !self.replica.is_installing() && (!self.replica.lacks_state() || self.repairs.is_suspended)
+    }
+
+    /// Returns whether the replica has a state, and takes and applies new entries.
+    pub(super) const fn is_working(&self) -> bool {
+        !self.replica.lacks_state() && !self.pause.is_paused() && !self.room.is_awaited()
+    }
+
     /// Records that the state was replaced by the checkpoint with this index, or deleted (0).
     pub(super) fn state_replaced(&mut self, index: u64, damage: &DamageLog) {
         damage.change(self.shard(), std::mem::take);
-        self.repairs = Repairs::default();
+        (self.repairs, self.room) = Default::default();
         self.checkpoints.restart_at(index);
         self.replacements += 1;
     }

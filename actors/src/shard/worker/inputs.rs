@@ -142,7 +142,8 @@ impl WorkerCore {
     }
 
     fn raft(&mut self, from: NodeId, shard: ShardId, bytes: &[u8]) {
-        let Some(hosted) = self.shards.get_mut(&shard) else { return };
+        let hosted = self.shards.get_mut(&shard).filter(|hosted| !hosted.pause.is_paused());
+        let Some(hosted) = hosted else { return };
         let Some(sender) = self.router.replica(from) else {
             // The node's incarnation is not known yet, or not confirmed. Raft repeats lost
             // messages.

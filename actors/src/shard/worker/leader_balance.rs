@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::{HostedShard, WorkerCore};
 use crate::fitness::{Reports, Standing};
-use crate::ids::NodeId;
+use crate::ids::{NodeId, ShardId};
 use crate::map::ClusterMap;
 use crate::router::{Peer, Router};
 use crate::shard::replica::members::CAUGHT_UP;
@@ -35,7 +35,7 @@ impl WorkerCore {
         }
         let (me, map) = (self.router.me(), self.router.map());
         for (shard, hosted) in &mut self.shards {
-            let is_preferred = map.voters(*shard).first() == Some(&me);
+            let is_preferred = map.voters(*shard).first() == Some(&me) && !hosted.pause.is_paused();
             if is_preferred && hosted.replica.campaign_if_new(|node| self.router.is_up(node)) {
                 self.flushes.mark_due(*shard);
             }
@@ -68,6 +68,18 @@ impl WorkerCore {
                 replica.force_transfer(to);
                 self.touch(shard);
             }
+        }
+    }
+
+    /// Transfers the leadership of a shard to any node with disk space that has caught up.
+    pub(super) fn hand_over(&mut self, shard: ShardId) {
+        let Some(HostedShard { replica, .. }) = self.shards.get_mut(&shard) else { return };
+        let to = Successors::of(&self.router, true, false).choose(replica);
+        let to = to.filter(|to| self.router.has_disk_space(*to) && !replica.is_transferring());
+        if let Some(to) = to {
+            tracing::debug!(%shard, node = %to, "transferring leadership");
+            replica.transfer(to);
+            self.touch(shard);
         }
     }
 
@@ -104,13 +116,17 @@ struct Successors {
     map: Arc<ClusterMap>,
     peers: BTreeMap<NodeId, Peer>,
     reports: Arc<Reports>,
+    /// Nodes with a nearly full disk.
+    full: Vec<NodeId>,
 }
 
 impl Successors {
     fn of(router: &Router, is_draining: bool, yields: bool) -> Self {
         let (me, reports) = (router.me(), router.fitness());
         let standing = if yields { Standing::of(&reports, me) } else { Standing::Fit };
-        Self { me, is_draining, standing, map: router.map(), peers: router.peers(), reports }
+        let peers = router.peers();
+        let full = peers.keys().copied().filter(|node| !router.has_disk_space(*node)).collect();
+        Self { me, is_draining, standing, map: router.map(), peers, reports, full }
     }
 
     /// Returns the next leader of a shard. Normally only its preferred node, and only if that is fit.
@@ -128,12 +144,16 @@ impl Successors {
         let others = replica.voting_nodes().filter(|_| self.is_draining || is_failing);
         let nodes = placement.iter().copied().chain(others).take(count);
         let able: Vec<NodeId> = nodes.filter(|node| self.is_able(*node, replica)).collect();
-        let willing = able.iter().filter(|node| !self.drains(**node));
+        let must_leave = self.is_draining || is_failing || has_moved;
+        let is_full = |node: &NodeId| self.full.contains(node);
+        let willing =
+            able.iter().filter(|node| !self.drains(**node) && (must_leave || !is_full(node)));
         // A transfer pauses the shard until its target has all entries. Behind a thin link, only the
         // follower that makes the majority gets there in time.
         let matched = |node| replica.progress(node).filter(|_| is_failing).map(|(index, _)| index);
-        let best = willing.min_by_key(|node| (self.standing_of(**node), Reverse(matched(**node))));
-        let best = best.filter(|node| self.standing_of(**node) <= worst);
+        let best = willing
+            .filter(|node| self.standing_of(**node) <= worst)
+            .min_by_key(|node| (is_full(node), self.standing_of(**node), Reverse(matched(**node))));
         best.or_else(|| able.iter().find(|node| is_failing && self.is_relay(**node, replica)))
             .copied()
     }

@@ -7,6 +7,7 @@ use ractor::{ActorId, RpcReplyPort};
 use raft::eraftpb::Entry;
 
 use super::disk_reads::RowRunBytes;
+use super::repair::MailboxRead;
 use super::transfer::Exported;
 use super::{HostedShard, StateVersion, child_actors, directory, profiles, run_cache};
 use crate::clock::Clock;
@@ -133,6 +134,8 @@ pub enum Msg {
     Readable(ShardId, Vec<u8>),
     /// Compares a few mailboxes between the replicas of a shard. Replies only after a success.
     Compare(ShardId, RpcReplyPort<()>),
+    /// Data read from disk for the fetch of a damaged mailbox, by this node or another one.
+    MailboxRead(StateVersion, Box<MailboxRead>),
     /// The options of the router have changed.
     OptionsChanged,
     /// Handles the next batch of the sessions' requests.

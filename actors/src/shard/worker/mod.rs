@@ -19,7 +19,7 @@
 //! | batches | `request_queue`, `flush_schedule`, `deferred_proposals`, `pacer` |
 //! | child actors | `child_actors`, `mailbox_actors`, `connected_users` |
 //! | disk | `recovery`, `checkpoint`, `disk_reads`, `run_cache`, `purge`, `backup`, `directory` |
-//! | replicas | `replica_placement`, `leader_balance`, `transfer`, `repair`, `levels` |
+//! | replicas | `replica_placement`, `leader_balance`, `transfer`, `repair`, `pause`, `levels` |
 //! | data outside the log | `presence`, `signals`, `profiles`, `account_events`, `group_fetch` |
 //!
 //! **Batching.** A message only marks its shard as due. The work is done by `Flush`, a message that
@@ -55,6 +55,7 @@ mod messages;
 mod outgoing_packets;
 mod outputs;
 mod pacer;
+mod pause;
 mod presence;
 pub(crate) mod profiles;
 mod purge;
@@ -231,6 +232,7 @@ impl WorkerCore {
             Msg::Discarded(shard) => self.discarded(shard),
             Msg::Readable(shard, key) => self.readable(shard, &key),
             Msg::Compare(shard, done) => self.compare(shard, done),
+            Msg::MailboxRead(version, read) => self.mailbox_read(version, *read),
             Msg::Tick => self.tick(),
             Msg::Flush => {
                 self.flushes.message_arrived();
@@ -387,6 +389,7 @@ impl WorkerCore {
             self.router.record_tick(tick);
         }
         self.flushes.count_writes(std::iter::empty(), now);
+        self.follow_disk_space();
         self.campaign_for_new_shards();
         let shards: Vec<ShardId> = self.shards.keys().copied().collect();
         for shard in shards {
@@ -487,6 +490,9 @@ fn policies(router: &Router) -> Vec<Option<Policy>> {
 /// Returns the number of Raft ticks for one tick of the worker. Leaders take several at once, so
 /// that all their heartbeats leave in one send per peer.
 fn raft_ticks(hosted: &HostedShard, ticks: u64, pace: Pace) -> usize {
+    if hosted.pause.is_paused() {
+        return 0;
+    }
     match (hosted.role.leads, ticks.is_multiple_of(pace.heartbeat_ticks.max(1) as u64)) {
         (true, true) => pace.heartbeat_ticks.max(1),
         (true, false) => 0,

@@ -119,13 +119,9 @@ impl WorkerCore {
     fn discard_moved(&mut self, map: &ClusterMap) {
         let me = self.router.me();
         // The sender of an unfinished checkpoint has given up.
-        let is_abandoned = |hosted: &&HostedShard| {
-            let is_unfinished = hosted.arrival.as_ref().is_some_and(|arrival| !arrival.is_handed());
-            is_unfinished && !hosted.replica.is_installing() && !map.keeps(me, hosted.shard())
-        };
-        let abandoned: Vec<ShardId> =
-            self.shards.values().filter(is_abandoned).map(HostedShard::shard).collect();
-        abandoned.into_iter().for_each(|shard| self.drop_arrival(shard));
+        let moved: Vec<ShardId> =
+            self.shards.keys().copied().filter(|shard| !map.keeps(me, *shard)).collect();
+        moved.into_iter().for_each(|shard| self.drop_unfinished_arrival(shard));
         for (shard, hosted) in self.shards.iter_mut().filter(|(shard, _)| !map.keeps(me, **shard)) {
             let replica = &hosted.replica;
             let is_busy = hosted.checkpoints.is_running()

@@ -1,7 +1,8 @@
 //! Checkpoint transfer: sends a shard's checkpoint in pieces to a replica that has fallen behind.
 //!
 //! A replica needs a checkpoint only if it has no state, or if the journal lacks its entries
-//! (`catch_up`). Transfers take turns (`queue`), and each has a `window` of pieces in flight.
+//! (`catch_up`). Transfers take turns (`queue`), and each has a `window` of pieces in flight. The
+//! receiver's disk must have `room` for it.
 //!
 //! From level 3 on a transfer is *live*: the shard writes further checkpoints, and the receiver
 //! ends with the newest (`cursor`). Below it, checkpoints pause for the whole transfer. Raft's
@@ -17,6 +18,7 @@ mod cursor;
 pub(super) mod note;
 mod outgoing_transfer;
 mod queue;
+mod room;
 mod rules;
 #[cfg(test)]
 mod tests;
@@ -43,6 +45,7 @@ pub(super) use catch_up::CatchUp;
 pub(crate) use note::{fuzz, seeds};
 pub(super) use outgoing_transfer::{Exported, OutgoingTransfer};
 pub(super) use queue::TransferQueue;
+pub(super) use room::TransferRoom;
 
 /// Content of a received piece.
 struct Content {
@@ -89,9 +92,10 @@ impl WorkerCore {
                 self.shards.values().flat_map(|hosted| hosted.transfers.keys().copied()).collect();
             let damage = self.damage.read();
             // A new transfer would not know the keys that a running checkpoint changes.
-            let is_ready = |shard| {
+            let is_ready = |shard, to| {
                 self.shards.get(&shard).is_none_or(|it| !it.checkpoints.is_running())
                     && damage.shards.get(&shard).is_none_or(|it| it.values.is_empty())
+                    && !self.router.awaited_room(to).contains_key(&shard)
             };
             let Some((shard, message)) = self.transfer_queue.pop(&running, is_ready) else {
                 return;
@@ -245,6 +249,8 @@ impl WorkerCore {
             }
             Note::RowsWanted { key, after } => return self.send_rows(from, shard, key, after),
             Note::Rows { key, rows } => return self.rows_arrived(from, shard, key, &rows),
+            Note::MailboxWanted(wanted) => return self.mailbox_wanted(from, shard, wanted),
+            Note::Mailbox(page) => return self.page_arrived(from, shard, page),
             Note::Probe(probe) => return self.propose_probe(shard, &probe),
             Note::Samples { version, samples } => {
                 return self.samples_arrived(from, shard, version, samples);
@@ -285,30 +291,16 @@ impl WorkerCore {
             tracing::warn!(%shard, node = %from, number, "checkpoint piece rejected: too large");
             return;
         }
-        let sender = self.router.replica(from);
-        let Some(hosted) = self.shards.get_mut(&shard) else { return };
-        let known = hosted.arrival.as_ref().map(|arrival| &arrival.rules);
-        if known.is_none() && hosted.replica.is_installing() {
+        if !self.admit_piece(from, shard, which, number) {
             return;
         }
-        match (rules::judge(known, from, which, number), known) {
-            (Piece::Begins, _) => {
-                self.last_transfer += 1;
-                let rules = ReceiveRules::new(from, which, self.last_transfer);
-                hosted.arrival = Some(IncomingTransfer { rules, last: None });
-                self.storage.import_begin(shard, Box::new(|_| ()));
-            }
-            (Piece::Next, _) => {}
-            (Piece::Repeats, Some(known)) => {
-                let pieces = known.taken();
-                return self.answer(from, shard, &Note::Taken { which, pieces });
-            }
-            (Piece::Repeats | Piece::Unexpected, _) => {
-                tracing::debug!(%shard, node = %from, number, "unexpected checkpoint piece");
-                return;
-            }
+        let bytes = pairs.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum();
+        if !self.take_room(shard, bytes) {
+            return self.drop_arrival(shard);
         }
-        let Some(arrival) = hosted.arrival.as_mut() else { return };
+        let sender = self.router.replica(from);
+        let hosted = self.shards.get_mut(&shard);
+        let Some(arrival) = hosted.and_then(|hosted| hosted.arrival.as_mut()) else { return };
         arrival.rules.goes_on(end.is_some());
         if let Some((head, message)) = end {
             let message = wire::decode(&message).ok().filter(|message| {
@@ -324,6 +316,48 @@ impl WorkerCore {
             self.storage.import_delete(shard, deletes);
         }
         self.storage.import_chunk(shard, pairs, done);
+    }
+
+    /// Returns whether a piece is the next one to store. The first piece begins its transfer.
+    fn admit_piece(
+        &mut self,
+        from: NodeId,
+        shard: ShardId,
+        which: TransferId,
+        number: u32,
+    ) -> bool {
+        let Some(hosted) = self.shards.get(&shard) else { return false };
+        let known = hosted.arrival.as_ref().map(|arrival| &arrival.rules);
+        if known.is_none() && hosted.replica.is_installing() {
+            return false;
+        }
+        match (rules::judge(known, from, which, number), known) {
+            (Piece::Begins, _) => return self.begin_arrival(from, shard, which),
+            (Piece::Next, _) => return true,
+            (Piece::Repeats, Some(known)) => {
+                self.answer(from, shard, &Note::Taken { which, pieces: known.taken() });
+            }
+            (Piece::Repeats | Piece::Unexpected, _) => {
+                tracing::debug!(%shard, node = %from, number, "unexpected checkpoint piece");
+            }
+        }
+        false
+    }
+
+    /// Begins to receive a checkpoint. Refuses it if the replica is paused or lacks room.
+    fn begin_arrival(&mut self, from: NodeId, shard: ShardId, which: TransferId) -> bool {
+        let is_paused = self.shards.get(&shard).is_none_or(|hosted| hosted.pause.is_paused());
+        if is_paused || !self.begin_with_room(shard, from) {
+            self.drop_arrival(shard);
+            self.answer(from, shard, &Note::Over { which, taken: false });
+            return false;
+        }
+        self.last_transfer += 1;
+        let rules = ReceiveRules::new(from, which, self.last_transfer);
+        let arrival = Some(IncomingTransfer { rules, last: None });
+        self.shards.entry(shard).and_modify(|hosted| hosted.arrival = arrival);
+        self.storage.import_begin(shard, Box::new(|_| ()));
+        true
     }
 
     /// Handles the result of one disk operation of the transfer with this number.
@@ -369,7 +403,16 @@ impl WorkerCore {
         let arrival = self.shards.get_mut(&shard).and_then(|hosted| hosted.arrival.take());
         let Some(IncomingTransfer { rules, .. }) = arrival else { return };
         self.storage.import_abort(shard);
+        self.router.with_room(|room| room.release(shard));
         self.answer(rules.from, shard, &Note::Over { which: rules.which, taken: false });
+    }
+
+    /// Discards an incoming checkpoint that Raft has not received yet.
+    pub(super) fn drop_unfinished_arrival(&mut self, shard: ShardId) {
+        let hosted = self.shards.get(&shard).filter(|hosted| !hosted.replica.is_installing());
+        if hosted.and_then(|it| it.arrival.as_ref()).is_some_and(|arrival| !arrival.is_handed()) {
+            self.drop_arrival(shard);
+        }
     }
 
     /// Replaces the shard's state by the received checkpoint in one atomic step, after Raft has
@@ -404,6 +447,7 @@ impl WorkerCore {
         tracing::info!(%shard, index = state.applied().0, "checkpoint installed");
         hosted.state_replaced(state.applied().0, &self.damage);
         hosted.replica.installed(state);
+        self.router.with_room(|room| room.release(shard));
         if let Some(IncomingTransfer { rules, .. }) = hosted.arrival.take() {
             self.answer(rules.from, shard, &Note::Over { which: rules.which, taken: true });
         }

@@ -21,6 +21,8 @@ pub(in crate::shard::worker) struct CheckpointProgress {
     running: Option<RunningCheckpoint>,
     /// Whether a checkpoint is needed before the shard's next turn.
     is_requested: bool,
+    /// Whether a repair needs a checkpoint, even at the index of the last one.
+    is_forced: bool,
 }
 
 /// A checkpoint that is being written.
@@ -35,7 +37,7 @@ pub(super) struct RunningCheckpoint {
 
 impl CheckpointProgress {
     pub(in crate::shard::worker) const fn new(durable: u64) -> Self {
-        Self { durable, running: None, is_requested: false }
+        Self { durable, running: None, is_requested: false, is_forced: false }
     }
 
     pub(in crate::shard::worker) const fn is_running(&self) -> bool {
@@ -50,8 +52,17 @@ impl CheckpointProgress {
 
     /// Continues after a checkpoint that has replaced the shard's own.
     pub(in crate::shard::worker) fn restart_at(&mut self, durable: u64) {
-        self.durable = durable;
-        self.running = None;
+        (self.durable, self.running, self.is_forced) = (durable, None, false);
+    }
+
+    /// Requests a checkpoint for a repair. It needs no new log entry, which a damaged shard may be
+    /// unable to commit. Below level 3, a resumed transfer relies on a new index.
+    pub(in crate::shard::worker) const fn force(&mut self) {
+        (self.is_requested, self.is_forced) = (true, true);
+    }
+
+    pub(in crate::shard::worker) const fn is_forced(&self) -> bool {
+        self.is_forced
     }
 
     /// Requests a checkpoint before the shard's next turn.
@@ -76,7 +87,8 @@ impl CheckpointProgress {
     pub(super) fn is_needed(&self, state: &State) -> bool {
         let (index, _) = state.applied();
         let is_log_long = index >= self.durable + QUIET_ENTRIES;
-        index != self.durable && (self.is_requested || is_log_long || state.is_dirty())
+        self.is_forced
+            || index != self.durable && (self.is_requested || is_log_long || state.is_dirty())
     }
 
     /// Returns whether changes outside of commands, such as a purge, wait for a log entry. Each
@@ -87,7 +99,7 @@ impl CheckpointProgress {
 
     /// Records the start of a write, which serves all earlier requests.
     pub(super) fn begin(&mut self, checkpoint: RunningCheckpoint) {
-        self.is_requested = false;
+        (self.is_requested, self.is_forced) = (false, false);
         self.running = Some(checkpoint);
     }
 

@@ -11,6 +11,7 @@ use crate::shard::replica::carries_image;
 use crate::shard::state::{Probe, Sample};
 use crate::shard::wire;
 use crate::shard::worker::checkpoint::head::IMAGE_HEAD_BYTES_MAX;
+use crate::shard::worker::repair::mailbox_fetch::{Page, PageWanted};
 use crate::store::{Pairs, VALUE_BYTES_MAX};
 
 /// Format version of `Note`.
@@ -52,6 +53,11 @@ pub(in crate::shard::worker) enum Note {
     Probe(Probe),
     /// To all other replicas: hashes for probes, with the version of the program.
     Samples { version: codec::Version, samples: Vec<Sample> },
+    /// From a replica with an unreadable mailbox. Releases before 0.7.0 know neither this note nor
+    /// the next one.
+    MailboxWanted(PageWanted),
+    /// The answer: the next keys and values of that mailbox.
+    Mailbox(Page),
 }
 
 impl Note {
@@ -70,7 +76,7 @@ pub(super) fn is_about(message: &Message, which: TransferId) -> bool {
 
 /// Whether the sizes in a piece are within the limits of the checkpoint store. A correct sender
 /// never exceeds them.
-pub(super) fn can_be_kept(pairs: &Pairs, head: Option<&Vec<u8>>) -> bool {
+pub(in crate::shard::worker) fn can_be_kept(pairs: &Pairs, head: Option<&Vec<u8>>) -> bool {
     let fits = |(key, value): &(Vec<u8>, Vec<u8>)| {
         key.len() <= RECEIVED_KEY_BYTES_MAX && value.len() <= VALUE_BYTES_MAX
     };
