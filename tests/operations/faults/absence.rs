@@ -14,7 +14,7 @@ use crate::ROOKERY;
 const MISSED: u64 = 150;
 
 /// Returns whether a file below this path contains a text.
-fn contains(path: &Path, text: &str) -> bool {
+pub(super) fn contains(path: &Path, text: &str) -> bool {
     match fs::read_dir(path) {
         Ok(items) => items.flatten().any(|item| contains(&item.path(), text)),
         Err(_) => fs::read(path).is_ok_and(|bytes| String::from_utf8_lossy(&bytes).contains(text)),

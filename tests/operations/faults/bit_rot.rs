@@ -15,6 +15,8 @@ use testkit::cluster::commands::{answers, done, run};
 use testkit::cluster::unique;
 use testkit::deadline::eventually;
 
+use super::absence::contains;
+
 #[tokio::test]
 async fn each_kind_of_damage_is_repaired_on_leader_and_follower() {
     const FETCHED: &str = "damaged run fetched";
@@ -91,13 +93,23 @@ async fn damage_together_with_a_second_fault_is_repaired() {
 
 #[tokio::test]
 async fn damage_in_different_mailboxes_heals_although_the_intact_replica_was_away() {
-    let scene = Scene::with(3, false).await;
+    let scene = Scene::start(3).await;
     let (cluster, nodes) = (&scene.cluster, scene.nodes().await);
     cluster.terminate(&nodes[2]).await;
-    // After a restart, a leader keeps at most 1 MiB of entries for other nodes.
     let mut socket = Socket::login(&cluster.url(&nodes[0]), &scene.carol.token, "phone").await;
-    for _ in 0..40 {
-        socket.send(&scene.carol.conv(), &unique("c"), &"x".repeat(32_000)).await;
+    // A checkpoint leaves 1 MiB of entries in the log. The next one shows that it has ended.
+    for (count, letter) in [(40, "y"), (1, "z")] {
+        let text = format!("{}<{letter}>", letter.repeat(32_000));
+        for n in 1..=count {
+            socket.send(&scene.carol.conv(), &unique("c"), &format!("{text}{n}.")).await;
+        }
+        let is_saved = |node: &String| {
+            contains(&cluster.data(node).join("state"), &format!("<{letter}>{count}."))
+        };
+        eventually("both nodes should write a checkpoint", || async {
+            nodes[..2].iter().all(is_saved).then_some(())
+        })
+        .await;
     }
     socket.leave().await;
     for (node, damage) in nodes.iter().zip([Damage::Head, Damage::Cids]) {

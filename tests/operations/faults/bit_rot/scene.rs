@@ -69,11 +69,6 @@ pub(super) fn prepared(nodes: u16) -> Cluster {
 
 impl Scene {
     pub(super) async fn start(nodes: u16) -> Self {
-        // Repairs must also work beside periodic checkpoints.
-        Self::with(nodes, nodes > 1).await
-    }
-
-    pub(super) async fn with(nodes: u16, has_periodic_checkpoints: bool) -> Self {
         let cluster = prepared(nodes);
         let with_periodic_checkpoints = fs::read(cluster.config_file()).unwrap();
         fs::write(cluster.config_file(), edited(&cluster, CHECKPOINTS_ONLY_AT_STOP)).unwrap();
@@ -95,7 +90,8 @@ impl Scene {
         socket.send_all((1..=MESSAGES).map(send), 32).await;
         socket.leave().await;
         cluster.settled().await;
-        if has_periodic_checkpoints {
+        if nodes > 1 {
+            // Repairs must also work beside periodic checkpoints.
             fs::write(cluster.config_file(), with_periodic_checkpoints).unwrap();
         }
         // A stop writes a checkpoint, and empties the memory.
