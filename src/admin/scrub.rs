@@ -101,7 +101,9 @@ async fn show(State(router): State<Router>) -> Json<ScrubView> {
         damage: damage::problems(&router),
         repairing: findings.any(|(shard, finding)| {
             let running = map.voters(*shard).iter().filter(|node| router.is_up(**node));
-            running.count() > 1 && !matches!(finding, Finding::Poisoned(_))
+            running.count() > 1
+                && !matches!(finding, Finding::Poisoned(_))
+                && !damage::is_stuck(&router, &reports, *shard)
         }),
     })
 }
