@@ -92,7 +92,7 @@ const fn margin(reserve: u64) -> u64 {
 impl ShortDisk {
     /// Counts all its replicas at once if the cluster has too few for a pause.
     pub(crate) fn within(self, map: &ClusterMap) -> Self {
-        let can_pause = usize::from(map.replicas()) >= REPLICAS_TO_PAUSE;
+        let can_pause = map.replicas() >= REPLICAS_TO_PAUSE;
         Self { on_reserve: self.on_reserve.filter(|_| can_pause), ..self }
     }
 

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 
 use actors::damage::{Finding, Report};
 use actors::ids::{NodeId, ShardId};
-use actors::map::ClusterMap;
 use actors::router::Router;
 
 use super::view::{ClusterView, MissingView, Part, ProblemView, ShardView};
@@ -29,7 +28,10 @@ pub(crate) fn problems(router: &Router) -> Vec<ProblemView> {
         };
         if report.has_damaged_database {
             let remedy = match map.replicas() {
-                3.. => "the node restarts with a new one as soon as the other nodes can fill it",
+                3.. => {
+                    "the node restarts with a new one as soon as the other nodes can fill it, and its \
+                        disk has room for a second copy of the folder `state`"
+                }
                 _ => "keep your backups",
             };
             let text =
@@ -46,9 +48,7 @@ pub(crate) fn problems(router: &Router) -> Vec<ProblemView> {
             add(DIVERGENCE.to_owned(), text);
         }
         for (shard, finding) in &report.shards {
-            let is_stuck = is_stuck(router, reports, *shard);
-            let text =
-                describe(finding, &node, *shard, &remedy(map, reports, *id, *shard, is_stuck));
+            let text = describe(finding, &node, *shard, &remedy(router, reports, *id, *shard));
             add(subject(shard.0), text);
         }
     }
@@ -122,15 +122,17 @@ fn describe(finding: &Finding, node: &str, shard: ShardId, remedy: &str) -> Stri
 }
 
 fn remedy(
-    map: &ClusterMap,
+    router: &Router,
     reports: &BTreeMap<NodeId, Report>,
     of: NodeId,
     shard: ShardId,
-    is_stuck: bool,
 ) -> String {
+    let (map, is_stuck) = (router.map(), is_stuck(router, reports, shard));
     let others = || map.voters(shard).iter().filter(|node| **node != of);
     let has_whole = others().any(|node| reports.get(node).is_some_and(|it| it.is_whole(shard)));
-    if has_whole && !is_stuck {
+    if has_whole && !is_stuck && router.lacks_space_for(of, shard) {
+        "free some space on that disk for the automatic repair, and check the disk".to_owned()
+    } else if has_whole && !is_stuck {
         "wait for the automatic repair, and check the disk".to_owned()
     } else if let Some(silent) = others().find(|node| !reports.contains_key(node)) {
         format!("make sure that node {} runs, which may have a good copy", map.name(*silent))

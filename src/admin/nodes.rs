@@ -15,7 +15,8 @@ use axum::{Json, Router};
 use bytes::Bytes;
 
 use super::nodes_view::{MemberState, MemberView, NodesChange, NodesView, PlanView};
-use super::{FilesView, StatusSource, lost_majority};
+use super::view::{ClusterView, NodeView};
+use super::{FilesView, StatusSource, full_disks, lost_majority};
 use crate::api::{Code, Problem, input};
 use crate::config;
 
@@ -227,7 +228,11 @@ impl Nodes {
         self.observed.count_files().await;
         let copies = (self.media.copies_under(map), self.media.copies_under(&plan.map));
         view.file_copies = self.media.bucket.is_none().then_some(copies);
-        include_files(&mut view, &self.observed.cluster().files.unwrap_or_default());
+        let cluster = self.observed.cluster();
+        if situation.up.len() == map.nodes.len() {
+            check_space(&plan.map, &cluster)?;
+        }
+        include_files(&mut view, &cluster.files.unwrap_or_default());
         if let Some(name) = lost.and_then(|lost| view.lost().find(|it| !lost.contains(it))) {
             let detail = format!(
                 "node {name} has gone down since this plan was made; start it, or repeat the \
@@ -255,6 +260,21 @@ impl Nodes {
             ..self.cluster.situation()
         }
     }
+}
+
+/// Refuses a change for which a paused node would have to resume, because that would stop the chat.
+fn check_space(next: &ClusterMap, cluster: &ClusterView) -> Result<(), Problem> {
+    let stays = |name: &str| next.staying().into_iter().any(|node| next.name(node) == name);
+    let mut paused = cluster.nodes.iter().filter(|node| full_disks::is_paused(node));
+    let Some(NodeView { name, .. }) = paused.find(|node| next.is_changing && stays(&node.name))
+    else {
+        return Ok(());
+    };
+    let detail = format!(
+        "the disk of node {name} is nearly full; free some space there first, or run \
+         `rookery nodes replace {name} --by NEW`"
+    );
+    Err(Problem::new(Code::Conflict, detail))
 }
 
 fn request(asked: NodesChange) -> Result<Request, Problem> {

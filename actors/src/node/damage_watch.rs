@@ -104,12 +104,14 @@ fn retry_stopped(log: &DamageLog) {
     }
 }
 
-/// Returns whether the next start would set the database aside, and the cluster can spare it.
+/// Returns whether the next start would set the database aside, the cluster can spare it, and a new
+/// one fits beside it.
 fn can_replace_database(router: &Router) -> bool {
     let (me, map, reports) = (router.me(), router.map(), router.damage());
     let mut own = map.placement.iter().filter(|(_, nodes)| nodes.contains(&me));
     router.first_replicas().is_none_or(|first| first >= REPLICAS_TO_SPARE_ONE)
         && !map.is_changing
+        && router.has_room_for_all_shards()
         && own.all(|(shard, nodes)| can_spare(me, *shard, nodes, &reports))
 }
 

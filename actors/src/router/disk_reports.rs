@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{Router, read, write};
-use crate::disk_space::{DiskSpace, Room, ShortDisk, ShortDisks};
+use crate::disk_space::{DiskSpace, Floor, Room, ShortDisk, ShortDisks};
 use crate::facts::{self, Facts};
 use crate::ids::{NodeId, ShardId, UserId};
 
@@ -35,6 +35,18 @@ impl Router {
     #[must_use]
     pub fn has_disk_space(&self, node: NodeId) -> bool {
         !read(&self.0.short_disks).contains_key(&node)
+    }
+
+    /// Returns whether the replica of a shard on a node is short of disk space, or waits for room.
+    #[must_use]
+    pub fn lacks_space_for(&self, node: NodeId, shard: ShardId) -> bool {
+        !self.has_disk_space(node) || self.awaited_room(node).contains_key(&shard)
+    }
+
+    /// Returns whether this node's disk has room for a second copy of its checkpoints.
+    pub(crate) fn has_room_for_all_shards(&self) -> bool {
+        let bytes = self.fact_of(self.me(), facts::CHECKPOINT_BYTES).unwrap_or(0);
+        self.with_room(|room| room.is_free(bytes, Floor::Reserve))
     }
 
     /// Returns the number of shards that refuse messages because of this node's disk.

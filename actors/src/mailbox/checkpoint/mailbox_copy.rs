@@ -19,6 +19,10 @@ impl MailboxCopy {
         self.0.extend(pairs);
     }
 
+    pub(crate) fn bytes(&self) -> u64 {
+        self.0.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum()
+    }
+
     pub(crate) fn last_key(&self) -> Option<&[u8]> {
         self.0.last_key_value().map(|(key, _)| key.as_slice())
     }

@@ -97,6 +97,9 @@ impl Others {
         if !replica.votes() || is_planted(Mutant::StaysPaused) && !replica.role().leads {
             return Need::None;
         }
+        if self.map.is_changing && self.keeps(replica.shard()) {
+            return Need::Change;
+        }
         let Some(mut able) = self.majority(replica) else { return Need::Majority };
         if replica.role().leads {
             return Need::Leadership;

@@ -323,10 +323,10 @@ impl WorkerCore {
         }
         let waits = is_next || repairs.is_suspended && now < repairs.expects_until;
         let waits = waits && !is_planted(Mutant::KeepsDamagedState);
-        let is_suspended = repairs.is_suspended;
+        let has_room = repairs.is_suspended && !room.is_awaited();
         let whole = peers.iter().find(|node| is_whole(&reports, **node, shard));
         let source = whole.filter(|_| needs_state && waits);
-        let gets_state = source.is_some_and(|from| is_suspended || self.check_room(shard, *from));
+        let gets_state = source.is_some_and(|from| has_room || self.check_room(shard, *from));
         self.suspend(shard, gets_state || stalled_by.is_some());
         self.damage.change(shard, |damage| damage.stalled_by = stalled_by);
         let is_late = now >= since + 2 * FETCH_WITHIN;

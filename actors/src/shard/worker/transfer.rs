@@ -92,10 +92,9 @@ impl WorkerCore {
                 self.shards.values().flat_map(|hosted| hosted.transfers.keys().copied()).collect();
             let damage = self.damage.read();
             // A new transfer would not know the keys that a running checkpoint changes.
-            let is_ready = |shard, to| {
+            let is_ready = |shard| {
                 self.shards.get(&shard).is_none_or(|it| !it.checkpoints.is_running())
                     && damage.shards.get(&shard).is_none_or(|it| it.values.is_empty())
-                    && !self.router.awaited_room(to).contains_key(&shard)
             };
             let Some((shard, message)) = self.transfer_queue.pop(&running, is_ready) else {
                 return;
@@ -111,7 +110,9 @@ impl WorkerCore {
             return;
         }
         let (node, level) = (receiver.node(), hosted.replica.state().level());
-        let Some(ShardImage { at, .. }) = self.storage.image(shard) else {
+        // Raft asks again as long as a replica without room needs the checkpoint.
+        let has_room = !self.router.awaited_room(node).contains_key(&shard);
+        let Some(ShardImage { at, .. }) = self.storage.image(shard).filter(|_| has_room) else {
             return hosted.replica.snapshot_sent(node, false);
         };
         tracing::info!(%shard, %node, index = at.index, "sending a checkpoint");

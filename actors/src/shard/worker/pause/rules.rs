@@ -8,6 +8,8 @@ const GRACE: Duration = Duration::from_secs(3);
 /// Time without a leader after which a paused replica resumes. An ordinary handover is shorter.
 const LEADERLESS_FOR: Duration = Duration::from_secs(2);
 /// Time before the next pause if the others have elected no leader, although they seemed able to.
+const RESUMED_FOR: Duration = Duration::from_secs(1);
+/// The same if they fail again within this time.
 const PROBATION: Duration = Duration::from_secs(15);
 
 /// State of one replica. The default is that on a disk with enough space.
@@ -19,7 +21,7 @@ pub(in crate::shard::worker) struct Pause {
     /// Time since which the shard has no leader.
     leaderless_since: Option<Duration>,
     /// Time before which the replica does not pause.
-    resumed_until: Duration,
+    resumed_until: Option<Duration>,
 }
 
 /// Reason why a shard needs its replica on a nearly full disk.
@@ -35,6 +37,8 @@ pub(super) enum Need {
     Election,
     /// The others are no majority.
     Majority,
+    /// A change of the nodes ends only when all replicas that stay have caught up.
+    Change,
     /// A linked node does not know pauses.
     OlderRelease,
 }
@@ -68,14 +72,15 @@ impl Pause {
         self.leaderless_since =
             (need == Need::Election).then_some(self.leaderless_since.unwrap_or(now));
         if was_paused && self.leaderless_since.is_some_and(|since| now >= since + LEADERLESS_FOR) {
-            self.resumed_until = now + PROBATION;
+            let is_relapse = self.resumed_until.is_some_and(|until| now < until + PROBATION);
+            self.resumed_until = Some(now + if is_relapse { PROBATION } else { RESUMED_FOR });
         }
-        let may_pause = now >= self.resumed_until;
+        let may_pause = self.resumed_until.is_none_or(|until| now >= until);
         self.is_paused = may_pause
             && match need {
                 Need::None => true,
                 Need::Wait | Need::Election => was_paused,
-                Need::Leadership | Need::Majority | Need::OlderRelease => false,
+                Need::Leadership | Need::Majority | Need::Change | Need::OlderRelease => false,
             };
         let from = if need == Need::OlderRelease { now } else { now + GRACE };
         let from = self.on_reserve_from.map_or(from, |earlier| earlier.min(from));
@@ -126,15 +131,12 @@ mod tests {
 
     #[test]
     fn only_a_lasting_lack_of_a_leader_ends_a_pause() {
-        let after = |seconds| {
-            states(&[
-                (Some(Need::None), 1),
-                (Some(Need::Election), seconds),
-                (Some(Need::None), 15),
-            ])
-        };
-        assert_eq!(after(2), "p".repeat(18));
-        assert_eq!(after(3), format!("ppp...{}p", "r".repeat(12)));
+        let election = |seconds| [(Some(Need::None), 1), (Some(Need::Election), seconds)];
+        let then = [(Some(Need::None), 15)];
+        assert_eq!(states(&[&election(2)[..], &then].concat()), "p".repeat(18));
+        assert_eq!(states(&[&election(3)[..], &then].concat()), format!("ppp.{}", "p".repeat(15)));
+        let relapse = states(&[&election(3)[..], &election(3), &then].concat());
+        assert_eq!(relapse, format!("ppp.ppp...{}p", "r".repeat(12)));
     }
 
     #[test]

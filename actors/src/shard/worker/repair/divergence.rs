@@ -122,7 +122,8 @@ impl WorkerCore {
         }
         let voters: Vec<NodeId> = replica.voting_nodes().collect();
         self.damage.change(shard, |it| it.diverged.retain(|(_, node)| voters.contains(node)));
-        let others = peers(&self.router, replica).count();
+        let others = peers(&self.router, replica);
+        let others = others.filter(|node| !self.router.lacks_space_for(*node, shard)).count();
         let finished = own.take_if(|OwnProbe { probe, .. }| {
             let whole =
                 rows.values().filter(|row| row.probe == probe.id && row.hashes.len() > others);

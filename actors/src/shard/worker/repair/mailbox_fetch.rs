@@ -126,6 +126,12 @@ impl MailboxFetches {
         );
     }
 
+    /// Returns the size of a complete copy whose checkpoint is not prepared yet.
+    fn listed_bytes(&self) -> Option<u64> {
+        let Some(Fetch { stage: Stage::Listing(copy), .. }) = &self.own else { return None };
+        Some(copy.bytes())
+    }
+
     /// Returns whether a peer has answered, and its copy is not on disk yet.
     fn is_busy(&self) -> bool {
         self.own.as_ref().is_some_and(|fetch| !matches!(fetch.stage, Stage::Receiving(None, _)))
@@ -273,6 +279,8 @@ impl WorkerCore {
     /// Prepares the checkpoint that replaces the old keys of a mailbox by its copy.
     fn finish_fetch(&mut self, shard: ShardId, owner: &UserId, old: Option<Vec<Vec<u8>>>) {
         let retry_at = self.now() + RETRY_AFTER;
+        let listed = self.shards.get(&shard).and_then(|it| it.repairs.mailboxes.listed_bytes());
+        let has_room = listed.is_some_and(|bytes| self.fits(shard, bytes));
         let Some(HostedShard { repairs, checkpoints, .. }) = self.shards.get_mut(&shard) else {
             return;
         };
@@ -283,8 +291,9 @@ impl WorkerCore {
         else {
             return;
         };
+        let old = old.filter(|_| has_room);
         let Some((changes, chunks)) = old.and_then(|old| copy.replace(owner, old)) else {
-            tracing::warn!(%shard, user = %owner, "cannot use the fetched copy of a mailbox");
+            tracing::warn!(%shard, user = %owner, has_room, "cannot use the fetched copy of a mailbox");
             fetches.retry_at = retry_at;
             return;
         };

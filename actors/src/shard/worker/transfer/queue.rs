@@ -38,16 +38,15 @@ impl TransferQueue {
     pub(super) fn pop(
         &mut self,
         running: &[NodeId],
-        is_ready: impl Fn(ShardId, NodeId) -> bool,
+        is_ready: impl Fn(ShardId) -> bool,
     ) -> Option<(ShardId, Message)> {
         if running.len() >= self.per_peer * PEERS {
             return None;
         }
         let has_room = |node| running.iter().filter(|to| **to == node).count() < self.per_peer;
         let mut waiting = self.waiting.iter();
-        let at = waiting.position(|(shard, message)| {
-            has_room(peer(message)) && is_ready(*shard, peer(message))
-        })?;
+        let at =
+            waiting.position(|(shard, message)| has_room(peer(message)) && is_ready(*shard))?;
         self.waiting.remove(at)
     }
 
@@ -76,12 +75,12 @@ mod tests {
                 queue.push(ShardId(shard), Message { to, ..Message::default() });
             }
         }
-        while let Some((_, message)) = queue.pop(&running, |shard, _| shard != ShardId(0)) {
+        while let Some((_, message)) = queue.pop(&running, |shard| shard != ShardId(0)) {
             running.push(peer(&message));
         }
         assert_eq!(running, [2, 2, 2, 2, 3, 3, 3, 3].map(NodeId));
         assert_eq!(queue.remove_to(NodeId(2)), [ShardId(0), ShardId(5)]);
-        let (shard, message) = queue.pop(&running[4..], |_, _| true).unwrap();
+        let (shard, message) = queue.pop(&running[4..], |_| true).unwrap();
         assert_eq!((shard, peer(&message)), (ShardId(0), NodeId(4)));
     }
 }

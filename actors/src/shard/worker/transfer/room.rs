@@ -2,7 +2,7 @@
 //!
 //! The expected size is the sender's average for a shard. A transfer that reaches the disk's reserve
 //! nevertheless is dropped, and the next attempt expects more. A replica that lacks room publishes
-//! this fact, and its leader keeps the transfer in the queue meanwhile.
+//! this fact, and its leader sends no checkpoint meanwhile.
 
 use crate::disk_space::Floor;
 use crate::facts;
@@ -103,7 +103,8 @@ impl WorkerCore {
         });
     }
 
-    fn fits(&self, shard: ShardId, bytes: u64) -> bool {
+    /// Returns whether a repair may write this many bytes for a shard.
+    pub(in crate::shard::worker) fn fits(&self, shard: ShardId, bytes: u64) -> bool {
         let fits = |floor| self.router.with_room(|room| room.fits(shard, bytes, floor));
         fits(Floor::Reserve) || fits(Floor::Minimum) && self.is_needed(shard)
     }
