@@ -46,11 +46,14 @@ impl World {
 
     /// Keeps one replica of a shard away while the clients write, and then damages all others, in
     /// the same mailboxes or in different ones. They restart in half of the runs, so that no good
-    /// copy is left in their memory.
+    /// copy is left in their memory. Does nothing unless the shard has three voters or more.
     pub(crate) fn rot_behind_absent_replica(&mut self, hits_same_mailboxes: bool) {
         let shard = ShardId(self.env.rng.below(self.env.shards.into()) as u16);
         let map = self.env.newest_map();
         let (absent, others) = map.voters(shard).split_first().expect("a shard has a voter");
+        if others.len() < 2 {
+            return;
+        }
         self.crash(index_of(*absent));
         (self.is_quiet, self.env.reports_damage, self.env.pace) = (false, true, ABSENCE_PACE);
         self.until(self.env.now + ABSENT_FOR, |_| false);
