@@ -43,8 +43,10 @@ pub(super) struct DataDir {
 
 /// Opens the data directory. Waits until the node is added, if the cluster runs without it.
 pub(super) async fn locate(options: &Options) -> Result<DataDir, StartError> {
-    let identity = Identity::read(&options.data)?;
-    if let Some((identity, map)) = identity.clone().zip(MapStore::of(&options.data).read()?) {
+    let data = options.data.clone();
+    let place = tokio::task::spawn_blocking(move || store::read_place(&data)).await;
+    let (identity, map) = place.map_err(text)??;
+    if let Some((identity, map)) = identity.clone().zip(map) {
         return reopen(options, identity, map).await;
     }
     let used = identity.filter(|_| !store::is_unused(&options.data));

@@ -20,7 +20,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use super::error::{self, io};
-use super::{DamageLog, Database, Fatal, LogStart, StoreError};
+use super::{DamageLog, Database, Fatal, LogStart, StoreError, read_errors};
 use crate::ids::ShardId;
 
 mod gc;
@@ -135,6 +135,8 @@ struct StoreState {
 #[derive(Clone)]
 struct Disk {
     db: sled::Db,
+    /// Data directory of the node.
+    data: PathBuf,
     dir: PathBuf,
     images: Arc<RwLock<BTreeMap<ShardId, ShardImage>>>,
     damage: DamageLog,
@@ -358,12 +360,28 @@ impl Disk {
     /// Converts an error of sled, and records damage.
     fn failed(&self) -> impl Fn(sled::Error) -> StoreError {
         |source| {
-            let error = error::from_sled(&self.dir, source);
+            let error = self.judged(error::from_sled(&self.dir, source));
             if error.proves_damage() {
                 self.damage.report_database(&error);
             }
             error
         }
+    }
+
+    /// Tells a lasting read error from other errors. Starts a thread that examines a new one.
+    fn judged(&self, error: StoreError) -> StoreError {
+        read_errors::judged_or_else(&self.data, error, |file| {
+            // The thread must not keep the database open.
+            let (data, file, damage) = (self.data.clone(), file.to_owned(), self.damage.clone());
+            let is_database = file == self.dir;
+            let examine = move || {
+                if read_errors::examine(&data, &file) && is_database {
+                    damage.report_database(&recovery::unreadable(&file));
+                }
+            };
+            let thread = std::thread::Builder::new().name("read-errors".to_owned());
+            let _left_to_the_next_start = thread.spawn(examine);
+        })
     }
 }
 
@@ -407,6 +425,11 @@ impl Checkpoints {
     /// Returns the number of all keys in the database, including leftovers and images.
     pub(super) fn raw_keys(&self) -> usize {
         self.0.disk.db.iter().count()
+    }
+
+    /// Handles a read error of sled, as a reader does.
+    pub(super) fn raw_fail_read(&self) -> StoreError {
+        self.0.disk.failed()(sled::Error::Io(rustix::io::Errno::IO.into()))
     }
 
     /// Damages a stored value without changing its checksum.

@@ -7,6 +7,7 @@ use std::path::Path;
 use serde::de::DeserializeOwned;
 
 use super::error::{StoreError, io};
+use super::read_errors;
 use crate::{codec, file_system};
 
 /// Replaces the contents of a file durably and atomically. After a power cut, the file has either
@@ -28,12 +29,24 @@ pub(super) fn read_if_present(file: &Path) -> Result<Option<Vec<u8>>, StoreError
     }
 }
 
-/// Reads a sealed value that the node can do without. Logs a damaged file, and ignores it.
+/// Reads a sealed file of the data directory that the node can do without. Logs a damaged file, and
+/// ignores it.
 pub(crate) fn read_or_default<T: DeserializeOwned + Default>(
     file: &Path,
     version: u8,
 ) -> Result<T, StoreError> {
-    let Some(bytes) = read_if_present(file)? else { return Ok(T::default()) };
+    let data = file.parent().unwrap_or(file);
+    let bytes = match read_if_present(file).map_err(|error| read_errors::judged(data, error)) {
+        Err(error @ StoreError::Unreadable(_)) => {
+            tracing::error!(file = %file.display(), %error, "damaged file ignored");
+            // The next write would replace the file, too, but may never come.
+            fs::remove_file(file).map_err(io("remove", file))?;
+            read_errors::forget_moved(data);
+            None
+        }
+        read => read?,
+    };
+    let Some(bytes) = bytes else { return Ok(T::default()) };
     Ok(codec::open(version, &bytes).unwrap_or_else(|error| {
         tracing::error!(file = %file.display(), %error, "damaged file ignored");
         T::default()

@@ -272,6 +272,9 @@ pub enum StoreError {
     /// Another error of the operating system, such as an unreadable disk sector.
     #[error("{0}; check the disk and the system log, then start the node again")]
     Io(#[source] SystemError),
+    /// A read error of one file has lasted while the rest of the disk worked. The file is damaged.
+    #[error("{0}; the error lasts, so the file is damaged")]
+    Unreadable(#[source] SystemError),
 }
 
 /// Failed operation with the error of the operating system.
@@ -327,6 +330,7 @@ impl StoreError {
                 | Self::JournalDamaged { .. }
                 | Self::CheckpointsDamaged { .. }
                 | Self::BadValue { .. }
+                | Self::Unreadable(_)
                 | Self::Checkpoints { source: sled::Error::Unsupported(_), .. }
         )
     }
@@ -337,7 +341,7 @@ impl StoreError {
         matches!(self, Self::Unwritable { .. } | Self::FlushNotReal | Self::NoFilter { .. })
     }
 
-    /// Returns whether a checksum or a scan has proved damage of the checkpoints.
+    /// Returns whether a checksum, a scan or a lasting read error has proved damage of the checkpoints.
     pub(crate) fn proves_damage(&self) -> bool {
         match self {
             // The end of a file in the middle of a record is the only `Io` that `from_sled` leaves.
@@ -346,6 +350,7 @@ impl StoreError {
             }
             Self::BadValue { why: BadBytes::Version { found, newest }, .. } => found <= newest,
             Self::BadValue { .. } => !self.needs_newer_program(),
+            Self::Unreadable(_) => true,
             _ => false,
         }
     }
@@ -353,6 +358,18 @@ impl StoreError {
     /// Returns whether a value is damaged or on a bad sector, so that another copy must replace it.
     pub(crate) fn is_unreadable(&self) -> bool {
         self.proves_damage() || matches!(self, Self::Io(_))
+    }
+
+    /// Converts a lasting read error in the journal into the error for a wrong checksum.
+    pub(super) fn in_journal(self) -> Self {
+        let Self::Unreadable(SystemError { file, source, .. }) = self else { return self };
+        Self::JournalDamaged { file, at: 0, why: format!("a lasting read error, {source}") }
+    }
+
+    /// Does the same for a file that identifies the data.
+    pub(super) fn in_identity(self) -> Self {
+        let Self::Unreadable(SystemError { file, .. }) = self else { return self };
+        Self::IdentityDamaged { file, why: "the disk cannot read the file" }
     }
 
     /// Returns whether votes and log are lost.

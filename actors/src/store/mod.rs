@@ -9,8 +9,9 @@
 //!           Other users of the machine cannot read the files.
 //! Never     blocks an actor, except while a shard is restored: separate threads read and write,
 //!           and answer by callback. Knows nothing of mailboxes: it stores Raft entries, keys and
-//!           bytes. Never deletes damaged data, and calls data damaged only after a checksum or a
-//!           scan of the files. A slow disk or a missing resource is no damage.
+//!           bytes. Never deletes damaged data, and calls data damaged only after a checksum, a
+//!           scan of the files or a lasting read error. A slow disk or a missing resource is no
+//!           damage.
 //! Fails by  calling `fatal` and confirming no further write. The process must stop and restart
 //!           from disk. Damaged checkpoints are set aside, and other replicas send the state again.
 //!           A lost journal ends this incarnation of the node: journal and checkpoints are set
@@ -29,6 +30,7 @@ use std::sync::Arc;
 use raft::eraftpb::{ConfState, HardState};
 
 use crate::ids::ShardId;
+use crate::map::ClusterMap;
 
 mod checkpoints;
 mod damage_log;
@@ -42,6 +44,7 @@ mod journal;
 mod map;
 mod peer_progress;
 mod permissions;
+mod read_errors;
 mod resource_check;
 mod size;
 mod start_progress;
@@ -184,6 +187,7 @@ impl Store {
         permissions::create_private_files();
         std::fs::create_dir_all(dir).map_err(error::io("create directory", dir))?;
         let lock = identity::lock(dir)?;
+        read_errors::examine_all(dir);
         let incarnation_store = IncarnationStore::of(dir);
         let journal_dir = dir.join("journal");
         let (identity, incarnations, data) = match Identity::read(dir)? {
@@ -194,8 +198,9 @@ impl Store {
                     checked => checked?,
                 }
                 permissions::correct(dir);
-                let mut incarnations =
-                    incarnation_store.open(&mut identity, wanted, &journal_dir)?;
+                let mut incarnations = incarnation_store
+                    .open(&mut identity, wanted, &journal_dir)
+                    .map_err(|error| read_errors::judged(dir, error).in_identity())?;
                 let mut options = options;
                 if incarnations.first_replicas.is_some_and(|first| first < REPLICAS_TO_SPARE_ONE) {
                     // After an edit of the number, this node may still have the only replica of a
@@ -259,6 +264,15 @@ impl Store {
     }
 }
 
+/// Reads the identity and the map for a start of the node. A lasting read error is damage. Blocks.
+pub(crate) fn read_place(dir: &Path) -> Result<(Option<Identity>, Option<ClusterMap>), StoreError> {
+    let read = || Ok((Identity::read(dir)?, MapStore::of(dir).read()?));
+    read().or_else(|_: StoreError| {
+        read_errors::examine_all(dir);
+        read().map_err(|error| read_errors::judged(dir, error).in_identity())
+    })
+}
+
 /// Returns whether a checkpoint is missing. A shard that has moved away needs none, and has no members.
 fn has_lost_state(found: &ShardRecovery) -> bool {
     let members = found.journal.as_ref().and_then(|log| log.conf_state.as_ref());
@@ -275,7 +289,8 @@ struct Data {
 impl Data {
     fn open(dir: &Path, options: &StoreOptions) -> Result<Self, StoreError> {
         let (file, options) = (dir.join("journal"), options.clone());
-        let (journal, logs) = Journal::open(&file, options.journal)?;
+        let (journal, logs) = Journal::open(&file, options.journal)
+            .map_err(|error| read_errors::judged(dir, error).in_journal())?;
         let checkpoints = checkpoints::open(dir, options.checkpoints, options.lost_journal)?;
         let data = Self { journal, logs, checkpoints };
         let damage = data.checkpoints.checkpoints.damage();
@@ -305,15 +320,19 @@ impl Data {
         options: &StoreOptions,
     ) -> Result<Self, StoreError> {
         let journal = dir.join("journal");
-        let owner = incarnations::marked_directory(&journal)?;
-        let is_foreign = match incarnations.incarnation {
+        if journal.is_symlink() {
+            // The disk behind the link may only lack its mount.
+            std::fs::metadata(&journal).map_err(error::io("follow the link", &journal))?;
+        }
+        let is_foreign = |owner: Option<StoreId>| match incarnations.incarnation {
             Some(_) => owner != Some(incarnations.directory),
             // A new journal has no mark yet.
             None => owner.is_some_and(|owner| owner != incarnations.directory),
         };
-        let opened = match is_foreign {
-            true => Err(StoreError::JournalMissing { dir: journal.clone() }),
-            false => Self::open(dir, options),
+        let opened = match incarnations::marked_directory(&journal).map(is_foreign) {
+            Ok(true) => Err(StoreError::JournalMissing { dir: journal.clone() }),
+            Ok(false) => Self::open(dir, options),
+            Err(error) => Err(read_errors::judged(dir, error).in_journal()),
         };
         match (opened, incarnations.incarnation) {
             (Ok(data), Some(_)) => return Ok(data),
@@ -337,6 +356,7 @@ impl Data {
             incarnation_store.keep(incarnations)?;
         }
         let aside = damaged_data::set_all_aside(dir)?;
+        read_errors::forget_moved(dir);
         tracing::error!(
             ?aside,
             "old data set aside: this node starts as a new replica and is refilled by the others. \

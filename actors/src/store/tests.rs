@@ -19,6 +19,7 @@ mod journal;
 mod journal_damage;
 mod journal_retention;
 mod key_list;
+mod lasting_errors;
 mod permissions;
 mod set_aside_data;
 

@@ -12,6 +12,7 @@ use super::layout;
 use super::value_log::{self, ValueLocation, Walk};
 use super::writer::Writer;
 use crate::store::StoreError;
+use crate::store::error::io;
 
 /// Number of keys counted with each flush.
 const COUNTED_KEYS: usize = 8_192;
@@ -142,7 +143,12 @@ impl Writer {
                     return Ok(moved);
                 }
                 Err(error) => {
-                    self.give_up(number, &error);
+                    let file = value_log::path_of(&value_log::dir_of(&self.disk.dir), number);
+                    match self.disk.judged(io("read", &file)(error)) {
+                        // A bad sector ends the walk like an invalid record.
+                        StoreError::Unreadable(_) => moved.emptied = Some(number),
+                        error => self.give_up(number, &error),
+                    }
                     return Ok(moved);
                 }
             };

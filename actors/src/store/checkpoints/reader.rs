@@ -11,6 +11,7 @@ use crate::codec::BadBytes;
 use crate::disk_waits::{self, Operation};
 use crate::ids::ShardId;
 use crate::store::error::io;
+use crate::store::read_errors;
 
 /// Number of attempts for a read that a change interrupts.
 const TRIES: usize = 3;
@@ -122,7 +123,7 @@ impl Disk {
                     patience = patience.saturating_sub(PAUSE);
                     pause();
                 }
-                Err(error) => return Err(io("read", &file)(error)),
+                Err(error) => return Err(self.judged(io("read", &file)(error))),
             }
         }
     }
@@ -196,7 +197,7 @@ impl Disk {
             Ok(Chunk { mut pairs, last: Last::No, .. }) => Ok(pairs.pop().map(|(key, _)| key)),
             Ok(_) => Ok(None),
             // A scan cannot pass such a page. The whole database needs a replacement.
-            Err(error) if error.is_unreadable() => {
+            Err(error) if error.proves_damage() || read_errors::examine(&self.data, &self.dir) => {
                 self.damage.report_database(&error);
                 Ok(None)
             }

@@ -18,7 +18,7 @@ use crate::store::durable_file::flush_directory;
 use crate::store::error::{self, io};
 use crate::store::resource_check::sled_has_threads;
 use crate::store::start_progress::{self, panic_text};
-use crate::store::{DamageLog, Database, LostJournal, damaged_data};
+use crate::store::{DamageLog, Database, LostJournal, damaged_data, read_errors};
 
 /// Size of sled's segments, in bytes. sled keeps buffers of this size in memory.
 ///
@@ -67,7 +67,7 @@ pub(in crate::store) fn open(
     // sled reads most pages only on demand, so it would open an abandoned database again.
     let mut opened = match (damage.read().database, lost) {
         (Database::Abandoned, LostJournal::NewIncarnation) => Err(abandoned(&dir)),
-        _ => attempt(&dir, &options, &damage),
+        _ => attempt(data, &dir, &options, &damage),
     };
     if let Err(error) = &opened
         && is_damage(error)?
@@ -76,6 +76,7 @@ pub(in crate::store) fn open(
             return Err(StoreError::CheckpointsDamaged { dir, why: error.to_string() });
         }
         let moved = damaged_data::set_state_aside(data, &dir)?;
+        read_errors::forget_moved(data);
         tracing::error!(
             %error,
             aside = %moved.display(),
@@ -86,9 +87,12 @@ pub(in crate::store) fn open(
         damage.clear()?;
         damage.count_finding();
         set_aside = Some(moved);
-        opened = attempt(&state.join(next.to_string()), &options, &damage);
+        opened = attempt(data, &state.join(next.to_string()), &options, &damage);
     }
     let (disk, found) = opened?;
+    if read_errors::is_lasting(data, &disk.dir) {
+        damage.report_database(&unreadable(&disk.dir));
+    }
     flush_directory(&state)?;
     flush_directory(data)?;
     let images = found.images.clone();
@@ -98,8 +102,8 @@ pub(in crate::store) fn open(
     Ok(OpenDatabase { checkpoints, images, set_aside })
 }
 
-/// Returns whether a checksum or sled's scan of its files has proved damage. Errors of the operating
-/// system prove none.
+/// Returns whether a checksum, sled's scan of its files or a lasting read error has proved damage.
+/// Other errors of the operating system prove none.
 fn is_damage(error: &StoreError) -> Result<bool, StoreError> {
     Ok(match error {
         // sled refuses unknown settings. They are damaged, or from another version of sled.
@@ -115,13 +119,21 @@ pub(super) fn abandoned(dir: &Path) -> StoreError {
     StoreError::Checkpoints { dir: dir.to_owned(), source: sled::Error::Io(why) }
 }
 
+/// Returns the error for a database with a lasting read error.
+pub(super) fn unreadable(dir: &Path) -> StoreError {
+    let why = std::io::Error::other("a read error in its files lasts");
+    StoreError::Checkpoints { dir: dir.to_owned(), source: sled::Error::Io(why) }
+}
+
 fn attempt(
+    data: &Path,
     dir: &Path,
     options: &CheckpointOptions,
     damage: &DamageLog,
 ) -> Result<(Disk, Contents), StoreError> {
-    let db = open_database(dir, options.cache_bytes)?;
-    let disk = Disk { db, dir: dir.to_owned(), images: Arc::default(), damage: damage.clone() };
+    let db = open_database(dir, options.cache_bytes).map_err(|it| read_errors::judged(data, it))?;
+    let (data, dir) = (data.to_owned(), dir.to_owned());
+    let disk = Disk { db, data, dir, images: Arc::default(), damage: damage.clone() };
     let found = look(&disk)?;
     Ok((Disk { images: Arc::new(RwLock::new(found.images.clone())), ..disk }, found))
 }

@@ -1,4 +1,4 @@
-//! Failure tests: errors of the operating system end the start, and are never taken for damage.
+//! Failure tests: errors of the operating system end the start, and at first are no damage.
 
 use std::io::ErrorKind;
 use std::os::unix::fs::symlink;
@@ -9,7 +9,7 @@ use super::incarnations::grown;
 use super::*;
 
 /// Path at which every read fails with EIO.
-const UNREADABLE: &str = "/proc/self/mem";
+pub(super) const UNREADABLE: &str = "/proc/self/mem";
 
 #[test]
 fn an_error_names_its_cause_and_ends_the_start_with_exit_code_1() {
@@ -52,13 +52,15 @@ fn the_end_of_a_file_inside_a_record_is_damage() {
     assert!(matches!(error, StoreError::Checkpoints { .. }), "{error}");
 }
 
-/// Adds a file that cannot be read, and checks that the start fails without any change. The next
-/// start without the file must find all data.
+/// Adds a file that cannot be read, and checks that the start fails and only records it. The
+/// next start without the file must find all data.
 fn is_not_damage(unreadable: &str) {
     let (dir, incarnations) = grown(1);
     let file = dir.path().join(unreadable);
     symlink(UNREADABLE, &file).unwrap();
-    let before = tree(dir.path());
+    let (mut before, record) = (tree(dir.path()), dir.path().join(read_errors::FILE));
+    before.push(record.clone());
+    before.sort();
     let error = Store::open(dir.path(), &wanted(), forgiving()).err().unwrap();
     assert!(matches!(error, StoreError::Io(_)), "{error}");
     assert!(error.to_string().contains(unreadable), "{error}");
@@ -68,6 +70,7 @@ fn is_not_damage(unreadable: &str) {
     assert_eq!(store.incarnations, incarnations);
     assert_eq!(recovery.shards[&ShardId(1)].journal.as_ref().unwrap().entries.len(), 3);
     assert_eq!(recovery.shards[&ShardId(1)].image.as_ref().unwrap().at, at(2));
+    assert!(!record.exists());
 }
 
 #[test]
