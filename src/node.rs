@@ -18,6 +18,7 @@ mod push;
 mod readiness;
 mod redirect;
 mod rest_backend;
+mod set_aside;
 mod socket_tokens;
 mod status;
 mod test_faults;
@@ -126,6 +127,7 @@ async fn serve(config: Settings, name: &str, control: Control) -> Result<(), Nod
         tokio::spawn(test_faults::crash_on_signal(node.workers().clone())),
         tokio::spawn(disk_watch::start(&config.storage, &own.data, node.router())),
         tokio::spawn(recorder.upkeep()),
+        tokio::spawn(set_aside::report(own.data.clone(), node.router().clone())),
     ];
     let rest = Arc::new(rest(&config, &own, node.router(), &tokens, &senders));
     let files =

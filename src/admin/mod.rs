@@ -36,6 +36,7 @@ mod rollback;
 mod safety;
 mod scrub;
 mod send_check;
+pub(crate) mod set_aside;
 mod settled_view;
 mod storage_warnings;
 #[cfg(test)]

@@ -397,6 +397,7 @@ impl StatusSource for View {
         view.warnings.extend(admin::relay_warning(&self.node));
         view.warnings.extend(self.rollback.warning());
         view.hints = self.hints.all(&view, &self.config);
+        view.hints.extend(admin::set_aside::hints(&view, &self.router));
         lock(&self.outages).add_to(&mut view);
         view
     }

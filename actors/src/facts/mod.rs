@@ -103,6 +103,8 @@ pub const SHARED_SETTINGS: Field<BTreeMap<String, Hash>> = Field::new(35);
 pub const ADDRESSES: Field<(Option<IpAddr>, Option<IpAddr>)> = Field::new(36);
 /// Damage of the node's replicas, and the progress of its scrub.
 pub const DAMAGE: Field<damage::Report> = Field::new(37);
+/// Paths of the damaged data that the node has set aside, and its size in bytes.
+pub const SET_ASIDE: Field<(Vec<String>, u64)> = Field::new(50);
 /// Requests that an operator has made at this node since its start.
 pub const SCRUB_REQUESTS: Field<damage::Requests> = Field::new(38);
 
