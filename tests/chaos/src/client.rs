@@ -510,6 +510,8 @@ impl Device {
             let after = err["retry_after_ms"].as_u64().unwrap_or(300).clamp(20, 5_000);
             message.refused = true;
             self.shared.recorder.progress().follow_refusal(user, cid);
+            self.shared.recorder.progress().refusals_for_space +=
+                u64::from(err["limit"] == "disk_space");
             let at = Instant::now() + Duration::from_millis(after);
             self.held.insert(message.to.clone(), at);
             return;

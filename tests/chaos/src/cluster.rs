@@ -286,6 +286,10 @@ impl Cluster {
         &self.nodes[index].data
     }
 
+    pub(crate) fn disk(&self, index: usize) -> &FaultyDisk {
+        &self.nodes[index].disk
+    }
+
     /// Returns the program of the nodes.
     pub(crate) fn program(&self) -> &Path {
         &self.program

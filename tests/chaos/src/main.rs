@@ -166,8 +166,10 @@ fn play(arguments: &Arguments) -> Result<Judgement, String> {
         None => build_directory::build("--bin", "rookery").map_err(|error| error.to_string())?,
     };
     let faults = arguments.faults();
-    if faults.iter().any(|fault| matches!(fault, Fault::HungDisk | Fault::SlowFlushes)) {
-        let remedy = "or name --faults without hung_disk and slow_flushes";
+    let preloading: Vec<_> =
+        faults.iter().filter(|it| it.needs_preload()).map(|it| it.name()).collect();
+    if !preloading.is_empty() {
+        let remedy = format!("or name --faults without {}", preloading.join(", "));
         preload::check(&program).map_err(|why| format!("{why}, {remedy}"))?;
     }
     let seed = arguments.seed.unwrap_or_else(|| u64::from(rand::rng().random::<u32>()));

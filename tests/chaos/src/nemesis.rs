@@ -12,6 +12,7 @@ mod membership;
 mod minority;
 mod operator;
 mod overload;
+mod small_disk;
 
 use std::fs;
 use std::path::Path;
@@ -95,8 +96,11 @@ impl Nemesis {
         until: Instant,
         faults_min: u32,
     ) -> Result<u32, String> {
-        for fault in [Fault::FullDisk, Fault::FewThreads] {
-            if self.faults.contains(&fault) && !self.is_possible(fault, cluster) {
+        for fault in [Fault::FullDisk, Fault::SmallDisk, Fault::SmallDiskDamage, Fault::FewThreads]
+        {
+            let has_means =
+                if fault.needs_mount() { self.small_disk.is_some() } else { self.limits_threads };
+            if self.faults.contains(&fault) && !has_means {
                 self.recorder.excuse(&format!("skipped fault {}", fault.name()));
             }
         }
@@ -119,11 +123,12 @@ impl Nemesis {
     fn is_possible(&self, fault: Fault, cluster: &Cluster) -> bool {
         let members = cluster.members();
         match fault {
-            Fault::FullDisk => {
+            fault if fault.is_verified() && !cluster.is_upgraded() => false,
+            fault if fault.needs_mount() => {
                 self.small_disk.is_some() && members.contains(&cluster.last_original())
             }
             Fault::FewThreads => self.limits_threads,
-            Fault::Greed | Fault::Overload | Fault::Crowd | Fault::Rot => cluster.is_upgraded(),
+            Fault::Greed | Fault::Overload | Fault::Crowd => cluster.is_upgraded(),
             Fault::Upgrade => !cluster.is_upgraded(),
             Fault::Join | Fault::Replace => cluster.is_upgraded() && !cluster.spares().is_empty(),
             Fault::Leave => cluster.is_upgraded() && members.len() > COPIES,
@@ -190,7 +195,7 @@ impl Nemesis {
             Fault::CutOneWay | Fault::CutLink | Fault::FlappingLink => {
                 vec![after(0), after(distance)]
             }
-            Fault::FullDisk => vec![cluster.last_original()],
+            fault if fault.needs_mount() => vec![cluster.last_original()],
             Fault::Join => vec![spare()],
             Fault::Replace => vec![after(0), spare()],
             _ => vec![after(0)],
@@ -221,6 +226,10 @@ impl Nemesis {
             Fault::FullDisk => self.fill(cluster, span).await,
             Fault::Corrupt => self.corrupt(cluster, index),
             Fault::Rot => self.rot(cluster, index).await,
+            Fault::BadSector => self.bad_sector(cluster, index).await,
+            Fault::ReadError => self.read_error(cluster, index).await,
+            Fault::SmallDisk => self.small_disk(cluster, index, span).await,
+            Fault::SmallDiskDamage => self.damage_on_small_disk(cluster, index, span).await,
             Fault::LoseDisk => {
                 cluster.kill(&[index]);
                 empty(cluster.data(index)).map_err(|error| error.to_string())?;

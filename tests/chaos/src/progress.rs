@@ -18,6 +18,8 @@ pub(crate) struct Progress {
     unconfirmed: BTreeSet<(String, String)>,
     /// Number of temporary refusals of such messages.
     refusals_after_delivery: u64,
+    /// Number of temporary refusals for lack of disk space.
+    pub(crate) refusals_for_space: u64,
     /// Accepted messages that have not reached all readers, by number.
     accepted: BTreeMap<u64, AcceptedMessage>,
     /// Highest sequence number that a user has, by user and conversation.

@@ -125,16 +125,16 @@ pub(crate) async fn run(plan: &Plan, mut tell: impl FnMut(String)) -> Result<u32
     ended
 }
 
-/// Mounts the file system for the fault `full_disk`. Its size is slightly above the amount of data
+/// Mounts the file system for the faults that fill a disk. Its size is slightly above the amount of data
 /// that a run of this length writes.
 fn small_disk(plan: &Plan, tell: &mut impl FnMut(String)) -> Option<SmallDisk> {
-    if !plan.faults.contains(&Fault::FullDisk) {
+    if !plan.faults.iter().any(|fault| fault.needs_mount()) {
         return None;
     }
     let data = plan.dir.join(format!("data-{}", plan.nodes - 1));
     let disk = SmallDisk::mount(&data, 512 + 4 * plan.lasts.as_secs());
     if disk.is_none() {
-        tell("skipping the fault full_disk: mounting a small file system needs root rights".into());
+        tell("skipping full disks: mounting a small file system needs root rights".into());
     }
     disk
 }

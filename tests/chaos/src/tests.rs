@@ -43,7 +43,9 @@ fn plan(name: &str) -> (TempDir, Plan) {
         faults: FAULTS
             .into_iter()
             .filter(|fault| {
-                !fault.is_long() && !matches!(fault, Fault::Overload | Fault::Crowd | Fault::Rot)
+                !fault.is_long()
+                    && !fault.is_verified()
+                    && !matches!(fault, Fault::Overload | Fault::Crowd)
             })
             .collect(),
         encrypted: false,

@@ -1,7 +1,6 @@
 //! Bit rot: three nodes repair damaged state by themselves, and a single node names it and continues.
-//!
-//! `ROOKERY_SEED=1000 ROOKERY_SEEDS=200 cargo long-tests random_flips` tries 200 seeds from 1000 on.
 
+mod random_faults;
 mod scene;
 mod single_node;
 
@@ -88,18 +87,22 @@ async fn damage_together_with_a_second_fault_is_repaired() {
 }
 
 #[tokio::test]
-async fn random_flips_on_one_of_three_nodes_need_no_operator() {
-    let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    let first = number("ROOKERY_SEED").unwrap_or(0);
+async fn a_lasting_read_error_is_repaired_and_a_passing_one_moves_nothing() {
     let scene = Scene::start(3).await;
-    for seed in first..first + number("ROOKERY_SEEDS").unwrap_or(3) {
-        println!("seed {seed}");
-        let node = &scene.nodes().await[0];
-        let part = if seed % 3 == 0 { "journal/0" } else { "state/" };
-        scene.damage(node, Damage::File(Rot::FlippedBit, part), seed).await;
+    for (at, damage, is_set_aside) in [
+        (0, Damage::PassingError("journal/0"), false),
+        (1, Damage::PassingError("/conf"), false),
+        (0, Damage::BadSector("journal/0"), true),
+        (1, Damage::BadSector("state/1/db"), true),
+        (0, Damage::BadSector("values/"), false),
+        (1, Damage::BadSector("scrub"), false),
+    ] {
+        let node = &scene.nodes().await[at];
+        scene.damage(node, damage, 1).await;
         scene.heals(node).await;
-        scene.delivers_all(&scene.nodes().await[0]).await;
+        assert_eq!(scene.deletes_data_set_aside().await, usize::from(is_set_aside), "{damage:?}");
     }
+    scene.delivers_all(&scene.nodes().await[0]).await;
 }
 
 #[tokio::test]

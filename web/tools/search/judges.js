@@ -26,7 +26,7 @@ import { ROOT } from "../test-build.js";
 
 export const SEEDS_OF_A_TURN = 100_000;
 
-/** Time for one flipped bit and its repair, in seconds. */
+/** Time for one storage fault and its repair, in seconds. */
 const FLIP_SECONDS = 5;
 
 /** Returns the time of the faults in a chaos run. It is a part of a long turn, so that all kinds get one. @param {number} seconds */
@@ -37,7 +37,7 @@ const CHAOS_RUNS = [
   "--users 40 --rate 50 --group-size 50",
   "--users 24 --rate 20 --faults overload",
   "--users 8 --rate 8 --encrypted",
-  "--users 24 --rate 20 --faults rot",
+  "--users 24 --rate 20 --faults rot,bad_sector,read_error,small_disk,small_disk_damage",
   "--users 24 --rate 20 --nodes 5",
 ];
 

@@ -43,6 +43,14 @@ pub(crate) enum Fault {
     Corrupt,
     /// Kills a node, and flips a bit, zeroes a block or truncates a file in its stored state.
     Rot,
+    /// Kills a node, and lets each read of one sector of its journal or its state fail.
+    BadSector,
+    /// Does the same for one start only.
+    ReadError,
+    /// Leaves a node less free space than its reserve.
+    SmallDisk,
+    /// Damages the data of a node whose disk has hardly any free space above its reserve.
+    SmallDiskDamage,
     /// Kills a node and deletes all its data.
     LoseDisk,
     /// Crashes actors of a node, one after another.
@@ -82,7 +90,7 @@ pub(crate) enum Fault {
 }
 
 /// All kinds of fault.
-pub(crate) const FAULTS: [Fault; 38] = [
+pub(crate) const FAULTS: [Fault; 42] = [
     Fault::KillOne,
     Fault::CutOff,
     Fault::Freeze,
@@ -115,6 +123,10 @@ pub(crate) const FAULTS: [Fault; 38] = [
     Fault::Overload,
     Fault::Crowd,
     Fault::Rot,
+    Fault::BadSector,
+    Fault::ReadError,
+    Fault::SmallDisk,
+    Fault::SmallDiskDamage,
     Fault::Upgrade,
     Fault::Join,
     Fault::Backup,
@@ -150,6 +162,10 @@ impl Fault {
             Self::FullDisk => "full_disk",
             Self::Corrupt => "corrupt",
             Self::Rot => "rot",
+            Self::BadSector => "bad_sector",
+            Self::ReadError => "read_error",
+            Self::SmallDisk => "small_disk",
+            Self::SmallDiskDamage => "small_disk_damage",
             Self::LoseDisk => "lose_disk",
             Self::CrashActors => "crash_actors",
             Self::Storm => "storm",
@@ -169,6 +185,31 @@ impl Fault {
             Self::Leave => "leave",
             Self::Replace => "replace",
         }
+    }
+
+    /// Returns whether the fault needs a small file system.
+    pub(crate) const fn needs_mount(self) -> bool {
+        matches!(self, Self::FullDisk | Self::SmallDisk | Self::SmallDiskDamage)
+    }
+
+    /// Returns whether the fault needs the preloaded library.
+    pub(crate) const fn needs_preload(self) -> bool {
+        matches!(
+            self,
+            Self::HungDisk
+                | Self::SlowFlushes
+                | Self::BadSector
+                | Self::ReadError
+                | Self::SmallDiskDamage
+        )
+    }
+
+    /// Returns whether the fault ends with `rookery verify`, which reads all data.
+    pub(crate) const fn is_verified(self) -> bool {
+        matches!(
+            self,
+            Self::Rot | Self::BadSector | Self::ReadError | Self::SmallDisk | Self::SmallDiskDamage
+        )
     }
 
     /// Returns whether the fault can take minutes.

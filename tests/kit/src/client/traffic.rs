@@ -43,6 +43,8 @@ struct Progress {
     in_flight: AtomicUsize,
     /// Time until which the sender fills its window.
     busy_until: Mutex<Option<Instant>>,
+    /// Errors of all temporary refusals.
+    refusals: Mutex<Vec<Value>>,
 }
 
 impl Progress {
@@ -106,6 +108,11 @@ impl Traffic {
     /// Returns the number of accepted messages.
     pub fn accepted(&self) -> u64 {
         self.progress.accepted.load(Ordering::SeqCst)
+    }
+
+    /// Returns the errors of all temporary refusals so far.
+    pub fn refusals(&self) -> Vec<Value> {
+        self.progress.refusals.lock().unwrap().clone()
     }
 
     /// Waits until `more` further messages have been accepted and received.
@@ -349,6 +356,7 @@ impl Sender {
         let Some(ok) = reply.get("ok") else {
             assert_eq!(reply["err"]["retry"], true, "final refusal: {reply}");
             let wait = Duration::from_millis(reply["err"]["retry_after_ms"].as_u64().unwrap_or(0));
+            self.progress.refusals.lock().unwrap().push(reply["err"].clone());
             self.unanswered[at].request = None;
             self.unanswered[at].due = Instant::now() + wait.max(PAUSE);
             self.sent.refused.insert(self.unanswered[at].number);

@@ -17,25 +17,11 @@ pub enum Rot {
 }
 
 impl Rot {
-    /// Damages a random file below a directory, at a random place that has data. Considers only paths
-    /// that contain `part`. Returns the place, or `None` if no such file has data.
+    /// Damages a [random place](random_place), and returns it.
     pub fn strike(self, below: &Path, part: &str, seed: u64) -> Option<(PathBuf, usize)> {
-        let (mut paths, mut rng) = (files(below), SimRng::new(seed));
-        paths.retain(|path| path.strip_prefix(below).unwrap().to_str().unwrap().contains(part));
-        while !paths.is_empty() {
-            let path = paths.swap_remove(rng.below(paths.len()));
-            let bytes = fs::read(&path).unwrap();
-            // Much of a file can be preallocated.
-            let blocks = bytes.chunks(BLOCK).enumerate();
-            let used: Vec<_> = blocks.filter(|(_, it)| **it != [0; BLOCK][..it.len()]).collect();
-            if !used.is_empty() {
-                let (number, block) = used[rng.below(used.len())];
-                let at = number * BLOCK + rng.below(block.iter().rposition(|it| *it != 0)? + 1);
-                self.apply(&path, &bytes, at);
-                return Some((path, at));
-            }
-        }
-        None
+        let (path, at) = random_place(below, part, seed)?;
+        self.apply(&path, &fs::read(&path).unwrap(), at);
+        Some((path, at))
     }
 
     fn apply(self, path: &Path, bytes: &[u8], at: usize) {
@@ -50,6 +36,26 @@ impl Rot {
         };
         done.unwrap();
     }
+}
+
+/// Returns a random file below a directory, and a random offset in it that has data. Considers only
+/// paths that contain `part`. Returns `None` if no such file has data.
+pub fn random_place(below: &Path, part: &str, seed: u64) -> Option<(PathBuf, usize)> {
+    let (mut paths, mut rng) = (files(below), SimRng::new(seed));
+    paths.retain(|path| path.strip_prefix(below).unwrap().to_str().unwrap().contains(part));
+    while !paths.is_empty() {
+        let path = paths.swap_remove(rng.below(paths.len()));
+        let bytes = fs::read(&path).unwrap();
+        // Much of a file can be preallocated.
+        let blocks = bytes.chunks(BLOCK).enumerate();
+        let used: Vec<_> = blocks.filter(|(_, it)| **it != [0; BLOCK][..it.len()]).collect();
+        if !used.is_empty() {
+            let (number, block) = used[rng.below(used.len())];
+            let at = number * BLOCK + rng.below(block.iter().rposition(|it| *it != 0)? + 1);
+            return Some((path, at));
+        }
+    }
+    None
 }
 
 /// Flips a bit in the last batch of the journal.

@@ -54,6 +54,12 @@ impl SmallDisk {
         Ok(rustix::fs::fallocate(ballast, rustix::fs::FallocateFlags::empty(), 0, surplus)?)
     }
 
+    /// Returns the default of `storage.free_min_mib` for this disk, in bytes.
+    pub fn reserve(&self) -> u64 {
+        let size = rookery::config::disk_size(&self.dir).expect("the disk is mounted");
+        (size / 4).min(512 << 20)
+    }
+
     /// Makes all space available again.
     pub fn free(&self) -> std::io::Result<()> {
         fs::remove_file(self.ballast())

@@ -1,21 +1,32 @@
-//! Faulty disk: flushes and reads of a node that are slow or hang, while its other threads run on.
+//! Faulty disk: flushes and reads of a node that are slow, hang or fail, while its other threads
+//! run on.
 //!
 //! A [preloaded library](preload) makes the faults, so they need no special rights.
 
-use std::fs::{self, OpenOptions};
+use std::fs::{self, File, OpenOptions};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use super::preload;
+
+const SECTOR_BYTES: usize = 4_096;
+/// Offset of the bad sector in `struct faults`, and the size of that struct.
+const SECTOR_AT: u64 = 8;
+const FAULTS_BYTES: usize = 32;
+/// Time after which a debug build calls a read error lasting, in milliseconds.
+const LASTS_MS: &str = "1500";
 
 /// Disk of one node.
 #[derive(Debug)]
 pub struct FaultyDisk {
     library: PathBuf,
-    delays: PathBuf,
+    faults: PathBuf,
+    /// File with the bad sector. While it is open, no new file gets its inode.
+    spoiled: Mutex<Option<File>>,
 }
 
 impl FaultyDisk {
@@ -26,22 +37,41 @@ impl FaultyDisk {
         if !library.exists() {
             preload::compile(include_str!("faulty_disk.c"), &library)?;
         }
-        let delays = dir.join(format!("{node}.delays"));
-        fs::write(&delays, [0; 8])?;
-        Ok(Self { library, delays })
+        let faults = dir.join(format!("{node}.faults"));
+        fs::write(&faults, [0; FAULTS_BYTES])?;
+        Ok(Self { library, faults, spoiled: Mutex::default() })
     }
 
     /// Lets the node that a command starts use this disk.
     pub fn attach(&self, command: &mut Command) {
-        command.env("LD_PRELOAD", &self.library).env("FAULTY_DISK", &self.delays);
+        command.env("LD_PRELOAD", &self.library).env("FAULTY_DISK", &self.faults);
+        command.env("ROOKERY_READ_ERROR_MS", LASTS_MS);
     }
 
     /// Sets the delays, also of the calls that wait. `Duration::MAX` lets calls hang.
     pub fn delay(&self, flush: Duration, read: Duration) {
         let ms = |delay: Duration| u32::try_from(delay.as_millis()).unwrap_or(u32::MAX);
-        let bytes = [flush, read].map(|delay| ms(delay).to_ne_bytes()).concat();
+        self.write(0, &[flush, read].map(|delay| ms(delay).to_ne_bytes()).concat());
+    }
+
+    /// Lets each read of the sector with this byte fail with EIO, even after a rename of its file.
+    pub fn spoil(&self, path: &Path, at: usize) {
+        let file = File::open(path).expect("the file exists");
+        let found = file.metadata().expect("the file is open");
+        let sector = [(at - at % SECTOR_BYTES) as u64, found.dev(), found.ino()];
+        self.write(SECTOR_AT, &sector.map(u64::to_ne_bytes).concat());
+        *self.spoiled.lock().unwrap() = Some(file);
+    }
+
+    /// Makes the bad sector readable again.
+    pub fn end_read_errors(&self) {
+        self.write(SECTOR_AT, &[0; FAULTS_BYTES][SECTOR_AT as usize..]);
+        *self.spoiled.lock().unwrap() = None;
+    }
+
+    fn write(&self, at: u64, bytes: &[u8]) {
         // The node has the file in its memory, so the file must not get shorter.
-        let file = OpenOptions::new().write(true).open(&self.delays);
-        file.and_then(|file| file.write_all_at(&bytes, 0)).expect("the file is writable");
+        let file = OpenOptions::new().write(true).open(&self.faults);
+        file.and_then(|file| file.write_all_at(bytes, at)).expect("the file is writable");
     }
 }

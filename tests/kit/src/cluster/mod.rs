@@ -39,6 +39,7 @@ use tempfile::TempDir;
 use crate::capacity::{self, Load, Share};
 use crate::client::web;
 use crate::deadline::eventually;
+use faulty_disk::FaultyDisk;
 use ports::Block;
 pub use preset::{Preset, SHARDS};
 pub use process::NodeProcess;
@@ -59,6 +60,8 @@ pub struct Cluster {
     /// Whether the program under test has started all nodes so far without data, and no test has
     /// waited for them.
     is_fresh: AtomicBool,
+    /// Disks of the nodes for which a test has asked.
+    faulty_disks: Mutex<BTreeMap<String, Arc<FaultyDisk>>>,
     program: Program,
     config: Config,
     dir: TempDir,
@@ -112,7 +115,8 @@ impl Cluster {
         fs::write(&file, program.preset.configuration(&text, settings)).unwrap();
         let config = Config::load(&file).unwrap_or_else(|error| panic!("{error}"));
         let (running, is_fresh) = (Mutex::default(), AtomicBool::new(true));
-        Self { running, is_fresh, program, config, dir, _ports: ports, share }
+        let faulty_disks = Mutex::default();
+        Self { running, is_fresh, faulty_disks, program, config, dir, _ports: ports, share }
     }
 
     /// Returns the token of the operator.
@@ -147,6 +151,12 @@ impl Cluster {
     /// Returns the data directory of a node.
     pub fn data(&self, name: &str) -> PathBuf {
         self.node(name).data.clone()
+    }
+
+    /// Returns the faulty disk of a node. The node uses it from its first start after the first call.
+    pub fn faulty_disk(&self, name: &str) -> Arc<FaultyDisk> {
+        let new = || Arc::new(FaultyDisk::new(self.dir.path(), name).expect("`cc` works"));
+        Arc::clone(self.faulty_disks.lock().unwrap().entry(name.to_owned()).or_insert_with(new))
     }
 
     /// Returns the log of a node. The newest lines of a running node can be missing.
@@ -226,7 +236,10 @@ impl Cluster {
     }
 
     /// Starts a node through a command, with a configuration file of its own.
-    pub fn spawn_node(&self, command: Command, name: &str, config: &Path) {
+    pub fn spawn_node(&self, mut command: Command, name: &str, config: &Path) {
+        if let Some(disk) = self.faulty_disks.lock().unwrap().get(name) {
+            disk.attach(&mut command);
+        }
         let is_empty = self.config.node(name).is_ok_and(|(_, node)| !node.data.exists());
         let is_fresh = is_empty && command.get_program() == self.program.path;
         self.is_fresh.fetch_and(is_fresh, Ordering::Relaxed);

@@ -1,6 +1,8 @@
 //! Scene: a cluster with each kind of stored value, and the damage to it.
 
+use std::cell::Cell;
 use std::fs;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use hyper::Method;
@@ -8,7 +10,7 @@ use serde_json::json;
 use testkit::client::key_directory::call;
 use testkit::client::socket::Socket;
 use testkit::client::web::{self, ok};
-use testkit::cluster::bit_rot::{Records, Rot, flip_last_batch};
+use testkit::cluster::bit_rot::{Records, Rot, flip_last_batch, random_place};
 use testkit::cluster::commands::run;
 use testkit::cluster::config_edit::edited;
 use testkit::cluster::probe::metric;
@@ -47,6 +49,12 @@ pub(super) enum Damage {
     LastBatch,
     /// Any place in a file whose path has this text.
     File(Rot, &'static str),
+    /// A lasting read error at such a place.
+    BadSector(&'static str),
+    /// A read error at such a place during one start, which must read it.
+    PassingError(&'static str),
+    /// A flipped bit in the first of these files, and a bad sector in the second.
+    FlipAndBadSector(&'static str, &'static str),
 }
 
 /// Cluster of one shard, whose checkpoints have unacknowledged messages for bob.
@@ -55,6 +63,8 @@ pub(super) struct Scene {
     alice: User,
     pub(super) bob: User,
     pub(super) carol: User,
+    /// Number of exits that the last damage may still cause.
+    exits: Cell<u32>,
 }
 
 pub(super) fn body(n: u64) -> String {
@@ -69,7 +79,10 @@ pub(super) fn prepared(nodes: u16) -> Cluster {
 
 impl Scene {
     pub(super) async fn start(nodes: u16) -> Self {
-        let cluster = prepared(nodes);
+        Self::start_with(prepared(nodes)).await
+    }
+
+    pub(super) async fn start_with(cluster: Cluster) -> Self {
         let with_periodic_checkpoints = fs::read(cluster.config_file()).unwrap();
         fs::write(cluster.config_file(), edited(&cluster, CHECKPOINTS_ONLY_AT_STOP)).unwrap();
         cluster.start_all();
@@ -90,7 +103,7 @@ impl Scene {
         socket.send_all((1..=MESSAGES).map(send), 32).await;
         socket.leave().await;
         cluster.settled().await;
-        if nodes > 1 {
+        if cluster.names().len() > 1 {
             // Repairs must also work beside periodic checkpoints.
             fs::write(cluster.config_file(), with_periodic_checkpoints).unwrap();
         }
@@ -100,12 +113,13 @@ impl Scene {
             cluster.start_node(&node);
             cluster.ready().await;
         }
-        Self { cluster, alice, bob, carol }
+        Self { cluster, alice, bob, carol, exits: Cell::new(1) }
     }
 
     pub(super) async fn damage(&self, node: &str, damage: Damage, seed: u64) {
         let data = self.cluster.data(node);
         let first_run = |of: &User, list| format!("m{}\0{list}{}", of.name, "\0".repeat(8));
+        self.exits.set(1);
         match damage {
             Damage::SealedRun(n) => Records::With(&format!("<{n}>x")).flip(&data),
             Damage::OpenRun => Records::With(&format!("<{MESSAGES}>x")).flip(&data),
@@ -128,23 +142,85 @@ impl Scene {
             Damage::File(rot, part) => {
                 self.cluster.terminate(node).await;
                 let place = rot.strike(&data, part, seed);
-                eprintln!("seed {seed}: {rot:?} at {:?}", place.expect("the node has such a file"));
+                eprintln!("{rot:?} at {:?}", place.expect("the node has such a file"));
+                self.cluster.start_node(node);
+            }
+            Damage::BadSector(part) => self.spoil(node, None, part, seed).await,
+            Damage::FlipAndBadSector(flipped, part) => {
+                self.spoil(node, Some(flipped), part, seed).await;
+            }
+            Damage::PassingError(part) => {
+                self.spoil(node, None, part, seed).await;
+                assert_eq!(self.cluster.exit(node).await.code(), Some(1));
+                self.cluster.faulty_disk(node).end_read_errors();
+                self.exits.set(0);
                 self.cluster.start_node(node);
             }
         }
     }
 
-    /// Waits until no damage is left. Like a service manager, restarts a node that asks for it, once.
+    /// Restarts a node with a bad sector, and optionally with a flipped bit.
+    async fn spoil(&self, node: &str, flipped: Option<&str>, part: &str, seed: u64) {
+        let data = self.cluster.data(node);
+        self.cluster.terminate(node).await;
+        let flip = flipped.map(|part| Rot::FlippedBit.strike(&data, part, !seed).unwrap());
+        let (path, at) = random_place(&data, part, seed).expect("the node has such a file");
+        eprintln!("bad sector at {:?}, flipped bit at {flip:?}", (&path, at));
+        self.cluster.faulty_disk(node).spoil(&path, at);
+        // One start records the error. A page of sled then needs its usual restart.
+        self.exits.set(1 + u32::from(part.starts_with("state")) + u32::from(flip.is_some()));
+        self.cluster.start_node(node);
+    }
+
+    /// Like a service manager, restarts a node that has asked for it.
+    fn restart(&self, node: &str, code: Option<i32>) {
+        assert!(code == Some(1) && self.exits.get() > 0, "{code:?}: {}", self.cluster.log(node));
+        self.exits.set(self.exits.get() - 1);
+        self.cluster.start_node(node);
+    }
+
+    /// Waits until a node has opened its data. It need not become ready.
+    pub(super) async fn runs(&self, node: &str) {
+        while let Some(ended) = self.cluster.started_or_ended(node, Duration::ZERO).await {
+            self.restart(node, ended.code());
+        }
+    }
+
+    /// Runs the commands with which the status deletes data that was set aside. Returns their number.
+    pub(super) async fn deletes_data_set_aside(&self) -> usize {
+        let commands = async || -> Vec<String> {
+            let text = run(&self.cluster, &["status"]).await.2;
+            text.split('`').filter_map(|it| it.strip_prefix("sudo ")).map(str::to_owned).collect()
+        };
+        let count = || {
+            let has_data = |node: &&String| {
+                !actors::store::data_set_aside(&self.cluster.data(node)).unwrap().is_empty()
+            };
+            self.cluster.names().iter().filter(has_data).count()
+        };
+        let named = async |count: usize| {
+            eventually(&format!("the status should name {count} deletions"), || async {
+                Some(commands().await).filter(|all| all.len() == count)
+            })
+            .await
+        };
+        let all = named(count()).await;
+        for command in &all {
+            assert!(command.starts_with("rm -r '"), "{command}");
+            let status = std::process::Command::new("sh").args(["-c", command]).status();
+            assert!(status.unwrap().success(), "{command}");
+        }
+        assert_eq!(count(), 0);
+        named(0).await;
+        all.len()
+    }
+
+    /// Waits until no damage is left.
     pub(super) async fn heals(&self, node: &str) {
-        let (cluster, restarts) = (&self.cluster, std::cell::Cell::new(0));
+        let cluster = &self.cluster;
         eventually("the cluster should repair itself", || async {
             if let Some(ended) = cluster.ready_or_ended(node).await {
-                assert!(
-                    ended.code() == Some(1) && restarts.replace(1) == 0,
-                    "{}",
-                    cluster.log(node)
-                );
-                cluster.start_node(node);
+                self.restart(node, ended.code());
             }
             let is_good = async |command| run(cluster, &[command]).await.0 == Some(0);
             (is_good("verify").await && is_good("status").await).then_some(())
