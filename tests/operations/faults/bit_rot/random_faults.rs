@@ -47,7 +47,7 @@ async fn random_flips_read_errors_and_small_disks_need_no_operator() {
     let (names, mount) =
         (cluster.names(), |node: &String| SmallDisk::mount(&cluster.data(node), DISK_MIB));
     let disks: Vec<Option<SmallDisk>> = names.iter().map(mount).collect();
-    let scene = Scene::start_with(cluster).await;
+    let scene = Scene::of(cluster, true).await;
     // The disks must be unmounted before the directory of the cluster is deleted.
     let disks = disks;
     let mut skipped = 0;
