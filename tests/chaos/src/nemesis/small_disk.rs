@@ -28,17 +28,12 @@ impl Nemesis {
         index: usize,
         span: Duration,
     ) -> Result<(), String> {
+        // The node starts again when its disk is short.
+        cluster.kill(&[index]);
         match self.rng.below(3) {
-            0 => self.corrupt(cluster, index)?,
-            kind => {
-                cluster.kill(&[index]);
-                if kind == 1 {
-                    self.damage_state(cluster, index)?
-                } else {
-                    self.spoil(cluster, index)?
-                }
-                cluster.launch(index)?;
-            }
+            0 => drop(cluster.corrupt(index, &mut self.rng).ok_or("no journal file to damage")?),
+            1 => self.damage_state(cluster, index)?,
+            _ => self.spoil(cluster, index)?,
         }
         let free = self.rng.between(56, 72);
         self.lack_space(cluster, index, free, span + RESTARTED_WITHIN).await
@@ -54,14 +49,19 @@ impl Nemesis {
     ) -> Result<(), String> {
         let Some(disk) = &self.small_disk else { return Ok(()) };
         let before = self.recorder.progress().refusals_for_space;
-        disk.leave(disk.reserve() / 64 * free).map_err(|error| error.to_string())?;
-        let until = Instant::now() + span;
-        while Instant::now() < until {
-            self.restart_if_ended(cluster, index, EXIT)?;
-            sleep(Duration::from_millis(100)).await;
-        }
-        let progress = self.outlast(Duration::ZERO).await;
-        disk.free().map_err(|error| error.to_string())?;
+        let shortage = async {
+            if cluster.process(index).is_none() {
+                cluster.launch(index)?;
+            }
+            let until = Instant::now() + span;
+            while Instant::now() < until {
+                self.restart_if_ended(cluster, index, EXIT)?;
+                sleep(Duration::from_millis(100)).await;
+            }
+            self.outlast(Duration::ZERO).await
+        };
+        let progress = disk.leave_during(disk.reserve() / 64 * free, shortage).await;
+        let progress = progress.map_err(|error| error.to_string())?;
         match self.recorder.progress().refusals_for_space - before {
             0 => progress?,
             count => return Err(format!("{count} refusals for lack of space on one node")),

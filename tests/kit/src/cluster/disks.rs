@@ -48,10 +48,21 @@ impl SmallDisk {
 
     /// Takes all but this number of bytes. Unlike with `fill`, the disk is never completely full.
     pub fn leave(&self, free: u64) -> std::io::Result<()> {
-        let disk = rustix::fs::statvfs(&self.dir)?;
-        let surplus = (disk.f_bavail * disk.f_frsize).saturating_sub(free);
-        let ballast = fs::File::create(self.ballast())?;
-        Ok(rustix::fs::fallocate(ballast, rustix::fs::FallocateFlags::empty(), 0, surplus)?)
+        leave(&self.ballast(), free)
+    }
+
+    /// Leaves this number of bytes during `work`. Taking and freeing the space can last seconds, so
+    /// other threads do it, while the clients and the proxy of the test run on.
+    pub async fn leave_during<T>(
+        &self,
+        free: u64,
+        work: impl Future<Output = T>,
+    ) -> std::io::Result<T> {
+        let (taken, freed) = (self.ballast(), self.ballast());
+        tokio::task::spawn_blocking(move || leave(&taken, free)).await??;
+        let result = work.await;
+        tokio::task::spawn_blocking(move || fs::remove_file(freed)).await??;
+        Ok(result)
     }
 
     /// Returns the default of `storage.free_min_mib` for this disk, in bytes.
@@ -68,6 +79,13 @@ impl SmallDisk {
     fn ballast(&self) -> PathBuf {
         self.dir.join("ballast")
     }
+}
+
+fn leave(ballast: &Path, free: u64) -> std::io::Result<()> {
+    let ballast = fs::File::create(ballast)?;
+    let disk = rustix::fs::fstatvfs(&ballast)?;
+    let surplus = (disk.f_bavail * disk.f_frsize).saturating_sub(free);
+    Ok(rustix::fs::fallocate(ballast, rustix::fs::FallocateFlags::empty(), 0, surplus)?)
 }
 
 fn fill(ballast: &Path, free: u64) -> std::io::Result<()> {
