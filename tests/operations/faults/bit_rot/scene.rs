@@ -79,15 +79,10 @@ pub(super) fn prepared(nodes: u16) -> Cluster {
 
 impl Scene {
     pub(super) async fn start(nodes: u16) -> Self {
-        // Repairs must also work beside periodic checkpoints.
-        Self::with(nodes, nodes > 1).await
+        Self::of(prepared(nodes)).await
     }
 
-    pub(super) async fn with(nodes: u16, has_periodic_checkpoints: bool) -> Self {
-        Self::of(prepared(nodes), has_periodic_checkpoints).await
-    }
-
-    pub(super) async fn of(cluster: Cluster, has_periodic_checkpoints: bool) -> Self {
+    pub(super) async fn of(cluster: Cluster) -> Self {
         let with_periodic_checkpoints = fs::read(cluster.config_file()).unwrap();
         fs::write(cluster.config_file(), edited(&cluster, CHECKPOINTS_ONLY_AT_STOP)).unwrap();
         cluster.start_all();
@@ -108,7 +103,8 @@ impl Scene {
         socket.send_all((1..=MESSAGES).map(send), 32).await;
         socket.leave().await;
         cluster.settled().await;
-        if has_periodic_checkpoints {
+        if cluster.names().len() > 1 {
+            // Repairs must also work beside periodic checkpoints.
             fs::write(cluster.config_file(), with_periodic_checkpoints).unwrap();
         }
         // A stop writes a checkpoint, and empties the memory.
