@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::directory_digest::hash;
 use super::error::io;
 use super::id::directory_name;
+use super::read_errors::{Suspects, is_read_error, probe_disk};
 use super::record::{self, Read};
 use super::{DIRECTORIES, Disk, FileId, FilesError, Stored};
 use crate::ids::Timestamp;
@@ -37,6 +38,7 @@ pub(super) struct Catalogue {
     dir: PathBuf,
     /// Digest of each directory. `None` until the directory is read.
     digests: Vec<Mutex<Option<u64>>>,
+    pub(super) suspects: Suspects<u16>,
 }
 
 impl From<Stored> for CatalogueEntry {
@@ -81,7 +83,7 @@ impl Disk {
 impl Catalogue {
     pub(super) fn new(data: &Path) -> Self {
         let digests = (0..DIRECTORIES).map(|_| Mutex::default()).collect();
-        Self { dir: data.join("catalogue"), digests }
+        Self { dir: data.join("catalogue"), digests, suspects: Suspects::new() }
     }
 
     /// Returns the digest of each directory.
@@ -96,9 +98,23 @@ impl Catalogue {
         (0..DIRECTORIES).map(of_directory).collect()
     }
 
+    /// Deletes the part for one directory if its read fails between two probes of the disk.
+    pub(super) fn delete_if_unreadable(&self, prefix: u16) -> Result<(), FilesError> {
+        let (mut known, probe) = (self.lock(prefix), self.dir.join("probe"));
+        probe_disk(&probe)?;
+        if self.read(prefix).is_err_and(|error| is_read_error(&error)) {
+            probe_disk(&probe)?;
+            let file = self.dir.join(directory_name(prefix));
+            record::delete(&file)?;
+            *known = None;
+            tracing::warn!(file = %file.display(), "unreadable part of the catalogue deleted");
+        }
+        Ok(())
+    }
+
     fn read(&self, prefix: u16) -> Result<Entries, FilesError> {
         let file = self.dir.join(directory_name(prefix));
-        match record::read(&file)? {
+        match record::read(&file).inspect_err(|error| self.suspects.note(&prefix, error))? {
             Read::Valid(entries) => Ok(entries),
             Read::Missing => Ok(Vec::new()),
             Read::Damaged => {

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
 use super::local_copies::names;
+use super::read_errors::is_read_error;
 use super::record::{self, Read, Record, delete};
 use super::{DIRECTORIES, Disk, FilesError, UploadName};
 use crate::clock;
@@ -49,7 +50,12 @@ fn abandoned(dir: &Path) -> Result<BTreeSet<UploadName>, FilesError> {
 fn clean_damaged(dir: &Path, now: Timestamp) -> Result<(), FilesError> {
     for name in names(dir)? {
         let Some(copy) = name.strip_suffix(".is") else { continue };
-        let Read::Valid(record) = record::read::<Record>(&dir.join(&name))? else { continue };
+        let record = match record::read::<Record>(&dir.join(&name)) {
+            Ok(Read::Valid(record)) => record,
+            Err(error) if !is_read_error(&error) => return Err(error),
+            // The record itself is the damaged part.
+            _ => continue,
+        };
         if record.stored.until < now {
             delete(&dir.join(copy))?;
             delete(&dir.join(&name))?;

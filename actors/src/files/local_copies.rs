@@ -21,6 +21,7 @@ use super::error::io;
 use super::fault_injection::{Faults, Step};
 use super::gc::is_abandoned;
 use super::id::{DIRECTORIES, FileId, directory_name};
+use super::read_errors::Suspects;
 use super::record::{self, Read, Record, Stored, delete, flush_directory, watched};
 use super::{FilesError, Totals};
 use crate::clock;
@@ -34,6 +35,7 @@ pub(super) struct Copies {
     directories: Vec<Mutex<Directory>>,
     /// Number of copies that were found damaged since the start.
     found_damaged: AtomicU64,
+    pub(super) suspects: Suspects<FileId>,
     faults: Faults,
 }
 
@@ -45,6 +47,7 @@ impl Copies {
             damaged: media.join("damaged"),
             directories: (0..DIRECTORIES).map(|_| Mutex::default()).collect(),
             found_damaged: AtomicU64::new(0),
+            suspects: Suspects::new(),
             faults,
         }
     }
@@ -56,7 +59,7 @@ impl Copies {
 
     /// Returns the record of a file, or `None` if this node has no copy.
     pub(super) fn get(&self, id: &FileId) -> Result<Option<Record>, FilesError> {
-        match record::read(&record_path(&self.path(id)))? {
+        match self.read_record(id)? {
             Read::Valid(record) => Ok(Some(record)),
             Read::Missing if self.damaged.join(id.to_string()).exists() => {
                 Err(FilesError::Damaged { id: *id })
@@ -191,10 +194,15 @@ impl Copies {
 
     /// Moves a damaged copy to the directory `damaged`. Returns the error for the reader. `is_same`
     /// returns whether the damage is in the file with this path, and not in an earlier one.
-    pub(super) fn set_aside(&self, id: &FileId, is_same: impl FnOnce(&Path) -> bool) -> FilesError {
+    pub(super) fn set_aside(
+        &self,
+        id: &FileId,
+        reason: &'static str,
+        is_same: impl FnOnce(&Path) -> bool,
+    ) -> FilesError {
         let moved = self.directory(id.prefix()).and_then(|mut directory| {
             let is_same = is_same(&self.path(id));
-            if is_same { self.move_aside(id, "damaged content", &mut directory) } else { Ok(()) }
+            if is_same { self.move_aside(id, reason, &mut directory) } else { Ok(()) }
         });
         moved.err().unwrap_or(FilesError::Damaged { id: *id })
     }
@@ -214,13 +222,18 @@ impl Copies {
         Ok(())
     }
 
+    fn read_record(&self, id: &FileId) -> Result<Read<Record>, FilesError> {
+        record::read(&record_path(&self.path(id)))
+            .inspect_err(|error| self.suspects.note(id, error))
+    }
+
     /// Returns the record of a file in a locked directory. Sets a damaged one aside.
     fn present(
         &self,
         id: &FileId,
         directory: &mut Directory,
     ) -> Result<Option<Record>, FilesError> {
-        match record::read(&record_path(&self.path(id)))? {
+        match self.read_record(id)? {
             Read::Valid(record) => Ok(Some(record)),
             Read::Missing => Ok(None),
             Read::Damaged => {
@@ -337,6 +350,11 @@ pub(super) fn record_path(path: &Path) -> PathBuf {
     path.into()
 }
 
+/// Returns the ids of the records among the names of a directory.
+fn with_record(names: &[String]) -> impl Iterator<Item = FileId> {
+    names.iter().filter_map(|name| name.strip_suffix(".is")?.parse().ok())
+}
+
 /// Returns the names in a directory, or none if the directory does not exist.
 pub(super) fn names(dir: &Path) -> Result<Vec<String>, FilesError> {
     let items = match fs::read_dir(dir) {
@@ -376,6 +394,11 @@ impl Copies {
     /// Returns all files of a directory whose records are readable, and renews its index.
     pub(crate) fn list_checked(&self, prefix: u16) -> Result<Vec<(FileId, Stored)>, FilesError> {
         self.read_records(prefix, &mut self.lock(prefix))
+    }
+
+    /// Returns the ids of all files of a directory that have a record. Reads no record.
+    pub(super) fn ids(&self, prefix: u16) -> Result<Vec<FileId>, FilesError> {
+        Ok(with_record(&names(&self.files.join(directory_name(prefix)))?).collect())
     }
 
     /// Returns the digest of each directory. Directories with the same files have the same digest.
@@ -443,7 +466,7 @@ impl Copies {
         let mut names = names(&self.files.join(directory_name(prefix)))?;
         names.sort_unstable();
         let (mut found, mut is_incomplete) = (Vec::new(), false);
-        for id in names.iter().filter_map(|name| name.strip_suffix(".is")?.parse().ok()) {
+        for id in with_record(&names) {
             let record = match self.present(&id, directory) {
                 Ok(Some(record)) => record,
                 Ok(None) => continue,

@@ -23,6 +23,7 @@ mod hashes;
 mod id;
 mod local_copies;
 mod pace;
+mod read_errors;
 mod reader;
 mod record;
 pub mod repair;
@@ -44,6 +45,7 @@ pub use hashes::BLOCK_BYTES;
 pub use id::{DIRECTORIES, FileId, MediaKey, Purpose, UploadName, directory_name};
 pub use local_copies::has_stored;
 pub use record::{Plan, Stored};
+pub use scrub::Checked;
 pub use threads::IsHung;
 
 /// Progress of an upload.

@@ -16,6 +16,9 @@ use super::id::FileId;
 use super::local_copies::Copies;
 use super::record::{Record, Stored, watched};
 
+/// Reason in the log line about a copy with a wrong size or checksum.
+const DAMAGED: &str = "damaged content";
+
 /// Open file with the blocks that were checked since it was opened.
 pub(super) struct OpenFile {
     id: FileId,
@@ -38,7 +41,7 @@ impl OpenFile {
         let file = match opened {
             Ok((size, file)) if size == record.stored.size => file,
             Err(error) if error.kind() != ErrorKind::NotFound => {
-                return Err(io("open", &path)(error));
+                return Err(failed(copies, id, "open", error));
             }
             // The file can be deleted between the reads of record and content.
             _ if copies.get(id)?.is_none() => return Err(FilesError::NoFile { id: *id }),
@@ -46,7 +49,7 @@ impl OpenFile {
                 let size = record.stored.size;
                 let differs =
                     |path: &Path| fs::metadata(path).map_or(0, |found| found.len()) != size;
-                return Err(copies.set_aside(id, differs));
+                return Err(copies.set_aside(id, DAMAGED, differs));
             }
         };
         let checked = vec![0; record.blocks.len().div_ceil(64)];
@@ -91,7 +94,7 @@ impl OpenFile {
             Ok(()) => Ok(bytes.into()),
             // Something has shortened the file.
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => Err(self.set_aside()),
-            Err(error) => Err(io("read", &self.copies.path(&self.id))(error)),
+            Err(error) => Err(failed(&self.copies, &self.id, "read", error)),
         }
     }
 
@@ -99,6 +102,13 @@ impl OpenFile {
     fn set_aside(&self) -> FilesError {
         let inode = |found: fs::Metadata| (found.dev(), found.ino());
         let mine = self.file.metadata().map(inode).ok();
-        self.copies.set_aside(&self.id, |path| fs::metadata(path).map(inode).ok() == mine)
+        self.copies.set_aside(&self.id, DAMAGED, |path| fs::metadata(path).map(inode).ok() == mine)
     }
+}
+
+/// Converts an error of the operating system. After a read error, the copy is a suspect.
+fn failed(copies: &Copies, id: &FileId, action: &'static str, error: std::io::Error) -> FilesError {
+    let error = io(action, &copies.path(id))(error);
+    copies.suspects.note(id, &error);
+    error
 }

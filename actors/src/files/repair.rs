@@ -216,6 +216,7 @@ impl<P: Peers> Repair<P> {
             let mut cleaned = None;
             loop {
                 report(checks.due().await);
+                report(disk.retry_suspects().await);
                 let now = clock::monotonic();
                 if cleaned.is_none_or(|at| now.saturating_duration_since(at) > CLEAN_EVERY) {
                     let expiry_clock = peers.now();

@@ -10,6 +10,8 @@ use crate::ids::{Timestamp, UserId};
 mod faults;
 mod index;
 mod placement;
+#[cfg(target_os = "linux")]
+mod read_errors;
 mod repair;
 
 const UNTIL: Timestamp = Timestamp(5_000);
