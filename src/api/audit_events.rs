@@ -87,6 +87,7 @@ const EVENTS: &[(Method, &str, &str)] = &[
     (Method::DELETE, "/admin/users/{user}/files", "delete_files"),
     (Method::PUT, "/admin/media/{id}/blocked", "block_file"),
     (Method::DELETE, "/admin/media/lost", "forget_files"),
+    (Method::POST, "/admin/media/verify", "verify_files"),
     (Method::POST, "/admin/drain", "drain"),
     (Method::DELETE, "/admin/drain", "undo_drain"),
     (Method::POST, "/admin/verify", "verify"),
@@ -225,6 +226,7 @@ mod tests {
         ),
         ("GET /admin/usage", "changes nothing, and each `rookery status` asks for it"),
         ("GET /admin/alerts", "changes nothing, and names only the operator's own recipients"),
+        ("GET /admin/media/verify", NO_USER),
         ("GET /admin/media/lost", "changes nothing, and names only files that are gone"),
         (
             "POST /admin/nodes/invitations",

@@ -245,10 +245,11 @@ enum Command {
         rookery status --watch --config cluster.toml\n  \
         rookery status --safe-to-stop b --config cluster.toml && ssh b systemctl restart rookery@b")]
     Status(Status),
-    /// Read the stored state on all nodes now, and repair damage from other replicas.
+    /// Read the stored state and the files on all nodes now, and repair damage from other copies.
     ///
-    /// The chat stays available. Each node also does this by itself, slowly and about once a week.
-    /// Exits with 1 if damage remains, or if a node is down. After Ctrl-C, the nodes continue.
+    /// The chat stays available. Each node also does this by itself, slowly: the state about once a
+    /// week, the files once a month. Exits with 1 if damage remains, if a file is lost, or if a node
+    /// is down. After Ctrl-C, the nodes continue.
     #[command(after_help = "Example: rookery verify --config cluster.toml")]
     Verify(verify::Options),
     /// Move clients and shard leaderships away from a node, before you stop it.

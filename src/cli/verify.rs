@@ -1,4 +1,6 @@
-//! `rookery verify`: makes all nodes read their stored state, and waits for the repairs.
+//! `rookery verify`: makes all nodes read their stored state and files, and waits for the repairs.
+
+mod stored_files;
 
 use std::time::Duration;
 
@@ -9,6 +11,7 @@ use rookery::admin::{NodeScrubView, ScrubRequest, ScrubView};
 use serde_json::json;
 use tokio::time::sleep;
 
+use self::stored_files::{Begun, Report};
 use super::admin::{AdminClient, AdminOptions, parse};
 use super::output::{plural, progress};
 use super::{Failure, Outcome, say};
@@ -32,16 +35,23 @@ pub(crate) struct Options {
     admin: AdminOptions,
 }
 
-/// Verifies all replicas.
+/// Verifies all replicas and files.
 pub(crate) async fn run(options: Options) -> Outcome {
     let client = AdminClient::connect(&options.admin).await?;
     // For accounts, a missing resource has another exit code.
-    let view = verify(&client, options.retry).await.map_err(|it| Failure::new(it.message))?;
+    let (view, files) =
+        verify(&client, options.retry).await.map_err(|it| Failure::new(it.message))?;
     if options.json {
-        say(json!(view));
+        let mut report = json!(view);
+        report["files"] = json!(files.0);
+        say(report);
     } else {
-        view.nodes.iter().for_each(|node| say(summary(&view, node)));
+        for node in &view.nodes {
+            say(summary(&view, node, &files));
+            say(format_args!("  read: accounts and messages, {}", files.read_by(&node.name)));
+        }
     }
+    files.warnings().iter().for_each(|warning| eprintln!("warning: {warning}"));
     for NodeScrubView { name, uncompared, .. } in view.nodes.iter().filter(|it| it.uncompared > 0) {
         eprintln!(
             "warning: node {name} could not compare {} with other replicas; a repair or an election \
@@ -52,11 +62,20 @@ pub(crate) async fn run(options: Options) -> Outcome {
     let silent = view.silent.iter().map(|name| {
         format!("node {name} was not verified: start or upgrade it, and repeat the command")
     });
-    let errors: Vec<String> = view.damage.iter().map(|it| it.text.clone()).chain(silent).collect();
+    let errors = view.damage.iter().map(|it| it.text.clone()).chain(silent);
+    let errors: Vec<String> = errors.chain(files.errors(&view.silent)).collect();
     if errors.is_empty() { Ok(()) } else { Err(Failure::new(errors.join("\n"))) }
 }
 
-async fn verify(client: &AdminClient, retries: bool) -> Result<ScrubView, Failure> {
+async fn verify(client: &AdminClient, retries: bool) -> Result<(ScrubView, Report), Failure> {
+    // Both requests come first, so that the nodes complete both after Ctrl-C.
+    let files = Begun::request(client).await?;
+    let state = verify_state(client, retries).await?;
+    let Some(files) = files else { return Ok((state, Report::default())) };
+    Ok((state, files.finish().await?))
+}
+
+async fn verify_state(client: &AdminClient, retries: bool) -> Result<ScrubView, Failure> {
     let path = if retries { format!("{PATH}?retry") } else { PATH.to_owned() };
     let ScrubRequest { request, .. } = parse(client.call(Method::POST, &path, None).await?)?;
     let look = async || -> Result<ScrubView, Failure> {
@@ -92,10 +111,21 @@ async fn verify(client: &AdminClient, retries: bool) -> Result<ScrubView, Failur
     Ok(view)
 }
 
-fn summary(view: &ScrubView, NodeScrubView { name, found, .. }: &NodeScrubView) -> String {
-    match found {
-        _ if view.damage.iter().any(|it| it.node == *name) => format!("node {name}: damaged"),
-        0 => format!("node {name}: no damage"),
-        _ => format!("node {name}: no damage now, but some since its start; check its disk"),
-    }
+fn summary(
+    view: &ScrubView,
+    NodeScrubView { name, found, .. }: &NodeScrubView,
+    files: &Report,
+) -> String {
+    let verdict = if view.damage.iter().any(|it| it.node == *name) || files.is_damaged(name) {
+        "damaged"
+    } else if *found > 0 || files.has_found_damage(name) {
+        "no damage now, but some since its start; check its disk"
+    } else if !files.is_complete(name) {
+        "accounts and messages are intact, but its files are not verified"
+    } else if files.has_lost_any() {
+        "its remaining data is intact, but files are lost"
+    } else {
+        "no damage"
+    };
+    format!("node {name}: {verdict}")
 }

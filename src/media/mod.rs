@@ -34,7 +34,8 @@
 //!    further nodes.
 //! 6. **Repair.** Each node compares its files with those of the others, and fetches the ones that
 //!    it should have (`replication::repair`). `replication::census` counts the copies for
-//!    `rookery status`, and `api::losses` lists the files without any copy.
+//!    `rookery status`, and `api::losses` lists the files without any copy. `verification` reads
+//!    all copies for `rookery verify`.
 //! 7. **Deletion.** A file expires one day after the longest life of a message (`retention`). A
 //!    client that forwards the file moves this date, and the latest date of all copies counts.
 //!    `user_backups` moves the date for as long as a user's backup lists the file.
@@ -55,6 +56,7 @@
 //! | `actors/src/files/repair.rs` | repair, and deletion of expired and surplus copies |
 //! | `actors/src/files/census.rs` | count of the copies, and the catalogue of all files |
 //! | `actors/src/files/scrub.rs` | regular search for damaged copies |
+//! | `actors/src/files/read_errors.rs` | difference between a bad sector and a passing error |
 //! | `actors/src/files/gc.rs` | deletion of abandoned uploads |
 //! | `actors/src/archive/file_pool.rs` | files in a backup |
 //! | `src/node/files.rs` | start and stop of this service |
@@ -72,6 +74,7 @@ mod policy;
 mod replication;
 mod server;
 mod user_backups;
+mod verification;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -101,17 +104,20 @@ use replication::census::CensusRunner;
 use replication::peer_client::{ClusterClock, NodeStatus, PeerEnv};
 use replication::peers::Peers;
 use replication::upload::RecentUploads;
+use verification::Verifier;
 
 pub use api::discovery::{Information, routes as information_routes};
 pub use api::export::Listing;
 pub use api::losses::{LostFile, LostFiles};
 pub(crate) use api::openapi::{client_calls, complete_calls, operator_calls};
+pub use api::verification::FileVerification;
 pub use import::{Import, NotImported};
 pub use replication::census::{CensusResult, Roster};
 pub use replication::peer_client::{Condition, Conditions};
 pub use replication::peers::Nodes;
 pub use replication::repair::RemoteNodes;
 pub use server::{Listener, Server, unavailable_routes};
+pub use verification::{NodeVerification, VerificationState};
 
 // Released path.
 pub use crate::node::documents::client_api as openapi;
@@ -146,6 +152,7 @@ pub struct Media {
     retention: Duration,
     repair: Arc<RepairCounts>,
     counter: CensusRunner,
+    verifier: Verifier,
     expiry_clock: Arc<AtomicU64>,
     faults: TestFaults,
     api: SharedApi,
@@ -197,6 +204,7 @@ pub fn operator_routes(media: Arc<Media>) -> Router {
     takedown::routes(Arc::clone(&media))
         .merge(export::routes(Arc::clone(&media)))
         .merge(api::audit_logs::routes(Arc::clone(&media)))
+        .merge(api::verification::routes(Arc::clone(&media)))
         .merge(losses::routes(media))
 }
 
@@ -252,6 +260,7 @@ impl Media {
             finished: RecentUploads::default(),
             popularity: Popularity::new(settings.hot_after),
             edge: EdgeCache::new(disk.clone(), settings.edge_max),
+            verifier: Verifier::new(disk.clone(), repair.trigger()),
             disk,
             scanner,
             retention: retention(config),

@@ -108,6 +108,8 @@ impl Server {
         runtime.spawn(Arc::clone(media).clean_bucket());
         runtime.spawn(Arc::clone(media).count_regularly());
         runtime.spawn(repair.run());
+        let media = Arc::clone(media);
+        runtime.spawn(async move { media.verifier.run().await });
     }
 
     /// Checks and keeps the files in the backups of users.

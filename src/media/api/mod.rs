@@ -11,3 +11,4 @@ pub(super) mod possession;
 pub(super) mod put;
 pub(super) mod takedown;
 pub(super) mod tus;
+pub(super) mod verification;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use utoipa::OpenApi;
 
-use super::{discovery, downloads, export, losses, put, takedown, tus};
+use super::{discovery, downloads, export, losses, put, takedown, tus, verification};
 
 /// Calls on the media port.
 #[derive(OpenApi)]
@@ -25,6 +25,8 @@ struct Calls;
     takedown::block,
     losses::list,
     losses::forget,
+    verification::begin,
+    verification::show,
     export::directories,
     export::files,
     export::piece,

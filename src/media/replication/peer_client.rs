@@ -10,7 +10,7 @@ use actors::files::{Entries, FileId, MediaKey, Plan, Progress, Stored, UploadNam
 use actors::ids::{NodeId, Timestamp};
 use axum::body::Body;
 use axum::http::header::CONTENT_TYPE;
-use axum::http::{HeaderName, Method, Request, StatusCode};
+use axum::http::{HeaderName, Method, Request, Response, StatusCode};
 use bytes::Bytes;
 use futures_util::{TryFutureExt as _, TryStreamExt as _, stream};
 use http_body_util::{BodyExt, Limited};
@@ -22,6 +22,7 @@ use super::backend::Pieces;
 use super::error::StoreError;
 use super::signature::{self, SignedParts};
 use crate::http::client::{self, KeepAlive, PlainClient};
+use crate::media::NodeVerification;
 
 /// Header with the signature of a request between nodes.
 pub(crate) const SIGNATURE: HeaderName = HeaderName::from_static("node-signature");
@@ -89,7 +90,7 @@ pub(crate) struct NodeStatus {
 /// Another node.
 pub(crate) struct Peer {
     pub(crate) id: NodeId,
-    name: String,
+    pub(crate) name: String,
     dial: String,
     env: PeerEnv,
     /// Client with the open connections to the node.
@@ -212,6 +213,16 @@ impl Peer {
 
     /// Sends a request and returns the body of the answer.
     async fn send(&self, method: Method, target: &str, body: Body) -> Result<Incoming, StoreError> {
+        self.accepted(self.request(method, target, body).await?).await
+    }
+
+    /// Sends a request and returns the answer, with any status.
+    async fn request(
+        &self,
+        method: Method,
+        target: &str,
+        body: Body,
+    ) -> Result<Response<Incoming>, StoreError> {
         let signed = SignedParts { method: method.as_str(), target, to: &self.name };
         let signature = signature::sign(&self.env.key, signed, (self.env.clock)());
         let request = Request::builder()
@@ -223,15 +234,19 @@ impl Peer {
             .body(body)
             .map_err(|error| self.failed(&error))?;
         let requested = self.client().request(request);
-        let response = tokio::select! {
+        tokio::select! {
             response = requested => response.map_err(|error| {
                 // Other requests need not wait for the next status request.
                 let error = self.failed(&client::root_cause(&error));
                 self.set_status(Err(&error));
                 error
-            })?,
-            () = self.unlinked() => return Err(self.disconnect(&"no link and no answer")),
-        };
+            }),
+            () = self.unlinked() => Err(self.disconnect(&"no link and no answer")),
+        }
+    }
+
+    /// Returns the body of an answer, or the refusal in it.
+    async fn accepted(&self, response: Response<Incoming>) -> Result<Incoming, StoreError> {
         let (status, body) = (response.status(), response.into_body());
         if status.is_success() {
             return Ok(body);
@@ -282,6 +297,24 @@ impl Peer {
     pub(crate) async fn remember(&self, id: &FileId, stored: Stored) -> Result<(), StoreError> {
         let target = format!("/nodes/files/{id}/remember");
         self.ask(Method::POST, &target, json(&stored), SOON).await
+    }
+
+    /// Returns the progress of the verification, which `POST` begins. `None` from a node of an
+    /// earlier version.
+    pub(crate) async fn verification(
+        &self,
+        method: Method,
+    ) -> Result<Option<NodeVerification>, StoreError> {
+        self.soon(async {
+            let response = self.request(method, "/nodes/verification", Body::empty()).await?;
+            if response.status() == StatusCode::NOT_FOUND {
+                return Ok(None);
+            }
+            let bytes = Limited::new(self.accepted(response).await?, ANSWER_MAX).collect().await;
+            let bytes = bytes.map_err(|error| self.failed(&error))?.to_bytes();
+            serde_json::from_slice(&bytes).map(Some).map_err(|error| self.failed(&error))
+        })
+        .await
     }
 
     /// Reads bytes of an upload (`uploads/…`), a file (`files/…`) or the audit log (`audit`).

@@ -28,8 +28,8 @@ use super::error::StoreError;
 use super::peer_client::{Finish, NodeStatus, SIGNATURE};
 use super::signature::{self, SignedParts};
 use crate::api::{Code, Problem};
-use crate::media::Media;
 use crate::media::api::{audit_logs, export};
+use crate::media::{Media, NodeVerification};
 
 /// Time in which the next bytes of an upload must arrive. Longer than the same time for clients, so
 /// that a slow client does not end the request between the nodes first.
@@ -75,6 +75,7 @@ pub(crate) fn routes(media: &Arc<Media>) -> Router {
         .route("/nodes/files/{id}/remember", post(remember))
         .route("/nodes/catalogue/{directory}", get(catalogue))
         .route("/nodes/summary", get(summary))
+        .route("/nodes/verification", get(verification).post(verify))
         .route("/nodes/audit/bytes", get(audit_log))
         .route("/nodes/directories/{directory}", get(list))
         .layer(DefaultBodyLimit::max(JSON_MAX))
@@ -108,6 +109,15 @@ async fn audit_log(
 
 async fn status(State(media): State<Arc<Media>>) -> Json<NodeStatus> {
     Json(media.status())
+}
+
+async fn verify(State(media): State<Arc<Media>>) -> Json<NodeVerification> {
+    media.verifier.begin();
+    Json(media.verifier.progress())
+}
+
+async fn verification(State(media): State<Arc<Media>>) -> Json<NodeVerification> {
+    Json(media.verifier.progress())
 }
 
 async fn progress(

@@ -2,6 +2,7 @@
 pub(crate) mod bucket;
 mod cache_and_scanner;
 mod copies;
+mod damage;
 mod plain_bucket;
 mod streams;
 mod transfers;
