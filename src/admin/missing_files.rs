@@ -9,8 +9,8 @@ pub(super) fn missing(view: &ClusterView, files: &FilesView) -> Vec<MissingView>
     let mut all = Vec::new();
     let mut add = |text, action| all.push(MissingView::new(Part::Copies, &down, text, action));
     if files.lost > 0 {
-        let action = "if a disk is not mounted, mount it and restart its node; otherwise see \
-                      `rookery files lost --help`";
+        let action = "if a disk is not mounted, mount it and restart its node; otherwise run \
+                      `rookery files lost --from BACKUP` with the directory or bucket of your backups";
         add(format!("{} no copy on any node: lost", have(files.lost)), action.to_owned());
     }
     if files.unreachable > 0 {

@@ -87,6 +87,7 @@ const EVENTS: &[(Method, &str, &str)] = &[
     (Method::DELETE, "/admin/users/{user}/files", "delete_files"),
     (Method::PUT, "/admin/media/{id}/blocked", "block_file"),
     (Method::DELETE, "/admin/media/lost", "forget_files"),
+    (Method::PUT, "/admin/media/{id}/content", "restore_file"),
     (Method::POST, "/admin/media/verify", "verify_files"),
     (Method::POST, "/admin/drain", "drain"),
     (Method::DELETE, "/admin/drain", "undo_drain"),

@@ -1,4 +1,8 @@
-//! `rookery files`: blocks a file, lists the files that have no copy, and accepts their loss.
+//! `rookery files`: blocks a file, lists the files that have no copy, and restores or forgets them.
+
+mod recovery;
+
+use std::path::PathBuf;
 
 use actors::files::FileId;
 use clap::{Args, Subcommand};
@@ -35,12 +39,18 @@ enum Command {
         #[arg(long)]
         yes: bool,
     },
-    /// List the ids of the files that have no copy on any node.
+    /// List the ids of the files that have no copy on any node, or bring them back from a backup.
     ///
     /// `rookery status` reports such files until they expire. If an old disk or a copy of a folder
     /// `media` has them, stop one node, add that content to its own folder `media`, and start it.
-    #[command(after_help = "Example: rookery files lost --config cluster.toml")]
+    #[command(after_help = "Examples:\n  \
+        rookery files lost --config cluster.toml\n  \
+        rookery files lost --from /var/backups/rookery --config cluster.toml")]
     Lost {
+        /// Bring the files back from the backups in this directory or bucket, or from an archive.
+        /// Deleted, expired and blocked files stay away. Exits with 1 if a file remains lost.
+        #[arg(long, value_name = "BACKUP", conflicts_with = "forget")]
+        from: Option<PathBuf>,
         /// Accept the loss: `rookery status` and the metrics leave these files out. Deletes nothing.
         #[arg(long)]
         forget: bool,
@@ -58,7 +68,8 @@ pub(crate) async fn run(Options { command, json, admin }: Options) -> Outcome {
             }
             block(&client, id, json).await
         }
-        Command::Lost { forget } => lost(&client, forget, json).await,
+        Command::Lost { from: Some(place), .. } => recovery::run(&client, &place, json).await,
+        Command::Lost { from: None, forget } => lost(&client, forget, json).await,
     }
 }
 

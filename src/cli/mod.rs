@@ -270,7 +270,7 @@ enum Command {
         rookery nodes --config cluster.toml\n  \
         rookery nodes add d e --config cluster.toml --dry-run")]
     Nodes(nodes::Options),
-    /// Block a file, or show the files that a running cluster has lost.
+    /// Block a file, or show and restore the files that a running cluster has lost.
     #[command(after_help = "Example: rookery files lost --config cluster.toml")]
     Files(files::Options),
     /// Show the way of one message: when it was accepted, and which devices have it.

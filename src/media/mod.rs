@@ -35,7 +35,7 @@
 //! 6. **Repair.** Each node compares its files with those of the others, and fetches the ones that
 //!    it should have (`replication::repair`). `replication::census` counts the copies for
 //!    `rookery status`, and `api::losses` lists the files without any copy. `verification` reads
-//!    all copies for `rookery verify`.
+//!    all copies for `rookery verify`, and `api::recovery` takes lost files back from a backup.
 //! 7. **Deletion.** A file expires one day after the longest life of a message (`retention`). A
 //!    client that forwards the file moves this date, and the latest date of all copies counts.
 //!    `user_backups` moves the date for as long as a user's backup lists the file.
@@ -62,6 +62,7 @@
 //! | `src/node/files.rs` | start and stop of this service |
 //! | `src/node/status/files.rs` | files in the status of the cluster |
 //! | `src/cli/backups/file_copy.rs` | copy of the files for `rookery backup` and `rookery archive` |
+//! | `src/cli/files/recovery.rs` | return of lost files from a backup |
 //! | `client/core/src/media/` | Rust client: encryption, upload and download |
 //! | `web/client/media/` | JavaScript client: the same, and the files kept on the device |
 //! | `web/chat/media/` | web chat: attachments, viewer and voice messages |
@@ -110,6 +111,7 @@ pub use api::discovery::{Information, routes as information_routes};
 pub use api::export::Listing;
 pub use api::losses::{LostFile, LostFiles};
 pub(crate) use api::openapi::{client_calls, complete_calls, operator_calls};
+pub use api::recovery::RECOVERY_PIECE_MAX;
 pub use api::verification::FileVerification;
 pub use import::{Import, NotImported};
 pub use replication::census::{CensusResult, Roster};
@@ -204,6 +206,7 @@ pub fn operator_routes(media: Arc<Media>) -> Router {
     takedown::routes(Arc::clone(&media))
         .merge(export::routes(Arc::clone(&media)))
         .merge(api::audit_logs::routes(Arc::clone(&media)))
+        .merge(api::recovery::routes(Arc::clone(&media)))
         .merge(api::verification::routes(Arc::clone(&media)))
         .merge(losses::routes(media))
 }

@@ -54,6 +54,8 @@ struct DirectoryCount {
     earliest: Option<Timestamp>,
     tally: Tally,
     without_copy: Vec<(FileId, Stored)>,
+    /// Files without a copy whose loss an operator has accepted.
+    forgotten: Vec<(FileId, Stored)>,
 }
 
 /// Digests of one directory on one node.
@@ -102,6 +104,11 @@ impl<P: Peers> Census<P> {
     /// Returns the files of which the last count has found no copy.
     pub fn without_copy(&self) -> impl Iterator<Item = &(FileId, Stored)> {
         self.counted.iter().flat_map(|counted| &counted.without_copy)
+    }
+
+    /// Returns the files without a copy that the last count has left out, because of `forget`.
+    pub fn forgotten(&self) -> impl Iterator<Item = &(FileId, Stored)> {
+        self.counted.iter().flat_map(|counted| &counted.forgotten)
     }
 
     /// Leaves the files without a copy out of later counts. The other nodes learn this with their
@@ -204,7 +211,10 @@ impl DirectoryCount {
             }
             counted.earliest = counted.earliest.into_iter().chain([stored.until]).min();
             match (holders.is_empty(), is_forgotten) {
-                (true, true) => continue,
+                (true, true) => {
+                    counted.forgotten.push((id, stored));
+                    continue;
+                }
                 (true, false) => counted.without_copy.push((id, stored)),
                 (false, _) => {}
             }

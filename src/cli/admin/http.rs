@@ -121,6 +121,17 @@ pub(crate) async fn open(
     base: &str,
     call: NodeRequest<'_>,
 ) -> Result<Response<Incoming>, RequestError> {
+    let json = call.body.as_ref().map(|body| ("application/json", Bytes::from(body.to_string())));
+    open_with(client, base, call, json).await
+}
+
+/// Does the same with a body of any content type, instead of the request's own.
+pub(crate) async fn open_with(
+    client: &Pool,
+    base: &str,
+    call: NodeRequest<'_>,
+    body: Option<(&str, Bytes)>,
+) -> Result<Response<Incoming>, RequestError> {
     let scheme = if base.contains("://") { "" } else { "http://" };
     let uri: Uri = format!("{scheme}{}{}", base.trim_end_matches('/'), call.path)
         .parse()
@@ -133,10 +144,10 @@ pub(crate) async fn open(
     if let Some(token) = call.token {
         request = request.header(AUTHORIZATION, format!("Bearer {token}"));
     }
-    if call.body.is_some() {
-        request = request.header(CONTENT_TYPE, "application/json");
+    if let Some((content_type, _)) = body {
+        request = request.header(CONTENT_TYPE, content_type);
     }
-    let body = call.body.map(|body| Bytes::from(body.to_string())).unwrap_or_default();
+    let body = body.map(|(_, bytes)| bytes).unwrap_or_default();
     client.send(request.body(Full::new(body)).map_err(|_| RequestError::BadToken)?).await
 }
 

@@ -203,6 +203,22 @@ impl AdminClient {
         answer.map_err(|why| Failure::new(format!("{}: {why}", self.url)))
     }
 
+    /// Sends bytes by `PUT`. Returns status and body of any answer.
+    pub(crate) async fn upload(
+        &self,
+        path: &str,
+        bytes: Bytes,
+    ) -> Result<(StatusCode, Bytes), Failure> {
+        let call = NodeRequest { method: Method::PUT, path, token: Some(&self.token), body: None };
+        let exchange = async {
+            let body = Some(("application/octet-stream", bytes));
+            let response = http::open_with(&self.pool, &self.url, call, body).await?;
+            Ok((response.status(), http::whole(response.into_body()).await?))
+        };
+        let answer = http::in_time(ANSWER_WITHIN, exchange).await;
+        answer.map_err(|why| Failure::new(format!("{}: {why}; repeat the command", self.url)))
+    }
+
     /// Passes an answer of any length to `write`, piece by piece.
     pub(crate) async fn download(
         &self,

@@ -1,8 +1,11 @@
 //! Losses: operators list the files without any copy, and accept their loss.
 
+use std::collections::BTreeMap;
+use std::str::FromStr;
 use std::sync::Arc;
 
-use axum::extract::State;
+use actors::files::FileId;
+use axum::extract::{Query, State};
 use axum::http::Method;
 use axum::routing::get;
 use axum::{Json, Router};
@@ -36,6 +39,14 @@ pub struct LostFile {
     pub until_ms: u64,
 }
 
+/// Query parameters of the list.
+#[derive(Default, Deserialize)]
+struct Selection {
+    after: Option<String>,
+    #[serde(default)]
+    forgotten: bool,
+}
+
 /// Returns the calls about lost files. They check no token: the caller adds this.
 pub(crate) fn routes(media: Arc<Media>) -> Router {
     Router::new().route("/admin/media/lost", get(list).delete(forget)).with_state(media)
@@ -47,10 +58,17 @@ pub(crate) fn routes(media: Arc<Media>) -> Router {
     path = "/admin/media/lost",
     operation_id = "list_lost_files",
     tag = "files",
+    params(
+        ("after" = Option<String>, Query, description = "Last id of the previous page."),
+        ("forgotten" = Option<bool>, Query, description = "Include the files whose loss was accepted."),
+    ),
     responses((status = 200, description = "The lost files.", body = LostFiles)),
 )]
-async fn list(State(media): State<Arc<Media>>) -> Result<Json<LostFiles>, Problem> {
-    lost(&media, Method::GET).await
+async fn list(
+    State(media): State<Arc<Media>>,
+    Query(selection): Query<Selection>,
+) -> Result<Json<LostFiles>, Problem> {
+    lost(&media, Method::GET, selection).await
 }
 
 /// Lists the lost files, and leaves them out of later counts.
@@ -62,10 +80,15 @@ async fn list(State(media): State<Arc<Media>>) -> Result<Json<LostFiles>, Proble
     responses((status = 200, description = "The lost files.", body = LostFiles)),
 )]
 async fn forget(State(media): State<Arc<Media>>) -> Result<Json<LostFiles>, Problem> {
-    lost(&media, Method::DELETE).await
+    lost(&media, Method::DELETE, Selection::default()).await
 }
 
-async fn lost(media: &Arc<Media>, method: Method) -> Result<Json<LostFiles>, Problem> {
+async fn lost(
+    media: &Arc<Media>,
+    method: Method,
+    selection: Selection,
+) -> Result<Json<LostFiles>, Problem> {
+    let after = selection.after.as_deref().map(FileId::from_str).transpose()?;
     let mut census = media.counter.census.lock().await;
     let counted = media.count(&mut census).await.map_err(|error| {
         Problem::new(Code::Unavailable, format!("the files were not counted: {error}; try again"))
@@ -74,12 +97,15 @@ async fn lost(media: &Arc<Media>, method: Method) -> Result<Json<LostFiles>, Pro
         let detail = "a node that may have files does not answer; start or remove it first";
         return Err(Problem::new(Code::Unavailable, detail));
     }
-    let files = census.without_copy().take(LISTED_MAX).map(|(id, stored)| LostFile {
+    let forgotten = census.forgotten().filter(|_| selection.forgotten);
+    let all: BTreeMap<_, _> = census.without_copy().chain(forgotten).copied().collect();
+    let page = all.iter().filter(|(id, _)| Some(**id) > after);
+    let files = page.take(LISTED_MAX).map(|(id, stored)| LostFile {
         id: id.to_string(),
         size: stored.size,
         until_ms: stored.until.0,
     });
-    let lost = LostFiles { count: counted.lost(), files: files.collect() };
+    let lost = LostFiles { count: all.len() as u64, files: files.collect() };
     if method == Method::DELETE {
         census.forget().await.map_err(StoreError::from)?;
         // After a failure, the next regular count shows the change.

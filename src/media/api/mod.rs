@@ -9,6 +9,7 @@ pub(super) mod losses;
 pub(super) mod openapi;
 pub(super) mod possession;
 pub(super) mod put;
+pub(super) mod recovery;
 pub(super) mod takedown;
 pub(super) mod tus;
 pub(super) mod verification;

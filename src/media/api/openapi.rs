@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use utoipa::OpenApi;
 
-use super::{discovery, downloads, export, losses, put, takedown, tus, verification};
+use super::{discovery, downloads, export, losses, put, recovery, takedown, tus, verification};
 
 /// Calls on the media port.
 #[derive(OpenApi)]
@@ -25,6 +25,7 @@ struct Calls;
     takedown::block,
     losses::list,
     losses::forget,
+    recovery::piece,
     verification::begin,
     verification::show,
     export::directories,

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 use std::sync::Arc;
 
-use actors::files::{FileId, FilesError};
+use actors::files::{FileId, FilesError, Stored};
 use axum::Router;
 use axum::extract::{Path, Query, State};
 use axum::http::StatusCode;
@@ -87,6 +87,12 @@ impl Media {
     /// Deletes a file on this node, and refuses it from then on.
     pub(in crate::media) async fn block_here(&self, id: &FileId) -> Result<(), FilesError> {
         self.edge.remove(id).await;
-        self.disk.block(id).await
+        self.disk.block(id).await?;
+        // The catalogue outlives the loss of the directory `media`, and then keeps the file away.
+        if let Err(error) = self.disk.remember(id, Stored::BLOCKED).await {
+            // The next census finds the block.
+            tracing::debug!(file = %id, %error, "block not added to the catalogue");
+        }
+        Ok(())
     }
 }

@@ -41,13 +41,18 @@ pub(crate) enum Search {
 }
 
 impl Media {
+    /// Returns the stores for new files with this placement prefix: the bucket, or storage nodes.
+    pub(in crate::media) async fn storage(&self, prefix: u16) -> Result<Vec<Store>, Problem> {
+        match self.bucket() {
+            Some(bucket) => Ok(vec![bucket]),
+            None => self.storage_nodes(prefix).await,
+        }
+    }
+
     /// Returns the storage nodes for files with this placement prefix, chosen among the nodes
     /// that answer and have space, and if possible are fit. Refuses if there are too few, because a
     /// single copy does not count as safe.
-    pub(in crate::media) async fn storage(&self, prefix: u16) -> Result<Vec<Store>, Problem> {
-        if let Some(bucket) = self.bucket() {
-            return Ok(vec![bucket]);
-        }
+    pub(in crate::media) async fn storage_nodes(&self, prefix: u16) -> Result<Vec<Store>, Problem> {
         self.refresh().await;
         let others = self.peers.all();
         let usable =

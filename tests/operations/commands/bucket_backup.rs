@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{Method, Request};
 use serde_json::Value;
-use testkit::client::files::{MIB, serves_files, uploads};
+use testkit::client::files::{MIB, copies, serves_files, uploads};
 use testkit::client::web;
 use testkit::cluster::Cluster;
 use testkit::cluster::offline_fixture::Chat;
@@ -131,6 +131,20 @@ async fn a_bucket_reveals_nothing_and_a_wrong_key_or_bit_writes_nothing() {
     chat = chat.moved_to(next);
     chat.serves_all().await;
     serves_files(&chat.cluster, &ann, &files).await;
+}
+
+#[tokio::test]
+async fn a_lost_file_returns_from_a_bucket() {
+    let Some(bucket) = Storage::start().await.map(Bucket) else { return };
+    let cluster = Cluster::start(ROOKERY, 1).await;
+    let ann = cluster.user("ann").await;
+    let files = uploads(&cluster, &ann, &[1_000]).await;
+    bucket.run(&cluster, KEY, "backup --to URL", 0).await;
+    fs::write(&copies(&cluster, &files[0].0)[0], [0; 1_000]).unwrap();
+    bucket.run(&cluster, KEY, "verify", 1).await;
+    let (report, _) = bucket.run(&cluster, KEY, "files lost --from URL", 0).await;
+    assert_eq!(report["restored"][0], files[0].0);
+    serves_files(&cluster, &ann, &files).await;
 }
 
 #[tokio::test]

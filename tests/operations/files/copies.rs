@@ -41,6 +41,7 @@ async fn the_status_follows_a_file_from_two_copies_to_none() {
 
     restart_without_files(&holders[1]).await;
     answers(&cluster, "status", 1, "1 file has no copy on any node").await;
+    answers(&cluster, "status", 1, "`rookery files lost --from BACKUP`").await;
     answers(&cluster, "files lost", 0, &id).await;
     answers(&cluster, "files lost --forget", 0, "forgotten").await;
     answers(&cluster, &format!("status --url {}", cluster.admin_url("c")), 0, "").await;

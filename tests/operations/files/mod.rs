@@ -4,6 +4,7 @@ mod cache_and_scanner;
 mod copies;
 mod damage;
 mod plain_bucket;
+mod recovery;
 mod streams;
 mod transfers;
 mod user_backups;
