@@ -2,7 +2,9 @@
 pub(crate) mod bucket;
 mod cache_and_scanner;
 mod copies;
+mod damage;
 mod plain_bucket;
+mod recovery;
 mod streams;
 mod transfers;
 mod user_backups;
