@@ -20,6 +20,12 @@ async fn a_server_does_not_start_without_its_data_and_is_restored_in_place() {
     machine.setup_behind_proxy("chat.test");
     let node = machine.start("a");
     machine.ready().await;
+    #[cfg(target_os = "linux")]
+    {
+        let status =
+            fs::read_to_string(format!("/proc/{}/status", node.pid().as_raw_nonzero())).unwrap();
+        assert!(!status.contains("THP_enabled:\t1"), "the node accepts transparent huge pages");
+    }
     machine.expect("user add ann --generate", 0, &[]);
     machine.write("usb/photo.jpg", "");
     machine.expect("setup --backup-to locl", 2, &["needs a directory"]);
