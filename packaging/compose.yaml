@@ -1,5 +1,6 @@
 # The server of `rookery setup` in containers. Point the domain to this machine, and run in this folder:
 #
+#   docker compose build                                                     # builds the image
 #   docker compose run --rm setup chat.example.org                           # checks, and writes the configuration
 #   docker compose up --detach                                               # starts the node and the nightly backup
 #   docker compose exec node rookery setup chat.example.org --dir /data      # prints the first invitation
@@ -9,13 +10,15 @@
 #   docker compose exec node rookery status
 #   docker compose exec node rookery setup --backup-to 's3://BUCKET/FOLDER?endpoint=URL'
 #
-# To bring a lost server back, give the first command `--restore URL` instead of the domain.
+# To bring a lost server back, give the second command `--restore URL` instead of the domain.
 # The volume `data` has the configuration, the data, and the backups unless they go to a bucket.
+# To upgrade, see "Docker Compose" in docs/operate/upgrade.md.
 name: rookery
 
 x-rookery: &rookery
   image: rookery
-  build: {context: .., dockerfile: packaging/Containerfile}
+  # A registry's image with this name is not ours.
+  pull_policy: never
   volumes: [data:/data]
   environment: {ROOKERY_CONFIG: /data/cluster.toml}
   read_only: true
@@ -31,6 +34,8 @@ services:
 
   node:
     <<: *rookery
+    # Only one service builds the image, because two builds of one tag can collide.
+    build: {context: .., dockerfile: packaging/Containerfile}
     entrypoint: [rookery, node, --config, /data/cluster.toml, --name, a]
     sysctls: *low-ports
     # Only IPv4: Docker's proxy for IPv6 would hide the addresses of the clients.
