@@ -1,6 +1,7 @@
 //! `rookery node`: runs one node in the foreground.
 
 mod log;
+mod ownership;
 
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -28,7 +29,10 @@ pub(crate) fn run(config: &Path, name: &str, exit_with_stdin: bool) -> Outcome {
     if let Err(error) = fsync {
         tracing::warn!(%error, "cannot make sled's writes durable: a power cut can lose data");
     }
-    last_error::record(&loaded, || serve(loaded.clone(), config, name, log, exit_with_stdin))
+    last_error::record(&loaded, || {
+        serve(loaded.clone(), config, name, log, exit_with_stdin)
+            .map_err(|failure| ownership::explain(failure, &loaded, name))
+    })
 }
 
 fn serve(config: Settings, file: &Path, name: &str, log: Log, exit_with_stdin: bool) -> Outcome {
