@@ -13,9 +13,18 @@ use std::net::{Ipv6Addr, SocketAddr};
 
 use super::problem::{Finding, Findings, Page};
 use super::ranges::RANGES;
-use super::{Config, Durability, Node, node_names};
+use super::{Config, Durability, Node, node_names, origin_of};
 
 pub(super) use media::{drop_colliding_defaults, is_here};
+
+/// Maximum number of nodes. Some checks compare each node with all others.
+const NODES_MAX: usize = 100;
+
+/// Returns the only finding about a configuration that is too large for the other checks.
+pub(super) fn size(config: &Config) -> Option<Finding> {
+    let what = format!("must be at most {NODES_MAX} nodes, not {}", config.nodes.len());
+    (config.nodes.len() > NODES_MAX).then(|| Finding { key: "node".to_owned(), what })
+}
 
 /// Validates a configuration that was read from `page`.
 pub(super) fn check(config: &Config, page: &Page<'_>) -> Findings {
@@ -112,9 +121,6 @@ fn nodes(findings: &mut Findings, config: &Config) {
     if config.nodes.is_empty() {
         findings.wrong("node", "at least one [[node]] is required");
     }
-    if config.nodes.len() > 100 {
-        findings.wrong("node", format!("must be at most 100 nodes, not {}", config.nodes.len()));
-    }
     for (i, node) in (1..).zip(&config.nodes) {
         one_node(findings, &format!("node[{i}]"), node);
         if config.nodes.len() > 1 && !node.expects_peers {
@@ -195,6 +201,16 @@ fn one_node(findings: &mut Findings, key: &str, node: &Node) {
              not {url:?}"
         );
         findings.wrong(format!("{key}.node_url"), what);
+    }
+    for (name, url) in [("url", Some(&node.url)), ("node_url", node.node_url.as_ref())] {
+        if let Some(url) = url.filter(|url| is_url(url) && origin_of(url) != **url) {
+            let what = format!(
+                "has a path, but the web chat and its links work only at the root of a host; use {:?}, \
+                 or another host name",
+                origin_of(url)
+            );
+            findings.unwise(format!("{key}.{name}"), what);
+        }
     }
     if node.data.as_os_str().is_empty() {
         findings.wrong(format!("{key}.data"), "must be a directory, not \"\"");

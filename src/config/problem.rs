@@ -1,6 +1,7 @@
 //! Problem: error messages for a configuration, with line, key and allowed values.
 
 use std::ops::Range;
+use std::sync::{Arc, OnceLock};
 
 use miette::{Diagnostic, NamedSource, SourceSpan};
 use toml::Spanned;
@@ -59,7 +60,7 @@ pub struct Problem {
     /// Reason and allowed values.
     pub what: String,
     #[source_code]
-    source_code: NamedSource<String>,
+    source_code: NamedSource<Arc<String>>,
     #[label("here")]
     span: SourceSpan,
 }
@@ -94,6 +95,8 @@ pub(super) struct Page<'a> {
     file: &'a str,
     text: &'a str,
     document: Result<Spanned<DeTable<'a>>, Error>,
+    /// Text without its secrets, which all errors share.
+    masked: OnceLock<Arc<String>>,
 }
 
 /// Location of a value in the text.
@@ -120,7 +123,7 @@ impl KeySpan {
 impl<'a> Page<'a> {
     /// Parses a text. `file` is the file name for error messages.
     pub(super) fn new(file: &'a str, text: &'a str) -> Self {
-        Self { file, text, document: DeTable::parse(text) }
+        Self { file, text, document: DeTable::parse(text), masked: OnceLock::new() }
     }
 
     /// Reads the configuration. Fails if the text is not TOML.
@@ -175,12 +178,13 @@ impl<'a> Page<'a> {
     }
 
     fn problem(&self, key: String, what: String, span: Range<usize>) -> Problem {
+        let masked = Arc::clone(self.masked.get_or_init(|| Arc::new(masked(self.text))));
         Problem {
             file: self.file.to_owned(),
             line: self.line(span.start),
             key,
             what,
-            source_code: NamedSource::new(self.file, masked(self.text)).with_language("TOML"),
+            source_code: NamedSource::new(self.file, masked).with_language("TOML"),
             span: span.into(),
         }
     }

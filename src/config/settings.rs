@@ -64,6 +64,9 @@ impl Settings {
     fn read(file: &str, text: &str, bases: Option<&Bases>) -> Result<Self, ConfigError> {
         let page = Page::new(file, text);
         let mut reading = page.read()?;
+        if let Some(finding) = reading.config.as_ref().and_then(check::size) {
+            return Err(page.refused(&reading.misfits, vec![finding]));
+        }
         if let Some(config) = &mut reading.config {
             if config.acme.is_some() {
                 config.nodes.iter_mut().for_each(Node::use_one_public_port);

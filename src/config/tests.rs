@@ -42,6 +42,29 @@ fn check(from: &str, to: &str, key: &str, says: &str) {
 }
 
 #[test]
+fn a_url_with_a_path_is_accepted_with_a_warning() {
+    let warnings = |url: &str| {
+        let text = format!(
+            "[cluster]\nname='nest'\n[auth]\ntoken_secret='{}'\n[[node]]\nname='a'\n\
+             listen='127.0.0.1:8080'\ndata='a'\nurl='{url}'\n",
+            "s".repeat(32)
+        );
+        let all = Config::parse("my.toml", &text).unwrap().warnings;
+        all.into_iter().filter(|it| it.what.contains("has a path")).collect::<Vec<_>>()
+    };
+    assert_eq!(warnings("https://example.org:8443/"), []);
+    assert!(warnings("https://example.org/talk/")[0].what.contains("use \"https://example.org\""));
+}
+
+#[test]
+fn thousands_of_nodes_are_one_error() {
+    let node = "[[node]]\nname='a'\nlisten='127.0.0.1:8080'\ndata='a'\n";
+    let error = Config::parse("my.toml", &format!("{EXAMPLE}{}", node.repeat(3_000))).unwrap_err();
+    let ConfigError::Refused { problems } = &error else { panic!("{error}") };
+    assert!(matches!(&problems[..], [only] if only.what.contains("at most 100 nodes")));
+}
+
+#[test]
 fn the_configuration_for_kubernetes_is_valid() {
     let text = include_str!("../../packaging/kubernetes.toml");
     assert!(Config::parse("kubernetes.toml", text).is_err(), "its secrets are published");
