@@ -11,6 +11,8 @@ use crate::cli::Failure;
 const CHARACTERS: &[u8] = b"abcdefghjkmnpqrstuvwxyz23456789";
 /// Groups of five characters. Four of them have 99 random bits.
 const GROUPS: usize = 4;
+/// Maximum length of the line with a password, in bytes. The node has a lower limit.
+const LINE_MAX: u64 = 4_096;
 
 /// Source of a new password. The default is a prompt.
 #[derive(Args)]
@@ -45,9 +47,14 @@ impl PasswordOptions {
     }
 }
 
-fn first_line(mut input: impl BufRead) -> Result<String, Failure> {
-    let mut line = String::new();
+fn first_line(input: impl BufRead) -> Result<String, Failure> {
+    let (mut input, mut line) = (input.take(LINE_MAX), String::new());
     let read = input.read_line(&mut line);
+    if input.limit() == 0 {
+        return Err(Failure::configuration(
+            "the first line of standard input is too long for a password; send only the password",
+        ));
+    }
     read.map_err(|error| Failure::new(format!("cannot read the password: {error}")))?;
     let password = line.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
     match password {
@@ -88,6 +95,12 @@ mod tests {
     #[test]
     fn a_file_from_windows_gives_the_typed_password() {
         assert_eq!(first_line("\u{feff} pass word \r\nnext".as_bytes()).unwrap(), " pass word ");
+    }
+
+    #[test]
+    fn endless_input_is_refused() {
+        let refused = first_line(std::io::BufReader::new(std::io::repeat(b'x'))).unwrap_err();
+        assert!(refused.message.contains("too long for a password"));
     }
 
     #[test]
