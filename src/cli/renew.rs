@@ -6,6 +6,7 @@ use rookery::admin::RenewalView;
 use serde_json::json;
 
 use super::admin::{AdminClient, AdminOptions, parse};
+use super::backups::restore::UNDONE;
 use super::output::confirm;
 use super::{Failure, Outcome, say};
 
@@ -51,7 +52,8 @@ pub(crate) async fn run(options: Options) -> Outcome {
     } else {
         say("All mailboxes are renewed. Devices keep their messages, and load their chats again.");
         say("Links for invitations, resets and bots have ended. `rookery invite` makes a new one.");
-        say("Repeat the locks, logouts and password changes since the snapshot.");
+        say(format_args!("The rollback has undone everything since the snapshot: {UNDONE}."));
+        say("Repeat the locks, logouts, password changes and deletions since the snapshot.");
     }
     Ok(())
 }

@@ -17,6 +17,10 @@ use crate::cli::installation::config_file;
 use crate::cli::output::{Date, plural, progress};
 use crate::cli::{Failure, Outcome};
 
+/// Changes that a restore or a rollback undoes.
+pub(crate) const UNDONE: &str = "messages, files, new accounts, passwords, locks, logouts, removed \
+                                 devices, deletions and blocked files";
+
 /// Choices of the operator, with the meaning of the options of `rookery restore`.
 #[derive(Default)]
 pub(crate) struct Choices {
@@ -191,10 +195,7 @@ fn is_undamaged(pool: &FilePool, id: &FileId, stored: &Stored) -> bool {
 pub(crate) fn consequences(contents: &Contents, keeps_epochs: bool) -> Vec<String> {
     let time = contents.time.map_or_else(|| "the archive".to_owned(), |at| Date(at).to_string());
     let mut lines = vec![
-        format!(
-            "everything after {time} is undone on the nodes: messages, files, new accounts, passwords, \
-             locks, logouts, removed devices, deletions and blocked files"
-        ),
+        format!("everything after {time} is undone on the nodes: {UNDONE}"),
         "repeat later locks, logouts and deletions: the audit logs of the old nodes name them"
             .to_owned(),
         "invitations and reset links end: make new ones with `rookery invite`".to_owned(),
