@@ -159,6 +159,7 @@ pub const fn archive_exit_code(error: &ArchiveError) -> u8 {
         ArchiveError::Damaged { .. }
         | ArchiveError::DamagedContent(_)
         | ArchiveError::Newer(_)
+        | ArchiveError::NewerLevel(..)
         | ArchiveError::Unfinished(_) => 3,
         ArchiveError::NothingSaved(_)
         | ArchiveError::NotEmpty(_)

@@ -21,6 +21,7 @@
 //! log-<n>         log entries after them; only in a backup, or for a shard with `lost_values`
 //! cluster.toml    configuration; only in a backup
 //! audit-<node>.gz audit log of a node, with the checksum of gzip; only in a backup
+//! locations       paths of data and backups, with its own checksum; only for a server of `setup`
 //! file-list       id and description of each file, in the order of the ids
 //! files/<ab>/<id> content of a file; for a backup, in the directory above
 //! ```
@@ -54,6 +55,7 @@ use rustix::process::geteuid;
 
 use crate::file_system;
 use crate::ids::ShardId;
+use crate::level::UnknownLevel;
 use crate::store::{DiskTrust, StoreError, StoreOptions};
 
 pub use backup_directory::{
@@ -66,7 +68,7 @@ pub use restore::{Restore, Target, is_interrupted, is_restored};
 pub(crate) use restore_state::{RestoreState, RestoredCluster};
 pub use shard_copy::ShardCopy;
 pub use table_of_contents::{Contents, Kind, SavedFiles, SavedShard, Snapshot};
-pub use verification::{verify_files, verify_parts};
+pub use verification::{check_level, verify_files, verify_for_restore, verify_parts};
 
 /// Parts that describe a backup and name its files. `BackupDirectory` needs no others.
 pub const INDEX_PARTS: [&str; 2] = [table_of_contents::CONTENTS, file_pool::LIST];
@@ -179,6 +181,9 @@ pub enum ArchiveError {
     /// A data directory cannot be opened or written.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// The saved data has a level that this program does not know.
+    #[error("cannot restore {}: {}; nothing was written", .0.display(), .1)]
+    NewerLevel(PathBuf, UnknownLevel),
 }
 
 fn failed(file: &Path) -> impl Fn(std::io::Error) -> ArchiveError + use<> {
