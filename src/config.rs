@@ -65,6 +65,11 @@ pub use turn::Turn;
 #[doc(hidden)]
 pub const SETUP_MARK: &str = "# Written by `rookery setup`.";
 
+/// File beside the configuration of a restored server. It names the directory of the backups before
+/// the restore, until the operator chooses their place again.
+#[doc(hidden)]
+pub const FORMER_BACKUP_DIRECTORY: &str = "former-backup-directory";
+
 /// Returns whether `rookery setup` has written a file.
 #[doc(hidden)]
 #[must_use]

@@ -23,8 +23,10 @@ use serde::{Deserialize, Serialize};
 
 use super::backup_schedule::{BackupRun, BackupSchedule, BackupStatus, NewBackupSchedule};
 use super::json_register::{JsonRegister, restore_id};
+use super::storage_warnings::former_directory;
+use super::view::MissingView;
 use crate::api::{Code, Problem, input};
-use crate::config::{Config, Node};
+use crate::config::{Config, FORMER_BACKUP_DIRECTORY, Node};
 
 const FILE: &str = "last-backup";
 /// Time for the answer of a shard leader.
@@ -59,6 +61,8 @@ pub struct Backups {
     /// Data directory of this node.
     data: PathBuf,
     has_bucket: bool,
+    /// File that names the directory of the backups before a restore, if it existed at the start.
+    former: Option<PathBuf>,
     last: Mutex<Option<Timestamp>>,
     schedule: JsonRegister<BackupSchedule>,
     /// Last content of `schedule`.
@@ -82,7 +86,25 @@ impl Backups {
         let has_bucket = config.media.bucket.is_some();
         let (schedule, known) = (JsonRegister::new(&cluster, "backup/1"), Mutex::default());
         let last = Mutex::new(last);
-        Arc::new(Self { name, cluster, incarnations, data, has_bucket, last, schedule, known })
+        let former = config.file.as_ref().map(|file| file.with_file_name(FORMER_BACKUP_DIRECTORY));
+        let former = former.filter(|file| file.exists());
+        Arc::new(Self {
+            name,
+            cluster,
+            incarnations,
+            data,
+            has_bucket,
+            former,
+            last,
+            schedule,
+            known,
+        })
+    }
+
+    /// Returns the warning that the backups have not returned to their directory since a restore.
+    pub(crate) fn warning(&self) -> Option<MissingView> {
+        let directory = std::fs::read_to_string(self.former.as_ref()?).ok()?;
+        former_directory(&self.status(), directory.trim())
     }
 
     /// Returns the state of the backups. The results of other nodes are some seconds old.

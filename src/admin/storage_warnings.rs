@@ -44,6 +44,18 @@ fn paused(backup: &BackupStatus) -> Option<MissingView> {
     Some(MissingView::new(Part::Settings, &[], text, action))
 }
 
+/// Returns the warning about a directory that had the backups before a restore.
+pub(super) fn former_directory(backup: &BackupStatus, directory: &str) -> Option<MissingView> {
+    let text = format!(
+        "since the restore, the nightly backups stay on the system disk instead of going to {directory}"
+    );
+    let action = format!(
+        "unless this is a rehearsal, mount that disk, and run `sudo rookery setup --backup-to \
+         {directory}`. `--backup-to local` gives up that directory"
+    );
+    backup.bucket.is_none().then(|| MissingView::new(Part::Settings, &[], text, action))
+}
+
 fn not_cleaned(backup: &BackupStatus) -> Option<MissingView> {
     let text = format!("old backups stay in the bucket: {}", backup.cleanup_error.as_ref()?);
     let action = "check that the access key may list and delete. The next backup tries again";

@@ -20,6 +20,7 @@ use tokio::time::sleep;
 
 use super::admin::{AdminClient, AdminOptions};
 use super::backups::bucket::{Purpose, access};
+use super::backups::locations::Locations;
 use super::backups::place::Place;
 use super::backups::source::Source;
 use super::backups::{audit_logs, schedule, snapshots};
@@ -111,6 +112,10 @@ pub(crate) async fn run(options: Options) -> Outcome {
     }
     if options.off {
         schedule::end(&AdminClient::connect(&options.admin).await?).await?;
+        if let Some(config) = options.admin.config() {
+            // Only root can end the warning of a restored service, and the nodes have done their part.
+            let _warning_stays = BackupDirectory::store_former(None, &config);
+        }
         let text = "no nightly backup is expected any more. The next one would start the watch again, \
                     so run on each machine: systemctl disable --now rookery-backup.timer";
         options.tell(text, json!({"done": "off"}));
@@ -293,6 +298,7 @@ async fn verify(source: &Source, json: bool) -> Outcome {
         let name = format!("checking {}", source.shown(&snapshot).dir.display());
         archive::verify_parts(&snapshot, &mut progress::line(&name, "shards"))?;
         audit_logs::verify(dir)?;
+        Locations::read(dir)?;
         source.release_shards(dir);
         all.push(snapshot);
     }

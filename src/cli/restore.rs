@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use actors::archive::{Kind, Snapshot, Target};
+use actors::archive::{self, Kind, Snapshot, Target};
 use clap::Args;
 use rookery::config::Config;
 
@@ -61,6 +61,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
 
 async fn restore(source: &Source, options: &Options) -> Outcome {
     let from = source.newest().await?;
+    archive::check_level(&from)?;
     refuse_loss(&from, options.incomplete)?;
     let has_written_config = write_config(&from, &options.config)?;
     let remove_written_config = || {
@@ -172,11 +173,13 @@ fn warn_of_other_secrets(from: &Snapshot, config: &Config) -> Outcome {
     let identity = |Config { cluster, auth, .. }: &Config| {
         [&*cluster.name, cluster.cookie.reveal(), auth.token_secret.reveal()].map(str::to_owned)
     };
-    if identity(&saved) != identity(config) {
+    let is_rotated = saved.cluster.name == config.cluster.name
+        && config.auth.old_secrets.contains(&saved.auth.token_secret);
+    if identity(&saved) != identity(config) && !is_rotated {
         eprintln!(
             "warning: cluster.name, cluster.cookie or auth.token_secret differ from {}/cluster.toml. \
-             Copy them from there before you start the nodes, or all users must sign in again. After \
-             a change of cluster.name, repeat this command",
+             Unless you have replaced them on purpose, copy them from there before you start the \
+             nodes, or all users must sign in again. After a change of cluster.name, repeat this command",
             from.dir.display()
         );
     }

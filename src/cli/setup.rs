@@ -11,6 +11,7 @@ mod checks;
 mod configuration;
 mod directories;
 mod first_start;
+mod former_data;
 mod heartbeat;
 mod join;
 mod layout;
@@ -70,13 +71,17 @@ pub(crate) struct Options {
     #[arg(long, conflicts_with_all = ["given", "restore"])]
     update_units: bool,
     /// Bring a lost or damaged server back from the backups in this bucket or directory, as a cluster
-    /// of one. Data on this machine is moved aside, after a question.
+    /// of one. Data on this machine is kept or moved aside, after a question.
     /// Asks for the backup key, unless ROOKERY_BACKUP_KEY has it.
     #[arg(long, value_name = "SOURCE")]
     restore: Option<PathBuf>,
     /// Do not ask before the present data is moved aside.
     #[arg(long, short, requires = "restore")]
     yes: bool,
+    /// Restore only the configuration, and keep the server's data on this machine, as after the loss
+    /// of the system disk.
+    #[arg(long, requires = "restore", conflicts_with = "yes")]
+    keep_data: bool,
     /// Leave out photos and other files that are damaged in the backup, instead of refusing it.
     #[arg(long, requires = "restore")]
     without_damaged_files: bool,
@@ -206,7 +211,7 @@ async fn first_node(
         is_running: was_running,
         needs_name: !was_running && restoration.is_none(),
         cluster_time: None,
-        data_bytes: restoration.map_or(0, |it| it.bytes_for(configuration.node())),
+        data_bytes: restoration.map_or(0, |it| it.bytes_for(&configuration)),
     };
     checks::run(options, &configuration, &circumstances).await?;
     let known = match restoration {
@@ -262,7 +267,10 @@ fn describe(options: &Options, layout: &Layout, configuration: &Configuration) {
     let verb = if configuration.is_new() { "write" } else { "keep" };
     options.tell(format!("would {verb} {}", layout.config.display()));
     if let Some(source) = &options.restore {
-        options.tell(format!("would restore the newest backup in {}", source.display()));
+        options.tell(match configuration.keeps_data {
+            true => format!("would keep the data in {}", configuration.node().data.display()),
+            false => format!("would restore the newest backup in {}", source.display()),
+        });
     }
     if layout.root.is_some() {
         options.tell(format!(

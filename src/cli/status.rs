@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rookery::admin::{
-    ClusterView, MissingView, NodeState, NodeView, ReplicaView, ShardView, UsageView, joining,
-    leaderless, lost_without, missing, needed, zone_lines,
+    ClusterView, MissingView, NodeState, NodeView, ReplicaView, ShardView, joining, leaderless,
+    lost_without, missing, needed, zone_lines,
 };
 
 use super::admin::Access;
@@ -18,6 +18,7 @@ use super::admin::cluster_view::ask;
 use super::installation::{config_file, service};
 use super::output::{align, is_up, level_line, plural};
 use super::{Failure, Outcome, Status, say};
+use safety::Details;
 
 /// Admin addresses of the nodes of `rookery dev`.
 const DEV_URLS: [&str; 3] =
@@ -38,11 +39,11 @@ impl Answer {
     pub(crate) async fn table(
         &self,
         token: Option<&str>,
-        usage: Option<&UsageView>,
+        details: Option<&Details>,
     ) -> Vec<String> {
         let mut view = self.view.clone();
         ask_leaders(&mut view, &self.url, token).await;
-        table(&view, &self.url, usage)
+        table(&view, &self.url, details)
     }
 }
 
@@ -81,7 +82,9 @@ pub(crate) async fn run(options: Status) -> Outcome {
         say(String::from_utf8_lossy(&answer.body).trim_end());
     } else {
         let usage = safety::usage(&answer.view, &answer.url, token).await;
-        answer.table(token, usage.as_ref()).await.into_iter().for_each(say);
+        let own = config.as_deref().filter(|_| options.url.is_empty());
+        let details = Details { usage, backup_place: own.and_then(safety::backup_place) };
+        answer.table(token, Some(&details)).await.into_iter().for_each(say);
         if config.as_deref().is_some_and(service::has_unfinished_upgrade) {
             say(
                 "hint: an upgrade of this machine has not ended\n  to do: unless it is running, repeat its command",
@@ -198,7 +201,7 @@ fn behind(view: &ClusterView) -> BTreeMap<&str, u64> {
     behind
 }
 
-fn table(view: &ClusterView, url: &str, usage: Option<&UsageView>) -> Vec<String> {
+fn table(view: &ClusterView, url: &str, details: Option<&Details>) -> Vec<String> {
     let behind = behind(view);
     let (_, filling) = joining(view);
     let mut rows = vec![
@@ -256,7 +259,7 @@ fn table(view: &ClusterView, url: &str, usage: Option<&UsageView>) -> Vec<String
     lines.extend(file_lines(view));
     lines.extend(zone_lines(view));
     lines.extend(view.certificates.iter().map(|certificate| certificate.summary(view.time)));
-    lines.extend(safety::lines(view, usage));
+    lines.extend(safety::lines(view, details.unwrap_or(&Details::default())));
     if view.changing {
         lines.push("a change of the nodes is running: `rookery nodes wait` follows it".to_owned());
     }

@@ -396,6 +396,7 @@ impl StatusSource for View {
         view.warnings.extend(admin::admission_warning(&self.config.auth));
         view.warnings.extend(admin::relay_warning(&self.node));
         view.warnings.extend(self.rollback.warning());
+        view.warnings.extend(self.backups.warning());
         view.hints = self.hints.all(&view, &self.config);
         lock(&self.outages).add_to(&mut view);
         view

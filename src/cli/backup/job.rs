@@ -12,6 +12,7 @@ use super::shards;
 use crate::cli::backups::audit_logs;
 use crate::cli::backups::bucket::{LockedBucket, Purpose};
 use crate::cli::backups::file_copy::{self, CopyReport, FileStore, LocalPool};
+use crate::cli::backups::locations::Locations;
 use crate::cli::backups::room::Room;
 use crate::cli::output::{Date, progress};
 use crate::cli::signals::StopSignals;
@@ -154,12 +155,16 @@ impl Job<'_> {
         if let Some(file) = self.config.as_ref().and_then(|config| config.file.as_deref()) {
             snapshot.save_config(&std::fs::read(file).map_err(cannot("read", file))?)?;
         }
+        if let Some(locations) = self.config.as_ref().and_then(Locations::of) {
+            locations.save(&snapshot.dir)?;
+        }
         audit_logs::save(self.cluster.node(), &snapshot.dir, room).await?;
         let copied =
             file_copy::copy(self.cluster, pool, snapshot, backups.newest()?, self.verifies).await?;
         if self.verifies {
             archive::verify_parts(snapshot, &mut progress::line("checking", "shards"))?;
             audit_logs::verify(&snapshot.dir)?;
+            Locations::read(&snapshot.dir)?;
         }
         backups.publish(snapshot, &time.name_after(&archive::backups_in(to)?))?;
         Ok(copied)

@@ -3,6 +3,7 @@
 pub(crate) mod audit_logs;
 pub(crate) mod bucket;
 pub(crate) mod file_copy;
+pub(crate) mod locations;
 mod parallel;
 pub(crate) mod place;
 pub(crate) mod restore;

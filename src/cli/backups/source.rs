@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use actors::archive::{self, ArchiveError, Snapshot};
@@ -9,6 +10,7 @@ use actors::files::{DIRECTORIES, FileId, Stored};
 use rookery::admin::BackupBucket;
 
 use super::bucket::{Bucket, access};
+use super::locations::Locations;
 use super::place::Place;
 use super::{audit_logs, parallel, snapshots};
 use crate::cli::output::progress;
@@ -29,6 +31,7 @@ impl Source {
     ) -> Result<Self, Failure> {
         let address = match Place::of(argument)? {
             Place::Directory(dir) => {
+                require_content(&dir)?;
                 return Ok(Self { all: snapshots::all_in(&dir)?, bucket: None });
             }
             Place::Bucket(address) => address,
@@ -102,11 +105,12 @@ impl Source {
         }
     }
 
-    /// Checks a whole backup. With `without_files`, only the parts that a node needs.
+    /// Checks a whole backup for a restore. With `without_files`, only the parts that a node needs.
     pub(crate) async fn verify(&self, snapshot: &Snapshot, without_files: bool) -> Outcome {
-        archive::verify_parts(snapshot, &mut progress::line("checking", "shards"))?;
+        archive::verify_for_restore(snapshot, &mut progress::line("checking", "shards"))?;
         if !without_files {
             audit_logs::verify(&snapshot.dir)?;
+            Locations::read(&snapshot.dir)?;
             self.verify_files(std::slice::from_ref(snapshot)).await?;
         }
         Ok(())
@@ -153,4 +157,19 @@ impl Source {
             let _goes_with_the_mirror = fs::remove_file(path);
         }
     }
+}
+
+/// Refuses a directory that is missing or empty, as it is while its disk is not mounted.
+fn require_content(dir: &Path) -> Outcome {
+    let state = match fs::read_dir(dir).map(|mut entries| entries.next()) {
+        Err(error) if error.kind() == ErrorKind::NotFound => "does not exist",
+        Ok(None) => "is empty",
+        _ => return Ok(()),
+    };
+    Err(Failure::configuration(format!(
+        "{} has no finished backup or archive: the directory {state}\n  to do: if the backups are on \
+         another disk, mount it. `lsblk -f` lists the disks and their mount points. Otherwise, correct \
+         the path",
+        dir.display()
+    )))
 }

@@ -6,6 +6,7 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use rookery::config::FORMER_BACKUP_DIRECTORY;
 use serde::{Deserialize, Serialize};
 
 use super::mount::{device, is_mount_point, mount_of};
@@ -16,7 +17,7 @@ use crate::cli::{Failure, Outcome, cannot};
 const FILE: &str = "backup-directory.json";
 
 /// Chosen directory.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct BackupDirectory {
     pub(crate) path: PathBuf,
     /// Mount point of its disk at the time of the choice.
@@ -44,6 +45,25 @@ impl BackupDirectory {
         let Some(chosen) = chosen else { return paths::remove(&file) };
         let bytes = serde_json::to_vec(chosen).map_err(io::Error::from);
         paths::write(&file, &bytes.map_err(cannot("write", &file))?, 0o644)
+    }
+
+    /// Makes the node warn that its backups no longer go to a directory. `None` ends the warning.
+    pub(crate) fn store_former(former: Option<&Path>, config: &Path) -> Outcome {
+        let file = config.with_file_name(FORMER_BACKUP_DIRECTORY);
+        let Some(former) = former else { return paths::remove(&file) };
+        paths::write(&file, format!("{}\n", paths::quoted(former)).as_bytes(), 0o644)
+    }
+
+    /// Returns whether the directory exists, on a disk that is mounted as at the time of the choice.
+    pub(crate) fn is_present(&self) -> bool {
+        is_mount_point(&self.mount) && self.path.is_dir()
+    }
+
+    /// Returns whether the directory is on the disk of the system or of its configuration.
+    pub(crate) fn is_on_system_disk(&self, config: &Path) -> bool {
+        let config = std::path::absolute(config).unwrap_or_else(|_| config.to_owned());
+        let disk = device(&mount_of(&self.path));
+        [Path::new("/"), &config].iter().any(|it| it.ancestors().find_map(device) == disk)
     }
 
     /// Returns whether another path, which may not exist yet, is on the same file system.

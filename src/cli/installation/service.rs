@@ -7,6 +7,7 @@ use std::process::Command;
 
 use rookery::config::Node;
 
+use super::backup_directory::BackupDirectory;
 use super::paths::{self, Layout};
 use crate::cli::{Failure, Outcome, cannot};
 
@@ -95,6 +96,11 @@ pub(crate) fn install(root: &Path, layout: &Layout, node: &Node, is_running: boo
         }
     }
     permit_data(root, &node.data, is_running)?;
+    // A restore can have brought the choice back, and the user has another id on a new system.
+    let chosen = BackupDirectory::read(&layout.config)?.filter(BackupDirectory::is_present);
+    if let Some(chosen) = chosen.filter(|_| !is_running) {
+        permit_backups(root, Some(&chosen.path))?;
+    }
     let node = &node.name;
     disable_other_nodes(root, node)?;
     run("systemctl", &["enable", "--now", &format!("rookery@{node}"), "rookery-backup.timer"])
@@ -171,6 +177,13 @@ pub(crate) fn program(root: &Path) -> Option<PathBuf> {
     let command = unit.lines().find_map(|line| line.strip_prefix("ExecStart="))?;
     let program = Path::new(command.split_once(" node ")?.0);
     Some(root.join(program.strip_prefix(root).or(program.strip_prefix("/")).ok()?))
+}
+
+/// Returns the place that the backup unit names with `--to`.
+pub(crate) fn backup_place(root: &Path) -> Option<String> {
+    let unit = fs::read_to_string(root.join(BACKUP_UNIT)).ok()?;
+    let command = unit.lines().find_map(|line| line.strip_prefix("ExecStart="))?;
+    command.split_whitespace().skip_while(|word| *word != "--to").nth(1).map(str::to_owned)
 }
 
 pub(crate) fn reload_units() -> Outcome {

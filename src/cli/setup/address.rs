@@ -103,7 +103,7 @@ async fn other_node_at(file: &Path, address: IpAddr) -> Option<String> {
 
 /// Returns the text of a file with the new address. A second address that the machine still has, such
 /// as one in a private network, stays.
-fn changed(text: &str, node: &Node, new: IpAddr) -> Option<String> {
+pub(super) fn changed(text: &str, node: &Node, new: IpAddr) -> Option<String> {
     let mut document: DocumentMut = text.parse().ok()?;
     let section = &mut document["node"][0];
     if node.turn_listen.is_some() && node.turn_address != Some(new) {

@@ -13,6 +13,7 @@ use socket2::{Domain, Socket, Type};
 use toml_edit::{Array, DocumentMut, Item, TomlError, value};
 
 use super::{Layout, Options, old_data};
+use crate::cli::installation::backup_directory::BackupDirectory;
 use crate::cli::installation::config_file::{self, item};
 use crate::cli::installation::domain::HTTPS;
 use crate::cli::installation::peers::peer_settings;
@@ -46,6 +47,8 @@ pub(super) struct Configuration {
     copies: Vec<(&'static str, Vec<u8>)>,
     /// Data directory in the existing file, if a restore has got another one.
     pub(super) former_data: Option<PathBuf>,
+    /// Whether a restore leaves the data directory as it is.
+    pub(super) keeps_data: bool,
 }
 
 /// Part of a machine in its cluster.
@@ -107,7 +110,7 @@ impl Configuration {
                      that setting, restart the node, and repeat the command"
             )));
         }
-        Ok(Some(Self { config, text: None, copies: Vec::new(), former_data }))
+        Ok(Some(Self { config, text: None, copies: Vec::new(), former_data, keeps_data: false }))
     }
 
     /// Composes the file of a new cluster.
@@ -127,20 +130,19 @@ impl Configuration {
         let data = layout.data_of(own.name);
         if old_data::exists(&data) && options.restore.is_none() {
             return Err(Failure::configuration(format!(
-                "{} has data, but its configuration is missing\n  to do: copy cluster.toml from a \
-                 backup to {}, or move the data away",
+                "{} has data, but its configuration is missing\n  to do: for a single server, run \
+                 `rookery setup --restore BACKUPS --keep-data`. Otherwise, copy this machine's \
+                 cluster.toml to {}, or move the data away",
                 data.display(),
                 layout.config.display()
             )));
         }
-        let wrong = |error: TomlError| Failure::configuration(error.message().to_owned());
         // The mark gives a server that was configured by hand the defaults of this command.
         let mark =
             if text.contains(SETUP_MARK) { String::new() } else { format!("{SETUP_MARK}\n") };
-        let mut file: DocumentMut = (mark + text).parse().map_err(wrong)?;
+        let mut file = parse(&(mark + text))?;
         let front = Front::choose(&mut file, options)?;
-        let section: DocumentMut =
-            node_section(options, layout, own, front).parse().map_err(wrong)?;
+        let section = parse(&node_section(options, layout, own, front))?;
         file["node"] = section["node"].clone();
         let peers = (!own.peers.is_empty()).then(|| own.peers.iter().collect::<Array>());
         *item(&mut file, "cluster.peers") = peers.map_or(Item::None, value);
@@ -162,9 +164,7 @@ impl Configuration {
             }
         }
         let text = file.to_string();
-        let config = Config::parse("the new configuration", &text).map_err(|error| {
-            Failure::configuration(format!("{error}\n  to do: correct the options of this command"))
-        })?;
+        let config = validate(&text)?;
         let root = config.acme.as_ref().and_then(|acme| acme.root_certificate.as_ref());
         if root
             .is_some_and(|root| copies.is_empty() && !layout.config.with_file_name(root).exists())
@@ -173,7 +173,16 @@ impl Configuration {
                 "this cluster has a private certificate authority\n  to do: add --acme-directory and --acme-root",
             ));
         }
-        Ok(Self { config, text: Some(text), copies, former_data: None })
+        Ok(Self { config, text: Some(text), copies, former_data: None, keeps_data: false })
+    }
+
+    /// Changes the text of a new file.
+    pub(super) fn edit(self, edit: impl FnOnce(&mut DocumentMut)) -> Result<Self, Failure> {
+        let Some(text) = &self.text else { return Ok(self) };
+        let mut file = parse(text)?;
+        edit(&mut file);
+        let text = file.to_string();
+        Ok(Self { config: validate(&text)?, text: Some(text), ..self })
     }
 
     pub(super) fn node(&self) -> &Node {
@@ -212,6 +221,9 @@ impl Configuration {
             options.tell(format!("ok  moved the unused example to {}", aside.display()));
         }
         data_mark::remove(file)?;
+        if options.restore.is_none() {
+            BackupDirectory::store_former(None, file)?;
+        }
         // The service cannot read home directories.
         for (name, content) in &self.copies {
             paths::write(&file.with_file_name(name), content, 0o644)?;
@@ -246,6 +258,16 @@ impl Front {
         }
         Ok(Self { listen, is_proxy })
     }
+}
+
+pub(super) fn parse(text: &str) -> Result<DocumentMut, Failure> {
+    text.parse().map_err(|error: TomlError| Failure::configuration(error.message().to_owned()))
+}
+
+fn validate(text: &str) -> Result<Config, Failure> {
+    Config::parse("the new configuration", text).map_err(|error| {
+        Failure::configuration(format!("{error}\n  to do: correct the options of this command"))
+    })
 }
 
 pub(super) fn read_certificate(path: &Path) -> Result<Vec<u8>, Failure> {

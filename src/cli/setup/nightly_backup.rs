@@ -67,15 +67,45 @@ fn set_directory(options: &Options, config: &Path, chosen: Option<&BackupDirecto
     path.map(paths::create_directory).transpose()?;
     paths::root_of(config).map(|root| service::permit_backups(root, path)).transpose()?;
     BackupDirectory::store(chosen, config)?;
-    let nodes = config_file::load(config)?.nodes;
-    if let Some(chosen) = chosen.filter(|it| it.shares_disk_with(&nodes[0].data)) {
-        options.tell(format!(
-            "warning: {} is on the disk of the data, and is lost with it\n  to do: if you meant \
-             another disk, mount it, and repeat the command",
-            chosen.path.display()
-        ));
-    }
+    BackupDirectory::store_former(None, config)?;
+    let Some(chosen) = chosen else { return Ok(()) };
+    let disk = if chosen.shares_disk_with(&config_file::load(config)?.nodes[0].data) {
+        "the disk of the data"
+    } else if chosen.is_on_system_disk(config) {
+        "the system disk"
+    } else {
+        return Ok(());
+    };
+    options.tell(format!(
+        "warning: {} is on {disk}, and is lost with it\n  to do: if you meant another disk, mount it, \
+         and repeat the command",
+        chosen.path.display()
+    ));
     Ok(())
+}
+
+/// Gives a server that continues with its data the former directory of its backups. Any other
+/// restored server may be a rehearsal, whose backups must not displace the real ones, and only warns.
+pub(super) fn resume(
+    options: &Options,
+    config: &Path,
+    former: &BackupDirectory,
+    keeps_data: bool,
+) -> Outcome {
+    if options.backup_to.is_some() || BackupDirectory::read(config)?.is_some() {
+        return Ok(());
+    }
+    if keeps_data && former.is_present() && directory(&former.path, config).is_ok() {
+        options.tell(format!("ok  the backups go to {}, as before", former.path.display()));
+        BackupDirectory::store_former(None, config)?;
+        return BackupDirectory::store(Some(former), config);
+    }
+    options.tell(format!(
+        "warning: the nightly backups stay on the system disk\n  to do: unless this is a rehearsal, \
+         run `rookery setup --backup-to {}` when the server runs",
+        paths::quoted(&former.path)
+    ));
+    BackupDirectory::store_former(Some(&former.path), config)
 }
 
 /// Sets a directory before the first start of the node. A bucket needs the running node.
@@ -117,7 +147,8 @@ pub(super) async fn schedule(
     match &destination {
         Destination::Directory(chosen) => set_directory(options, config, Some(chosen))?,
         Destination::Local => set_directory(options, config, None)?,
-        Destination::Unchanged | Destination::Bucket(_) => {}
+        Destination::Bucket(_) => BackupDirectory::store_former(None, config)?,
+        Destination::Unchanged => {}
     }
     let bucket = match &destination {
         Destination::Unchanged if root.is_none() && present.since.is_none() => return Ok(None),

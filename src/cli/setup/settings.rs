@@ -80,7 +80,7 @@ fn own_config(options: &Options, file: &Path) -> Result<Option<Config>, Failure>
     Ok(Config::load(file).ok().filter(|config| is_repeated && is_own(config)))
 }
 
-fn set_ports(options: &Options, config: &Config, file: &mut DocumentMut) -> Outcome {
+pub(super) fn set_ports(options: &Options, config: &Config, file: &mut DocumentMut) -> Outcome {
     let (node, section) = (&config.nodes[0], &mut file["node"][0]);
     let turn = node.turn_listen;
     if let Some(port) = options.turn_port.filter(|port| Some(*port) != turn.map(|at| at.port())) {

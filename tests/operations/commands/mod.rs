@@ -15,3 +15,4 @@ mod rolling_restart;
 mod safety;
 mod setup;
 mod single_server;
+mod system_disk;
