@@ -4,7 +4,7 @@ use actors::facts;
 use actors::router::Router;
 
 use super::damage::is_damage;
-use super::view::{ClusterView, MissingView, Part};
+use super::view::{ClusterView, MissingView, NodeState, NodeView, Part, ReplicaView};
 
 /// Returns a hint for each reachable node that keeps damaged data.
 pub(crate) fn hints(view: &ClusterView, router: &Router) -> Vec<MissingView> {
@@ -22,10 +22,19 @@ fn hint(view: &ClusterView, node: &str, paths: &[String], bytes: u64) -> Option<
     let text = format!("node {node} keeps {mib} MiB of damaged data that it has set aside");
     let words: Vec<String> =
         paths.iter().map(|path| format!("'{}'", path.replace('\'', r"'\''"))).collect();
-    let command = format!("`sudo rm -r {}` on the machine of node {node}", words.join(" "));
+    let command = format!(
+        "`sudo rm -r {}` on the machine, or in the container, of node {node}",
+        words.join(" ")
+    );
     // A node without room for its repair has findings, and needs exactly this space.
-    let is_copied = view.shards.iter().all(|it| it.leader.is_some() && it.replicas.len() > 1)
-        && !view.problems.iter().any(|it| it.node != node && is_damage(it));
+    let has_copy = |replica: &ReplicaView| {
+        let is_up = |it: &NodeView| it.name == replica.node && it.state != NodeState::Down;
+        replica.node == node || !replica.joining && view.nodes.iter().any(is_up)
+    };
+    let is_copied =
+        view.shards.iter().all(|it| {
+            it.leader.is_some() && it.replicas.len() > 1 && it.replicas.iter().all(has_copy)
+        }) && !view.problems.iter().any(|it| it.node != node && is_damage(it));
     let action = match is_copied {
         true => format!("the other nodes have all data. To free the space, run {command}"),
         false => format!(

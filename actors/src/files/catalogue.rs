@@ -98,16 +98,16 @@ impl Catalogue {
         (0..DIRECTORIES).map(of_directory).collect()
     }
 
-    /// Deletes the part for one directory if its read fails between two probes of the disk.
-    pub(super) fn delete_if_unreadable(&self, prefix: u16) -> Result<(), FilesError> {
+    /// Renames the part for one directory if its read fails between two probes of the disk.
+    pub(super) fn set_aside_if_unreadable(&self, prefix: u16) -> Result<(), FilesError> {
         let (mut known, probe) = (self.lock(prefix), self.dir.join("probe"));
         probe_disk(&probe)?;
         if self.read(prefix).is_err_and(|error| is_read_error(&error)) {
             probe_disk(&probe)?;
             let file = self.dir.join(directory_name(prefix));
-            record::delete(&file)?;
+            fs::rename(&file, file.with_extension("damaged")).map_err(io("set aside", &file))?;
             *known = None;
-            tracing::warn!(file = %file.display(), "unreadable part of the catalogue deleted");
+            tracing::warn!(file = %file.display(), "unreadable part of the catalogue set aside");
         }
         Ok(())
     }

@@ -12,8 +12,6 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use rustix::io::Errno;
-
 use super::error::io;
 use super::record::{delete, watched};
 use super::{Checked, Disk, FileId, FilesError};
@@ -33,7 +31,7 @@ impl<T: Ord + Copy> Suspects<T> {
         Self(Mutex::new(BTreeSet::new()))
     }
 
-    /// Notes a suspect if this error is `EIO`.
+    /// Notes a suspect if this error says that stored bytes are lost.
     pub(super) fn note(&self, id: &T, error: &FilesError) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if is_read_error(error) && all.len() < SUSPECTS_MAX {
@@ -62,7 +60,7 @@ impl Disk {
         self.retry_catalogue().await.and(checked.into_result())
     }
 
-    /// Deletes the parts of the catalogue with a lasting read error. The census fills them again.
+    /// Sets the parts of the catalogue with a lasting read error aside. The census fills them again.
     async fn retry_catalogue(&self) -> Result<(), FilesError> {
         let mut suspects = self.catalogue.suspects.take();
         for _ in 1..RETRIES {
@@ -81,7 +79,7 @@ impl Disk {
         }
         for prefix in suspects {
             let catalogue = Arc::clone(&self.catalogue);
-            self.threads.read(move || catalogue.delete_if_unreadable(prefix)).await?;
+            self.threads.read(move || catalogue.set_aside_if_unreadable(prefix)).await?;
         }
         Ok(())
     }
@@ -126,14 +124,14 @@ impl Disk {
 
 pub(super) fn is_read_error(error: &FilesError) -> bool {
     let FilesError::Disk { source, .. } = error else { return false };
-    Errno::from_io_error(source) == Some(Errno::IO)
+    crate::store::read_errors::is_lost(source)
 }
 
 fn inode(path: &Path) -> Option<(u64, u64)> {
     fs::metadata(path).map(|found| (found.dev(), found.ino())).ok()
 }
 
-/// Fails unless the disk can write and read a temporary file, or lacks only the space for it.
+/// Fails unless the disk can write and read a temporary file.
 pub(super) fn probe_disk(file: &Path) -> Result<(), FilesError> {
     let probe = || {
         let out = File::options().read(true).write(true).create(true).truncate(true).open(file)?;
@@ -145,9 +143,5 @@ pub(super) fn probe_disk(file: &Path) -> Result<(), FilesError> {
         out.read_at(&mut [0], 0).map(drop)
     };
     let probed = watched(probe).map_err(io("test the disk with", file));
-    let deleted = delete(file);
-    match probed {
-        Ok(()) | Err(FilesError::Full { .. }) => deleted,
-        Err(error) => Err(error),
-    }
+    probed.and(delete(file))
 }

@@ -44,7 +44,7 @@ mod journal;
 mod map;
 mod peer_progress;
 mod permissions;
-mod read_errors;
+pub(crate) mod read_errors;
 mod resource_check;
 mod size;
 mod start_progress;
@@ -322,7 +322,14 @@ impl Data {
         let journal = dir.join("journal");
         if journal.is_symlink() {
             // The disk behind the link may only lack its mount.
-            std::fs::metadata(&journal).map_err(error::io("follow the link", &journal))?;
+            let first = std::fs::read_dir(&journal).map(|mut items| items.next());
+            let is_mounted = |first: Option<_>| match first {
+                None if incarnations.incarnation.is_some() => Err(std::io::Error::other(
+                    "its target is empty: mount that disk, or remove the link if the journal is lost",
+                )),
+                _ => Ok(()),
+            };
+            first.and_then(is_mounted).map_err(error::io("follow the link", &journal))?;
         }
         let is_foreign = |owner: Option<StoreId>| match incarnations.incarnation {
             Some(_) => owner != Some(incarnations.directory),

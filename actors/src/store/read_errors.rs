@@ -13,7 +13,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -111,7 +111,7 @@ pub(super) fn examine(data: &Path, file: &Path) -> bool {
                 seconds = lasts().as_secs(),
                 "cannot read a file: waiting to see whether the error lasts"
             );
-            watch(|| change(data, |_| ()), || place.is_unreadable())
+            watch(|| place.is_on_disk_of(data) && change(data, |_| ()), || place.is_unreadable())
         }
     });
     let is_saved = change(data, |all| match verdict {
@@ -156,7 +156,8 @@ fn lasts() -> Duration {
     replaced.and_then(|ms| ms.parse().ok()).map_or(LASTS, Duration::from_millis)
 }
 
-fn is_lost(error: &io::Error) -> bool {
+/// Returns whether an error says that stored bytes are lost.
+pub(crate) fn is_lost(error: &io::Error) -> bool {
     Errno::from_io_error(error).is_some_and(|errno| LOST_BYTES.contains(&errno))
 }
 
@@ -191,6 +192,13 @@ impl Place {
         let paths = fs::read_dir(path).ok()?.flatten().map(|item| item.path());
         let mut own = paths.filter(|path| !path.is_dir() || path.ends_with("blobs"));
         own.find_map(|path| Self::unreadable_in(&path))
+    }
+
+    /// Returns whether a write to the data directory shows that the disk of this place works.
+    fn is_on_disk_of(&self, data: &Path) -> bool {
+        let device = |dir: &Path| fs::metadata(dir).map(|found| found.dev()).ok();
+        let dir = self.path.ancestors().find(|path| path.is_dir());
+        dir.and_then(device) == device(data)
     }
 
     fn is_unreadable(&self) -> bool {

@@ -72,12 +72,15 @@ impl Begun {
         if let Some(files @ 1..) = report.unrepaired() {
             eprintln!("waiting for the repair of {}", plural(files as usize, "file"));
         }
-        let mut changed = clock::monotonic();
+        let (mut changed, mut fewest) = (clock::monotonic(), report.0.short.unwrap_or(u64::MAX));
         while report.is_unsettled() && clock::monotonic() < changed + REPAIR_WAIT {
             sleep(POLL).await;
             let FileVerification { lost, short, .. } = self.look().await?.0;
-            if lost.is_some() && (lost, short) != (report.0.lost, report.0.short) {
-                (report.0.lost, report.0.short, changed) = (lost, short, clock::monotonic());
+            if lost.is_some() {
+                (report.0.lost, report.0.short) = (lost, short);
+            }
+            if let Some(short) = short.filter(|short| *short < fewest) {
+                (changed, fewest) = (clock::monotonic(), short);
             }
         }
         Ok(report)
