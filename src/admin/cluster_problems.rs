@@ -40,7 +40,14 @@ pub fn missing(view: &ClusterView) -> Vec<MissingView> {
     let (copying, on) = joining(view);
     if copying > 0 && has_lost_majority.is_none() {
         let text = format!("still copying data to {}: {}", nodes(&on), short(copying));
-        let action = "wait until the copy is complete, and stop no node until then";
+        let is_full =
+            |it: &NodeView| on.contains(&it.name.as_str()) && full_disks::waits_for_space(it);
+        let action = match view.nodes.iter().any(is_full) {
+            true => {
+                "free the disk space that the copy needs, and stop no node until it is complete"
+            }
+            false => "wait until the copy is complete, and stop no node until then",
+        };
         add(Part::Copies, &on, text, action.to_owned());
     }
     let without = short_of_replicas(view, &down);

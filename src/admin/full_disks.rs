@@ -1,12 +1,17 @@
 //! Full disks in the status: nodes that refuse messages, have paused, or cannot fetch shards.
 
+use super::cluster_problems::leaderless;
 use super::view::{ClusterView, MissingView, NodeView, Part};
 
 const MANUAL: &str = "see \"A nearly full disk\" in docs/operate/repair.md";
 
 /// Returns the nodes that lack disk space.
 pub(super) fn missing(view: &ClusterView) -> impl Iterator<Item = MissingView> {
-    view.nodes.iter().flat_map(|node| [full_disk(node), awaited_room(node)]).flatten()
+    let has_leaders = leaderless(view) == 0;
+    view.nodes
+        .iter()
+        .flat_map(move |node| [full_disk(node, has_leaders), awaited_room(node)])
+        .flatten()
 }
 
 /// Returns whether shards refuse messages because of a node's disk.
@@ -32,8 +37,9 @@ fn waiting_shards(node: &NodeView) -> Option<u64> {
     node.metric("rookery_disk_waiting_shards").map(|count| count as u64).filter(|count| *count > 0)
 }
 
-fn full_disk(node: &NodeView) -> Option<MissingView> {
+fn full_disk(node: &NodeView, has_leaders: bool) -> Option<MissingView> {
     let (part, effect) = match is_paused(node) {
+        true if !has_leaders => (Part::Copies, "it takes no new data"),
         true => (
             Part::Copies,
             "the chat continues without it, but no other node may fail. Erasure and expiry wait on \
@@ -42,16 +48,17 @@ fn full_disk(node: &NodeView) -> Option<MissingView> {
         false => (Part::Settings, "its shards refuse new messages"),
     };
     let text = format!("the disk of node {} is nearly full: {effect}", node.name);
-    let action = format!("free more disk space than `storage.free_min_mib`; {MANUAL}");
+    let action =
+        format!("free disk space until it is a sixteenth above `storage.free_min_mib`; {MANUAL}");
     is_full(node).then(|| MissingView::new(part, &[&node.name], text, action))
 }
 
 fn awaited_room(node: &NodeView) -> Option<MissingView> {
     let shards = waiting_shards(node)?;
     let mib = (node.metric("rookery_disk_waiting_bytes")? as u64).div_ceil(1 << 20).max(1);
-    let text = format!("node {} lacks the disk space to fetch its shards", node.name);
+    let text = format!("node {} lacks the disk space to fetch {shards} of its shards", node.name);
     let action = format!(
-        "free up to {mib} MiB for {shards} of them, beyond `storage.free_min_mib`. The node then \
+        "free up to {mib} MiB beyond `storage.free_min_mib`. The node then \
          continues by itself; {MANUAL}"
     );
     Some(MissingView::new(Part::Copies, &[&node.name], text, action))
@@ -81,7 +88,7 @@ mod tests {
             said(&json!({"rookery_disk_full": 0, "rookery_disk_refusing_shards": 0,
                 "rookery_disk_waiting_shards": shards, "rookery_disk_waiting_bytes": shards << 27}))
         };
-        assert!(waiting(3).contains("free up to 384 MiB for 3 of them"));
+        assert!(waiting(3).contains("fetch 3 of its shards; free up to 384 MiB"));
         assert_eq!(waiting(0), "");
     }
 }

@@ -262,16 +262,16 @@ impl Nodes {
     }
 }
 
-/// Refuses a change for which a paused node would have to resume, because that would stop the chat.
+/// Refuses a change in which a node stays that waits for disk space. It would stop the chat, or never end.
 fn check_space(next: &ClusterMap, cluster: &ClusterView) -> Result<(), Problem> {
     let stays = |name: &str| next.staying().into_iter().any(|node| next.name(node) == name);
-    let mut paused = cluster.nodes.iter().filter(|node| full_disks::is_paused(node));
+    let mut paused = cluster.nodes.iter().filter(|node| full_disks::waits_for_space(node));
     let Some(NodeView { name, .. }) = paused.find(|node| next.is_changing && stays(&node.name))
     else {
         return Ok(());
     };
     let detail = format!(
-        "the disk of node {name} is nearly full; free some space there first, or run \
+        "node {name} waits for disk space; free some there first, or run \
          `rookery nodes replace {name} --by NEW`"
     );
     Err(Problem::new(Code::Conflict, detail))

@@ -54,7 +54,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     files.warnings().iter().for_each(|warning| eprintln!("warning: {warning}"));
     for NodeScrubView { name, uncompared, .. } in view.nodes.iter().filter(|it| it.uncompared > 0) {
         eprintln!(
-            "warning: node {name} could not compare {} with other replicas; a repair or an election \
+            "warning: node {name} could not compare {} with other replicas; a repair, an election or a full disk \
              prevents this, so run the command again",
             plural(*uncompared, "shard")
         );

@@ -1,8 +1,16 @@
-//! Room for received checkpoints: the free space of a disk, less the rest of the running transfers.
+//! Room for data from other nodes: the free space of a disk, less what the node has yet to write.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::ids::ShardId;
+
+/// Space for one byte of missed entries: in the journal, and in the mailboxes of both sides.
+const BACKLOG_FACTOR: u64 = 3;
+/// Time in which received entries reach a checkpoint, so that the measured space includes them.
+const BACKLOG_STORED_WITHIN: Duration = Duration::from_secs(15);
+/// Space that missed entries leave free on a disk with a large reserve, in bytes.
+const BACKLOG_FLOOR_MAX: u64 = 16 << 20;
 
 /// Space that a transfer must leave free.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,6 +28,8 @@ pub(crate) struct Room {
     disk: Option<(u64, u64)>,
     /// Size that the running transfer of each shard has yet to write.
     claims: BTreeMap<ShardId, u64>,
+    /// Space for the missed entries that were taken lately, and the time until which it counts.
+    backlog: (u64, Duration),
 }
 
 impl Room {
@@ -44,6 +54,20 @@ impl Room {
         })
     }
 
+    /// Counts a batch of missed entries. Returns false if it could fill the disk, which would stop
+    /// the node.
+    pub(crate) fn take_backlog(&mut self, bytes: u64, now: Duration) -> bool {
+        let (taken, until) = self.backlog;
+        let needed = bytes * BACKLOG_FACTOR + if now < until { taken } else { 0 };
+        let fits = self
+            .disk
+            .is_none_or(|(free, reserve)| free >= needed + (reserve / 8).min(BACKLOG_FLOOR_MAX));
+        if fits {
+            self.backlog = (needed, now + BACKLOG_STORED_WITHIN);
+        }
+        fits
+    }
+
     /// Sets the size that the transfer of a shard has yet to write.
     pub(crate) fn claim(&mut self, shard: ShardId, bytes: u64) {
         self.claims.insert(shard, bytes);
@@ -57,6 +81,16 @@ impl Room {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn missed_entries_leave_room_for_their_checkpoints() {
+        let (mut room, at) = (Room::default(), Duration::from_secs);
+        room.measured(110, 160);
+        assert!(room.take_backlog(20, at(0)) && room.take_backlog(10, at(1)));
+        assert!(!room.take_backlog(1, at(15)));
+        room.measured(50, 160);
+        assert!(!room.take_backlog(11, at(16)) && room.take_backlog(10, at(16)));
+    }
 
     #[test]
     fn transfers_share_the_space_above_the_reserve() {

@@ -142,8 +142,10 @@ impl WorkerCore {
     }
 
     fn raft(&mut self, from: NodeId, shard: ShardId, bytes: &[u8]) {
-        let hosted = self.shards.get_mut(&shard).filter(|hosted| !hosted.pause.is_paused());
-        let Some(hosted) = hosted else { return };
+        if !self.takes_raft_message(shard, bytes.len()) {
+            return;
+        }
+        let Some(hosted) = self.shards.get_mut(&shard) else { return };
         let Some(sender) = self.router.replica(from) else {
             // The node's incarnation is not known yet, or not confirmed. Raft repeats lost
             // messages.

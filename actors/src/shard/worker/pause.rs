@@ -24,7 +24,19 @@ use rules::{Need, Step};
 
 pub(super) use rules::Pause;
 
+/// Size from which a message of Raft counts as a batch of missed entries, in bytes.
+const BACKLOG_BYTES: usize = 16 * 1024;
+
 impl WorkerCore {
+    /// Returns whether a replica takes a message of Raft with this size. One that has resumed on a
+    /// nearly full disk catches up only as far as the disk has room.
+    pub(super) fn takes_raft_message(&self, shard: ShardId, bytes: usize) -> bool {
+        self.shards.get(&shard).is_some_and(|hosted| !hosted.pause.is_paused())
+            && (bytes < BACKLOG_BYTES
+                || self.router.has_disk_space(self.router.me())
+                || self.router.with_room(|room| room.take_backlog(bytes as u64, self.now())))
+    }
+
     /// Pauses and resumes the replicas of this node. Must be called at each tick.
     pub(super) fn follow_disk_space(&mut self) {
         let is_short = !self.router.has_disk_space(self.router.me());
