@@ -5,6 +5,7 @@ use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
+use actors::store::Identity;
 use rookery::config::{Config, Node, SETUP_MARK};
 use rookery::relay::is_of_this_machine;
 use rustls::pki_types::CertificateDer;
@@ -301,8 +302,12 @@ fn contradicted(config: &Config, options: &Options, root: Option<&[u8]>) -> Opti
 }
 
 /// Returns whether a file is the example that the package installs, and no node has run with it.
-fn is_unused_example(config: &Config) -> bool {
-    let is_unused = |node: &Node| node.url.starts_with("http://127.0.0.1:") && !node.data.exists();
+/// Its data directory can hold another cluster, whose disk has outlived the system.
+pub(super) fn is_unused_example(config: &Config) -> bool {
+    let has_other_cluster = |data: &Path| matches!(Identity::read(data), Ok(Some(found)) if found.is.cluster != config.cluster.name);
+    let is_unused = |Node { url, data, .. }: &Node| {
+        url.starts_with("http://127.0.0.1:") && (!data.exists() || has_other_cluster(data))
+    };
     config.cluster.name == "example" && config.nodes.iter().all(is_unused)
 }
 

@@ -1,11 +1,14 @@
 //! Former data: finds the data directory that has outlived a server's configuration, as after the
 //! loss of the system disk, and chooses the data directory of the restored server.
 //!
-//! Promises  a restore never passes over intact data or its unmounted disk without a question.
-//! Never     writes, or offers the data of another server or of another installation.
+//! Promises  a question before a restore passes over the intact data that it finds, or over an
+//!           unmounted disk that the backup records; a warning if that data predates the backup.
+//! Never     writes, or offers data with other names, or of another installation that it detects.
+//! Fails by  offering another server's data with the same names, if the backup records no store id
+//!           or the directory comes from a restore.
 
 use std::fs;
-use std::io::IsTerminal as _;
+use std::io::{ErrorKind, IsTerminal as _};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
@@ -14,10 +17,10 @@ use actors::ids::Timestamp;
 use actors::store::{Identity, is_in_use};
 use rookery::config::{Config, Node};
 
-use super::configuration::FIRST;
+use super::configuration::{FIRST, is_unused_example};
 use super::{Layout, Options, directories, old_data};
 use crate::cli::backups::locations::{DataLocation, Locations};
-use crate::cli::installation::mount::is_mount_point;
+use crate::cli::installation::mount::{device, is_mount_point};
 use crate::cli::installation::paths::{SERVICE_CONFIG, SERVICE_DATA, quoted};
 use crate::cli::output::{Date, confirm};
 use crate::cli::{Failure, Outcome};
@@ -28,6 +31,8 @@ pub(super) struct Search<'a> {
     /// Node of the saved configuration that this machine replaces.
     pub(super) node: &'a Node,
     pub(super) locations: Option<&'a Locations>,
+    /// Time at which the backup began.
+    pub(super) time: Option<Timestamp>,
     pub(super) options: &'a Options,
     pub(super) layout: &'a Layout,
 }
@@ -50,6 +55,8 @@ enum Content {
     },
     /// Data that no node can start with.
     Unusable,
+    /// Unknown, because the directory cannot be listed.
+    Inaccessible,
     /// Data of one node among several.
     ClusterMember,
     OtherServer,
@@ -90,11 +97,14 @@ impl Search<'_> {
     }
 
     fn examine(&self, data: &Path) -> Content {
-        if !old_data::exists(data) {
-            return Content::Nothing;
-        }
         if is_in_use(data) || self.has_other_configuration(data) {
             return Content::InUse;
+        }
+        if fs::read_dir(data).is_err_and(|error| error.kind() != ErrorKind::NotFound) {
+            return Content::Inaccessible;
+        }
+        if !old_data::exists(data) {
+            return Content::Nothing;
         }
         let Ok(Some(Identity { is, store_id, .. })) = Identity::read(data) else {
             return Content::Unusable;
@@ -125,7 +135,8 @@ impl Search<'_> {
             Some(locations) => vec![locations.config.clone()],
             None => usual.flatten().collect(),
         };
-        let mut nodes = files.iter().flat_map(|file| Config::load(file)).flat_map(|it| it.nodes);
+        let configs = files.iter().flat_map(|file| Config::load(file));
+        let mut nodes = configs.filter(|it| !is_unused_example(it)).flat_map(|it| it.nodes);
         nodes.any(|node| is_same_directory(&node.data, data))
     }
 
@@ -134,24 +145,39 @@ impl Search<'_> {
         let (options, target) = (self.options, self.layout.data_of(FIRST));
         let owner =
             if is_proven { "the data of this server" } else { "data with this server's names" };
+        let changed_at = last_change(data);
         let changed =
-            last_change(data).map(|at| format!(", last changed {at}")).unwrap_or_default();
+            changed_at.map(|at| format!(", last changed {}", Date(at))).unwrap_or_default();
         options.tell(format!("ok  found {owner} in {}{changed}", data.display()));
         let is_target = is_same_directory(data, &target);
         if options.yes && (is_target || options.data.is_some()) {
             return Ok(Placement::Restore(target));
         }
+        let is_older = changed_at.zip(self.time).is_some_and(|(changed, saved)| changed < saved);
+        if is_older {
+            options.tell(
+                "warning: this data last changed before the backup, so the server was idle, or this is \
+                 an old copy\n  to do: if you keep an old copy, run `rookery renew` once the server runs",
+            );
+        }
+        let is_doubtful = is_older && !is_proven;
         let is_elsewhere = options.data.is_some() && data != self.layout.data_of(&self.node.name);
-        let keep = if is_elsewhere { "use --keep-data without --data" } else { "add --keep-data" };
+        let keep = match (is_doubtful, is_elsewhere) {
+            (true, true) => "repeat the command in a terminal, without --data",
+            (true, false) => "repeat the command in a terminal",
+            (false, true) => "use --keep-data without --data",
+            (false, false) => "add --keep-data",
+        };
         let replace = match is_target || options.data.is_some() {
             true => "--yes".to_owned(),
             false => format!("--data {} --yes", quoted(data.parent().unwrap_or(data))),
         };
         let go_back = format!("go back to the backup, and undo everything since, add {replace}");
-        let is_open = !options.keep_data && !options.dry_run;
+        let is_open = (!options.keep_data || is_doubtful) && !options.dry_run;
         if is_elsewhere || is_open && !std::io::stdin().is_terminal() {
+            let age = if is_older { "older" } else { "newer" };
             return Err(Failure::configuration(format!(
-                "{} can be newer than the backup, so nothing was changed\n  to do: to keep this data, \
+                "{} can be {age} than the backup, so nothing was changed\n  to do: to keep this data, \
                  and restore only the configuration, {keep}\n  or: to {go_back}",
                 data.display()
             )));
@@ -186,7 +212,22 @@ impl Search<'_> {
         let is_usual = former.ends_with("data")
             || former.parent().is_some_and(|dir| dir.ends_with(SERVICE_DATA));
         let is_expected = content == Content::Nothing && (is_usual || self.options.data.is_some());
-        if former != target && !is_expected {
+        let device_of = |path: &Path| path.ancestors().find_map(device);
+        // Without a record, an unmounted disk looks like an empty directory of the system disk.
+        let may_lack_disk = self.recorded().is_none()
+            && !is_usual
+            && content == Content::Nothing
+            && device_of(&target) == device_of(&self.layout.config);
+        if may_lack_disk {
+            self.options.tell(format!(
+                "warning: the former data directory {} {}, so the backup goes to {}, on the system \
+                 disk\n  to do: check whether the disk of the data is mounted. Its data can be newer \
+                 than the backup",
+                former.display(),
+                content.description(),
+                target.display()
+            ));
+        } else if former != target && !is_expected {
             self.options.tell(format!(
                 "warning: the former data directory {} {}, so the backup goes to {}",
                 former.display(),
@@ -225,6 +266,7 @@ impl Content {
             Self::Nothing => "is missing or empty",
             Self::Intact { .. } => "has the data of this server",
             Self::Unusable => "has incomplete or unreadable data",
+            Self::Inaccessible => "cannot be read",
             Self::ClusterMember => "has the data of one machine among several",
             Self::OtherServer => "has the data of another server",
             Self::InUse => "belongs to another installation on this machine",
@@ -233,12 +275,14 @@ impl Content {
 }
 
 fn is_same_directory(one: &Path, other: &Path) -> bool {
-    fs::canonicalize(one).is_ok_and(|one| fs::canonicalize(other).is_ok_and(|other| one == other))
+    one == other
+        || fs::canonicalize(one)
+            .is_ok_and(|one| fs::canonicalize(other).is_ok_and(|other| one == other))
 }
 
 /// Returns the time of the last write to the journal of a data directory.
-fn last_change(data: &Path) -> Option<Date> {
+fn last_change(data: &Path) -> Option<Timestamp> {
     let files = fs::read_dir(data.join("journal")).ok()?.flatten();
     let newest = files.filter_map(|file| file.metadata().ok()?.modified().ok()).max()?;
-    Some(Date(Timestamp(newest.duration_since(UNIX_EPOCH).ok()?.as_secs() * 1_000)))
+    newest.duration_since(UNIX_EPOCH).ok()?.as_millis().try_into().ok().map(Timestamp)
 }

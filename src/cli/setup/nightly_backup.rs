@@ -84,18 +84,18 @@ fn set_directory(options: &Options, config: &Path, chosen: Option<&BackupDirecto
     Ok(())
 }
 
-/// Gives a server that continues with its data the former directory of its backups. Any other
-/// restored server may be a rehearsal, whose backups must not displace the real ones, and only warns.
+/// Gives a restored server the former directory of its backups if it `can_reuse` it, and otherwise
+/// only warns. The backups of a rehearsal must not displace the real ones.
 pub(super) fn resume(
     options: &Options,
     config: &Path,
     former: &BackupDirectory,
-    keeps_data: bool,
+    can_reuse: bool,
 ) -> Outcome {
     if options.backup_to.is_some() || BackupDirectory::read(config)?.is_some() {
         return Ok(());
     }
-    if keeps_data && former.is_present() && directory(&former.path, config).is_ok() {
+    if can_reuse && former.is_present() && directory(&former.path, config).is_ok() {
         options.tell(format!("ok  the backups go to {}, as before", former.path.display()));
         BackupDirectory::store_former(None, config)?;
         return BackupDirectory::store(Some(former), config);

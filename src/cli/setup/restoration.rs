@@ -228,8 +228,8 @@ impl Restoration {
         let ((saved, text), locations) = (&self.saved, self.locations.as_ref());
         let new =
             Configuration::adapt(text, BTreeMap::new(), &Membership::SINGLE, options, layout)?;
-        let node = &saved.nodes[0];
-        let data = match (Search { saved, node, locations, options, layout }).place()? {
+        let (node, time) = (&saved.nodes[0], self.backup.contents.time);
+        let data = match (Search { saved, node, locations, time, options, layout }).place()? {
             Placement::Keep(data) => data,
             Placement::Restore(data) => {
                 return new.edit(|file| file["node"][0]["data"] = value(&*data.to_string_lossy()));
@@ -279,7 +279,9 @@ impl Restoration {
     /// Writes the configuration. A new one also gets the former directory of the backups.
     fn store(&self, options: &Options, layout: &Layout, configuration: &Configuration) -> Outcome {
         if let Some(former) = self.former_backups(layout).filter(|_| configuration.is_new()) {
-            nightly_backup::resume(options, &layout.config, &former, configuration.keeps_data)?;
+            // A source that is only a guess can be a copy, which the nightly backup would prune.
+            let can_reuse = configuration.keeps_data && self.locations.is_some();
+            nightly_backup::resume(options, &layout.config, &former, can_reuse)?;
         }
         configuration.store(options, layout)
     }

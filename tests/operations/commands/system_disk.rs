@@ -1,6 +1,7 @@
 //! System disk: `rookery setup --restore` after the loss of the configuration, beside intact data.
 
 use std::fs;
+use std::time::UNIX_EPOCH;
 
 use testkit::capacity::{self, Load};
 use testkit::cluster::NodeProcess;
@@ -54,6 +55,13 @@ fn edit_locations(machine: &Machine, from: &str, to: &str) {
     machine.write(&locations(machine), &format!("{line}\n{:016x}\n", xxh3_64(line.as_bytes())));
 }
 
+/// Makes a data directory look older than the backup.
+fn backdate(machine: &Machine, data: &str) {
+    for file in fs::read_dir(machine.path(data).join("journal")).unwrap() {
+        fs::File::open(file.unwrap().path()).unwrap().set_modified(UNIX_EPOCH).unwrap();
+    }
+}
+
 #[tokio::test]
 async fn a_new_system_keeps_the_data_and_the_directory_of_the_backups() {
     let _share = capacity::reserve(Load::Light);
@@ -69,9 +77,15 @@ async fn a_new_system_keeps_the_data_and_the_directory_of_the_backups() {
         machine.expect(&format!("{restore}{yes}"), 2, &texts);
     }
     machine.expect(&format!("{restore} --keep-data --data new"), 2, &["without --data"]);
-    machine.expect(&format!("{restore} --dry-run"), 0, &["would keep the data"]);
+    let plan = machine.expect(&format!("{restore} --dry-run"), 0, &["would keep the data"]);
+    assert!(!plan.contains("rookery renew"), "{plan}");
     assert!(!machine.path("system").exists());
-    machine.expect(&format!("{restore} --keep-data"), 0, &["only the configuration", "as before"]);
+    // The example of the package names the same data directory.
+    let data = format!("data = \"{}/", machine.path("ssd").display());
+    machine.write(CONFIG, &include_str!("../../../cluster.toml").replace("data = \"data/", &data));
+    backdate(&machine, "ssd/a");
+    let texts = ["unused example", "rookery renew", "only the configuration", "as before"];
+    machine.expect(&format!("{restore} --keep-data"), 0, &texts);
     assert_eq!(machine.read(CONFIG), before);
     assert!(machine.path("system/has-data").exists());
 
@@ -100,6 +114,14 @@ async fn a_restore_asks_for_a_missing_disk_and_status_for_the_backups() {
     let saved = machine.read(&locations(&machine));
     fs::remove_file(locations(&machine)).unwrap();
     machine.expect(&format!("{restore} --data moved"), 2, &["this server's names", "--keep-data"]);
+    backdate(&machine, "moved/a");
+    let texts = ["rookery renew", "older than the backup", "in a terminal"];
+    machine.expect(&format!("{restore} --data moved --keep-data"), 2, &texts);
+    machine.write("ssd", "not a directory");
+    machine.expect(&format!("{restore} --keep-data"), 2, &["ssd/a cannot be read"]);
+    fs::remove_file(machine.path("ssd")).unwrap();
+    fs::create_dir(machine.path("ssd")).unwrap();
+    machine.expect(&format!("{restore} --data ssd --dry-run"), 0, &["ssd/a, on the system disk"]);
     machine.write(&locations(&machine), &saved);
     machine.expect(&format!("{restore} --yes"), 0, &["ok  restored", "stay on the system disk"]);
 
@@ -124,6 +146,8 @@ async fn a_server_with_new_secrets_is_restored_in_place_and_keeps_them() {
     machine.expect(restore, 2, &["add --yes to move the present data"]);
     fs::remove_dir_all(machine.path("ssd/a")).unwrap();
     machine.expect(restore, 2, &["this machine has another server"]);
+    let rehearsal = "setup --dir spare --restore usb --keep-data";
+    machine.expect(rehearsal, 2, &["belongs to another installation"]);
 
     config["cluster"]["cookie"] = cookie;
     machine.write(CONFIG, &config.to_string());
