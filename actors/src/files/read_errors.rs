@@ -124,7 +124,7 @@ impl Disk {
 
 pub(super) fn is_read_error(error: &FilesError) -> bool {
     let FilesError::Disk { source, .. } = error else { return false };
-    crate::store::read_errors::is_lost(source)
+    crate::file_system::is_lost(source)
 }
 
 fn inode(path: &Path) -> Option<(u64, u64)> {

@@ -44,7 +44,7 @@ mod journal;
 mod map;
 mod peer_progress;
 mod permissions;
-pub(crate) mod read_errors;
+mod read_errors;
 mod resource_check;
 mod size;
 mod start_progress;

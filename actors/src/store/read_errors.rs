@@ -18,11 +18,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 
 use super::StoreError;
 use super::durable_file::replace;
+use crate::file_system::is_lost;
 use crate::{clock, codec};
 
 pub(super) const FILE: &str = "read-errors";
@@ -36,8 +36,6 @@ const LASTS_MS: &str = "ROOKERY_READ_ERROR_MS";
 const PROBES: u32 = 15;
 /// Size of one read, in bytes.
 const READ_BYTES: usize = 256 * 1024;
-/// Errors for stored bytes that are lost. ext4 and XFS use the last two for their own structures.
-const LOST_BYTES: [Errno; 3] = [Errno::IO, Errno::BADMSG, Errno::UCLEAN];
 
 /// Lock for changes of the record, which all threads of the store can make.
 static CHANGING: Mutex<()> = Mutex::new(());
@@ -154,11 +152,6 @@ fn lasts() -> Duration {
     }
     let replaced = std::env::var(LASTS_MS).ok().filter(|_| cfg!(debug_assertions));
     replaced.and_then(|ms| ms.parse().ok()).map_or(LASTS, Duration::from_millis)
-}
-
-/// Returns whether an error says that stored bytes are lost.
-pub(crate) fn is_lost(error: &io::Error) -> bool {
-    Errno::from_io_error(error).is_some_and(|errno| LOST_BYTES.contains(&errno))
 }
 
 fn read(data: &Path) -> Record {
