@@ -26,7 +26,7 @@ struct Faults {
 impl Faults {
     fn of(seed: u64) -> Self {
         let (part, read_at_start) =
-            if seed % 3 == 0 { ("journal/0", "journal/0") } else { ("state/", "/conf") };
+            if seed.is_multiple_of(3) { ("journal/0", "journal/0") } else { ("state/", "/conf") };
         let damage = match seed % 5 {
             0 => Some(Damage::File(Rot::FlippedBit, part)),
             1 => Some(Damage::BadSector(part)),
