@@ -1,18 +1,15 @@
 //! Promise: `rookery verify` reads all files, and succeeds only when their damage is repaired.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use testkit::client::files::{MIB, copies, serves_files, uploads};
+use testkit::cluster::Cluster;
 use testkit::cluster::commands::{answers, done, run};
 use testkit::cluster::config_edit::edited;
-use testkit::cluster::{Cluster, preload};
 
 use crate::ROOKERY;
-
-/// Mode with which `bad_sector.c` fails the reads of a file.
-const BAD_SECTOR: u32 = 0o1600;
 
 pub(super) fn prepared(nodes: u16) -> Cluster {
     let cluster = Cluster::prepared(ROOKERY, nodes, "");
@@ -30,20 +27,18 @@ pub(super) fn flip(file: &Path) {
 #[tokio::test]
 async fn verify_repairs_a_flipped_bit_and_a_bad_sector_from_the_other_copy() {
     let cluster = prepared(3);
-    let library = cluster.config_file().with_file_name("bad_sector.so");
-    preload::compile(include_str!("bad_sector.c"), &library).unwrap();
-    for node in cluster.names() {
-        let mut command = ROOKERY.command();
-        command.env("LD_PRELOAD", &library);
-        cluster.start_node_by(command, &node);
-    }
+    let disks: Vec<_> = cluster.names().iter().map(|node| cluster.faulty_disk(node)).collect();
+    cluster.start_all();
     cluster.ready().await;
     let ann = cluster.user("ann").await;
     let files = uploads(&cluster, &ann, &[MIB + 1, 2_000, 300]).await;
     answers(&cluster, "status", 0, "3 files").await;
     flip(&copies(&cluster, &files[0].0)[0]);
     let unreadable = &copies(&cluster, &files[1].0)[1];
-    fs::set_permissions(unreadable, Permissions::from_mode(BAD_SECTOR)).unwrap();
+    let inode = fs::metadata(unreadable).unwrap().ino();
+    for disk in &disks {
+        disk.spoil(unreadable, 0);
+    }
 
     let report = done(&cluster, &["verify"]).await;
     let nodes = report["files"]["nodes"].as_array().unwrap();
@@ -53,7 +48,7 @@ async fn verify_repairs_a_flipped_bit_and_a_bad_sector_from_the_other_copy() {
         let contents = copies(&cluster, id).into_iter().map(|copy| fs::read(copy).unwrap());
         assert_eq!(contents.filter(|content| *content == file.bytes).count(), 2);
     }
-    assert_ne!(fs::metadata(unreadable).unwrap().permissions().mode() & 0o7777, BAD_SECTOR);
+    assert_ne!(fs::metadata(unreadable).unwrap().ino(), inode);
     serves_files(&cluster, &ann, &files).await;
 
     cluster.kill9("c");
