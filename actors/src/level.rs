@@ -101,6 +101,8 @@
 //! Checkpoints store memberships, undelivered group messages and the members of a group as lists
 //! (`mailbox/groups/memberships/stored_form.rs`, `mailbox/checkpoint/group_lists.rs`).
 //! They write only the changed sections of a head (`mailbox/checkpoint/sectioned_head.rs`).
+//! Mailboxes record dropped erasures and group changes (`features/gaps/mod.rs`).
+//! A user's mailbox records its earlier epochs (`features/forks.rs`).
 //!
 //! # Adding a level
 //!

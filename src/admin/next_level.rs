@@ -42,7 +42,7 @@ const FEATURES: [(u8, &[&str]); 5] = [
             "renewal after a rollback",
         ],
     ),
-    (6, &["lower disk use for groups"]),
+    (6, &["lower disk use for groups", "notices of missed erasures and group changes"]),
 ];
 
 /// Level that waits.

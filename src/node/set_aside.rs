@@ -4,7 +4,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use actors::clock;
-use actors::facts::{self, Facts};
 use actors::router::Router;
 use actors::store::data_set_aside;
 
@@ -19,10 +18,7 @@ pub(super) async fn report(data: PathBuf, router: Router) {
         if let Ok(Ok(found)) = tokio::task::spawn_blocking(move || data_set_aside(&dir)).await {
             let parts = found.iter().flat_map(|aside| &aside.parts);
             let paths = parts.map(|part| data.join(part).display().to_string()).collect();
-            let fact = (paths, found.iter().map(|aside| aside.bytes).sum());
-            if router.fact_of(router.me(), facts::SET_ASIDE).as_ref() != Some(&fact) {
-                router.add_facts(&Facts::default().with(facts::SET_ASIDE, &fact));
-            }
+            router.report_set_aside(paths, found.iter().map(|aside| aside.bytes).sum());
             if found.is_empty() {
                 return;
             }

@@ -170,10 +170,7 @@ impl View {
     /// Evaluates the readiness of the node. `own` is in the order of the shards. Returns whether the
     /// node has been ready once.
     fn observe_readiness(&self, own: &[ShardStatus]) -> bool {
-        let (health, awaited) = (self.health(), self.router.awaited_room(self.me));
-        // Users must not wait for a replica that waits for the operator.
-        let lacks_space =
-            |shard| !self.router.has_disk_space(self.me) || awaited.contains_key(&shard);
+        let health = self.health();
         let seen = |(shard, nodes): (&ShardId, &Vec<NodeId>)| {
             let is_led = self.router.serving_leader(*shard).is_some();
             let reachable = nodes.iter().filter(|node| self.router.is_up(**node)).count();
@@ -185,7 +182,8 @@ impl View {
                 is_led,
                 is_cut_off: lost_link && reachable * 2 > nodes.len(),
                 is_current: !nodes.contains(&self.me)
-                    || lacks_space(*shard)
+                    // Users must not wait for a replica that waits for the operator.
+                    || self.router.lacks_space_for(self.me, *shard)
                     || status.is_ok_and(|at| self.is_current(&own[at], health.get(shard))),
             }
         };

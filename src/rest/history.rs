@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use actors::ids::{Conversation, Number, Timestamp, UserId};
+use actors::ids::{Conversation, Epoch, Number, Timestamp, UserId};
 use actors::message::gaps::{SeqRanges, Trimmed, TrimmedConversation};
 use actors::message::history::{
     ConversationPage, ConversationSummary, HistoryFilter, HistoryPage, LIMIT_MAX,
@@ -12,7 +12,8 @@ use actors::message::history::{
 use actors::message::people::ProfileSummary;
 use actors::message::{Entry, EntryKind, Refusal};
 use actors::packet::{
-    GetExpired, GetMark, ListConversations, ListTrimmed, ReadGroupLog, ReadHistory, ReadInvitations,
+    GetExpired, GetMark, ListConversations, ListForks, ListTrimmed, ListTrimmedChanges,
+    ReadGroupLog, ReadHistory, ReadInvitations,
 };
 use actors::router::ProfilePurpose;
 use axum::Json;
@@ -98,7 +99,7 @@ pub(super) struct InvitationsQuery {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct TrimmedQuery {
-    /// Returns only conversations with a dropped message after this number of the caller's log.
+    /// Returns only conversations with a dropped entry after this number of the caller's log.
     #[param(value_type = u64, required = false, maximum = 9_007_199_254_740_991_u64, default = 0)]
     after: Option<String>,
 }
@@ -279,18 +280,37 @@ struct TrimmedResponse {
     /// Number after which the list is complete. Up to this number, any conversation may have lost
     /// messages.
     since: u64,
-    /// Conversations, in ascending order of `n`.
+    /// Conversations with dropped messages, in ascending order of `n`.
     conversations: Vec<TrimmedChat>,
+    /// Conversations with dropped erasures or group changes, in ascending order of `n`. Missing if
+    /// there are none, and below level 6.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    changes: Option<Vec<TrimmedChat>>,
+    /// Earlier epochs of the log, oldest first. Missing if the mailbox has recorded none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    forks: Vec<Fork>,
 }
 
-/// Conversation with messages that the caller's log has dropped.
+/// Earlier epoch of the caller's log, which a renewal or a restore has ended.
+#[derive(Serialize, ToSchema)]
+struct Fork {
+    /// The earlier epoch.
+    #[schema(value_type = schemas::Epoch)]
+    epoch: String,
+    /// Number up to which the entries of that epoch are those of the present one.
+    n: u64,
+}
+
+/// Conversation with messages or changes that the caller's log has dropped.
 #[derive(Serialize, ToSchema)]
 #[schema(as = TrimmedConversation)]
 struct TrimmedChat {
     /// Id of the conversation.
     #[schema(value_type = Conv)]
     conv: String,
-    /// Number of the newest dropped message in the caller's log, without silent ones.
+    /// Number of the newest such entry in the caller's log. Silent messages do not count.
     n: u64,
     /// Title of the group. Missing in conversations with a user, and in former groups.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -407,8 +427,8 @@ pub(super) async fn invitations(
 
 /// Lists the conversations whose messages the caller's log has dropped.
 ///
-/// A log drops a message when it expires, and at the end of its history. Silent messages and group
-/// changes do not count. Fails with 404 `not_found` below level 5.
+/// A log drops a message when it expires, and at the end of its history. Silent messages do not
+/// count. Erasures and group changes are listed separately. Fails with 404 `not_found` below level 5.
 #[utoipa::path(
     get,
     path = "/v1/trimmed",
@@ -431,6 +451,10 @@ pub(super) async fn trimmed(
         }
         found => found?,
     };
+    let changes = or_empty(rest.accounts.ask(&user, ListTrimmedChanges { after }).await)?;
+    let forks = or_empty(rest.accounts.ask(&user, ListForks {}).await)?;
+    let fork = |(epoch, n): (Epoch, Number)| Fork { epoch: epoch.to_string(), n: n.0 };
+    let forks = forks.into_iter().map(fork).collect();
     let epoch = found.as_ref().map(|found| found.epoch.to_string());
     let Trimmed { low, since, conversations, .. } = *found.unwrap_or_default();
     let chat = |TrimmedConversation { conv, n, title }| TrimmedChat {
@@ -439,7 +463,11 @@ pub(super) async fn trimmed(
         title: title.map(Into::into),
     };
     let conversations = conversations.into_iter().map(chat).collect();
-    Ok(Json(TrimmedResponse { epoch, n: low.0, since: since.0, conversations }).into_response())
+    let changes: Vec<_> = changes.conversations.into_iter().map(chat).collect();
+    let changes = (!changes.is_empty()).then_some(changes);
+    let response =
+        TrimmedResponse { epoch, n: low.0, since: since.0, conversations, changes, forks };
+    Ok(Json(response).into_response())
 }
 
 /// Reads the messages of all conversations of the caller, in pages.

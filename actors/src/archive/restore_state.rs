@@ -122,7 +122,9 @@ impl RestoredCluster {
             let mut checkpoint = unchanged.clone();
             for (user, chunks) in mailboxes(disks, shard)? {
                 let (mut mailbox, mut stored) = load(disks, shard, &user, chunks)?;
-                mailbox.renew(Epoch(derived(seed, &format!("epoch {user}"))), restored);
+                let epoch = Epoch(derived(seed, &format!("epoch {user}")));
+                mailbox.record_fork(epoch, level);
+                mailbox.renew(epoch, restored);
                 let changes = checkpoint::save(&mut mailbox, &mut stored, level);
                 bytes += changes.puts.iter().map(|(_, value)| value.len()).sum::<usize>();
                 checkpoint.puts.extend(changes.puts);

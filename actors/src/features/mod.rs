@@ -11,6 +11,7 @@ pub mod change;
 pub mod contacts;
 pub mod devices;
 pub mod directory;
+pub(crate) mod forks;
 pub(crate) mod gaps;
 pub(crate) mod groups;
 pub mod keys;
@@ -132,6 +133,7 @@ features! {
     gaps: LazyBox<gaps::Gaps>,
     dormant: LazyBox<devices::dormant::Dormant>,
     last_renewal: rollback::LastRenewal,
+    forks: LazyBox<forks::Forks>,
 }
 
 /// Part at the end of a mailbox's stored head.
@@ -176,6 +178,7 @@ const PARTS: &[Part] = &[
     part!(keys.ended),
     part!(dormant),
     part!(last_renewal),
+    part!(forks),
 ];
 
 impl Features {

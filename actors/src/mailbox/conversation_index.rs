@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{Conversation, MessageId, Number, Timestamp, millis};
 use crate::lazy_box::Empty;
+use crate::message::gaps::{CHANGES_LEVEL, DroppedEntry, Loss};
 use crate::message::{Entry, EntryKind};
 use crate::tracked_queue::TrackedQueue;
 
@@ -20,6 +21,9 @@ const TIMED_EVERY: u64 = 64;
 const NONE: u32 = 0;
 /// Bit of a row that marks a silent message.
 const SILENT: u32 = 1 << 31;
+/// Role bits of an erasure that leaves a gap when the log drops it. It has no other role in its
+/// conversation. Since level 6.
+const ERASURE: u32 = 3;
 
 /// Role of an entry in its conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -142,7 +146,8 @@ impl ConversationIndex {
             | EntryKind::ReceiptWithExpired { .. }
             | EntryKind::Expired { .. }
             | EntryKind::Read { .. }
-            | EntryKind::Erased { .. } => (None, Part::Change),
+            | EntryKind::Erased { .. }
+            | EntryKind::ErasedSilent { .. } => (None, Part::Change),
         };
         let silent = if is_silent { SILENT } else { 0 };
         let row = conv.map_or(NONE, |conv| silent | self.id(conv) << 2 | part as u32);
@@ -157,6 +162,24 @@ impl ConversationIndex {
         }
     }
 
+    /// Marks the newest entry as an erasure that leaves a gap in `conv` when the log drops it.
+    pub(super) fn mark_erasure(&mut self, conv: Conversation) {
+        let marked = self.id(conv) << 2 | ERASURE;
+        if let Some(row) = self.rows.back_mut() {
+            *row = marked;
+        }
+    }
+
+    /// Returns whether an entry is a silent message. False for an entry without a row.
+    pub(super) fn is_silent(&self, n: Number) -> bool {
+        self.row(n).is_some_and(|row| row & SILENT != 0)
+    }
+
+    fn row(&self, n: Number) -> Option<u32> {
+        let at = usize::try_from(n.0.checked_sub(self.first())?).ok()?;
+        self.rows.get(at).copied()
+    }
+
     fn id(&mut self, conv: Conversation) -> u32 {
         if let Some(id) = self.ids.get(&conv) {
             return *id;
@@ -167,23 +190,26 @@ impl ConversationIndex {
         id
     }
 
-    /// Returns the newest message of each conversation among the entries up to `last`, in ascending
-    /// order. Ignores silent messages.
+    /// Returns the newest message of each conversation among the entries up to `last`, and from
+    /// level 6 on its newest change, in ascending order. Ignores silent messages.
     pub(super) fn newest_up_to(
         &self,
         last: Number,
         mirror: Option<&Conversation>,
-    ) -> Vec<(Conversation, Number)> {
+        level: u8,
+    ) -> Vec<(Conversation, DroppedEntry)> {
         let (mirror, mut by_id) = (self.mirror(mirror), BTreeMap::new());
         for (n, row) in (self.first()..=last.0).zip(&self.rows) {
-            if let Some((id, Part::Theirs | Part::Own)) = audible(*row, mirror) {
-                by_id.insert(id, Number(n));
+            if let Some((id, loss)) = loss_of(*row, mirror)
+                && (loss == Loss::Message || level >= CHANGES_LEVEL)
+            {
+                by_id.insert((id, loss), DroppedEntry::new(Number(n), loss));
             }
         }
-        let named =
-            |(id, n): (u32, Number)| Some((self.head.names.get(id as usize - 1)?.clone(), n));
-        let mut newest: Vec<_> = by_id.into_iter().filter_map(named).collect();
-        newest.sort_unstable_by_key(|(_, n)| *n);
+        let name = |id: u32| self.head.names.get((id as usize).checked_sub(1)?).cloned();
+        let mut newest: Vec<_> =
+            by_id.into_iter().filter_map(|((id, _), entry)| Some((name(id)?, entry))).collect();
+        newest.sort_unstable_by_key(|(_, entry)| entry.n());
         newest
     }
 
@@ -240,8 +266,7 @@ impl ConversationIndex {
 
     /// Returns the conversation of an entry.
     fn conv_of(&self, n: Number) -> Option<&Conversation> {
-        let at = usize::try_from(n.0.checked_sub(self.first())?).ok()?;
-        let (id, _) = read(*self.rows.get(at)?)?;
+        let (id, _) = read(self.row(n)?)?;
         self.head.names.get(id as usize - 1)
     }
 
@@ -407,16 +432,28 @@ impl Head {
 }
 
 /// Decodes a row: the conversation's id, from 1, and the entry's role. `None` if the entry belongs
-/// to no conversation.
+/// to no conversation, or is an erasure.
 const fn read(row: u32) -> Option<(u32, Part)> {
     let part = match row & 3 {
         0 => Part::Theirs,
         1 => Part::Own,
+        ERASURE => return None,
         _ => Part::Change,
     };
     match (row & !SILENT) >> 2 {
         0 => None,
         id => Some((id, part)),
+    }
+}
+
+/// Returns the conversation in which an entry leaves a gap when the log drops it, and its kind.
+fn loss_of(row: u32, mirror: Option<u32>) -> Option<(u32, Loss)> {
+    if row & 3 == ERASURE {
+        return Some((row >> 2, Loss::Change));
+    }
+    match audible(row, mirror)? {
+        (id, Part::Theirs | Part::Own) => Some((id, Loss::Message)),
+        (id, Part::Change) => (mirror != Some(id)).then_some((id, Loss::Change)),
     }
 }
 

@@ -23,7 +23,8 @@
 //!    Envelopes keep their order, so an erasure never overtakes the copy. A group also reaches its
 //!    former members (`features/groups/former_members.rs`).
 //! 5. Each user's mailbox hides its copy and logs `EntryKind::Erased`. Devices get that entry as
-//!    the event `erased`, and delete their own copy.
+//!    the event `erased`, and delete their own copy. A device that misses it has a gap
+//!    (`features/gaps/mod.rs`), unless the message is a silent one between two users.
 //! 6. The router answers when the copy of the requesting user is hidden, or after a time limit.
 //!
 //! `message/erasure.rs` replaces the content of one entry. Entries in memory lose it at once. Runs
@@ -40,7 +41,7 @@
 //!    mailbox in the shard.
 //! 2. `shard/leader/disappearing.rs` proposes `Change::EndMessages` for the messages that are due.
 //! 3. `message.rs` hides them as above. A group also tells its members, because their mailboxes may
-//!    hold only a reference, without the time.
+//!    hold only a reference, without the time. These erasures leave no gap.
 //!
 //! Readers do not wait for these steps. `router/erase_message.rs` removes overdue content from the
 //! entries that it passes to a session.

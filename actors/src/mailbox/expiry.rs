@@ -147,7 +147,7 @@ impl Mailbox {
         let low = self.log.low();
         let before = Number(self.conversations.first() - 1);
         if before < low && level >= gaps::LEVEL && self.features.owner.is_user() && !self.erased {
-            let newest = self.conversations.newest_up_to(low, Some(&self.mirror()));
+            let newest = self.conversations.newest_up_to(low, Some(&self.mirror()), level);
             self.features.gaps.add_trimmed(before, low, newest);
         }
         if let Some(conversations) = self.conversations.used() {

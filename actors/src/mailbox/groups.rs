@@ -85,11 +85,7 @@ impl Mailbox {
                 if concerns_owner {
                     self.record(what.clone(), now, effects);
                 }
-                if !self.is_member_of(group)
-                    && let Some(gaps) = self.features.gaps.used()
-                {
-                    gaps.take_unreported(group);
-                }
+                self.forget_unreported_if_left(group);
                 if adds_user(news, &self.features.owner) {
                     effects.extend(self.introduce_bot(group));
                 }
@@ -98,7 +94,20 @@ impl Mailbox {
                 let (conv, mid, seq) = (conv.clone(), *mid, *seq);
                 self.erase_copy(ErasureTarget { conv, mid, seq }, now, effects);
             }
+            EntryKind::ErasedSilent { conv, mid, seq } => {
+                let (conv, mid, seq) = (conv.clone(), *mid, *seq);
+                self.erase_copy_silently(ErasureTarget { conv, mid, seq }, now, effects);
+            }
             _ => {}
+        }
+    }
+
+    /// A former member sends no receipt that could report its expired messages.
+    fn forget_unreported_if_left(&mut self, group: &GroupId) {
+        if !self.is_member_of(group)
+            && let Some(gaps) = self.features.gaps.used()
+        {
+            gaps.take_unreported(group);
         }
     }
 

@@ -10,7 +10,7 @@ use super::log::ReadResult;
 use super::rules::Mailbox;
 use crate::features::contacts::Marks;
 use crate::ids::{Conversation, Number, Timestamp};
-use crate::message::gaps::{Trimmed, TrimmedConversation};
+use crate::message::gaps::{Loss, Trimmed, TrimmedConversation};
 use crate::message::history::{ConversationSummary, HistoryFilter};
 
 /// Maximum difference between an entry's time and the time in its message id. Two shards with
@@ -94,8 +94,17 @@ impl Mailbox {
     /// Returns the conversations with a dropped visible message after `after`: all, or only `only`.
     #[must_use]
     pub fn trimmed(&self, after: Number, only: Option<&Conversation>) -> Trimmed {
+        self.dropped(Loss::Message, after, only)
+    }
+
+    /// Returns the conversations with a dropped erasure or group change after `after`.
+    pub(crate) fn trimmed_changes(&self, after: Number) -> Trimmed {
+        self.dropped(Loss::Change, after, None)
+    }
+
+    fn dropped(&self, loss: Loss, after: Number, only: Option<&Conversation>) -> Trimmed {
         let (gaps, low) = (&self.features.gaps, self.log.low());
-        let rows = gaps.trimmed_after(after, only).into_iter();
+        let rows = gaps.trimmed_after(loss, after, only).into_iter();
         let titled = |(conv, n)| TrimmedConversation { title: self.title(&conv), conv, n };
         let (since, conversations) = (gaps.complete_since(low), rows.map(titled).collect());
         Trimmed { epoch: self.epoch, low, since, conversations }

@@ -19,7 +19,7 @@ use super::time_index::TimeIndex;
 use crate::features::change::{Change, Outcome};
 use crate::features::groups::{Group, Roster, Watermarks};
 pub use crate::features::password::ISSUER_MARK;
-use crate::features::{Events, Features};
+use crate::features::{Events, Features, forks};
 pub use crate::features::{Now, Policy};
 use crate::ids::{Cid, Conversation, DeviceId, Epoch, MessageId, Number, Seq, Timestamp, UserId};
 use crate::lazy_box::LazyBox;
@@ -157,6 +157,14 @@ impl Mailbox {
         }
     }
 
+    /// Records that the log of the next epoch has all present entries. Call it before `renew`.
+    pub(crate) fn record_fork(&mut self, next: Epoch, level: u8) {
+        let is_user = self.features.owner.is_user() && !self.erased;
+        if level >= forks::LEVEL && is_user && next != self.epoch {
+            self.features.forks.add(self.epoch, self.log.head());
+        }
+    }
+
     /// Begins a new epoch. Clients then load the log again. Its sessions must end.
     pub(crate) fn renew(&mut self, epoch: Epoch, restored: Timestamp) {
         self.epoch = epoch;
@@ -204,6 +212,10 @@ impl Mailbox {
                 self.erase(now.level, effects);
             }
             Change::Renew { epoch, is_reported } => {
+                // A device reports a log that has already given the numbers of lost entries to others.
+                if !is_reported {
+                    self.record_fork(epoch, now.level);
+                }
                 if !is_reported || self.features.last_renewal.admit(now.wall) {
                     self.renew(epoch, now.wall);
                     effects.push(Effect::Renewed);
@@ -332,6 +344,7 @@ impl Mailbox {
             }
             EnvelopeKind::Bot { by, notice } => self.apply_bot_notice(&by, notice, now, effects),
             EnvelopeKind::Erased(message) => self.erase_copy(message, now, effects),
+            EnvelopeKind::ErasedSilent(message) => self.erase_copy_silently(message, now, effects),
             EnvelopeKind::Charge { bytes, joins, .. } => {
                 self.charge(Usage { bytes, groups: joins.into() }, now);
             }

@@ -172,6 +172,16 @@ pub enum EntryKind {
         /// Number of messages.
         count: u32,
     },
+    /// Like `Erased`, for a group message that has disappeared. Only envelopes contain it: members
+    /// log it as `Erased`, which then leaves no gap. Since level 6.
+    ErasedSilent {
+        /// The conversation.
+        conv: Conversation,
+        /// Server id of the message.
+        mid: MessageId,
+        /// Sequence number of the message.
+        seq: Seq,
+    },
 }
 
 impl EntryMark {
@@ -334,7 +344,8 @@ impl EntryKind {
             | Self::Referred { .. }
             | Self::ReferredSilent { .. }
             | Self::Read { .. }
-            | Self::Erased { .. } => FIXED,
+            | Self::Erased { .. }
+            | Self::ErasedSilent { .. } => FIXED,
         }
     }
 }

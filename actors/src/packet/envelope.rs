@@ -133,6 +133,9 @@ pub enum EnvelopeKind {
         /// Messages that one of the others never received.
         expired: SeqRanges,
     },
+    /// Like `Erased`, for a message that is silent or has disappeared. A device that misses the
+    /// erasure has no gap. Since level 6.
+    ErasedSilent(ErasureTarget),
 }
 
 impl Envelope {
@@ -160,6 +163,8 @@ impl Envelope {
             EnvelopeKind::Spread { what: EntryKind::ReferredSilent { .. }, .. } => {
                 SILENT_REFERENCES_LEVEL
             }
+            EnvelopeKind::Spread { what: EntryKind::ErasedSilent { .. }, .. }
+            | EnvelopeKind::ErasedSilent(_) => gaps::CHANGES_LEVEL,
             EnvelopeKind::ExpiredInGroup { .. } | EnvelopeKind::TicksWithExpired { .. } => {
                 gaps::LEVEL
             }

@@ -141,6 +141,8 @@ questions! {
     Renew: {} => rollback::RenewMailbox {};
     Mailboxes { after: Option<UserId>, limit: u16 }:
         { after, limit } => rollback::ListMailboxes { after, limit };
+    TrimmedChanges(Number): (after) => gaps::ListTrimmedChanges { after } -> Trimmed;
+    Forks: {} => forks::ListForks {} -> Forks;
 }
 
 /// Sender of a `Question`, who receives its answer.
@@ -279,7 +281,7 @@ pub enum Answer {
     ProgressWithExpired(Vec<(group::Progress, gaps::SeqRanges)>),
     /// Expired messages of each requested conversation. Since level 5.
     Expired(Vec<gaps::SeqRanges>),
-    /// Conversations with dropped messages. Since level 5.
+    /// Conversations with dropped messages or changes. Since level 5.
     Trimmed(Box<gaps::Trimmed>),
     /// Present and ended device chains. Since level 5.
     Chains(keys::Chains),
@@ -287,6 +289,8 @@ pub enum Answer {
     Digests(Vec<String>),
     /// Mark of a log entry, if that is in memory. Since level 5.
     Mark(Option<EntryMark>),
+    /// Earlier epochs of a log, each with its newest shared entry. Since level 6.
+    Forks(Vec<(Epoch, Number)>),
 }
 
 impl Answer {

@@ -26,6 +26,11 @@ impl Router {
         self.update_fact(facts::CHECKPOINT_BYTES, |known| *known = bytes);
     }
 
+    /// Reports the paths and the total size of the damaged data that this node has set aside.
+    pub fn report_set_aside(&self, paths: Vec<String>, bytes: u64) {
+        self.update_fact(facts::SET_ASIDE, |known| *known = (paths, bytes));
+    }
+
     /// Names the account of the cluster's alerts, whose messages may use the reserve of a disk.
     pub fn set_alert_sender(&self, sender: Option<UserId>) {
         *write(&self.0.alert_sender) = sender;

@@ -213,9 +213,12 @@ fn changes_kept(change: &Change) -> bool {
 fn brings_kept(what: &EnvelopeKind) -> bool {
     match what {
         EnvelopeKind::Sent { content, .. } => content.is_invitation(),
-        EnvelopeKind::Erased(_) | EnvelopeKind::Spread { what: EntryKind::Erased { .. }, .. } => {
-            true
-        }
+        EnvelopeKind::Erased(_)
+        | EnvelopeKind::ErasedSilent(_)
+        | EnvelopeKind::Spread {
+            what: EntryKind::Erased { .. } | EntryKind::ErasedSilent { .. },
+            ..
+        } => true,
         EnvelopeKind::Spread { what, .. } => what.is_invitation(),
         _ => false,
     }

@@ -238,7 +238,8 @@ pub(super) fn weight(envelope: &Envelope) -> usize {
         | EnvelopeKind::Left { .. }
         | EnvelopeKind::Charge { .. }
         | EnvelopeKind::Bot { .. }
-        | EnvelopeKind::Erased(_) => FIXED,
+        | EnvelopeKind::Erased(_)
+        | EnvelopeKind::ErasedSilent(_) => FIXED,
     }
 }
 

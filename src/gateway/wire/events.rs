@@ -261,7 +261,7 @@ impl Encoder<'_> {
             EntryKind::Expired { conv, mid, seq } => {
                 event("expired", &ExpiredMessage { conv, mid: *mid, seq: seq.0 })
             }
-            EntryKind::Erased { conv, mid, seq } => {
+            EntryKind::Erased { conv, mid, seq } | EntryKind::ErasedSilent { conv, mid, seq } => {
                 event("erased", &ErasedMessage { conv, mid: *mid, seq: seq.0 })
             }
         }

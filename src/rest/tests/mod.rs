@@ -120,6 +120,7 @@ fn fixed_answer(question: Question) -> Result<Answer, Refusal> {
         | Question::Bots
         | Question::Formats
         | Question::Trimmed { .. }
+        | Question::TrimmedChanges(_)
         | Question::KeptInvitations(_)
         | Question::Chains
         | Question::Digests(_)

@@ -53,6 +53,26 @@ async fn dropped_messages_are_named_and_their_invitations_are_kept() {
 }
 
 #[tokio::test]
+async fn a_dropped_erasure_is_named_apart_from_its_message() {
+    let cluster = Cluster::with(ROOKERY, 1, "[mailbox]\nhistory_days = 0").await;
+    let url = cluster.first_url();
+    let (ann, bob) = (cluster.user("ann").await, cluster.user("bob").await);
+    let mut a = Socket::login(&url, &ann.token, "phone").await;
+    let sent = a.request("send", json!({"to": bob.conv(), "cid": "c", "body": "A"})).await.unwrap();
+    a.request("erase", json!({"conv": bob.conv(), "mid": sent["mid"]})).await.unwrap();
+    let mut b = Socket::login(&url, &bob.token, "phone").await;
+    b.backlog().await;
+    b.ack(2).await;
+    let trimmed = eventually("the log should drop its entries", || async {
+        Some(get(&url, "/v1/trimmed?after=1", &bob).await).filter(|trimmed| trimmed["n"] == 2)
+    })
+    .await;
+    let rows = json!([{"conv": ann.conv(), "n": 2}]);
+    assert_eq!((&trimmed["conversations"], &trimmed["changes"]), (&json!([]), &rows));
+    assert_eq!(get(&url, "/v1/trimmed?after=2", &bob).await.get("changes"), None);
+}
+
+#[tokio::test]
 async fn ended_chains_are_served_also_after_the_deletion_of_the_account() {
     let cluster = shared().await;
     let (url, ann, bob) = (cluster.url("a"), cluster.user("ann").await, cluster.user("bob").await);

@@ -229,6 +229,7 @@ impl Oracle {
             EntryKind::Referred { .. } | EntryKind::ReferredSilent { .. } => {
                 panic!("{user} received a reference instead of a message")
             }
+            EntryKind::ErasedSilent { .. } => panic!("{user} received an entry of envelopes"),
             EntryKind::GroupMessage { from, content, .. } => {
                 self.post(user, from, &content.body);
                 self.group_model().saw(user, &entry.what);

@@ -16,6 +16,9 @@
 //!
 //! A mailbox records the newest visible message of each conversation that its log has dropped. A
 //! device whose position is before that message has a gap in the conversation.
+//!
+//! From level 6 on, it also records the newest dropped change: a group change, or an erasure that a
+//! user has requested. Changes are listed apart from messages, because a new device needs none.
 
 pub mod model;
 #[cfg(test)]
@@ -24,7 +27,9 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
-use model::{EXPIRED_MAX, LEVEL, SeqRanges, TRIMMED_KEPT, Trimmed};
+use model::{
+    CHANGES_LEVEL, DroppedEntry, EXPIRED_MAX, LEVEL, Loss, SeqRanges, TRIMMED_KEPT, Trimmed,
+};
 use serde::{Deserialize, Serialize};
 
 use super::request::{reply, requests};
@@ -46,6 +51,9 @@ requests! {
     /// Lists the conversations with a dropped message after `after`: all, or only `conv`.
     ListTrimmed { after: Number, conv: Option<Conversation> } -> Box<Trimmed>,
         to User, level LEVEL;
+
+    /// Lists the conversations with a dropped erasure or group change after `after`.
+    ListTrimmedChanges { after: Number } -> Box<Trimmed>, to User, level CHANGES_LEVEL;
 }
 
 /// Gaps that a user's mailbox knows.
@@ -55,10 +63,10 @@ pub(crate) struct Gaps {
     unreported: BTreeMap<GroupId, SeqRanges>,
     /// Messages that a recipient never received, with the log's head at the last change.
     expired: BTreeMap<Conversation, (Number, SeqRanges)>,
-    /// Dropped visible messages, in ascending order. The last row of a conversation is its newest.
+    /// Dropped visible messages and changes, in ascending order.
     /// Stored as a list, so that a checkpoint writes only the new rows.
     #[serde(skip)]
-    pub(crate) trimmed: TrackedQueue<(Conversation, Number)>,
+    pub(crate) trimmed: TrackedQueue<(Conversation, DroppedEntry)>,
     /// Number of rows in `trimmed` after its last compaction.
     compacted: usize,
     /// Entry after which `trimmed` is complete.
@@ -102,37 +110,48 @@ impl Gaps {
     }
 
     /// Records that the log has dropped the entries after `after`, up to `low`. `newest` has the
-    /// newest visible message of each conversation among them, in ascending order.
+    /// newest visible message and change of each conversation among them, in ascending order.
     pub(crate) fn add_trimmed(
         &mut self,
         after: Number,
         low: Number,
-        newest: Vec<(Conversation, Number)>,
+        newest: Vec<(Conversation, DroppedEntry)>,
     ) {
         (self.since, self.covered) = (self.complete_since(after), low);
         newest.into_iter().for_each(|row| self.trimmed.push_back(row));
         if self.trimmed.len() <= self.compacted.saturating_mul(2).saturating_add(SPARE_ROWS) {
             return;
         }
-        let rows = self.trimmed_after(Number(0), None);
-        let (forgotten, kept) = rows.split_at(rows.len().saturating_sub(TRIMMED_KEPT));
-        self.since = forgotten.last().map_or(self.since, |(_, n)| self.since.max(*n));
-        (self.compacted, self.trimmed) = (kept.len(), kept.iter().cloned().collect());
+        let (mut convs, mut seen, mut kept) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+        for (conv, entry) in self.trimmed.iter().rev() {
+            if convs.insert(conv) && convs.len() > TRIMMED_KEPT {
+                self.since = self.since.max(entry.n());
+                break;
+            }
+            if seen.insert((conv, entry.loss())) {
+                kept.push((conv.clone(), *entry));
+            }
+        }
+        (self.compacted, self.trimmed) = (kept.len(), kept.into_iter().rev().collect());
     }
 
-    /// Returns the newest dropped visible message of each conversation, or only of `only`, if it is
-    /// after `after`. In ascending order.
+    /// Returns the newest dropped entry of one kind in each conversation, or only in `only`, if it
+    /// is after `after`. In ascending order.
     pub(crate) fn trimmed_after(
         &self,
+        loss: Loss,
         after: Number,
         only: Option<&Conversation>,
     ) -> Vec<(Conversation, Number)> {
-        let mut rows = self.trimmed.iter().rev().take_while(|(_, n)| *n > after);
+        let rows = self.trimmed.iter().rev().take_while(|(_, entry)| entry.n() > after);
+        let mut rows = rows.filter(|(_, entry)| entry.loss() == loss);
+        let numbered = |(conv, entry): &(Conversation, DroppedEntry)| (conv.clone(), entry.n());
         if let Some(only) = only {
-            return rows.find(|(conv, _)| conv == only).into_iter().cloned().collect();
+            return rows.find(|(conv, _)| conv == only).into_iter().map(numbered).collect();
         }
         let mut seen = BTreeSet::new();
-        let mut newest: Vec<_> = rows.filter(|&(conv, _)| seen.insert(conv)).cloned().collect();
+        let mut newest: Vec<_> =
+            rows.filter(|&(conv, _)| seen.insert(conv)).map(numbered).collect();
         newest.reverse();
         newest
     }
@@ -171,7 +190,7 @@ impl Feature for Gaps {
         const ROW: usize = 96;
         let expired = self.expired.values().map(|(_, ranges)| ranges);
         let ranges = self.unreported.values().chain(expired).map(|it| ROW + it.weight());
-        let trimmed = self.trimmed.len() * size_of::<(Conversation, Number)>();
+        let trimmed = self.trimmed.len() * size_of::<(Conversation, DroppedEntry)>();
         size_of::<Self>() + trimmed + ranges.sum::<usize>()
     }
 }

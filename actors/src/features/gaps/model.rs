@@ -6,11 +6,13 @@ use crate::ids::{Conversation, Epoch, Number, Seq};
 
 /// First level that records gaps, and keeps invitations and ended chains.
 pub const LEVEL: u8 = 5;
+/// First level that records dropped erasures and group changes.
+pub(crate) const CHANGES_LEVEL: u8 = 6;
 /// Maximum number of ranges in one list.
 pub const RANGES_MAX: usize = 16;
 /// Maximum number of conversations with expired ranges in a mailbox. Each checkpoint writes them.
 pub const EXPIRED_MAX: usize = 1_000;
-/// Number of conversations whose newest dropped message a mailbox remembers at least.
+/// Number of conversations whose newest dropped entries a mailbox remembers at least.
 pub const TRIMMED_KEPT: usize = 10_000;
 
 /// Ranges of sequence numbers in ascending order, with both ends included.
@@ -19,7 +21,7 @@ pub const TRIMMED_KEPT: usize = 10_000;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeqRanges(Vec<(Seq, Seq)>);
 
-/// Conversations whose visible messages a log has dropped.
+/// Conversations whose visible messages, or whose changes, a log has dropped.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trimmed {
     /// Epoch of the log.
@@ -32,15 +34,47 @@ pub struct Trimmed {
     pub conversations: Vec<TrimmedConversation>,
 }
 
-/// Conversation with dropped messages.
+/// Conversation with dropped messages or changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrimmedConversation {
     /// The conversation.
     pub conv: Conversation,
-    /// Newest visible message that the log has dropped.
+    /// Newest such entry that the log has dropped.
     pub n: Number,
     /// Title, for a group of which the owner is a member.
     pub title: Option<Box<str>>,
+}
+
+/// Kind of a dropped entry that leaves a gap.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Loss {
+    /// Visible message.
+    Message,
+    /// Group change, or erasure of a visible message by a user.
+    Change,
+}
+
+/// Dropped entry: its number, with the highest bit set for a change. Level 5 stores only numbers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DroppedEntry(u64);
+
+impl DroppedEntry {
+    const CHANGE: u64 = 1 << 63;
+
+    pub(crate) const fn new(n: Number, loss: Loss) -> Self {
+        match loss {
+            Loss::Message => Self(n.0),
+            Loss::Change => Self(n.0 | Self::CHANGE),
+        }
+    }
+
+    pub(crate) const fn n(self) -> Number {
+        Number(self.0 & !Self::CHANGE)
+    }
+
+    pub(crate) const fn loss(self) -> Loss {
+        if self.0 & Self::CHANGE == 0 { Loss::Message } else { Loss::Change }
+    }
 }
 
 impl SeqRanges {

@@ -14,6 +14,11 @@ fn conv(number: u64) -> Conversation {
     Conversation::User(UserId::parse(&format!("u{number}")).unwrap())
 }
 
+/// Records that the log has dropped its entry `n`.
+fn drop_entry(gaps: &mut Gaps, conv: Conversation, n: u64, loss: Loss) {
+    gaps.add_trimmed(Number(n - 1), Number(n), vec![(conv, DroppedEntry::new(Number(n), loss))]);
+}
+
 #[test]
 fn ranges_are_sorted_joined_and_cut() {
     let all = ranges(&[(9, 9), (3, 4), (5, 7), (4, 4), (12, 11)]);
@@ -55,22 +60,34 @@ fn a_full_record_forgets_the_ranges_with_the_oldest_change() {
 fn dropped_messages_are_complete_after_the_newest_forgotten_one() {
     let (mut gaps, last) = (Gaps::default(), 3 * TRIMMED_KEPT as u64);
     for n in 1..=last {
-        gaps.add_trimmed(Number(n - 1), Number(n), vec![(conv(n), Number(n))]);
+        drop_entry(&mut gaps, conv(n), n, Loss::Message);
         assert!(gaps.trimmed.len() <= 2 * TRIMMED_KEPT + SPARE_ROWS);
     }
     let since = gaps.complete_since(Number(last));
     assert!(since > Number(0) && last - since.0 >= TRIMMED_KEPT as u64);
-    assert!(gaps.trimmed_after(Number(0), None).iter().map(|(_, n)| n.0).eq(since.0 + 1..=last));
+    let kept = gaps.trimmed_after(Loss::Message, Number(0), None);
+    assert!(kept.iter().map(|(_, n)| n.0).eq(since.0 + 1..=last));
 }
 
 #[test]
 fn a_busy_conversation_takes_few_rows() {
     let mut gaps = Gaps::default();
     for n in 1..=1_000 {
-        gaps.add_trimmed(Number(n - 1), Number(n), vec![(conv(n.min(2)), Number(n))]);
+        drop_entry(&mut gaps, conv(n.min(2)), n, Loss::Message);
     }
     assert!(gaps.trimmed.len() <= 4 + SPARE_ROWS);
     let newest = [(conv(1), Number(1)), (conv(2), Number(1_000))];
-    assert_eq!(gaps.trimmed_after(Number(0), None), newest);
-    assert_eq!(gaps.trimmed_after(Number(0), Some(&conv(2))), newest[1..]);
+    assert_eq!(gaps.trimmed_after(Loss::Message, Number(0), None), newest);
+    assert_eq!(gaps.trimmed_after(Loss::Message, Number(0), Some(&conv(2))), newest[1..]);
+}
+
+#[test]
+fn later_changes_do_not_displace_the_dropped_message_of_their_conversation() {
+    let mut gaps = Gaps::default();
+    drop_entry(&mut gaps, conv(1), 1, Loss::Message);
+    (2..=100).for_each(|n| drop_entry(&mut gaps, conv(1), n, Loss::Change));
+    assert!(gaps.trimmed.len() <= 4 + SPARE_ROWS);
+    for (loss, n) in [(Loss::Message, 1), (Loss::Change, 100)] {
+        assert_eq!(gaps.trimmed_after(loss, Number(0), None), [(conv(1), Number(n))]);
+    }
 }

@@ -9,11 +9,39 @@ use std::time::Duration;
 
 use crate::ids::{Conversation, MessageId, Number, Seq, Timestamp, UserId};
 use crate::mailbox::rules::{Effect, Fanout, Mailbox, Now};
+use crate::message::gaps::CHANGES_LEVEL;
 use crate::message::{Entry, EntryKind, ErasureTarget, Refusal};
 use crate::packet::EnvelopeKind;
 
 /// Maximum difference between the time in a message id and the arrival of a copy. See `history`.
 pub(in crate::mailbox) const ARRIVES_WITHIN: Duration = Duration::from_secs(3_600);
+
+/// Effect of an erasure on a device that misses its event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum IfMissed {
+    /// The device has a gap, because it keeps showing the message.
+    Gap,
+    /// None: the message is silent, or the device ends it by its timer.
+    Nothing,
+}
+
+impl IfMissed {
+    /// Returns the envelope that tells another mailbox of the erasure.
+    const fn envelope(self, message: ErasureTarget, level: u8) -> EnvelopeKind {
+        match self {
+            Self::Nothing if level >= CHANGES_LEVEL => EnvelopeKind::ErasedSilent(message),
+            _ => EnvelopeKind::Erased(message),
+        }
+    }
+
+    /// Returns the entry that tells the members of a group of the erasure.
+    fn entry(self, ErasureTarget { conv, mid, seq }: ErasureTarget, level: u8) -> EntryKind {
+        match self {
+            Self::Nothing if level >= CHANGES_LEVEL => EntryKind::ErasedSilent { conv, mid, seq },
+            _ => EntryKind::Erased { conv, mid, seq },
+        }
+    }
+}
 
 impl Mailbox {
     /// Erases a message that this mailbox has accepted. Authors can erase the messages accepted at
@@ -51,15 +79,22 @@ impl Mailbox {
             let message = ErasureTarget { conv: Conversation::Group(group), mid, seq };
             // Without the row, any writer can be the author.
             let has_row = row.is_some();
-            self.erase_post(message, |writer| !has_row || *writer == from, effects);
+            let tells_writer = |writer: &UserId| !has_row || *writer == from;
+            self.erase_post(message, tells_writer, IfMissed::Gap, now.level, effects);
             return Ok(());
         }
+        let is_silent = row.is_some_and(|row| self.conversations.is_silent(row.n));
+        let if_missed = if is_silent { IfMissed::Nothing } else { IfMissed::Gap };
         if from != self.features.owner {
             let conv = Conversation::User(self.features.owner.clone());
-            let what = EnvelopeKind::Erased(ErasureTarget { conv, mid, seq });
+            let what = if_missed.envelope(ErasureTarget { conv, mid, seq }, now.level);
             effects.push(Effect::envelope(from.clone(), what));
         }
-        self.erase_copy(ErasureTarget { conv: Conversation::User(from), mid, seq }, now, effects);
+        let message = ErasureTarget { conv: Conversation::User(from), mid, seq };
+        match if_missed {
+            IfMissed::Gap => self.erase_copy(message, now, effects),
+            IfMissed::Nothing => self.erase_copy_silently(message, now, effects),
+        }
         Ok(())
     }
 
@@ -72,8 +107,10 @@ impl Mailbox {
         for message in ended {
             match self.group {
                 Some(_) if self.erasures.contains(message.mid) => {}
-                Some(_) => self.erase_post(message, |_| false, effects),
-                None => self.erase_copy(message, now, effects),
+                Some(_) => {
+                    self.erase_post(message, |_| false, IfMissed::Nothing, now.level, effects);
+                }
+                None => self.erase_copy_silently(message, now, effects),
             }
         }
     }
@@ -84,10 +121,12 @@ impl Mailbox {
         &mut self,
         message: ErasureTarget,
         tells_writer: impl Fn(&UserId) -> bool,
+        if_missed: IfMissed,
+        level: u8,
         effects: &mut Vec<Effect>,
     ) {
         let Some(group) = &mut self.group else { return };
-        let ErasureTarget { conv, mid, seq } = message;
+        let ErasureTarget { mid, seq, .. } = message;
         let mut roster = group.roster_at(seq);
         let is_told = |user: &&UserId| !group.is_writer(user) || tells_writer(user);
         if !group.bots().is_empty() {
@@ -96,18 +135,32 @@ impl Mailbox {
             roster = lists.filter(|(_, told): &(_, Arc<[UserId]>)| !told.is_empty()).collect();
         }
         for user in group.former_at(seq).filter(is_told) {
-            let what = EnvelopeKind::Erased(ErasureTarget { conv: conv.clone(), mid, seq });
+            let what = if_missed.envelope(message.clone(), level);
             effects.push(Effect::envelope(user.clone(), what));
         }
         self.erase_content(mid, Some(Number(seq.0)));
-        let what = EntryKind::Erased { conv, mid, seq };
+        let what = if_missed.entry(message, level);
         let fanout = Fanout { roster, what, cid: None, refers: false };
         effects.push(Effect::Spread(Box::new(fanout)));
     }
 
-    /// Erases this mailbox's copy of a message, and tells the owner's devices. A repetition has no
-    /// effect.
+    /// Erases this mailbox's copy of a message, and tells the owner's devices. A device that misses
+    /// the event has a gap. A repetition has no effect.
     pub(in crate::mailbox) fn erase_copy(
+        &mut self,
+        message: ErasureTarget,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) {
+        let (conv, is_new) = (message.conv.clone(), !self.erasures.contains(message.mid));
+        self.erase_copy_silently(message, now, effects);
+        if is_new && now.level >= CHANGES_LEVEL {
+            self.conversations.mark_erasure(conv);
+        }
+    }
+
+    /// Like `erase_copy`, but a device that misses the event has no gap.
+    pub(in crate::mailbox) fn erase_copy_silently(
         &mut self,
         message: ErasureTarget,
         now: Now,

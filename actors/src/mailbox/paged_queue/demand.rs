@@ -72,7 +72,8 @@ impl Mailbox {
             | EnvelopeKind::Expired { .. }
             | EnvelopeKind::ExpiredInGroup { .. }
             | EnvelopeKind::Charge { .. }
-            | EnvelopeKind::Erased(_) => Vec::new(),
+            | EnvelopeKind::Erased(_)
+            | EnvelopeKind::ErasedSilent(_) => Vec::new(),
         }
     }
 

@@ -1,6 +1,7 @@
 //! Tests of marks and renewals.
 
 use super::*;
+use crate::features::forks::Forks;
 use crate::mailbox::branch::Branch;
 use crate::mailbox::change::Change;
 use crate::message::EntryMark;
@@ -71,4 +72,22 @@ fn devices_renew_a_mailbox_once_in_six_hours_and_operators_at_any_time() {
         assert_eq!(bench.mailbox.epoch() == epoch, is_renewed);
         assert_eq!(effects == [Effect::Renewed], is_renewed);
     }
+}
+
+#[test]
+fn only_renewals_by_the_operator_leave_a_fork_and_only_from_level_6_on() {
+    let mut bench = Bench::new(30);
+    let mut expected = Forks::default();
+    let steps = [(5, false, false), (6, false, true), (6, true, false), (6, false, true)];
+    for ((level, is_reported, is_recorded), n) in steps.into_iter().zip(1..) {
+        grow(&mut bench, &[&format!("before-{n}")]);
+        let change = Change::Renew { epoch: Epoch(u128::from(n) + 1), is_reported };
+        bench.mailbox.apply(change, 1, Now { level, ..bench.now() }, &mut Vec::new()).unwrap();
+        if is_recorded {
+            expected.add(Epoch(n.into()), Number(n));
+        }
+        assert_eq!(*bench.mailbox.features.forks, expected);
+    }
+    bench.mailbox.record_fork(bench.mailbox.epoch(), 6);
+    assert_eq!(*bench.mailbox.features.forks, expected, "a restore can be repeated");
 }

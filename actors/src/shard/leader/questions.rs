@@ -93,6 +93,10 @@ handlers! {
         at.view().since(request.level())?.account()?;
         Ok(Some(at.mailbox()?.trimmed(request.after, request.conv.as_ref()).into()))
     };
+    ListTrimmedChanges: |at, request| {
+        at.view().since(request.level())?.account()?;
+        Ok(Some(at.mailbox()?.trimmed_changes(request.after).into()))
+    };
     EraseMessage: |at, request| {
         at.view().known()?;
         at.view().since(request.level())?;

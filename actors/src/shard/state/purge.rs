@@ -19,7 +19,7 @@ impl State {
             Effect::Spread(fanout) => (&fanout.what, Timestamp(0)),
             _ => return,
         };
-        if matches!(what, EntryKind::Erased { .. }) {
+        if matches!(what, EntryKind::Erased { .. } | EntryKind::ErasedSilent { .. }) {
             self.find_end(user);
         } else if let Some(end) = what.ends_after(at) {
             let first = self.schedule.ends.get(user).map_or(end, |first| first.min(end));

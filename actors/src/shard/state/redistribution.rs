@@ -120,7 +120,7 @@ impl Redistribution {
 fn sender(envelope: &Envelope) -> UserId {
     match &envelope.what {
         EnvelopeKind::Sent { conv, .. } => conv.owner(),
-        EnvelopeKind::Erased(message) => message.conv.owner(),
+        EnvelopeKind::Erased(message) | EnvelopeKind::ErasedSilent(message) => message.conv.owner(),
         EnvelopeKind::Receipt { by, .. }
         | EnvelopeKind::RestrictedReceipt { by, .. }
         | EnvelopeKind::Expired { by, .. }

@@ -8,9 +8,9 @@ use super::*;
 use crate::features::request::Rule;
 use crate::ids::{Seq, shard_of};
 use crate::mailbox::log::ReadResult;
-use crate::message::gaps::{LEVEL, SeqRanges};
+use crate::message::gaps::{CHANGES_LEVEL, LEVEL, SeqRanges};
 use crate::message::keys::tests::entry;
-use crate::message::{Entry, EntryKind, group};
+use crate::message::{Entry, EntryKind, ErasureTarget, group};
 use crate::packet::{Cost, GetChains, GetExpired, GetProgress, Wire};
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -185,6 +185,17 @@ impl Scene {
         self.wait(30);
     }
 
+    fn erase(&mut self, by: &str, to: &Conversation, mid: MessageId) {
+        let (by, since) = (user(by), Timestamp(0));
+        self.change(to.owner(), Change::EraseMessage { by, mid, since, place: None });
+    }
+
+    /// Returns the conversations in which a user's log has dropped a change after `after`.
+    fn changed(&self, name: &str, after: Number) -> Vec<Conversation> {
+        let rows = self.mailbox(name).trimmed_changes(after).conversations;
+        rows.into_iter().map(|row| row.conv).collect()
+    }
+
     fn kept(&self, name: &str) -> Vec<MessageId> {
         let whole = self.log(&format!("i:{name}")).into_iter().filter(|it| !it.what.is_erased());
         whole.filter_map(|entry| entry.what.mid()).collect()
@@ -347,6 +358,52 @@ fn a_mailbox_remembers_the_newest_dropped_visible_message_of_each_conversation()
 }
 
 #[test]
+fn dropped_erasures_and_group_changes_are_listed_apart_from_messages() {
+    for level in [CHANGES_LEVEL - 1, CHANGES_LEVEL] {
+        let mut scene = Scene::new(level);
+        let sent = [with("ann"), club()].map(|to| (scene.send("bob", to.clone(), TEXT), to));
+        let before = scene.mailbox("ann").log().head();
+        sent.iter().for_each(|(mid, to)| scene.erase("bob", to, *mid));
+        let erased = scene.mailbox("ann").log().head();
+        assert_eq!(scene.mailbox("ann").unread(&club()), 1);
+        assert_eq!(scene.mailbox("ann").conversations(None, 1)[0].0.newest, before);
+        scene.wait(32);
+        let listed =
+            |all: &[Conversation]| if level < CHANGES_LEVEL { vec![] } else { all.to_vec() };
+        assert_eq!(scene.changed("ann", before), listed(&[with("bob"), club()]));
+        assert_eq!(scene.changed("bob", before), listed(&[with("ann"), club()]));
+        assert_eq!(scene.changed("ann", erased), []);
+
+        scene.call("cat", Call::Leave);
+        scene.wait(32);
+        assert_eq!(scene.changed("ann", erased), listed(&[club()]));
+        assert_eq!(scene.mailbox("ann").trimmed(before, None).conversations, []);
+    }
+}
+
+#[test]
+fn a_disappearance_and_the_erasure_of_a_silent_message_are_no_dropped_changes() {
+    let mut scene = Scene::new(CHANGES_LEVEL);
+    let story = scene.send("bob", with("ann"), (".story", "x"));
+    let (direct, post) = (scene.send("bob", with("ann"), TEXT), scene.send("bob", club(), TEXT));
+    scene.send("ann", with("ann"), TEXT);
+    scene.call("cat", Call::Leave);
+    let names = ["ann", "bob", "cat"];
+    let heads = names.map(|name| scene.mailbox(name).log().head());
+    scene.erase("bob", &with("ann"), story);
+    scene.send("ann", with("ann"), TEXT);
+    for (owner, conv, mid) in [(user("ann"), with("bob"), direct), (club().owner(), club(), post)] {
+        scene.change(owner, Change::EndMessages(vec![ErasureTarget { conv, mid, seq: Seq(2) }]));
+    }
+    let is_erasure = |entry: &&Entry| matches!(entry.what, EntryKind::Erased { .. });
+    assert_eq!(names.map(|name| scene.log(name).iter().filter(is_erasure).count()), [3, 2, 1]);
+    scene.wait(70);
+    for (name, head) in names.into_iter().zip(heads) {
+        assert!(scene.log(name).is_empty() && scene.changed(name, head).is_empty(), "{name}");
+    }
+}
+
+#[test]
 fn an_invitation_outlasts_its_messages_its_sender_and_the_membership() {
     let mut scene = Scene::new(LEVEL);
     scene.send("bob", club(), TEXT);
@@ -371,8 +428,7 @@ fn an_erased_invitation_is_not_kept() {
     let kept = scene.send("bob", club(), INVITATION);
     for to in [club(), with("ann")] {
         let mid = scene.send("bob", to.clone(), INVITATION);
-        let (by, since) = (user("bob"), Timestamp(0));
-        scene.change(to.owner(), Change::EraseMessage { by, mid, since, place: None });
+        scene.erase("bob", &to, mid);
     }
     assert_eq!(["ann", "bob", "cat"].map(|name| scene.kept(name)), [[kept]; 3]);
 }
